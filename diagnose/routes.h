@@ -4,11 +4,11 @@
 
 #include "api/backend/blocking_routes.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
-void add_doctor_route(BlockingRoutes& routes);
-void add_why_route(BlockingRoutes& routes);
-void add_flows_route(BlockingRoutes& routes);
-void add_overview_route(BlockingRoutes& routes, std::string (*own_hostname)());
+void add_doctor_route(api::BlockingRoutes& routes);
+void add_why_route(api::BlockingRoutes& routes);
+void add_flows_route(api::BlockingRoutes& routes);
+void add_overview_route(api::BlockingRoutes& routes, std::string (*own_hostname)());
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

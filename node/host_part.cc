@@ -64,7 +64,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   const std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
   std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
-  part->beside_swarm_ = has_hosted_swarm(paths.state_dir, 0);
+  part->beside_swarm_ = diagnose::has_hosted_swarm(paths.state_dir, 0);
   part->process_ = SHOAL_TRY(
       worker::dataplane::Supervisor::start({paths.run_dir, data_plane_program(), hold_of(config)}));
   strand.call([&] {

@@ -19,7 +19,7 @@
 
 namespace shoal::node {
 
-class HostPart final : public ObservedHost {
+class HostPart final : public diagnose::ObservedHost {
  public:
   // What the cluster knows, while this node is in one; null when it is not. Asked on the strand.
   using CatalogueView = std::function<const worker::Catalogue*()>;

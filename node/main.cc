@@ -218,7 +218,7 @@ std::unique_ptr<api::libnetwork::Plugin> open_docker_plugin(const Options& optio
   const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::open_own();
   const auto firewall = host ? worker::FirewallWatch::of(*host) : nullptr;
   if (firewall && !socket.empty()) {
-    firewall->watch_swarm(std::bind_front(has_hosted_swarm, options.paths.state_dir),
+    firewall->watch_swarm(std::bind_front(diagnose::has_hosted_swarm, options.paths.state_dir),
                           {std::string(worker::kGwbridgeName), std::string(vxlan::kIngressLink)});
   }
   const auto in_use = [firewall, run_dir = options.paths.run_dir](bool has_network) {

@@ -44,7 +44,7 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity,
                                                        manager::LifeSigns& life_signs,
                                                        Strand& strand, Clock& clock, Rng& rng) {
   // The listen address may appear later, so only a port that is in use prevents the start.
-  const Status free = check_port_free(identity.listen, true, false, "cluster");
+  const Status free = diagnose::check_port_free(identity.listen, true, false, "cluster");
   if (!free && free.error().code == ErrorClass::kAlreadyExists) return free.error();
   manager::ManagerConfig config;
   config.state_dir = paths.manager_dir();

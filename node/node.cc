@@ -40,7 +40,7 @@ void warn_if_attachments_lost(const Paths& paths) {
             worker::overlay_files::endpoints_path(paths.state_dir));
 }
 
-AgentSettings agent_settings(const Paths& paths, const Config& config) {
+diagnose::AgentSettings agent_settings(const Paths& paths, const Config& config) {
   return {.state_dir = paths.state_dir,
           .run_dir = paths.run_dir,
           .containers_dir = paths.containers_dir,
@@ -51,18 +51,18 @@ AgentSettings agent_settings(const Paths& paths, const Config& config) {
           .max_upstreams = kMaxUpstreams};
 }
 
-std::optional<NodeIdentity> public_identity(const std::optional<Identity>& own) {
+std::optional<diagnose::NodeIdentity> public_identity(const std::optional<Identity>& own) {
   if (!own) return std::nullopt;
-  return NodeIdentity{.node = own->node,
-                      .cluster = own->cluster,
-                      .role = own->role,
-                      .advertise = own->advertise,
-                      .listen = own->listen,
-                      .data_path = own->data_path,
-                      .data_path_port = own->data_path_port,
-                      .gossip_port = own->gossip_port,
-                      .certificate = own->certificate,
-                      .root_certificate = own->root_certificate};
+  return diagnose::NodeIdentity{.node = own->node,
+                                .cluster = own->cluster,
+                                .role = own->role,
+                                .advertise = own->advertise,
+                                .listen = own->listen,
+                                .data_path = own->data_path,
+                                .data_path_port = own->data_path_port,
+                                .gossip_port = own->gossip_port,
+                                .certificate = own->certificate,
+                                .root_certificate = own->root_certificate};
 }
 
 AddressSettings address_settings(const Config& config) {
@@ -91,7 +91,7 @@ Node::Node(Paths paths, Config config, ClientGroup group, Missing missing, Durat
       group_(std::move(group)),
       missing_(std::move(missing)),
       shortest_expiry_(shortest_expiry),
-      description_(describe_host(missing_.names)),
+      description_(diagnose::describe_host(missing_.names)),
       strand_(strand),
       clock_(clock),
       rng_(rng),
@@ -152,27 +152,28 @@ void Node::start_containers() {
       *this, router_, *containers_, api::ExternalContext{strand_, clock_, parts_, paths_.run_dir},
       [this](api::BlockingRoutes& routes, api::BlockingRoutes& diagnoses) {
         const auto parts = [this] {
-          return RunningParts{public_identity(view_), host_view_, worker_view_, manager_view_};
+          return diagnose::RunningParts{public_identity(view_), host_view_, worker_view_,
+                                        manager_view_};
         };
-        const AgentContext context{
+        const diagnose::AgentContext context{
             agent_settings(paths_, config_),      strand_,       clock_,        *containers_, parts,
             [this] { return health_warnings(); }, probe_manager, missing_.names};
-        add_host_check_routes(routes, context);
-        add_standalone_container_route(routes);
-        add_port_probe_routes(routes, context);
-        add_path_routes(routes, context);
-        add_trace_routes(routes, context);
-        add_ingress_trace_routes(routes, context);
-        flows_ = std::make_unique<FlowRecorder>(context);
+        diagnose::add_host_check_routes(routes, context);
+        diagnose::add_standalone_container_route(routes);
+        diagnose::add_port_probe_routes(routes, context);
+        diagnose::add_path_routes(routes, context);
+        diagnose::add_trace_routes(routes, context);
+        diagnose::add_ingress_trace_routes(routes, context);
+        flows_ = std::make_unique<diagnose::FlowRecorder>(context);
         strand_.call([this] { flows_->watch(host_view_->sandboxes()); });
-        add_flow_routes(routes, context, *flows_);
-        add_metrics_routes(routes, context, *flows_);
-        api::add_flows_route(diagnoses);
+        diagnose::add_flow_routes(routes, context, *flows_);
+        diagnose::add_metrics_routes(routes, context, *flows_);
+        diagnose::add_flows_route(diagnoses);
         add_bugreport_routes(routes, paths_);
         add_migration_route(routes, paths_, config_.dockerd_socket.value_or(""));
-        api::add_doctor_route(diagnoses);
-        api::add_why_route(diagnoses);
-        api::add_overview_route(diagnoses, read_hostname);
+        diagnose::add_doctor_route(diagnoses);
+        diagnose::add_why_route(diagnoses);
+        diagnose::add_overview_route(diagnoses, diagnose::read_hostname);
       });
 }
 
@@ -199,7 +200,7 @@ void Node::configure(const Config& config) {
     if (host_view_ != nullptr) host_view_->configure(config);
   });
   events::emit("daemon", "reload", api::describe_runtime(*containers_).engine_id(),
-               {{"name", read_hostname()}});
+               {{"name", diagnose::read_hostname()}});
 }
 
 Status Node::start() {
@@ -330,7 +331,7 @@ void Node::set_identity(std::optional<Identity> identity) {
 
 Status Node::start_worker(const Identity& identity) {
   strand_.call([&] { wanted_role_ = identity.role; });  // until the managers say otherwise
-  description_.hostname = read_hostname();
+  description_.hostname = diagnose::read_hostname();
   const Underlay underlay = underlay_of(identity, host_watch_->network(identity));
   worker_part_ = SHOAL_TRY(WorkerPart::start(
       identity, underlay, paths_, config_, description_, strand_, clock_, rng_, *host_part_,

@@ -39,10 +39,13 @@
 #include "node/worker_part.h"
 #include "proto/control.pb.h"
 
+namespace shoal::diagnose {
+class FlowRecorder;
+}
+
 namespace shoal::node {
 
 class CertificateKeeper;
-class FlowRecorder;
 class HostWatch;
 struct Renewed;
 
@@ -214,7 +217,7 @@ class Node final : public api::Lifecycle {
   std::optional<Identity> identity_;
   std::unique_ptr<HostPart> host_part_;  // from start() to stop()
   std::unique_ptr<worker::Containers> containers_;
-  std::unique_ptr<FlowRecorder> flows_;
+  std::unique_ptr<diagnose::FlowRecorder> flows_;
   std::unique_ptr<api::Backend> backend_;
   std::unique_ptr<WorkerPart> worker_part_;
   std::unique_ptr<ManagerPart> manager_part_;

@@ -54,7 +54,7 @@ void Node::relocate_worker(const Identity& identity) {
 }
 
 void Node::follow_host() {
-  description_.hostname = read_hostname();
+  description_.hostname = diagnose::read_hostname();
   expire_superseded_state();
   if (!identity_ || !worker_part_) return;
   const Identity before = *identity_;

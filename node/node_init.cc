@@ -108,14 +108,14 @@ std::optional<HostPort> loopback_address(const control::JoinRequest&, uint16_t) 
 template <typename Request>
 Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>& routed,
                                 HostWatch& watch) {
-  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(interface_addresses());
+  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(diagnose::interface_addresses());
   const AddressSettings& settings = watch.settings();
   const std::string& advertise =
       request.advertise_addr().empty() ? settings.advertise : request.advertise_addr();
   const std::string& data_path =
       request.data_path_addr().empty() ? settings.data_path : request.data_path_addr();
-  const bool beside_swarm = is_swarm_running();
-  NodePorts ports = default_ports(beside_swarm);
+  const bool beside_swarm = diagnose::is_swarm_running();
+  diagnose::NodePorts ports = diagnose::default_ports(beside_swarm);
   if (beside_swarm) ports.cluster = named_port(request.listen_addr()).value_or(ports.cluster);
   Identity out;
   if (const std::optional<HostPort> loopback = loopback_address(request, ports.cluster)) {
@@ -141,8 +141,9 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
 }
 
 Status check_ports(const Identity& identity) {
-  SHOAL_TRY(check_port_free(identity.listen, true, false, "cluster"));
-  SHOAL_TRY(check_port_free({identity.listen.ip, identity.gossip_port}, true, true, "gossip"));
+  SHOAL_TRY(diagnose::check_port_free(identity.listen, true, false, "cluster"));
+  SHOAL_TRY(
+      diagnose::check_port_free({identity.listen.ip, identity.gossip_port}, true, true, "gossip"));
   // A joiner learns its port from the managers; until it is free its status warns.
   if (identity.data_path_port == 0) return ok_status();
   return worker::check_data_path_port(identity.data_path, identity.data_path_port);
@@ -246,7 +247,7 @@ Result<control::InitResponse> Node::do_init(const control::InitRequest& request)
   response.set_node_id(identity.node.str());
   response.set_worker_token(token);
   response.set_manager_address(identity.advertise.str());
-  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
+  response.set_port_notice(diagnose::port_notice({identity.advertise.port, identity.gossip_port}));
   if (!init.cluster.unlock_key.empty()) {
     response.set_unlock_key(manager::format_unlock_key(init.cluster.unlock_key));
   }
@@ -257,7 +258,8 @@ Result<Identity> Node::plan_join(const control::JoinRequest& request,
                                  const std::vector<HostPort>& remotes) const {
   // The address this host reaches the managers from is the one they can answer to.
   std::optional<Ip> routed;
-  if (request.advertise_addr().empty()) routed = SHOAL_TRY(address_towards(remotes.front()));
+  if (request.advertise_addr().empty())
+    routed = SHOAL_TRY(diagnose::address_towards(remotes.front()));
   Identity out = SHOAL_TRY(plan_addresses(request, routed, *host_watch_));
   out.data_path_port = 0;  // the managers name it
   SHOAL_TRY(check_ports(out));

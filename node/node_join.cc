@@ -26,7 +26,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   SHOAL_TRY(manager::parse_token(request.token()));
   std::vector<HostPort> remotes;
   for (const std::string& text : request.remotes()) {
-    for (const HostPort& remote : SHOAL_TRY(resolve_remote(text, kClusterPort))) {
+    for (const HostPort& remote : SHOAL_TRY(diagnose::resolve_remote(text, kClusterPort))) {
       remotes.push_back(remote);
     }
   }
@@ -40,7 +40,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
     return join_interrupted_ ? conflict("the join was canceled by a forced leave") : error;
   };
   // Before 0.3.0, a host with Swarm could join only with --gossip-port. That keeps working.
-  const bool avoid_swarm_vnis = request.gossip_port() == 0 && is_swarm_running();
+  const bool avoid_swarm_vnis = request.gossip_port() == 0 && diagnose::is_swarm_running();
   const Result<Issued> requested = request_certificate(
       request.token(), remotes, description_, availability, avoid_swarm_vnis, clock_, stop);
   if (!requested) return failed(requested.error());
@@ -111,7 +111,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   response.set_node_id(identity.node.str());
   response.set_role(manager::wire::to_wire(identity.role));
   if (nat_address) response.set_nat_address(nat_address->str());
-  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
+  response.set_port_notice(diagnose::port_notice({identity.advertise.port, identity.gossip_port}));
   return response;
 }
 

@@ -43,9 +43,9 @@ Result<manager::Cluster> cluster_in(const std::vector<manager::Object>& objects)
 
 Result<Identity> with_advertise(Identity identity, const std::string& advertise, HostWatch& watch) {
   if (advertise.empty()) return identity;
-  const uint16_t port = default_ports(is_swarm_running()).cluster;
+  const uint16_t port = diagnose::default_ports(diagnose::is_swarm_running()).cluster;
   const HostPort chosen =
-      SHOAL_TRY(choose_advertise(SHOAL_TRY(interface_addresses()), advertise, port));
+      SHOAL_TRY(choose_advertise(SHOAL_TRY(diagnose::interface_addresses()), advertise, port));
   set_advertise(identity, chosen, watch.network(identity));
   return identity;
 }
@@ -207,7 +207,7 @@ Status Node::refound_here(Identity identity, std::optional<manager::Restoration>
 Result<Identity> Node::plan_restore(const control::InitRequest& settings,
                                     const manager::Cluster& cluster,
                                     manager::Restoration& restoration) const {
-  if (settings.gossip_port() == 0 && is_swarm_running()) {
+  if (settings.gossip_port() == 0 && diagnose::is_swarm_running()) {
     std::vector<const manager::Network*> networks;
     for (const manager::Object& object : restoration.objects) {
       if (const auto* network = std::get_if<manager::Network>(&object)) networks.push_back(network);
@@ -273,7 +273,7 @@ Result<control::RestoreResponse> Node::do_restore(const control::InitRequest& se
   response.set_networks(backup.header.networks);
   response.set_endpoints(backup.header.endpoints);
   response.set_nodes(backup.header.nodes - (in_place && backup.header.nodes > 0 ? 1 : 0));
-  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
+  response.set_port_notice(diagnose::port_notice({identity.advertise.port, identity.gossip_port}));
   response.set_locked(!cluster.unlock_key.empty());
   return response;
 }

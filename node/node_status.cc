@@ -50,7 +50,8 @@ void Node::status(Done<control::StatusResponse> done) {
     control::StatusResponse out;
     fill_status(out);
     if (host_view_ != nullptr) {
-      for (const auto& [name, value] : status_counters(name_dropped_frames(drops, *host_view_))) {
+      for (const auto& [name, value] :
+           diagnose::status_counters(diagnose::name_dropped_frames(drops, *host_view_))) {
         (*out.mutable_counters())[name] = value;
       }
     }

@@ -189,7 +189,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   session.addresses = addresses_of(identity);
   session.self = identity.node;
   session.own_manager = part->hooks_.own_manager;
-  session.source_towards = address_towards;
+  session.source_towards = diagnose::address_towards;
   part->generation_path_ = paths.generation();
   if (const auto text = read_file(paths.generation())) {
     session.generation = worker::decode_generation(*text);

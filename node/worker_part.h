@@ -31,7 +31,7 @@
 
 namespace shoal::node {
 
-class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
+class WorkerPart final : public worker::SessionObserver, public diagnose::ObservedWorker {
  public:
   // These are called on the strand.
   struct Hooks {

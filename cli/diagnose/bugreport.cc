@@ -31,10 +31,9 @@ constexpr uint32_t kDoctorTimeDivisor = 2;
 
 // The messages of a stream are merged into one.
 template <typename Request, typename Response>
-std::future<DaemonAnswer> request_file(const Client& user, const char* file,
-                                       const Method<Request, Response>& method,
-                                       const std::type_identity_t<Request>& request = {},
-                                       uint32_t divisor = kCallTimeDivisor) {
+std::future<diagnose::bugreport::DaemonAnswer> request_file(
+    const Client& user, const char* file, const Method<Request, Response>& method,
+    const std::type_identity_t<Request>& request = {}, uint32_t divisor = kCallTimeDivisor) {
   const uint32_t seconds = std::max(user.timeout_seconds() / divisor, 1U);
   return std::async(std::launch::async, [&user, file, method, request, seconds] {
     const auto whole = std::make_shared<Response>();
@@ -47,13 +46,13 @@ std::future<DaemonAnswer> request_file(const Client& user, const char* file,
       notice = call.notice();
       return ok_status();
     }();
-    return DaemonAnswer{file, whole, status, notice};
+    return diagnose::bugreport::DaemonAnswer{file, whole, status, notice};
   });
 }
 
 // The calls run concurrently, so a daemon that hangs costs one timeout. The first answer is that
 // of CollectReport.
-std::vector<DaemonAnswer> ask_daemon(const Client& client, WallTime now) {
+std::vector<diagnose::bugreport::DaemonAnswer> ask_daemon(const Client& client, WallTime now) {
   control::InspectClusterRequest cluster;
   cluster.set_local(true);
   control::ListServicesRequest services;
@@ -63,7 +62,7 @@ std::vector<DaemonAnswer> ask_daemon(const Client& client, WallTime now) {
   events::WatchRequest events;
   events.set_since(1);
   events.set_until(now.nanoseconds);
-  std::future<DaemonAnswer> pending[] = {
+  std::future<diagnose::bugreport::DaemonAnswer> pending[] = {
       request_file(client, "configuration.json", kCollectReport),
       request_file(client, "status.json", kStatus),
       request_file(client, "doctor.json", kRunDoctor, {}, kDoctorTimeDivisor),
@@ -79,7 +78,7 @@ std::vector<DaemonAnswer> ask_daemon(const Client& client, WallTime now) {
       request_file(client, "paths.json", kListPaths),
       request_file(client, "metrics.json", kGetMetrics),
   };
-  std::vector<DaemonAnswer> answers;
+  std::vector<diagnose::bugreport::DaemonAnswer> answers;
   for (auto& answer : pending) answers.push_back(answer.get());
   return answers;
 }
@@ -93,7 +92,8 @@ Status run_diagnosis(Client& client, const Output&, const BugreportCommand& comm
   uname(&host);
   std::string time = to_rfc3339(now).substr(0, sizeof "2026-01-01T00:00:00" - 1) + "Z";
   std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-  const std::string name = "shoal-bugreport-" + file_name_of(host.nodename) + "-" + time;
+  const std::string name =
+      "shoal-bugreport-" + diagnose::bugreport::file_name_of(host.nodename) + "-" + time;
   const std::string path = command.output.empty() ? name + ".tar.gz" : command.output;
   if (path != "-") {
     SHOAL_TRY(check_new_file(path));
@@ -102,9 +102,9 @@ Status run_diagnosis(Client& client, const Output&, const BugreportCommand& comm
         "refusing to write an archive to a terminal: redirect the output, or use -o FILE");
   }
 
-  const std::vector<ReportFile> files =
-      collect_report([&] { return ask_daemon(client, now); }, client.socket(), host, now);
-  const std::string archive = SHOAL_TRY(pack_report(name, files, now));
+  const std::vector<diagnose::bugreport::ReportFile> files = diagnose::bugreport::collect_report(
+      [&] { return ask_daemon(client, now); }, client.socket(), host, now);
+  const std::string archive = SHOAL_TRY(diagnose::bugreport::pack_report(name, files, now));
   if (path != "-") {
     SHOAL_TRY(write_secret_file(path, archive));
     out += path + "\n";
@@ -112,7 +112,7 @@ Status run_diagnosis(Client& client, const Output&, const BugreportCommand& comm
              std::fflush(stdout) != 0) {
     return internal_error(std::string("cannot write the archive: ") + std::strerror(errno));
   }
-  std::cerr << missing_files(files);
+  std::cerr << diagnose::bugreport::missing_files(files);
   return ok_status();
 }
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <ratio>
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 Result<std::string> pack_report(const std::string& directory, const std::vector<ReportFile>& files,
                                 WallTime time) {
@@ -44,4 +44,4 @@ Result<std::string> pack_report(const std::string& directory, const std::vector<
   return out;
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

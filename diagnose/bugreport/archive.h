@@ -7,7 +7,7 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 struct ReportFile {
   std::string name;             // a relative path in ASCII
@@ -18,4 +18,4 @@ struct ReportFile {
 Result<std::string> pack_report(const std::string& directory, const std::vector<ReportFile>& files,
                                 WallTime time);
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -10,7 +10,7 @@
 #include "proto/containers.pb.h"
 #include "proto/events.pb.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 namespace {
 
 using google::protobuf::FieldDescriptor;
@@ -158,7 +158,7 @@ struct Item {
   }
 };
 
-Value number_value(const Item& item) {
+cli::Value number_value(const Item& item) {
   using google::protobuf::Reflection;
   switch (item.field->cpp_type()) {
     case FieldDescriptor::CPPTYPE_INT32:
@@ -175,11 +175,11 @@ Value number_value(const Item& item) {
       const int64_t number = item.get(&Reflection::GetInt64, &Reflection::GetRepeatedInt64);
       const std::string& name = item.field->name();
       const bool is_time = name == "at" || name == "time" || name.ends_with("_at");
-      return is_time && number != 0 ? Value(to_rfc3339(WallTime{number})) : Value(number);
+      return is_time && number != 0 ? cli::Value(to_rfc3339(WallTime{number})) : cli::Value(number);
     }
     case FieldDescriptor::CPPTYPE_DOUBLE: {
       const double number = item.get(&Reflection::GetDouble, &Reflection::GetRepeatedDouble);
-      return std::isfinite(number) ? Value(number) : Value(std::to_string(number));
+      return std::isfinite(number) ? cli::Value(number) : cli::Value(std::to_string(number));
     }
     default:
       return {};
@@ -191,8 +191,8 @@ class DocumentBuilder {
  public:
   DocumentBuilder(Redactor& redactor, bool learning) : redactor_(redactor), learning_(learning) {}
 
-  Value document(const Proto& message) {
-    Value out = Value::object({});
+  cli::Value document(const Proto& message) {
+    cli::Value out = cli::Value::object({});
     const auto* event = dynamic_cast<const events::Event*>(&message);
     if (event != nullptr && learning_) learn_name(*event);
     const bool labelled =
@@ -205,13 +205,13 @@ class DocumentBuilder {
       const int items = field->is_repeated() ? reflection.FieldSize(message, field)
                                              : static_cast<int>(is_present(message, field));
       if (treatment == Treatment::kOmit || items == 0) continue;
-      Value value;
+      cli::Value value;
       for (int index = 0; index < items; ++index) {
         const Item item{message, field, index};
         if (field->is_map()) {
           add_entry(item.nested(), treatment, keys, value);
         } else if (field->is_repeated()) {
-          if (value.is_null()) value = Value::array();
+          if (value.is_null()) value = cli::Value::array();
           value.push(item_value(item, treatment));
         } else {
           value = item_value(item, treatment);
@@ -245,17 +245,17 @@ class DocumentBuilder {
     redactor_.allow(name->second);
   }
 
-  Value item_value(const Item& item, Treatment treatment) {
+  cli::Value item_value(const Item& item, Treatment treatment) {
     if (item.field->cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) return document(item.nested());
     if (item.field->cpp_type() != FieldDescriptor::CPPTYPE_STRING) {
-      Value number = number_value(item);
+      cli::Value number = number_value(item);
       if (learning_ && item.field->name() == "raft_id") redactor_.allow(number.text());
       return number;
     }
     std::string text = item.text();
     if (item.field->full_name() == "shoal.services.TaskSpec.container") {
       containers::ContainerSpec spec;
-      return spec.ParseFromString(text) ? document(spec) : Value();
+      return spec.ParseFromString(text) ? document(spec) : cli::Value();
     }
     // The action of an exec event ends with its command line.
     if (item.field->full_name() == "shoal.events.Event.action" && !text.starts_with("health")) {
@@ -266,13 +266,14 @@ class DocumentBuilder {
       return text;
     }
     if (learning_ && treatment == Treatment::kWithhold) redactor_.withhold(text);
-    return learning_ || treatment == Treatment::kWithhold ? Value() : Value(redactor_.redact(text));
+    return learning_ || treatment == Treatment::kWithhold ? cli::Value()
+                                                          : cli::Value(redactor_.redact(text));
   }
 
-  void add_entry(const Proto& entry, Treatment treatment, std::string_view keys, Value& map) {
+  void add_entry(const Proto& entry, Treatment treatment, std::string_view keys, cli::Value& map) {
     const std::string key = Item{entry, entry.GetDescriptor()->map_key()}.text();
     if (treatment == Treatment::kRedact && !lists(keys, key)) treatment = Treatment::kWithhold;
-    Value value = item_value({entry, entry.GetDescriptor()->map_value()}, treatment);
+    cli::Value value = item_value({entry, entry.GetDescriptor()->map_value()}, treatment);
     if (treatment != Treatment::kWithhold) map.set(key, std::move(value));
   }
 
@@ -287,8 +288,8 @@ void learn_values(const Proto& message, Redactor& redactor) {
   DocumentBuilder(redactor, true).document(message);
 }
 
-Value report_document(const Proto& message, Redactor& redactor) {
+cli::Value report_document(const Proto& message, Redactor& redactor) {
   return DocumentBuilder(redactor, false).document(message);
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -7,12 +7,12 @@
 #include "api/view/value.h"
 #include "diagnose/bugreport/redactor.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 // Gives `redactor` the names that the document will show, and the values that must not appear in
 // any text. Call it for all messages before the first call of report_document().
 void learn_values(const google::protobuf::Message& message, Redactor& redactor);
 
-Value report_document(const google::protobuf::Message& message, Redactor& redactor);
+cli::Value report_document(const google::protobuf::Message& message, Redactor& redactor);
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

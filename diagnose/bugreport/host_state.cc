@@ -17,7 +17,7 @@
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 namespace {
 
 using TimeLimit = std::chrono::steady_clock::time_point;
@@ -185,4 +185,4 @@ std::string file_name_of(std::string text) {
   return text;
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

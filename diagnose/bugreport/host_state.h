@@ -8,7 +8,7 @@
 #include "diagnose/bugreport/archive.h"
 #include "diagnose/bugreport/redactor.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 // Returns the state of this namespace and of the overlay namespaces in `run_dir`, and gives
 // `redactor` the names of their links. It starts no program after 20 seconds.
@@ -20,4 +20,4 @@ Result<std::string> read_journal();
 // Returns `text` with only the characters that are safe in a file name.
 std::string file_name_of(std::string text);
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -10,7 +10,7 @@
 #include "base/codec/unicode.h"
 #include "base/types/ip.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 namespace {
 
 constexpr std::string_view kWordEnds = " \t\n,;()[]{}<>=`'\"\\|~";
@@ -223,4 +223,4 @@ std::string Redactor::redact_log(std::string_view log) {
   return out;
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

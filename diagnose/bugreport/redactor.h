@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 // Returns the words of the daemon's messages in lower case, one per line (vocabulary.cmake).
 const char* message_words();
@@ -52,4 +52,4 @@ class Redactor {
   std::unordered_map<std::string, size_t> placeholders_;
 };
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -7,7 +7,7 @@
 #include "proto/control.pb.h"
 #include "proto/events.pb.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 namespace {
 
 using testing::HasSubstr;
@@ -92,4 +92,4 @@ TEST(ReportDocument, DropsTheCommandAndLabelsOfAnEvent) {
 }
 
 }  // namespace
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -13,7 +13,7 @@
 #include "diagnose/bugreport/host_state.h"
 #include "proto/bugreport.pb.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 namespace {
 
 constexpr size_t kMaxReportFile = 32U << 20;
@@ -58,21 +58,21 @@ std::vector<ReportFile> collect_report(const std::function<std::vector<DaemonAns
                                   : std::filesystem::absolute(socket).parent_path().string();
   const std::vector<ReportFile> kernel = read_kernel_state(run_dir, redactor);
 
-  const Value versions =
-      Value::object({{"time", to_rfc3339(now)},
-                     {"hostname", host.nodename},
-                     {"shoal", version_and_commit()},
-                     {"shoald", answers[0].status ? daemon.version() : "unknown"},
-                     {"os", operating_system()},
-                     {"kernel", host.release},
-                     {"architecture", host.machine}});
+  const cli::Value versions =
+      cli::Value::object({{"time", to_rfc3339(now)},
+                          {"hostname", host.nodename},
+                          {"shoal", version_and_commit()},
+                          {"shoald", answers[0].status ? daemon.version() : "unknown"},
+                          {"os", operating_system()},
+                          {"kernel", host.release},
+                          {"architecture", host.machine}});
   std::vector<ReportFile> files{{"versions.json", versions.json(1) + "\n"}};
   for (const DaemonAnswer& answer : answers) {
     if (!answer.status) {
       files.push_back({answer.file, answer.status.error()});
       continue;
     }
-    Value document = report_document(*answer.message, redactor);
+    cli::Value document = report_document(*answer.message, redactor);
     if (!answer.notice.empty()) document.set("notice", redactor.redact(answer.notice));
     files.push_back({answer.file, document.json(1) + "\n"});
   }
@@ -110,4 +110,4 @@ std::string missing_files(const std::vector<ReportFile>& files) {
   return "Not collected:\n" + out;
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -10,7 +10,7 @@
 
 #include "diagnose/bugreport/archive.h"
 
-namespace shoal::cli {
+namespace shoal::diagnose::bugreport {
 
 struct DaemonAnswer {
   std::string file;
@@ -27,4 +27,4 @@ std::vector<ReportFile> collect_report(const std::function<std::vector<DaemonAns
 // Returns one line for each reason, with the files that are missing for that reason.
 std::string missing_files(const std::vector<ReportFile>& files);
 
-}  // namespace shoal::cli
+}  // namespace shoal::diagnose::bugreport

@@ -13,5 +13,5 @@ execute_process(WORKING_DIRECTORY ${SOURCE_DIR}
 file(CONFIGURE OUTPUT ${OUTPUT} @ONLY CONTENT [[
 #include "diagnose/bugreport/redactor.h"
 
-const char* shoal::cli::message_words() { return R"(@words@)"; }
+const char* shoal::diagnose::bugreport::message_words() { return R"(@words@)"; }
 ]])

@@ -5,7 +5,7 @@
 #include "diagnose/verdict/doctor/service_checks.h"
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 constexpr Duration kReadTimeout = std::chrono::seconds(4);
@@ -16,7 +16,7 @@ void append(Findings& all, const Findings& more) {
   all.insert(all.end(), more.begin(), more.end());
 }
 
-ObjectCheck check_subnets(Caller& caller, bool manager) {
+ObjectCheck check_subnets(api::Caller& caller, bool manager) {
   const auto networks = caller.call(rpc::kListNetworks, {}, kReadTimeout);
   if (!networks) return {"subnets", networks.error().message, true};
   ObjectCheck check{"subnets"};
@@ -54,7 +54,7 @@ ObjectCheck check_subnets(Caller& caller, bool manager) {
 
 }  // namespace
 
-std::vector<ObjectCheck> check_objects(Caller& caller, bool manager) {
+std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager) {
   if (!manager) return {check_subnets(caller, false)};
   auto pending_services = caller.start(rpc::kListServices, {}, kReadTimeout);
   auto pending_tasks = caller.start(rpc::kListTasks, {}, kReadTimeout);
@@ -75,4 +75,4 @@ std::vector<ObjectCheck> check_objects(Caller& caller, bool manager) {
   return checks;
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

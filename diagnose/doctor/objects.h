@@ -6,9 +6,9 @@
 #include "api/backend/caller.h"
 #include "diagnose/verdict/doctor/verdict.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // Outside a cluster and on a worker, only this host's own networks can be checked.
-std::vector<ObjectCheck> check_objects(Caller& caller, bool manager);
+std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

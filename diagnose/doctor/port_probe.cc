@@ -2,9 +2,9 @@
 
 #include "diagnose/doctor/probing.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
-doctor::LinkReport probe_link(Caller& caller, const ProbedNode& one, const ProbedNode& other,
+doctor::LinkReport probe_link(api::Caller& caller, const ProbedNode& one, const ProbedNode& other,
                               bool ask_other) {
   doctor::Survey survey;
   survey.nodes = {{.id = one.id, .name = one.hostname}, {.id = other.id, .name = other.hostname}};
@@ -17,4 +17,4 @@ doctor::LinkReport probe_link(Caller& caller, const ProbedNode& one, const Probe
   return doctor::judge_link(survey);
 }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

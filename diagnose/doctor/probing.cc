@@ -5,7 +5,7 @@
 #include <random>
 #include <tuple>
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using namespace std::chrono_literals;
@@ -94,7 +94,7 @@ void record_attempt(Flow& flow, const agent::SentProbe& sent, Duration timeout) 
 
 int64_t unix_microseconds() { return std::chrono::system_clock::now().time_since_epoch() / 1us; }
 
-Prober::Prober(Caller& caller, Survey& survey)
+Prober::Prober(api::Caller& caller, Survey& survey)
     : caller_(caller), survey_(survey), nonce_(new_nonce()) {}
 
 Prober::~Prober() {
@@ -311,4 +311,4 @@ void Prober::probe_full_segments() {
   send(flows, 900ms);
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

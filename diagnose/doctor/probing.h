@@ -8,7 +8,7 @@
 #include "api/backend/caller.h"
 #include "diagnose/verdict/doctor/survey.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // Calls `start(i)`, which returns a Pending, for each i below `count`, and passes each answer to
 // `take(i, answer)` in order. The calls overlap, but stay well below the leader's limit.
@@ -28,7 +28,7 @@ int64_t unix_microseconds();
 class Prober {
  public:
   // `caller` and `survey` outlive this.
-  Prober(Caller& caller, Survey& survey);
+  Prober(api::Caller& caller, Survey& survey);
   // Tells the nodes to stop listening.
   ~Prober();
   Prober(const Prober&) = delete;
@@ -49,9 +49,9 @@ class Prober {
   std::vector<Flow*> send(const std::vector<Flow*>& flows, Duration timeout);
   void collect(const std::vector<Flow*>& flows);
 
-  Caller& caller_;
+  api::Caller& caller_;
   Survey& survey_;
   const uint64_t nonce_;
 };
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -10,7 +10,7 @@
 #include "diagnose/verdict/doctor/wording.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 namespace doctor {
 namespace {
 
@@ -24,7 +24,7 @@ constexpr Duration kElectionTime = std::chrono::seconds(6);
 constexpr Duration kElectionPoll = std::chrono::milliseconds(100);
 
 // Waits for the outcome of an election. It fails unless this node runs a manager.
-Result<control::GetRaftStatusResponse> settled_raft_status(Caller& caller) {
+Result<control::GetRaftStatusResponse> settled_raft_status(api::Caller& caller) {
   control::GetRaftStatusRequest request;
   request.set_only_this(true);
   const auto give_up = std::chrono::steady_clock::now() + kElectionTime;
@@ -38,7 +38,7 @@ Result<control::GetRaftStatusResponse> settled_raft_status(Caller& caller) {
 }
 
 // A leader that has just died is still believed in, and the list then needs a second try.
-Result<control::ListNodesResponse> list_nodes(Caller& caller,
+Result<control::ListNodesResponse> list_nodes(api::Caller& caller,
                                               control::GetRaftStatusResponse& raft) {
   Result<control::ListNodesResponse> nodes = caller.call(rpc::kListNodes, {}, kListTimeout);
   if (nodes) return nodes;
@@ -90,7 +90,7 @@ Survey members_of(const control::StatusResponse& status,
 
 // Calls a method on some nodes. The result has an entry for each node of the cluster.
 template <typename Request, typename Response, typename RequestFor>
-std::vector<std::optional<Response>> ask_nodes(Caller& caller, const Survey& survey,
+std::vector<std::optional<Response>> ask_nodes(api::Caller& caller, const Survey& survey,
                                                const std::vector<size_t>& nodes,
                                                const rpc::Method<Request, Response>& method,
                                                RequestFor request_for) {
@@ -181,7 +181,7 @@ std::vector<size_t> nodes_safe_to_ask(Survey& survey) {
   });
 }
 
-Result<diagnose::RunDoctorResponse> examine_cluster(Caller& caller,
+Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
                                                     const control::StatusResponse& status,
                                                     const agent::CheckHostRequest& own_request) {
   Examination all{.named_managers = own_request.managers_size() != 0};
@@ -229,7 +229,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(Caller& caller,
   }
   all.paths = paths.get();
   all.objects = objects.get();
-  if (caller.stopping().stop_requested()) return stopping_error();
+  if (caller.stopping().stop_requested()) return api::stopping_error();
 
   for (size_t i = 0; i < survey.nodes.size(); ++i) {
     const std::optional<agent::CheckHostResponse>& host = all.hosts[i];
@@ -244,7 +244,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(Caller& caller,
 }
 
 Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest& request,
-                                               Caller& caller) {
+                                               api::Caller& caller) {
   agent::CheckHostRequest own_request;
   *own_request.mutable_managers() = request.managers();
   const auto status = SHOAL_TRY(caller.call(rpc::kStatus, {}, kLocalTimeout));
@@ -264,6 +264,8 @@ Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest&
 }  // namespace
 }  // namespace doctor
 
-void add_doctor_route(BlockingRoutes& routes) { routes.add(rpc::kRunDoctor, doctor::run_doctor); }
+void add_doctor_route(api::BlockingRoutes& routes) {
+  routes.add(rpc::kRunDoctor, doctor::run_doctor);
+}
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -7,12 +7,13 @@
 #include "diagnose/verdict/flows/combine.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 // Asks this node, which comes first in the result, and all others of `nodes`. Only this node gets
 // the request's `all_services`.
-std::vector<flows::NodeFlows> gather_flows(Caller caller, const control::StatusResponse& status,
+std::vector<flows::NodeFlows> gather_flows(api::Caller caller,
+                                           const control::StatusResponse& status,
                                            const control::ListNodesResponse& nodes,
                                            agent::ListFlowsRequest request, Duration timeout);
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -7,7 +7,7 @@
 #include "model/quote.h"
 #include "proto/agent_trace.pb.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 namespace {
 
 constexpr Duration kFlowsTimeout = std::chrono::seconds(3);
@@ -15,7 +15,7 @@ constexpr Duration kFlowsTimeout = std::chrono::seconds(3);
 constexpr uint32_t kMaxRelayedFlows = 1000;
 
 // A container that has no policy and no flows is known only to its node and the managers.
-bool is_container_name(Caller& caller, std::string name) {
+bool is_container_name(api::Caller& caller, std::string name) {
   constexpr std::string_view kPrefix = "container:";
   if (name.starts_with(kPrefix)) name.erase(0, kPrefix.size());
   agent::DescribeWorkloadRequest request;
@@ -30,7 +30,7 @@ bool is_container_name(Caller& caller, std::string name) {
 }
 
 Result<diagnose::GetFlowsResponse> get_flows(const diagnose::GetFlowsRequest& request,
-                                             Caller& caller) {
+                                             api::Caller& caller) {
   const auto status = SHOAL_TRY(caller.call(rpc::kStatus, {}, kFlowsTimeout));
   const bool alone = status.membership() == control::StatusResponse::INACTIVE;
   const bool worker = !alone && status.node().spec().role() == common::ROLE_WORKER;
@@ -66,7 +66,8 @@ Result<diagnose::GetFlowsResponse> get_flows(const diagnose::GetFlowsRequest& re
 
 }  // namespace
 
-std::vector<flows::NodeFlows> gather_flows(Caller caller, const control::StatusResponse& status,
+std::vector<flows::NodeFlows> gather_flows(api::Caller caller,
+                                           const control::StatusResponse& status,
                                            const control::ListNodesResponse& nodes,
                                            agent::ListFlowsRequest request, Duration timeout) {
   auto own = caller.start(rpc::kListFlows, request, timeout);
@@ -103,6 +104,6 @@ std::vector<flows::NodeFlows> gather_flows(Caller caller, const control::StatusR
   return out;
 }
 
-void add_flows_route(BlockingRoutes& routes) { routes.add(rpc::kGetFlows, &get_flows); }
+void add_flows_route(api::BlockingRoutes& routes) { routes.add(rpc::kGetFlows, &get_flows); }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

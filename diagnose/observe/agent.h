@@ -21,7 +21,7 @@ namespace shoal::worker {
 class Containers;
 }
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 class FlowRecorder;
 
@@ -82,4 +82,4 @@ void add_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_ingress_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node, FlowRecorder& flows);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

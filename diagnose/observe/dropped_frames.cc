@@ -5,7 +5,7 @@
 #include "diagnose/observe/parts.h"
 #include "worker/kernel/guard.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, ObservedHost& host) {
   DroppedFrames out;
@@ -65,4 +65,4 @@ std::map<std::string, uint64_t> status_counters(const DroppedFrames& frames) {
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

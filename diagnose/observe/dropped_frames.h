@@ -12,7 +12,7 @@ namespace shoal::worker {
 struct GuardDrops;
 }
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 class ObservedHost;
 
@@ -37,4 +37,4 @@ DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, ObservedHost&
 // Returns the counters of `shoal status`.
 std::map<std::string, uint64_t> status_counters(const DroppedFrames& frames);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

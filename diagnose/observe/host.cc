@@ -24,7 +24,7 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/floating_ip.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 // What `node inspect` shows of the kernel.
@@ -195,4 +195,4 @@ Result<Ip> address_towards(const HostPort& remote) {
   return from.host_port().ip;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

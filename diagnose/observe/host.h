@@ -9,7 +9,7 @@
 #include "base/types/result.h"
 #include "model/objects.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 // Addresses of interfaces that are up.
 Result<std::vector<InterfaceAddress>> interface_addresses();
@@ -30,4 +30,4 @@ Result<std::vector<HostPort>> resolve_remote(const std::string& text, uint16_t d
 // The address of this host from which it would reach `remote`.
 Result<Ip> address_towards(const HostPort& remote);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -12,7 +12,7 @@
 #include "vxlan/filter/host_table.h"
 #include "vxlan/filter/netfilter_writer.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 constexpr size_t kMaxProcFile = 65536;
@@ -111,4 +111,4 @@ agent::ReceiveCounters read_receive_counters() {
   return out;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

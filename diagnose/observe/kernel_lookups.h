@@ -7,7 +7,7 @@
 #include "proto/agent_trace.pb.h"
 #include "vxlan/netlink/socket.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 struct RouteQuery {
   Ip destination;
@@ -40,4 +40,4 @@ bool is_masqueraded(const Ip& source);
 // Fills in all fields, with the UDP errors of this namespace.
 agent::ReceiveCounters read_receive_counters();
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -7,7 +7,7 @@
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/host/hostnet/port_owner.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 bool is_swarm_running() {
   const auto has_port = [](const Ip& any) {
@@ -39,4 +39,4 @@ std::string port_notice(NodePorts ports) {
          std::to_string(vxlan::kTunnelPort) + "/udp for encrypted networks.\n";
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

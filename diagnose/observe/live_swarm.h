@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct NodePorts {
   uint16_t cluster = 0;
@@ -34,4 +34,4 @@ bool has_hosted_swarm(const std::string& state_dir, uint16_t own_gossip_port);
 // Returns the sentences that name a new node's ports, or an empty string without a Swarm.
 std::string port_notice(NodePorts ports);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

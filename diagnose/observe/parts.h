@@ -18,7 +18,7 @@ namespace shoal::worker {
 class PathMonitor;
 }
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 // The part that runs with or without a cluster.
 class ObservedHost {
@@ -44,4 +44,4 @@ class ObservedWorker {
   virtual worker::PathMonitor* path_monitor() = 0;
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -13,7 +13,7 @@
 #include "model/objects.h"
 #include "model/services.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 namespace {
 
 using Overview = diagnose::GetOverviewResponse;
@@ -473,4 +473,4 @@ diagnose::GetOverviewResponse compose_overview(const OverviewFacts& facts) {
   return Composer(facts).compose();
 }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -12,7 +12,7 @@
 #include "proto/flows.pb.h"
 #include "proto/overview.pb.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 // A list is empty if its call failed.
 struct OverviewFacts {
@@ -37,4 +37,4 @@ std::vector<std::string> nodes_with_broken_paths(const control::ListNodesRespons
 // The result stays below 4 MiB, and has a notice for each list that was cut.
 diagnose::GetOverviewResponse compose_overview(const OverviewFacts& facts);
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -4,7 +4,7 @@
 
 #include "model/services.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 namespace {
 
 using manager::TaskState;
@@ -147,4 +147,4 @@ TEST(Overview, LeavesOutCommandLines) {
 }
 
 }  // namespace
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -6,7 +6,7 @@
 #include "diagnose/verdict/flows/flow_book.h"
 #include "model/policy/rules.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 bool uses_policy(const OverviewFacts& facts) {
   const auto is_labelled = [](const control::ServiceState& each) {
@@ -46,4 +46,4 @@ std::vector<diagnose::GetOverviewResponse::Flow> drawn_flows(const OverviewFacts
   return out;
 }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -5,11 +5,11 @@
 
 #include "diagnose/overview/compose.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 // Reports whether a listed service or endpoint has a policy.
 bool uses_policy(const OverviewFacts& facts);
 // Returns the denials first, and then the most recent flows.
 std::vector<diagnose::GetOverviewResponse::Flow> drawn_flows(const OverviewFacts& facts);
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

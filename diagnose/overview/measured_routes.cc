@@ -4,7 +4,7 @@
 #include <set>
 #include <tuple>
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 std::vector<diagnose::GetOverviewResponse::Route> measured_routes(const OverviewFacts& facts) {
   std::map<std::string, std::string> ids;  // by hostname
@@ -50,4 +50,4 @@ std::vector<diagnose::GetOverviewResponse::Route> measured_routes(const Overview
   return routes;
 }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

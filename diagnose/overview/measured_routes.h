@@ -5,9 +5,9 @@
 
 #include "diagnose/overview/compose.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
 // Leaves out the paths that carry nothing. Relayed routes come first, then lossy ones.
 std::vector<diagnose::GetOverviewResponse::Route> measured_routes(const OverviewFacts& facts);
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

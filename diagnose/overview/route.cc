@@ -6,7 +6,7 @@
 #include "diagnose/overview/drawn_flows.h"
 #include "diagnose/routes.h"
 
-namespace shoal::api {
+namespace shoal::diagnose {
 namespace {
 
 // The page asks again every few seconds, so a late answer is worth less than a partial one.
@@ -34,7 +34,7 @@ std::vector<std::string> busiest_networks(const OverviewFacts& facts) {
 }
 
 // Returns the first error of the lists that only managers have.
-Status gather_lists(Caller& caller, OverviewFacts& facts) {
+Status gather_lists(api::Caller& caller, OverviewFacts& facts) {
   auto nodes = caller.start(rpc::kListNodes, {}, kListTimeout);
   auto networks = caller.start(rpc::kListNetworks, {}, kListTimeout);
   auto endpoints = caller.start(rpc::kListEndpoints, {}, kListTimeout);
@@ -70,14 +70,14 @@ std::vector<std::string> nodes_to_ask(const control::ListNodesResponse& nodes) {
   return ids;
 }
 
-void gather_details(Caller& caller, OverviewFacts& facts) {
-  std::vector<Pending<agent::ListPathsResponse>> reports;
+void gather_details(api::Caller& caller, OverviewFacts& facts) {
+  std::vector<api::Pending<agent::ListPathsResponse>> reports;
   reports.push_back(caller.start(rpc::kListPaths, {}, kDetailTimeout));
   for (const std::string& id : nodes_to_ask(facts.nodes)) {
     if (id == facts.status.node().id() || reports.size() == kMaxPathReports) continue;
     reports.push_back(caller.start_on(id, rpc::kListPaths, {}, kDetailTimeout));
   }
-  std::vector<Pending<control::InspectNetworkResponse>> inspections;
+  std::vector<api::Pending<control::InspectNetworkResponse>> inspections;
   for (const std::string& id : busiest_networks(facts)) {
     control::InspectNetworkRequest request;
     request.set_network(id);
@@ -101,7 +101,7 @@ void gather_details(Caller& caller, OverviewFacts& facts) {
   }
 }
 
-Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, Caller& caller) {
+Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, api::Caller& caller) {
   OverviewFacts facts;
   facts.hostname = std::move(hostname);
   auto status = caller.start(rpc::kStatus, {}, kStatusTimeout);
@@ -135,10 +135,10 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, Caller&
 
 }  // namespace
 
-void add_overview_route(BlockingRoutes& routes, std::string (*own_hostname)()) {
-  routes.add(rpc::kGetOverview, [own_hostname](const auto&, Caller& caller) {
+void add_overview_route(api::BlockingRoutes& routes, std::string (*own_hostname)()) {
+  routes.add(rpc::kGetOverview, [own_hostname](const auto&, api::Caller& caller) {
     return get_overview(own_hostname(), caller);
   });
 }
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -5,7 +5,7 @@
 
 #include "model/quote.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 constexpr size_t kMaxArgumentName = 255;
@@ -84,4 +84,4 @@ Result<Destination> parse_destination(std::string_view text) {
   return out;
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

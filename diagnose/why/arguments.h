@@ -9,7 +9,7 @@
 #include "base/types/ip.h"
 #include "base/types/result.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // [KIND/]NAME[@NODE], or an address.
 struct Reference {
@@ -32,4 +32,4 @@ struct Destination : Reference {
 Result<Reference> parse_source(std::string_view text);
 Result<Destination> parse_destination(std::string_view text);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

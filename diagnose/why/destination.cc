@@ -6,7 +6,7 @@
 #include "diagnose/why/targets.h"
 #include "model/container/project.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 // A shorter name such as "db" is not meant as the beginning of an ID.
@@ -332,4 +332,4 @@ std::optional<Hop> known_elsewhere(const Directory& directory, const Party& sour
   return unreachable_address(source, parties.front(), name_or_address);
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

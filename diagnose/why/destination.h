@@ -7,7 +7,7 @@
 
 #include "diagnose/why/party.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 struct Resolution {
   Report report;                       // the hop "dns", or the hops up to the cause
@@ -22,4 +22,4 @@ Result<Resolution> resolve_destination(const Directory& directory, const Located
 std::optional<Hop> known_elsewhere(const Directory& directory, const Party& source,
                                    const std::string& name_or_address);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -7,7 +7,7 @@
 #include "model/quote.h"
 #include "model/services.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 // During an election, calls wait for a leader. The probes need the rest of the three seconds.
@@ -21,7 +21,7 @@ const typename Items::value_type* first_match(const Items& items, Matches matche
 
 }  // namespace
 
-Result<Directory> Directory::load(const Caller& caller) {
+Result<Directory> Directory::load(const api::Caller& caller) {
   Directory out(caller);
   agent::TracePublishedPortRequest request;
   request.set_part(agent::TracePublishedPortRequest::CATALOG);
@@ -190,4 +190,4 @@ std::vector<control::ListedTask> Directory::tasks_of(const Catalog::Service& ser
   return out;
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -14,7 +14,7 @@
 #include "proto/agent_ingress.pb.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 using agent::Catalog;
 
@@ -27,7 +27,7 @@ inline constexpr std::chrono::milliseconds kSourceTimeout{6000};
 
 class Directory {
  public:
-  static Result<Directory> load(const Caller& caller);
+  static Result<Directory> load(const api::Caller& caller);
 
   const Catalog& catalog() const { return catalog_; }
   const std::vector<common::Endpoint>& endpoints() const { return endpoints_; }
@@ -65,21 +65,22 @@ class Directory {
   std::vector<control::ListedTask> tasks_of(const Catalog::Service& service) const;
 
   template <typename Request, typename Response>
-  Pending<Response> ask(const std::string& node_id, const rpc::Method<Request, Response>& method,
-                        std::type_identity_t<Request> request, Duration timeout) const {
+  api::Pending<Response> ask(const std::string& node_id,
+                             const rpc::Method<Request, Response>& method,
+                             std::type_identity_t<Request> request, Duration timeout) const {
     const std::optional<Error> obstacle = obstacle_to(node_id);
     if (!obstacle) return caller().start_on(node_id, method, std::move(request), timeout);
-    Pending<Response> refused(rpc::Deadline::clock::now(), caller_.stopping());
+    api::Pending<Response> refused(rpc::Deadline::clock::now(), caller_.stopping());
     refused.receiver()(*obstacle);
     return refused;
   }
-  Caller caller() const { return caller_; }
+  api::Caller caller() const { return caller_; }
 
  private:
-  explicit Directory(Caller caller) : caller_(std::move(caller)) {}
+  explicit Directory(api::Caller caller) : caller_(std::move(caller)) {}
   std::optional<Error> obstacle_to(const std::string& node_id) const;
 
-  Caller caller_;
+  api::Caller caller_;
   Catalog catalog_;
   std::vector<common::Endpoint> endpoints_;
   std::map<std::string, std::string> down_;  // evidence, by node ID
@@ -87,4 +88,4 @@ class Directory {
   bool has_leader_ = false;
 };
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

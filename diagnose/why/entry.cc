@@ -7,7 +7,7 @@
 #include "diagnose/why/probe_window.h"
 #include "diagnose/why/targets.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 using agent::ProbeResult;
@@ -89,8 +89,8 @@ class EntryWalk {
     return directory_.ask(node_id_, rpc::kTracePublishedPort, request, kReadTimeout).get();
   }
 
-  std::optional<Pending<PortTrace>> connect(const std::string& from, const std::string& address,
-                                            bool wanted) const {
+  std::optional<api::Pending<PortTrace>> connect(const std::string& from,
+                                                 const std::string& address, bool wanted) const {
     if (!wanted || flow_.udp()) return std::nullopt;
     PortRequest request;
     request.set_part(PortRequest::CONNECT);
@@ -98,7 +98,7 @@ class EntryWalk {
     request.set_port(flow_.port());
     return directory_.ask(from, rpc::kTracePublishedPort, request, kProbeTimeout);
   }
-  static ProbeResult outcome(std::optional<Pending<PortTrace>>& pending) {
+  static ProbeResult outcome(std::optional<api::Pending<PortTrace>>& pending) {
     if (!pending) return {};
     const Result<PortTrace> answer = pending->get();
     return answer ? answer->connect() : ProbeResult();
@@ -416,4 +416,4 @@ Hop not_published(FindingText text) {
   return failed_hop(kPublishedHop, error_finding("port-not-published", std::move(text)));
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

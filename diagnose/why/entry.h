@@ -8,7 +8,7 @@
 #include "diagnose/verdict/why/report.h"
 #include "diagnose/why/directory.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 struct Entry {
   std::string node_id;
@@ -21,4 +21,4 @@ Result<Report> walk_entry(const Directory& directory, const std::optional<Ip>& c
 // Returns the failed hop "published port".
 Hop not_published(FindingText text);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

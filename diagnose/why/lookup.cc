@@ -8,7 +8,7 @@
 #include "model/quote.h"
 #include "model/services.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 using agent::Workload;
@@ -47,7 +47,7 @@ void search_nodes(const Directory& directory, const Reference& reference,
                   std::vector<Located>& out) {
   agent::DescribeWorkloadRequest request;
   *(reference.address ? request.mutable_address() : request.mutable_reference()) = reference.name;
-  std::vector<Pending<agent::DescribeWorkloadResponse>> answers;
+  std::vector<api::Pending<agent::DescribeWorkloadResponse>> answers;
   answers.reserve(nodes.size());
   for (const std::string& node : nodes) {
     answers.push_back(directory.ask(node, rpc::kDescribeWorkload, request, timeout));
@@ -158,7 +158,7 @@ Located from_endpoint(const Directory& directory, const common::Endpoint& endpoi
 
 std::vector<Located> locate_tasks(const Directory& directory,
                                   const std::vector<control::ListedTask>& tasks) {
-  std::vector<Pending<agent::DescribeWorkloadResponse>> answers;
+  std::vector<api::Pending<agent::DescribeWorkloadResponse>> answers;
   for (const control::ListedTask& task : tasks) {
     agent::DescribeWorkloadRequest request;
     request.set_task_id(task.task().id());
@@ -286,4 +286,4 @@ std::vector<std::string> near_names(const Directory& directory, const std::strin
   return {out.begin(), out.end()};
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

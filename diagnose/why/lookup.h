@@ -7,7 +7,7 @@
 #include "diagnose/why/arguments.h"
 #include "diagnose/why/directory.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 struct Located {
   std::string node_id;
@@ -45,4 +45,4 @@ std::vector<std::string> near_names(const Directory& directory, const std::strin
 bool is_near(std::string_view tried, std::string_view known);
 bool equal_names(std::string_view one, std::string_view other);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

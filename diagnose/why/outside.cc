@@ -9,7 +9,7 @@
 #include "model/port.h"
 #include "model/quote.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 // A published port of the destination.
@@ -88,7 +88,7 @@ class OutsideWalk {
     request.set_address(address);
     request.set_port(std::max<uint16_t>(destination_.port, 1));
     const std::vector<std::string> nodes = directory_.examinable_nodes();
-    std::vector<Pending<agent::TracePublishedPortResponse>> answers;
+    std::vector<api::Pending<agent::TracePublishedPortResponse>> answers;
     answers.reserve(nodes.size());
     for (const std::string& node : nodes) {
       answers.push_back(directory_.ask(node, rpc::kTracePublishedPort, request, kReadTimeout));
@@ -246,4 +246,4 @@ Result<Report> walk_from_outside(const Directory& directory, const std::optional
   return OutsideWalk(directory, client, destination).run();
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

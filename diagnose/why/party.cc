@@ -4,7 +4,7 @@
 
 #include "model/services.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 constexpr size_t kMaxTaskReasons = 5;
@@ -289,4 +289,4 @@ Hop unknown_name(const Directory& directory, const std::string& name,
   return failed_hop("dns", error_finding("unknown-name", std::move(text)));
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

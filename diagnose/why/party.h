@@ -9,7 +9,7 @@
 #include "diagnose/verdict/why/report.h"
 #include "diagnose/why/lookup.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 struct Membership {
   std::string id;
@@ -50,4 +50,4 @@ Hop no_healthy_task(const Directory& directory, const Catalog::Service& service)
 Hop unknown_name(const Directory& directory, const std::string& name,
                  std::vector<std::string> evidence);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <random>
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 bool knows_policy(const Directory& directory) {
   return directory.catalog().uses_policy() ||
@@ -26,7 +26,7 @@ ProbeWindow::~ProbeWindow() { send(0); }
 
 void ProbeWindow::send(uint32_t duration_ms) {
   probes_.set_duration_ms(duration_ms);
-  std::map<std::string, Pending<agent::IgnoreProbesResponse>> answers;
+  std::map<std::string, api::Pending<agent::IgnoreProbesResponse>> answers;
   for (const std::string& id : node_ids_) {
     answers.emplace(id, directory_.ask(id, rpc::kIgnoreProbes, probes_, kReadTimeout));
   }
@@ -44,4 +44,4 @@ void add_node_addresses(const Directory& directory, const std::string& node_id,
   probes.add_addresses(node->data_path_address());
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -8,7 +8,7 @@
 #include "diagnose/why/directory.h"
 #include "proto/agent_flows.pb.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // Reports whether a service, or a container that this node knows, has a policy.
 bool knows_policy(const Directory& directory);
@@ -34,4 +34,4 @@ class ProbeWindow {
 void add_node_addresses(const Directory& directory, const std::string& node_id,
                         agent::IgnoreProbesRequest& probes);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -6,7 +6,7 @@
 #include "diagnose/why/waves.h"
 #include "model/quote.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 Result<Report> from_workload(const Directory& directory, const Located& source,
@@ -108,7 +108,7 @@ void make_sentence(const Directory& directory, std::string& text) {
   if (!text.empty() && !text.ends_with('.') && !text.ends_with('?')) text += '.';
 }
 
-Result<Report> explain_path(const diagnose::ExplainPathRequest& request, Caller& caller) {
+Result<Report> explain_path(const diagnose::ExplainPathRequest& request, api::Caller& caller) {
   const Reference source = SHOAL_TRY(parse_source(request.source()));
   const Destination destination = SHOAL_TRY(parse_destination(request.destination()));
   const Directory directory = SHOAL_TRY(Directory::load(caller));
@@ -125,10 +125,12 @@ Result<Report> explain_path(const diagnose::ExplainPathRequest& request, Caller&
 }
 
 }  // namespace
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why
 
-namespace shoal::api {
+namespace shoal::diagnose {
 
-void add_why_route(BlockingRoutes& routes) { routes.add(rpc::kExplainPath, &why::explain_path); }
+void add_why_route(api::BlockingRoutes& routes) {
+  routes.add(rpc::kExplainPath, &why::explain_path);
+}
 
-}  // namespace shoal::api
+}  // namespace shoal::diagnose

@@ -6,7 +6,7 @@
 #include "diagnose/doctor/port_probe.h"
 #include "diagnose/why/party.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 uint64_t growth(uint64_t before, uint64_t after) { return after > before ? after - before : 0; }
@@ -55,7 +55,7 @@ std::vector<std::string> choose_backends(const Directory& directory,
 
 doctor::LinkReport examine_link(const Directory& directory, const std::string& one,
                                 const std::string& other) {
-  Caller caller = directory.caller();
+  api::Caller caller = directory.caller();
   return probe_link(caller, {one, directory.hostname(one)}, {other, directory.hostname(other)},
                     directory.has_leader() && directory.down_evidence(other).empty());
 }
@@ -131,7 +131,7 @@ void Targets::probe_control_ports() {
 }
 
 void Targets::describe() {
-  std::vector<Pending<agent::DescribeWorkloadResponse>> answers;
+  std::vector<api::Pending<agent::DescribeWorkloadResponse>> answers;
   for (size_t i = 0; i < legs_.size(); ++i) {
     agent::DescribeWorkloadRequest request;
     request.set_reference(ends_[i].endpoint_id);
@@ -164,7 +164,7 @@ void Targets::describe() {
 
 std::map<size_t, Result<agent::TraceTargetResponse>> Targets::trace(
     const std::vector<size_t>& wanted) const {
-  std::map<size_t, Pending<agent::TraceTargetResponse>> pending;
+  std::map<size_t, api::Pending<agent::TraceTargetResponse>> pending;
   for (const size_t i : wanted) {
     const std::optional<Located>& located = ends_[i].workload;
     if (!located) continue;
@@ -240,4 +240,4 @@ void Targets::add_paths() {
   }
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -9,7 +9,7 @@
 #include "diagnose/verdict/why/verdict.h"
 #include "diagnose/why/lookup.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // These bound the calls of one run, so that no node gets more than it accepts at a time.
 inline constexpr size_t kMaxBackends = 12;
@@ -64,7 +64,7 @@ class Targets {
   const std::string from_node_;
   std::vector<Leg> legs_;
   std::vector<End> ends_;
-  std::optional<Pending<agent::CheckPathsResponse>> paths_;
+  std::optional<api::Pending<agent::CheckPathsResponse>> paths_;
 };
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

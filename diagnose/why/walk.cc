@@ -7,7 +7,7 @@
 #include "diagnose/why/probe_window.h"
 #include "diagnose/why/targets.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 using agent::DestinationTrace;
@@ -57,7 +57,8 @@ class Walk {
   }
 
  private:
-  Pending<TraceSourceResponse> trace(const std::vector<std::string>& addresses, bool probes) const {
+  api::Pending<TraceSourceResponse> trace(const std::vector<std::string>& addresses,
+                                          bool probes) const {
     agent::TraceSourceRequest request;
     request.set_handle(source_.workload.handle());
     request.set_skip_probes(!probes);
@@ -151,7 +152,7 @@ class Walk {
     if (connects_to_vip) probed.push_back(vip_);
     std::optional<ProbeWindow> window;
     if (source_.workload.has_policy() || knows_policy(directory_)) open_window(window);
-    Pending<TraceSourceResponse> pending = trace(probed, true);
+    api::Pending<TraceSourceResponse> pending = trace(probed, true);
 
     const Membership* const network = membership(addresses_.front());
     Targets targets(directory_, source_.node_id);
@@ -261,4 +262,4 @@ Result<Report> walk_from_workload(const Directory& directory, const Located& sou
   return Walk(directory, source, destination).run();
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -6,7 +6,7 @@
 #include "diagnose/verdict/why/report.h"
 #include "diagnose/why/lookup.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // These set the hops, the cause and the destination of the report.
 Result<Report> walk_from_workload(const Directory& directory, const Located& source,
@@ -15,4 +15,4 @@ Result<Report> walk_from_workload(const Directory& directory, const Located& sou
 Result<Report> walk_from_outside(const Directory& directory, const std::optional<Ip>& client,
                                  const Destination& destination);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -9,7 +9,7 @@
 
 #include "diagnose/why/targets.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // Returns the report of the first node that fails, or else of the first node. One line for each
 // other node precedes its hops. `hostnames` must not be empty. `walk` runs on several threads.
@@ -53,4 +53,4 @@ inline Result<Report> walk_each_node(const std::string& hop_name,
   return out;
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -7,7 +7,7 @@
 #include "diagnose/why/arguments.h"
 #include "diagnose/why/party.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 using agent::Path;
@@ -312,4 +312,4 @@ TEST_F(WhyVerdict, OneBadBackendFailsTheService) {
 }
 
 }  // namespace
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

@@ -129,7 +129,8 @@ const HostNetwork& HostWatch::network(const Identity& identity) {
   remotes.push_back(identity.advertise);
   remotes.push_back({identity.data_path, identity.advertise.port});
   for (const HostPort& remote : remotes) {
-    if (const Result<Ip> source = address_towards(remote)) network_.sources.push_back(*source);
+    if (const Result<Ip> source = diagnose::address_towards(remote))
+      network_.sources.push_back(*source);
   }
   return network_;
 }

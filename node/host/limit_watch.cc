@@ -68,7 +68,7 @@ T read_struct(const nlattr* attribute) {
 // Unlike /proc, netlink shows these tables in every network namespace. The dump begins with the
 // table, and goes on with the settings of each link. Its cost grows with the square of the links,
 // so only the first message is read. Returns nothing if the kernel lacks the family.
-Result<std::optional<NeighborTable>> read_neighbor_table(Family family) {
+Result<std::optional<diagnose::NeighborTable>> read_neighbor_table(Family family) {
   const std::string action = "read the neighbor table";
   const UniqueFd fd(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
   if (!fd.valid()) return vxlan::errno_error(errno, action);
@@ -81,12 +81,12 @@ Result<std::optional<NeighborTable>> read_neighbor_table(Family family) {
   const ssize_t size = recv(fd.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
   if (size < 0) return vxlan::errno_error(errno, action);
   const auto* const first = reinterpret_cast<const nlmsghdr*>(buffer.data());
-  std::optional<NeighborTable> table;
+  std::optional<diagnose::NeighborTable> table;
   if (!nlmsg_ok(first, static_cast<int>(size)) || first->nlmsg_type != RTM_NEWNEIGHTBL)
     return table;
   const auto attributes = vxlan::Attributes::of<ndtmsg>(first);
   if (const auto limit = attributes.number<uint32_t>(NDTA_THRESH3)) {
-    table = NeighborTable{
+    table = diagnose::NeighborTable{
         .entries = read_struct<ndt_config>(attributes.find(NDTA_CONFIG)).ndtc_entries,
         .limit = *limit,
         .overflows = read_struct<ndt_stats>(attributes.find(NDTA_STATS)).ndts_table_fulls};
@@ -98,7 +98,8 @@ std::optional<HealthWarning> check_daemon_files(bool warned) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return std::nullopt;
   const auto check = [&](uint64_t open) {
-    return check_usage(KernelResource::kDaemonFiles, open, limit.rlim_cur, warned);
+    return diagnose::check_usage(diagnose::KernelResource::kDaemonFiles, open, limit.rlim_cur,
+                                 warned);
   };
   // Since Linux 6.2, the size of this directory is the number of open descriptors.
   if (struct stat status{}; stat("/proc/self/fd", &status) == 0 && status.st_size > 0) {
@@ -119,11 +120,11 @@ std::optional<HealthWarning> check_daemon_files(bool warned) {
 
 }  // namespace
 
-LimitWatch::LimitWatch(AgentSettings settings) : settings_(std::move(settings)) {
+LimitWatch::LimitWatch(diagnose::AgentSettings settings) : settings_(std::move(settings)) {
   // Only the initial network namespace has this sysctl.
   if (read_proc_number("sys/net/ipv4/neigh/default/gc_thresh3")) {
     const int64_t memory = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
-    pending_ = sysctl_minimums(static_cast<uint64_t>(std::max<int64_t>(memory, 0)));
+    pending_ = diagnose::sysctl_minimums(static_cast<uint64_t>(std::max<int64_t>(memory, 0)));
     raise_pending();
   } else {
     neighbor_checks_apart_ = kNeighborChecksApart;
@@ -153,28 +154,29 @@ void LimitWatch::run(const std::stop_token& stop) {
 }
 
 std::vector<HealthWarning> LimitWatch::check_counted_resources() {
-  const std::set<KernelResource> before = std::exchange(scarce_, {});
+  const std::set<diagnose::KernelResource> before = std::exchange(scarce_, {});
   std::vector<HealthWarning> out;
-  const auto note = [&](KernelResource resource, std::optional<HealthWarning> warning) {
+  const auto note = [&](diagnose::KernelResource resource, std::optional<HealthWarning> warning) {
     if (!warning) return;
     scarce_.insert(resource);
     out.push_back(std::move(*warning));
   };
-  const auto check = [&](KernelResource resource, uint64_t used, uint64_t limit) {
-    note(resource, check_usage(resource, used, limit, before.contains(resource)));
+  const auto check = [&](diagnose::KernelResource resource, uint64_t used, uint64_t limit) {
+    note(resource, diagnose::check_usage(resource, used, limit, before.contains(resource)));
   };
-  const auto check_sysctls = [&](KernelResource resource, const char* used, const char* limit) {
+  const auto check_sysctls = [&](diagnose::KernelResource resource, const char* used,
+                                 const char* limit) {
     check(resource, read_sysctl_or_zero(used), read_sysctl_or_zero(limit));
   };
-  check_sysctls(KernelResource::kConntrack, "net/netfilter/nf_conntrack_count",
+  check_sysctls(diagnose::KernelResource::kConntrack, "net/netfilter/nf_conntrack_count",
                 "net/netfilter/nf_conntrack_max");
-  check_sysctls(KernelResource::kHostFiles, "fs/file-nr", "fs/file-max");
-  check_sysctls(KernelResource::kTerminals, "kernel/pty/nr", "kernel/pty/max");
+  check_sysctls(diagnose::KernelResource::kHostFiles, "fs/file-nr", "fs/file-max");
+  check_sysctls(diagnose::KernelResource::kTerminals, "kernel/pty/nr", "kernel/pty/max");
   // The fourth field of loadavg is RUNNABLE/ALL.
-  check(KernelResource::kThreads, read_proc_number("loadavg", "/").value_or(0),
+  check(diagnose::KernelResource::kThreads, read_proc_number("loadavg", "/").value_or(0),
         std::min(read_sysctl_or_zero("kernel/pid_max"), read_sysctl_or_zero("kernel/threads-max")));
-  note(KernelResource::kDaemonFiles,
-       check_daemon_files(before.contains(KernelResource::kDaemonFiles)));
+  note(diagnose::KernelResource::kDaemonFiles,
+       check_daemon_files(before.contains(diagnose::KernelResource::kDaemonFiles)));
   return out;
 }
 
@@ -182,15 +184,16 @@ void LimitWatch::check_disks(uint64_t check, std::vector<HealthWarning>& warning
   // The first check comes while the daemon starts, and must not compete with that.
   if (runtime_root_.empty() && check % kRootQueriesApart == 1) {
     const auto deadline = std::chrono::steady_clock::now() + kRootQueryTime;
-    runtime_root_ = host_check::examine_runtime(settings_, "", deadline).root;
+    runtime_root_ = diagnose::host_check::examine_runtime(settings_, "", deadline).root;
   }
-  for (HealthWarning& warning : disks_.check(host_check::examine_disks(settings_, runtime_root_))) {
+  for (HealthWarning& warning :
+       disks_.check(diagnose::host_check::examine_disks(settings_, runtime_root_))) {
     warnings.push_back(std::move(warning));
   }
 }
 
 void LimitWatch::raise_pending() {
-  std::erase_if(pending_, [](const SysctlMinimum& minimum) {
+  std::erase_if(pending_, [](const diagnose::SysctlMinimum& minimum) {
     const std::optional<uint64_t> current = read_proc_number("sys/" + minimum.key);
     if (!current) return false;
     if (*current >= minimum.value) return true;
@@ -210,14 +213,14 @@ void LimitWatch::raise_pending() {
 
 void LimitWatch::check_neighbors(std::vector<HealthWarning>& warnings) {
   for (const Family family : {Family::kV4, Family::kV6}) {
-    const Result<std::optional<NeighborTable>> read = read_neighbor_table(family);
+    const Result<std::optional<diagnose::NeighborTable>> read = read_neighbor_table(family);
     if (!read) {
       return log::debug(kLimitLog, "cannot read the neighbor tables error={}",
                         read.error().message);
     }
-    const std::optional<NeighborTable>& table = *read;
+    const std::optional<diagnose::NeighborTable>& table = *read;
     if (!table) continue;
-    NeighborCheck& check = family == Family::kV4 ? arp_ : nd_;
+    diagnose::NeighborCheck& check = family == Family::kV4 ? arp_ : nd_;
     if (auto warning = check.check(*table, SystemClock().now())) {
       warnings.push_back(std::move(*warning));
     }

@@ -22,7 +22,7 @@ namespace shoal::node {
 class LimitWatch {
  public:
   // Only the directories and containerd's socket matter in `settings`.
-  explicit LimitWatch(AgentSettings settings);
+  explicit LimitWatch(diagnose::AgentSettings settings);
 
  private:
   void run(const std::stop_token& stop);
@@ -31,15 +31,15 @@ class LimitWatch {
   void check_disks(uint64_t check, std::vector<HealthWarning>& warnings);
   void check_neighbors(std::vector<HealthWarning>& warnings);
 
-  const AgentSettings settings_;
+  const diagnose::AgentSettings settings_;
   std::string runtime_root_;  // empty until containerd has named it
-  host_check::DiskCheck disks_;
-  std::set<KernelResource> scarce_;  // in the previous check
+  diagnose::host_check::DiskCheck disks_;
+  std::set<diagnose::KernelResource> scarce_;  // in the previous check
   // A sysctl of a module stays here until the module is loaded.
-  std::vector<SysctlMinimum> pending_;
+  std::vector<diagnose::SysctlMinimum> pending_;
   uint64_t neighbor_checks_apart_ = 1;
-  NeighborCheck arp_{Family::kV4};
-  NeighborCheck nd_{Family::kV6};
+  diagnose::NeighborCheck arp_{Family::kV4};
+  diagnose::NeighborCheck nd_{Family::kV6};
   health::Source health_;
   std::jthread thread_;  // last, because it uses the other members
 };

@@ -25,7 +25,8 @@ bool is_transient(const Error& error) {
          error.code == ErrorClass::kResourceExhausted;
 }
 
-std::optional<HealthWarning> diagnose_roots(const ManagerProbe& probe, const Identity& identity) {
+std::optional<HealthWarning> diagnose_roots(const diagnose::ManagerProbe& probe,
+                                            const Identity& identity) {
   const auto shown = manager::read_certificate(probe.certificate);
   if (!shown || shown->claims.cluster != identity.cluster ||
       identity.root_certificate.find(probe.root_certificate) != std::string::npos ||
@@ -204,8 +205,8 @@ void CertificateKeeper::probe_managers(const View& view) {
   for (const auto& [address, warning] : manager_warnings_) targets.insert(address);
   for (const HostPort& address : targets) {
     std::optional<HealthWarning> warning;
-    if (const Result<ManagerProbe> probe = probe_manager(address, stop_)) {
-      warning = diagnose_manager(*probe, view.identity.certificate, clock_.wall());
+    if (const Result<diagnose::ManagerProbe> probe = probe_manager(address, stop_)) {
+      warning = diagnose::diagnose_manager(*probe, view.identity.certificate, clock_.wall());
       if (!warning) warning = diagnose_roots(*probe, view.identity);
     }
     const auto known = manager_warnings_.find(address);

@@ -82,7 +82,7 @@ class CertificateKeeper {
 
   // These belong to the thread.
   Renewal renewal_;
-  OwnDates own_dates_;
+  diagnose::OwnDates own_dates_;
   std::optional<Duration> clock_offset_;  // between the wall clock and the monotonic clock
   bool ran_manager_ = false;
   bool probe_all_ = false;

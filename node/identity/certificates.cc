@@ -97,15 +97,15 @@ Error connection_error(const grpc::Status& status) {
                                                         : unavailable(text);
 }
 
-Result<ManagerProbe> first_contact(const std::vector<HostPort>& remotes, Clock& clock,
-                                   const std::stop_token& stop) {
+Result<diagnose::ManagerProbe> first_contact(const std::vector<HostPort>& remotes, Clock& clock,
+                                             const std::stop_token& stop) {
   if (remotes.empty()) return invalid_argument("missing manager address: expected HOST:PORT");
   const Instant deadline = clock.now() + kFirstContactTimeout;
   std::map<HostPort, Error> failures;
   std::vector<HostPort> left = remotes;
   for (Backoff backoff = kCaRetry;; pause(backoff.next(), stop)) {
     for (const HostPort& remote : std::exchange(left, {})) {
-      Result<ManagerProbe> probe = probe_manager(remote, stop);
+      Result<diagnose::ManagerProbe> probe = probe_manager(remote, stop);
       if (probe) return probe;
       if (stop.stop_requested()) return stopping();
       if (probe.error().code == ErrorClass::kDeadlineExceeded) left.push_back(remote);
@@ -123,11 +123,11 @@ Result<ManagerProbe> first_contact(const std::vector<HostPort>& remotes, Clock& 
 }
 
 // Refuses a join that TLS would fail, before the managers create a node for it.
-Status check_clock(const ManagerProbe& probe, WallTime now) {
+Status check_clock(const diagnose::ManagerProbe& probe, WallTime now) {
   const Status root = manager::check_dates(probe.root_certificate, "the root CA certificate", now);
   const bool behind = probe.now && *probe.now > now + manager::kMaxClockSkew;
   if (root && !behind && manager::check_dates(probe.certificate, "", now)) return ok_status();
-  if (const auto warning = diagnose_manager(probe, "", now)) {
+  if (const auto warning = diagnose::diagnose_manager(probe, "", now)) {
     return unauthenticated(warning->text());
   }
   return root;
@@ -135,7 +135,7 @@ Status check_clock(const ManagerProbe& probe, WallTime now) {
 
 }  // namespace
 
-Result<ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop) {
+Result<diagnose::ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop) {
   const auto stub = ca::Ca::NewStub(manager::unverified_channel(address.str()));
   grpc::ClientContext context;
   set_deadline(context);
@@ -143,8 +143,8 @@ Result<ManagerProbe> probe_manager(const HostPort& address, const std::stop_toke
   ca::GetRootCertificateResponse response;
   const grpc::Status status = stub->GetRootCertificate(&context, {}, &response);
   if (!status.ok()) return connection_error(status);
-  ManagerProbe out{address, manager::peer_certificate(context.auth_context()),
-                   response.root_certificate(), std::nullopt};
+  diagnose::ManagerProbe out{address, manager::peer_certificate(context.auth_context()),
+                             response.root_certificate(), std::nullopt};
   if (response.now() != 0) out.now = WallTime{response.now()};
   return out;
 }
@@ -164,7 +164,7 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
                                    Clock& clock, const std::stop_token& stop) {
   const manager::JoinToken parsed = SHOAL_TRY(manager::parse_token(token));
   Issued out;
-  const ManagerProbe probe = SHOAL_TRY(first_contact(remotes, clock, stop));
+  const diagnose::ManagerProbe probe = SHOAL_TRY(first_contact(remotes, clock, stop));
   if (!manager::token_names_root(parsed, probe.root_certificate)) {
     return unauthenticated("the manager at " + probe.address.str() +
                            " does not match the join token: the token is for another cluster, the "

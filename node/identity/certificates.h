@@ -63,6 +63,6 @@ Result<Renewed> recover_certificate(const manager::KeyPair& current, const std::
 
 // Fails with kDeadlineExceeded if another attempt may succeed, and otherwise with kUnavailable. The
 // message is a short reason, such as "connection refused".
-Result<ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop);
+Result<diagnose::ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop);
 
 }  // namespace shoal::node

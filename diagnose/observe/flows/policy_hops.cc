@@ -6,10 +6,8 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/verdict/trace/policy_verdict.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
-
-using diagnose::Hop;
 
 constexpr uint32_t kDnsPort = 53;
 
@@ -18,7 +16,7 @@ policy::Target policy_target(uint32_t port, bool udp) {
   return {udp ? flows::kUdp : flows::kTcp, static_cast<uint16_t>(port)};
 }
 
-worker::PolicyParty policy_party(const worker::WorkloadPolicy& policy) {
+PolicyParty policy_party(const worker::WorkloadPolicy& policy) {
   return {policy.service, policy.name, policy.stack};
 }
 
@@ -34,12 +32,11 @@ worker::WorkloadPolicyPtr policy_of_endpoint(const RunningParts& parts, const En
 }
 
 // Neighbors on an overlay or on a bridge are not subject to shoal.allow.out, but the host is.
-const worker::TracedEndpoint* endpoint_to_host(const RunningParts& parts,
-                                               const worker::TraceSubject& source,
-                                               const agent::DestinationTrace& trace,
-                                               const Ip& destination) {
+const TracedEndpoint* endpoint_to_host(const RunningParts& parts, const TraceSubject& source,
+                                       const agent::DestinationTrace& trace,
+                                       const Ip& destination) {
   const NetworkId id(trace.network_id());
-  const auto endpoint = std::ranges::find(source.endpoints, id, &worker::TracedEndpoint::network);
+  const auto endpoint = std::ranges::find(source.endpoints, id, &TracedEndpoint::network);
   const manager::Network* const network = parts.host->networks().book().network(id);
   if (endpoint == source.endpoints.end() || endpoint->driver != "bridge" || trace.vip())
     return nullptr;
@@ -52,12 +49,11 @@ const worker::TracedEndpoint* endpoint_to_host(const RunningParts& parts,
 
 }  // namespace
 
-void add_outbound_policy(const RunningParts& parts, const worker::TraceSubject& source,
+void add_outbound_policy(const RunningParts& parts, const TraceSubject& source,
                          const std::vector<Ip>& dns_servers, agent::DestinationTrace& trace) {
   const Result<Ip> destination = Ip::parse(trace.flow().address());
   if (parts.host == nullptr || !destination) return;
-  const worker::TracedEndpoint* const endpoint =
-      endpoint_to_host(parts, source, trace, *destination);
+  const TracedEndpoint* const endpoint = endpoint_to_host(parts, source, trace, *destination);
   if (endpoint == nullptr || endpoint->addresses.empty()) return;
   const worker::EdgeOwners owners = parts.host->networks().edge_owners();
   const auto owner = owners.workloads.find(endpoint->addresses.front().ip);
@@ -65,15 +61,15 @@ void add_outbound_policy(const RunningParts& parts, const worker::TraceSubject& 
   if (policy == nullptr || !policy->rules.out) return;
   const std::vector<Ip> nodes = node_addresses(parts);
   const auto judge = [&](uint32_t port) {
-    return worker::judge_outbound_policy(policy_party(*policy), policy->rules, *destination,
-                                         policy_target(port, trace.flow().udp()), nodes);
+    return judge_outbound_policy(policy_party(*policy), policy->rules, *destination,
+                                 policy_target(port, trace.flow().udp()), nodes);
   };
   trace.set_policy_drops_ping(judge(0).result() == Hop::FAILED);
   if (trace.flow().port() == kDnsPort && std::ranges::count(dns_servers, *destination) != 0) return;
   *trace.add_hops() = on_host(judge(trace.flow().port()), source.hostname);
 }
 
-void add_inbound_policy(const RunningParts& parts, const worker::TraceSubject& target,
+void add_inbound_policy(const RunningParts& parts, const TraceSubject& target,
                         const agent::TraceTargetRequest& request, agent::TraceTargetResponse& out) {
   const Result<Ip> source = Ip::parse(request.source_address());
   if (parts.host == nullptr || parts.worker == nullptr || !source ||
@@ -89,14 +85,13 @@ void add_inbound_policy(const RunningParts& parts, const worker::TraceSubject& t
   const worker::WorkloadPolicyPtr policy = policy_of_endpoint(parts, endpoint->id);
   if (policy == nullptr || !policy->rules.in) return;
   worker::PolicyResolver& policies = parts.worker->worker().policies();
-  std::optional<worker::PolicyParty> client;
+  std::optional<PolicyParty> client;
   if (const auto peer = policies.peer(endpoint->network, *source); peer && !peer->removed) {
     client = {peer->identity->service, end_of(*peer).name, peer->stack};
   }
   const auto judge = [&](uint32_t port) {
-    return worker::judge_inbound_policy(policy_party(*policy), policy->rules,
-                                        policies.service_index(), client,
-                                        policy_target(port, request.flow().udp()));
+    return judge_inbound_policy(policy_party(*policy), policy->rules, policies.service_index(),
+                                client, policy_target(port, request.flow().udp()));
   };
   out.set_policy_drops_ping(judge(0).result() == Hop::FAILED);
   // The policy comes before everything in the target's namespace.
@@ -124,10 +119,9 @@ void add_published_policy(const RunningParts& parts,
   Hop& hop = *out.mutable_policy();
   if (!policy->rules.published) return;
   const Result<Ip> client = Ip::parse(request.client_address());
-  hop = on_host(
-      worker::judge_published_policy(policy_party(*policy), policy->rules,
-                                     client ? std::optional(*client) : std::nullopt, target),
-      read_hostname());
+  hop = on_host(judge_published_policy(policy_party(*policy), policy->rules,
+                                       client ? std::optional(*client) : std::nullopt, target),
+                read_hostname());
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

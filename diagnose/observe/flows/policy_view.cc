@@ -4,7 +4,7 @@
 
 #include "vxlan/model/model.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using agent::Flow;
@@ -111,4 +111,4 @@ RecordedWorkloads recorded_workloads(const RunningParts& parts) {
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -11,7 +11,7 @@
 #include "worker/host/local/edge_flows.h"
 #include "worker/policy/policy_resolver.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 // Reports whether a service, or an endpoint on this host, has a policy.
 bool uses_policy(const RunningParts& parts);
@@ -44,4 +44,4 @@ struct RecordedWorkloads {
 };
 RecordedWorkloads recorded_workloads(const RunningParts& parts);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

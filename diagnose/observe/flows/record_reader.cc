@@ -6,7 +6,7 @@
 #include "vxlan/model/model.h"
 #include "worker/kernel/namespace_check.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using agent::Flow;
@@ -199,4 +199,4 @@ NewRecords RecordReader::read() {
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

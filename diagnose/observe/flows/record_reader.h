@@ -12,7 +12,7 @@
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/flows/policy_view.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct NewRecords {
   std::map<flows::End, flows::Subject> subjects;
@@ -58,4 +58,4 @@ class RecordReader {
   std::vector<Inbound> unnamed_;
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

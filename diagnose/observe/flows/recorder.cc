@@ -8,7 +8,7 @@
 #include "diagnose/observe/host.h"
 #include "vxlan/filter/edge_table.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 constexpr Duration kReadInterval = std::chrono::seconds(2);
@@ -189,4 +189,4 @@ void add_flow_routes(api::BlockingRoutes& routes, const AgentContext& node,
              });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

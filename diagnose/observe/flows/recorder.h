@@ -17,7 +17,7 @@
 #include "diagnose/observe/agent.h"
 #include "diagnose/verdict/flows/flow_book.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 class RecordReader;
 
@@ -76,4 +76,4 @@ class FlowRecorder {
 
 void add_flow_routes(api::BlockingRoutes& routes, const AgentContext& node, FlowRecorder& recorder);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

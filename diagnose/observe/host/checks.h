@@ -10,7 +10,7 @@
 #include "diagnose/observe/host/probes.h"
 #include "vxlan/filter/foreign_advice.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 struct ManagerTarget {
   std::string address;   // HOST[:PORT]
@@ -77,4 +77,4 @@ struct NextHop {
 std::optional<NextHop> next_hop(const Ip& destination);
 bool is_unresolved(const NextHop& hop);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

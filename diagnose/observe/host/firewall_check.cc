@@ -11,7 +11,7 @@
 #include "worker/host/local/book.h"
 #include "worker/host/local/predefined.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 using vxlan::FirewallQuery;
@@ -223,4 +223,4 @@ void find_local_rule(const Ip& source, const Ip& destination, PortFacts& port) {
   }
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -7,7 +7,7 @@
 #include "diagnose/observe/live_swarm.h"
 #include "vxlan/crypt/node_tunnel.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 // A connection may open only with the second SYN, and the handshake must still have its chance.
@@ -115,4 +115,4 @@ Outcome check_manager(const NodeView& view, const ManagerTarget& target, const A
   return has_error(second) ? out : second;
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

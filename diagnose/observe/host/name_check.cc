@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 // Each distinct client costs one pass over the names of its networks, on the strand.
@@ -48,4 +48,4 @@ Outcome check_ambiguous_names(worker::Sandboxes& sandboxes) {
   return judge_names(ambiguous);
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -5,9 +5,9 @@
 #include "diagnose/verdict/host/verdicts.h"
 #include "worker/sandbox/sandboxes.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 // Must run on the strand.
 Outcome check_ambiguous_names(worker::Sandboxes& sandboxes);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

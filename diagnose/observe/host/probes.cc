@@ -21,7 +21,7 @@
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 // An ICMP error takes one round trip.
@@ -331,4 +331,4 @@ UpstreamFacts probe_upstream(const worker::dns::UpstreamAddress& upstream, Momen
   return out;
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

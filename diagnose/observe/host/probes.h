@@ -9,7 +9,7 @@
 #include "diagnose/verdict/host/manager_verdict.h"
 #include "worker/dns/policy/upstream_address.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 using Moment = std::chrono::steady_clock::time_point;
 
@@ -27,4 +27,4 @@ EchoFacts probe_path_mtu(const Ip& address, Moment deadline);
 // Any answer counts, even a refusal. No query needs a server beyond the upstream.
 UpstreamFacts probe_upstream(const worker::dns::UpstreamAddress& upstream, Moment deadline);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -16,7 +16,7 @@
 #include "vxlan/netlink/dump.h"
 #include "worker/dns/policy/resolv_conf.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 // shoald creates a bridge a moment before it enables forwarding.
@@ -103,7 +103,7 @@ std::vector<std::string> disabled_forwarding(const NodeView& view) {
 std::optional<NextHop> next_hop(const Ip& destination) {
   Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here();
   if (!socket) return std::nullopt;
-  const Result<worker::RouteAnswer> route = worker::look_up_route(*socket, {destination});
+  const Result<RouteAnswer> route = look_up_route(*socket, {destination});
   std::array<char, IF_NAMESIZE> name{};
   if (!route || if_indextoname(static_cast<unsigned>(route->link), name.data()) == nullptr) {
     return std::nullopt;
@@ -171,4 +171,4 @@ Outcome check_upstreams(const NodeView& view, const AgentSettings& settings, Mom
   return judge_upstreams(view.host, facts, source, has_default_route);
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

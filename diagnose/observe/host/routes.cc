@@ -17,7 +17,7 @@
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/kernel/firewall_watch.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace host_check {
 namespace {
 
@@ -330,4 +330,4 @@ void add_host_check_routes(api::BlockingRoutes& routes, const AgentContext& node
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -12,7 +12,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace host_check {
 namespace {
 
@@ -69,4 +69,4 @@ void add_standalone_container_route(api::BlockingRoutes& routes) {
   routes.add(rpc::kListStandaloneContainers, serve);
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -20,7 +20,7 @@
 #include "worker/overlay/attach/data_path_port.h"
 #include "worker/runtime/containerd/containerd.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 constexpr size_t kMaxRemoteText = 256;
@@ -235,4 +235,4 @@ Outcome check_ports(const NodeView& view) {
   return judge_ports(view.host, survey.held(), view.member);
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -21,10 +21,9 @@
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/dump.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
-using diagnose::Hop;
 using vxlan::FirewallQuery;
 
 constexpr size_t kMaxReportedBackends = 1024;
@@ -100,7 +99,7 @@ std::string interface_name(uint32_t index) {
 
 // Returns 0 if there is no route.
 uint32_t interface_towards(vxlan::NetlinkSocket& routes, const Ip& address) {
-  const Result<worker::RouteAnswer> route = worker::look_up_route(routes, {address});
+  const Result<RouteAnswer> route = look_up_route(routes, {address});
   return route ? static_cast<uint32_t>(route->link) : 0;
 }
 
@@ -136,7 +135,7 @@ Hop inbound_forwarding_hop(const std::string& in, const std::string& out, Family
   if (!value->starts_with('0')) return diagnose::passed_hop("forwarding", in + " to " + out);
   const Result<std::string> global = read_file("/proc/sys/net/ipv4/ip_forward", 64);
   const bool everywhere = v4 && global && global->starts_with('0');
-  return worker::inbound_forwarding_disabled(hostname, in, key, everywhere);
+  return inbound_forwarding_disabled(hostname, in, key, everywhere);
 }
 
 // Returns the first packet of the connection and the reply to it. Without a backend, the packet is
@@ -219,8 +218,8 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
   for (const HostPort& backend : backends) {
     if (queries.size() < 2 * kMaxFirewallBackends) ask(backend);
   }
-  *out.add_hops() = worker::inbound_firewall_hop(queries, vxlan::find_firewall_drops(queries),
-                                                 flow.client, flow.to, hostname);
+  *out.add_hops() = inbound_firewall_hop(queries, vxlan::find_firewall_drops(queries), flow.client,
+                                         flow.to, hostname);
   for (Hop& hop : *out.mutable_hops()) hop.set_node(hostname);
   return ok_status();
 }
@@ -228,7 +227,7 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
 agent::ProbeResult connect_from_host(const HostPort& to) {
   agent::ProbeResult out;
   int error = 0;
-  worker::run_probes(std::array{worker::LiveProbe{to, 0, &out, false, &error}});
+  run_probes(std::array{LiveProbe{to, 0, &out, false, &error}});
   // An obstacle on this host, such as a missing route, says nothing about the port.
   const bool local = out.outcome() == agent::ProbeResult::BLOCKED ||
                      (out.outcome() == agent::ProbeResult::UNREACHABLE && error != EHOSTUNREACH &&
@@ -237,4 +236,4 @@ agent::ProbeResult connect_from_host(const HostPort& to) {
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -8,7 +8,7 @@
 #include "model/services.h"
 #include "proto/agent_ingress.pb.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct InboundFlow {
   std::optional<Ip> client;  // absent: any client
@@ -23,4 +23,4 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
 // Opens a TCP connection, and closes it without sending data.
 agent::ProbeResult connect_from_host(const HostPort& to);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

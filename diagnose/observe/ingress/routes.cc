@@ -8,7 +8,7 @@
 #include "diagnose/observe/ingress/port_rules.h"
 #include "worker/host/local/published.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using agent::Catalog;
@@ -146,4 +146,4 @@ void add_ingress_trace_routes(api::BlockingRoutes& routes, const AgentContext& n
              });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -6,7 +6,7 @@
 #include "base/version/version.h"
 #include "model/security/x509.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 void add_certificate(const std::string& certificate, Families& out) {
@@ -215,4 +215,4 @@ void add_traffic_metrics(const TrafficMeter& meter, Families& out) {
   out.set_folded("service_traffic", meter.services().folded);
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

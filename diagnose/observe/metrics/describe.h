@@ -9,11 +9,11 @@
 #include "diagnose/observe/metrics/traffic_meter.h"
 #include "worker/kernel/plane_stats.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 struct FlowTotals;
 }
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 void add_manager_metrics(manager::ManagerMetrics metrics, Families& out);
 
@@ -27,4 +27,4 @@ void add_flow_metrics(FlowTotals totals, Families& out);
 void add_reconcile_metrics(const worker::PlaneStats::Reconcilers& reconcilers, Families& out);
 void add_traffic_metrics(const TrafficMeter& meter, Families& out);
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

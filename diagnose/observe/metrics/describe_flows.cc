@@ -4,7 +4,7 @@
 #include "diagnose/observe/flows/recorder.h"
 #include "diagnose/observe/metrics/describe.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 void add_flow_metrics(FlowTotals totals, Families& out) {
   using agent::Flow;
@@ -31,4 +31,4 @@ void add_flow_metrics(FlowTotals totals, Families& out) {
   if (named > kMaxNamed) out.set_folded("policies", named - kMaxNamed);
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

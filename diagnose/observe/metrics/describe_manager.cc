@@ -3,7 +3,7 @@
 
 #include "diagnose/observe/metrics/describe.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 using manager::ClusterMetrics;
@@ -81,4 +81,4 @@ void add_manager_metrics(manager::ManagerMetrics metrics, Families& out) {
   add_services(cluster.services, out);
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -3,7 +3,7 @@
 
 #include "diagnose/observe/metrics/describe.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 void add_site_metrics(SiteFacts facts, Families& out) {
   using enum worker::TunnelRoute;
@@ -38,4 +38,4 @@ void add_site_metrics(SiteFacts facts, Families& out) {
   }
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -6,7 +6,7 @@
 #include "manager/manager.h"
 #include "model/nat.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 using ServicesByTask = std::map<std::string, std::string, std::less<>>;
@@ -86,4 +86,4 @@ NodeFacts gather_facts(const AgentContext& node, const worker::GuardDrops& drops
   return out;
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -16,12 +16,12 @@
 #include "worker/overlay/paths/path_status.h"
 #include "worker/overlay/reconcile/state.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 struct AgentContext;
 }
 #include "worker/overlay/reconcile/tunnel_path.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 struct SiteFacts {
   bool behind_nat = false;
@@ -69,4 +69,4 @@ struct NodeFacts {
 // Runs on the strand.
 NodeFacts gather_facts(const AgentContext& node, const worker::GuardDrops& drops);
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

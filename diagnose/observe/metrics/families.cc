@@ -2,7 +2,7 @@
 
 #include "base/codec/unicode.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 Family::Family(diagnose::GetMetricsResponse& out, diagnose::MetricFamily::Type type,
                const char* name, const char* help)
@@ -40,4 +40,4 @@ diagnose::GetMetricsResponse Families::finish() && {
   return out;
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -9,7 +9,7 @@
 
 #include "proto/metrics.pb.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 // A metric has series for at most this many networks, subnets, services or paths.
 inline constexpr size_t kMaxNamed = 100;
@@ -64,4 +64,4 @@ class Families {
   std::map<std::string, size_t> folded_;
 };
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

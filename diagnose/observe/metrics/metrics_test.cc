@@ -4,7 +4,7 @@
 #include "api/metrics/exposition.h"
 #include "diagnose/observe/metrics/describe.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 using testing::HasSubstr;
@@ -183,4 +183,4 @@ TEST(TrafficMeterTest, FoldsNamesBeyondTheCapUntilOneIsIdle) {
 }
 
 }  // namespace
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

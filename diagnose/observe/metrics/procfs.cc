@@ -14,7 +14,7 @@
 #include "worker/runtime/containerd/kernel_text.h"
 #include "worker/runtime/containerd/usage_reader.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 // The gateway endpoint on shoal_gwbridge has no record of its interface's name, which is this one.
@@ -102,4 +102,4 @@ void add_process_metrics(WallTime started, Families& out) {
   }
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

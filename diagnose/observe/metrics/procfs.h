@@ -8,7 +8,7 @@
 #include "diagnose/observe/metrics/families.h"
 #include "diagnose/observe/metrics/traffic_meter.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 // `started` is the daemon's start.
 std::vector<InterfaceSample> sample_interfaces(const NodeFacts& facts, WallTime started);
@@ -16,4 +16,4 @@ std::vector<InterfaceSample> sample_interfaces(const NodeFacts& facts, WallTime 
 // Adds the process_* metrics that all Prometheus clients export.
 void add_process_metrics(WallTime started, Families& out);
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -10,7 +10,7 @@
 #include "diagnose/observe/metrics/procfs.h"
 #include "worker/kernel/guard.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace metrics {
 namespace {
 
@@ -57,4 +57,4 @@ void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node,
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

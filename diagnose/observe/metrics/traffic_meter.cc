@@ -4,7 +4,7 @@
 
 #include "diagnose/observe/metrics/families.h"
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 namespace {
 
 using Growth = std::map<std::string, ByteCounts>;
@@ -75,4 +75,4 @@ void TrafficMeter::update(const std::vector<InterfaceSample>& samples,
   accumulate(services_, by_service, services);
 }
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

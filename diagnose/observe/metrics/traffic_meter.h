@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-namespace shoal::node::metrics {
+namespace shoal::diagnose::metrics {
 
 // The directions are those of the workload.
 struct ByteCounts {
@@ -52,4 +52,4 @@ class TrafficMeter {
   Totals services_;
 };
 
-}  // namespace shoal::node::metrics
+}  // namespace shoal::diagnose::metrics

@@ -7,7 +7,7 @@
 #include "proto/agent_paths.pb.h"
 #include "worker/overlay/paths/path_monitor.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using worker::PathStatus;
@@ -129,4 +129,4 @@ void add_path_routes(api::BlockingRoutes& routes, const AgentContext& node) {
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

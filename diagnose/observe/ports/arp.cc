@@ -14,7 +14,7 @@
 #include "diagnose/observe/kernel_lookups.h"
 #include "vxlan/netlink/dump.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 constexpr int kArpProbes = 2;
@@ -25,7 +25,7 @@ constexpr uint64_t kArpReplyHead = kArpRequestHead + 1;
 
 std::optional<vxlan::Link> arp_link_of(vxlan::NetlinkSocket& socket, const Ip& address) {
   if (!address.is_v4() || address.is_loopback()) return std::nullopt;
-  const Result<worker::RouteAnswer> route = worker::look_up_route(socket, {address});
+  const Result<RouteAnswer> route = look_up_route(socket, {address});
   if (!route || route->gateway) return std::nullopt;
   const Result<vxlan::Link> link = route->local ? vxlan::find_link_with_address(socket, address)
                                                 : vxlan::get_link(socket, route->link);
@@ -37,10 +37,10 @@ std::set<Mac> own_and_router_macs(vxlan::NetlinkSocket& socket,
   std::set<Mac> out;
   for (const vxlan::Link& link : links) out.insert(link.mac);
   // Only the default route covers this address of RFC 5737. Nothing is sent to it.
-  const Result<worker::RouteAnswer> route = worker::look_up_route(socket, {Ip::v4({192, 0, 2, 1})});
+  const Result<RouteAnswer> route = look_up_route(socket, {Ip::v4({192, 0, 2, 1})});
   const std::optional<Ip> gateway = route ? route->gateway : std::nullopt;
   if (!gateway) return out;
-  const auto router = worker::look_up_neighbor(socket, route->link, *gateway);
+  const auto router = look_up_neighbor(socket, route->link, *gateway);
   if (const std::optional<Mac> mac = router ? router->mac : std::nullopt) out.insert(*mac);
   return out;
 }
@@ -105,4 +105,4 @@ std::vector<AddressClaims> find_address_claims(const std::vector<Ip>& addresses)
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

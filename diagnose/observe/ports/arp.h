@@ -8,7 +8,7 @@
 
 #include "base/types/ip.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct AddressClaims {
   Ip address;
@@ -22,4 +22,4 @@ struct AddressClaims {
 // Returns one entry for each address, in their order.
 std::vector<AddressClaims> find_address_claims(const std::vector<Ip>& addresses);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -8,7 +8,7 @@
 #include "base/codec/bytes.h"
 #include "base/codec/probe_marker.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 inline constexpr size_t kUdpHeaderBytes = 8;
 
@@ -45,4 +45,4 @@ struct ProbeDatagram {
   }
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

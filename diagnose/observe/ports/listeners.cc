@@ -11,7 +11,7 @@
 #include "diagnose/observe/ports/datagram.h"
 #include "vxlan/netlink/errno_error.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 // Room for the probes of 50 nodes that all search for the size of an MTU black hole.
@@ -113,4 +113,4 @@ bool ProbeListeners::expire(Instant now) {
   return expiring_;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

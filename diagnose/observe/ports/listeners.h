@@ -16,7 +16,7 @@
 #include "base/types/time.h"
 #include "proto/agent_ports.pb.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 class ProbeListeners {
  public:
@@ -42,4 +42,4 @@ class ProbeListeners {
   bool expiring_ = false;
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -13,7 +13,7 @@
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/source_table.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using namespace std::chrono_literals;
@@ -280,4 +280,4 @@ void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node
              });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

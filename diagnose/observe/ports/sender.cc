@@ -17,7 +17,7 @@
 #include "diagnose/observe/ports/datagram.h"
 #include "vxlan/filter/foreign_check.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using agent::SentProbe;
@@ -297,4 +297,4 @@ Status find_dropping_rules(std::span<const PortProbe> probes) {
   return ok_status();
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

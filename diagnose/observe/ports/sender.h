@@ -15,7 +15,7 @@
 #include "base/types/time.h"
 #include "proto/agent_ports.pb.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct PortProbe {
   agent::ProbeKind kind = agent::CONTROL_TCP;
@@ -37,4 +37,4 @@ void send_probe_datagrams(const PortProbe& probe, uint64_t nonce, uint32_t sende
 void probe_connections(std::span<const PortProbe> probes, Duration timeout);
 Status find_dropping_rules(std::span<const PortProbe> probes);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 void FirewallHops::add(diagnose::Hop* hop, std::vector<FirewallCheck> checks) {
   hops_.emplace_back(hop, std::move(checks));
@@ -29,4 +29,4 @@ void FirewallHops::run(const TraceSubject& subject) {
   hops_.clear();
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

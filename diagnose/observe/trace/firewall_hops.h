@@ -8,7 +8,7 @@
 #include "vxlan/filter/foreign_check.h"
 #include "vxlan/netlink/namespace.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 class FirewallHops {
  public:
@@ -20,4 +20,4 @@ class FirewallHops {
   std::vector<std::pair<diagnose::Hop*, std::vector<FirewallCheck>>> hops_;
 };
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

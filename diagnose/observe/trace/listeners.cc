@@ -9,7 +9,7 @@
 
 #include "vxlan/netlink/socket.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::ListeningSocket;
@@ -61,4 +61,4 @@ Result<std::vector<ListeningSocket>> list_listeners(bool udp) {
   return out;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -7,9 +7,9 @@
 #include "base/types/result.h"
 #include "proto/agent_trace.pb.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // Lists the TCP or the UDP sockets of the calling thread's namespace, without Shoal's resolver.
 Result<std::vector<agent::ListeningSocket>> list_listeners(bool udp);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -13,7 +13,7 @@
 #include "vxlan/netlink/errno_error.h"
 #include "worker/dns/codec/build.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using LookupClock = std::chrono::steady_clock;
@@ -30,7 +30,7 @@ constexpr uint16_t kClassChaos = 3;
 // One query, on a connected socket of its own.
 class DnsQuestion {
  public:
-  DnsQuestion(ZonedIp server, const dns::Question& question)
+  DnsQuestion(ZonedIp server, const worker::dns::Question& question)
       : server_(std::move(server)), question_(question) {}
 
   Status open() {
@@ -47,9 +47,9 @@ class DnsQuestion {
 
   void send_query() {
     if (settled()) return;
-    std::array<uint8_t, dns::ReplyWriter::kMinReplyBuffer> packet{};
-    const dns::Query query{id_, dns::flag::kRd, true, question_};
-    const size_t size = dns::build_upstream_query(packet, query, id_, false);
+    std::array<uint8_t, worker::dns::ReplyWriter::kMinReplyBuffer> packet{};
+    const worker::dns::Query query{id_, worker::dns::flag::kRd, true, question_};
+    const size_t size = worker::dns::build_upstream_query(packet, query, id_, false);
     if (send(fd_.get(), packet.data(), size, 0) < 0) note_error(errno);
   }
 
@@ -58,13 +58,15 @@ class DnsQuestion {
     const ssize_t size = recv(fd_.get(), buffer.data(), buffer.size(), 0);
     if (size < 0) return note_error(errno);
     const ByteView packet(buffer.data(), static_cast<size_t>(size));
-    dns::Response response;
-    const dns::ResponseVerdict verdict = dns::parse_upstream_response(packet, response);
-    if (verdict == dns::ResponseVerdict::kMalformed || response.id != id_) return;
+    worker::dns::Response response;
+    const worker::dns::ResponseVerdict verdict =
+        worker::dns::parse_upstream_response(packet, response);
+    if (verdict == worker::dns::ResponseVerdict::kMalformed || response.id != id_) return;
     reply_ = {DnsReply::Kind::kAnswered, response.rcode};
-    for (const dns::Record& record : response.records) {
-      const bool is_address = record.type == dns::rr::kA || record.type == dns::rr::kAaaa;
-      if (record.section != dns::Section::kAnswer || !is_address) continue;
+    for (const worker::dns::Record& record : response.records) {
+      const bool is_address =
+          record.type == worker::dns::rr::kA || record.type == worker::dns::rr::kAaaa;
+      if (record.section != worker::dns::Section::kAnswer || !is_address) continue;
       const Result<Ip> address =
           Ip::from_bytes(packet.subspan(record.rdata_offset, record.end - record.rdata_offset));
       if (address) reply_.addresses.push_back(*address);
@@ -81,7 +83,7 @@ class DnsQuestion {
   }
 
   ZonedIp server_;
-  dns::Question question_;
+  worker::dns::Question question_;
   uint16_t id_ = static_cast<uint16_t>(std::random_device()());
   UniqueFd fd_;
   DnsReply reply_;
@@ -93,15 +95,16 @@ class NameLookups {
  public:
   NameLookups(NameEvidence& evidence, size_t servers) : evidence_(evidence), servers_(servers) {
     for (const NameEvidence::Lookup& lookup : evidence.lookups) {
-      for (const uint16_t type : {dns::rr::kA, dns::rr::kAaaa}) {
+      for (const uint16_t type : {worker::dns::rr::kA, worker::dns::rr::kAaaa}) {
         add(lookup.server, lookup.name, type);
       }
     }
-    questions_.emplace_back(embedded_resolver(), dns::Question{{}, dns::rr::kTxt, kClassChaos});
+    questions_.emplace_back(embedded_resolver(),
+                            worker::dns::Question{{}, worker::dns::rr::kTxt, kClassChaos});
     first_upstream_ = questions_.size();
     for (const NameEvidence::Upstream& upstream : evidence.upstreams) {
-      add(upstream.server, evidence.name, dns::rr::kA);
-      add(upstream.server, "", dns::rr::kNs);
+      add(upstream.server, evidence.name, worker::dns::rr::kA);
+      add(upstream.server, "", worker::dns::rr::kNs);
     }
   }
 
@@ -125,8 +128,8 @@ class NameLookups {
 
  private:
   void add(const ZonedIp& server, const std::string& name, uint16_t type) {
-    const dns::Name wire = dns::Name::from_text(name).value_or(dns::Name());
-    questions_.emplace_back(server, dns::Question{wire, type, dns::kClassIn});
+    const worker::dns::Name wire = worker::dns::Name::from_text(name).value_or(worker::dns::Name());
+    questions_.emplace_back(server, worker::dns::Question{wire, type, worker::dns::kClassIn});
   }
 
   Status open(size_t first, size_t end) {
@@ -221,7 +224,7 @@ void add_obstacles(const TraceSubject& subject, const vxlan::NamespaceFd& space,
 
 Result<agent::NameTrace> trace_name(const TraceSubject& subject, const vxlan::NamespaceFd& space,
                                     const NameSetup& setup, const std::string& name) {
-  if (!dns::Name::from_text(name)) {
+  if (!worker::dns::Name::from_text(name)) {
     return invalid_argument("invalid DNS name " + quote_input(name) +
                             ": expected labels of 1 to 63 characters");
   }
@@ -256,4 +259,4 @@ Result<agent::NameTrace> trace_name(const TraceSubject& subject, const vxlan::Na
   return judge_name(subject, evidence);
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -10,7 +10,7 @@
 #include "diagnose/verdict/trace/name_verdict.h"
 #include "vxlan/netlink/namespace.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 struct NameSetup {
   std::string resolv_conf;  // the contents of the workload's files
@@ -25,4 +25,4 @@ struct NameSetup {
 Result<agent::NameTrace> trace_name(const TraceSubject& subject, const vxlan::NamespaceFd& space,
                                     const NameSetup& setup, const std::string& name);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

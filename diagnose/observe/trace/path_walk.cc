@@ -15,7 +15,7 @@
 #include "vxlan/netlink/xfrm.h"
 #include "vxlan/plan/plan_handover.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using vxlan::SamplePacket;
@@ -406,4 +406,4 @@ void PathWalk::through_host(const TracedEndpoint& endpoint, const RouteAnswer& r
                                              ", so the destination needs a route back to it"));
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

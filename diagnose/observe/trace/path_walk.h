@@ -13,7 +13,7 @@
 #include "diagnose/observe/trace/firewall_hops.h"
 #include "diagnose/verdict/trace/overlay_hops.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 using HopList = google::protobuf::RepeatedPtrField<diagnose::Hop>;
 
@@ -79,4 +79,4 @@ class PathWalk {
   FirewallHops firewalls_;
 };
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -17,7 +17,7 @@
 #include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::ProbeResult;
@@ -231,4 +231,4 @@ void run_probes(std::span<const LiveProbe> probes) {
   for (const ProbeAttempt& attempt : attempts) attempt.count();
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -9,7 +9,7 @@
 #include "base/types/ip.h"
 #include "proto/agent_trace.pb.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // This is long enough for three rounds, and short enough for `why` to answer within 3 s.
 inline constexpr std::chrono::milliseconds kProbeTimeout{1200};
@@ -29,4 +29,4 @@ void run_probes(std::span<const LiveProbe> probes);
 // Returns 0 or an errno. `scope` is the interface index of a link-local address.
 int connect_socket(int fd, const HostPort& destination, uint32_t scope = 0);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -10,7 +10,7 @@
 #include "diagnose/observe/trace/workloads.h"
 #include "worker/dns/policy/resolv_conf.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 constexpr int kMaxTracedDestinations = 16;
@@ -54,7 +54,7 @@ std::string read_name_file(const AgentContext& node, const OpenedWorkload& workl
 
 Result<agent::NameTrace> trace_workloads_name(const AgentContext& node, OpenedWorkload& workload,
                                               const std::string& name) {
-  worker::NameSetup& setup = workload.names;
+  NameSetup& setup = workload.names;
   setup.resolv_conf = read_name_file(node, workload, "resolv.conf");
   setup.hosts = read_name_file(node, workload, "hosts");
   // The file of a namespace that was attached a moment ago may not be written yet.
@@ -66,8 +66,7 @@ Result<agent::NameTrace> trace_workloads_name(const AgentContext& node, OpenedWo
       setup.host_upstreams.emplace_back(upstream.socket.ip, upstream.zone);
     }
   }
-  agent::NameTrace out =
-      SHOAL_TRY(worker::trace_name(workload.subject, workload.space.fd, setup, name));
+  agent::NameTrace out = SHOAL_TRY(trace_name(workload.subject, workload.space.fd, setup, name));
   out.mutable_hop()->set_node(workload.subject.hostname);
   return out;
 }
@@ -79,7 +78,7 @@ Result<agent::TraceSourceResponse> serve_trace_source(const AgentContext& node,
   }
   std::vector<HostPort> addresses;
   for (const agent::TraceFlow& flow : request.destinations()) {
-    addresses.push_back(SHOAL_TRY(worker::parse_flow(flow)));
+    addresses.push_back(SHOAL_TRY(parse_flow(flow)));
   }
   OpenedWorkload workload = SHOAL_TRY(open_workload(node, request.handle(), addresses));
   agent::TraceSourceResponse out;
@@ -87,8 +86,7 @@ Result<agent::TraceSourceResponse> serve_trace_source(const AgentContext& node,
     *out.mutable_name() = SHOAL_TRY(trace_workloads_name(node, workload, request.name()));
   }
   if (addresses.empty()) return out;
-  SHOAL_TRY(
-      worker::trace_destinations(workload.subject, std::move(workload.space.fd), request, out));
+  SHOAL_TRY(trace_destinations(workload.subject, std::move(workload.space.fd), request, out));
   std::vector<Ip> dns_servers;
   for (const auto& server : workload.names.own_upstreams) dns_servers.push_back(server.ip);
   node.strand.call([&] {
@@ -105,7 +103,7 @@ Result<agent::TraceTargetResponse> serve_trace_target(const AgentContext& node,
   if (const Result<Ip> source = Ip::parse(request.source_address())) addresses.push_back({*source});
   OpenedWorkload workload = SHOAL_TRY(open_workload(node, request.handle(), addresses));
   agent::TraceTargetResponse out =
-      SHOAL_TRY(worker::trace_target(workload.subject, std::move(workload.space.fd), request));
+      SHOAL_TRY(trace_target(workload.subject, std::move(workload.space.fd), request));
   node.strand.call([&] { add_inbound_policy(node.parts(), workload.subject, request, out); });
   return out;
 }
@@ -125,4 +123,4 @@ void add_trace_routes(api::BlockingRoutes& routes, const AgentContext& node) {
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -11,11 +11,10 @@
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/dump.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::DestinationTrace;
-using diagnose::Hop;
 
 constexpr uint32_t kSmallPingSize = 84;
 // Loopback has an MTU beyond the largest IPv4 packet.
@@ -262,4 +261,4 @@ Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
   return out;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

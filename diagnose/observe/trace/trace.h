@@ -9,7 +9,7 @@
 #include "proto/agent_trace.pb.h"
 #include "vxlan/netlink/namespace.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // Validates the flow. The port is 0 for ICMP.
 Result<HostPort> parse_flow(const agent::TraceFlow& flow);
@@ -23,4 +23,4 @@ Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
                                                 vxlan::NamespaceFd space,
                                                 const agent::TraceTargetRequest& request);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

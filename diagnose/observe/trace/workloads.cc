@@ -10,7 +10,7 @@
 #include "worker/host/publish/publish.h"
 #include "worker/runtime/containers.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using worker::OpenedNamespace;
@@ -263,7 +263,7 @@ bool owns(const containers::Container& container, const worker::Attachment& reco
 }
 
 void add_local_owner(const RunningParts& parts, const manager::Endpoint& endpoint,
-                     const HostPort& wanted, worker::TraceSubject& subject) {
+                     const HostPort& wanted, TraceSubject& subject) {
   for (const std::string& text : endpoint.ports) {
     const Result<worker::PortBinding> binding = worker::parse_port_binding(text);
     if (binding && binding->host.first <= wanted.port && wanted.port <= binding->host.last) {
@@ -276,7 +276,7 @@ void add_local_owner(const RunningParts& parts, const manager::Endpoint& endpoin
 }
 
 void add_cluster_facts(const worker::Worker& cluster, const std::vector<HostPort>& addresses,
-                       worker::TraceSubject& subject) {
+                       TraceSubject& subject) {
   for (const auto& [id, each] : cluster.catalogue().nodes()) {
     if (!each.addresses.data_path) continue;
     subject.nodes[*each.addresses.data_path] = each.description.hostname;
@@ -284,7 +284,7 @@ void add_cluster_facts(const worker::Worker& cluster, const std::vector<HostPort
   const auto is_wanted = [&](const Ip& address) {
     return std::ranges::count(addresses, address, &HostPort::ip) != 0;
   };
-  for (const worker::TracedEndpoint& own : subject.endpoints) {
+  for (const TracedEndpoint& own : subject.endpoints) {
     if (own.driver != "overlay") continue;
     const std::vector<worker::EndpointRecord> peers = cluster.peers(own.network);
     for (const worker::FloatingAddress& holder : cluster.floating_holders(own.network)) {
@@ -309,8 +309,7 @@ void add_cluster_facts(const worker::Worker& cluster, const std::vector<HostPort
       subject.published_ports.push_back(port.published);
     }
     for (const auto& network : service->networks) {
-      const auto own =
-          std::ranges::find(subject.endpoints, network.id, &worker::TracedEndpoint::network);
+      const auto own = std::ranges::find(subject.endpoints, network.id, &TracedEndpoint::network);
       if (own == subject.endpoints.end() || own->ingress) continue;
       for (const Ip& vip : network.vips) {
         if (is_wanted(vip)) subject.services[vip] = service->name;
@@ -383,14 +382,14 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
     return invalid_argument("expected the handle of a workload");
   }
   OpenedWorkload out = SHOAL_TRY(open_handle(node, handle));
-  worker::TraceSubject& subject = out.subject;
+  TraceSubject& subject = out.subject;
   const worker::NamespaceRef& ref = out.space.ref;
   subject.hostname = read_hostname();
   subject.run_dir = node.settings.run_dir;
   if (!is_hosts(out.space)) {
     const std::string path =
         ref.path.empty() ? "/proc/" + std::to_string(ref.pid) + "/ns/net" : ref.path;
-    subject.command_prefix = "nsenter --net=" + worker::shell_word(path) + " ";
+    subject.command_prefix = "nsenter --net=" + shell_word(path) + " ";
   }
   worker::SpaceNames names;
   const std::vector<Member> members = SHOAL_TRY(members_of(node, out.space));
@@ -420,4 +419,4 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
   return out;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

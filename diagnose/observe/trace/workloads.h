@@ -14,20 +14,20 @@
 #include "proto/agent_trace.pb.h"
 #include "worker/kernel/namespace_check.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 Result<agent::DescribeWorkloadResponse> describe_workload(
     const AgentContext& node, const agent::DescribeWorkloadRequest& request);
 
 struct OpenedWorkload {
   worker::OpenedNamespace space;
-  worker::TraceSubject subject;
+  TraceSubject subject;
   bool is_container = false;
-  worker::NameSetup names;  // without the contents of files
+  NameSetup names;  // without the contents of files
 };
 
 // The subject describes `addresses` and their ports. Fails with kNotFound if the workload is gone.
 Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string& handle,
                                      const std::vector<HostPort>& addresses);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

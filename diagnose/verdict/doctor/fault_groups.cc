@@ -2,7 +2,7 @@
 
 #include <map>
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using agent::SentProbe;
@@ -149,4 +149,4 @@ std::string measurement_of(const Survey& survey, const PairFault& fault) {
          flow.last.address() + " " + failure_of(flow);
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -8,7 +8,7 @@
 #include "diagnose/verdict/doctor/survey.h"
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // A fault on the way from one node to another.
 struct PairFault {
@@ -37,4 +37,4 @@ std::string direction_of(const Survey& survey, const FaultGroup& group);
 // Returns a sentence about the probes of a flow that failed.
 std::string measurement_of(const Survey& survey, const PairFault& fault);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

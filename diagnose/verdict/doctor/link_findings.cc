@@ -3,7 +3,7 @@
 #include "diagnose/verdict/doctor/wording.h"
 #include "worker/overlay/paths/path_warnings.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 constexpr size_t kMaxLinkEvidence = 6;
@@ -153,4 +153,4 @@ LinkReport judge_link(const Survey& survey) {
   return out;
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -7,7 +7,7 @@
 
 #include "diagnose/verdict/doctor/port_findings.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // Returns the findings about dead and lossy links, and about the drops of Shoal's source filter.
 std::vector<diagnose::Finding> link_findings(const Survey& survey, const PortVerdicts& verdicts);
@@ -25,4 +25,4 @@ struct LinkReport {
 };
 LinkReport judge_link(const Survey& survey);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

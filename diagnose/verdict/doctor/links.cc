@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 // A cause is named only if chance explains the observation less often than this.
@@ -90,4 +90,4 @@ std::vector<Conflict> find_conflicts(const Survey& survey) {
   return out;
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

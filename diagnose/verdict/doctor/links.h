@@ -7,7 +7,7 @@
 
 #include "diagnose/verdict/doctor/survey.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // The probes from one node to another. Ports that pass nothing do not count as loss.
 struct Link {
@@ -57,4 +57,4 @@ std::vector<Conflict> find_conflicts(const Survey& survey);
 // Returns a flow that saw several MAC addresses answer for the node, or null.
 const Flow* contested_flow(const Survey& survey, size_t node);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

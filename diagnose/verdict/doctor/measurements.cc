@@ -2,7 +2,7 @@
 
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 std::vector<diagnose::PathMeasurement> measure_paths(const Examination& all, const Links& links) {
   constexpr size_t kMaxPaths = 5000;
@@ -56,4 +56,4 @@ std::string describe_links(const Links& links) {
          (slowest_us == 0 ? "" : ", round trips up to " + round_trip_text(slowest_us));
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

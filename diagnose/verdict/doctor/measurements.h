@@ -4,11 +4,11 @@
 #include "diagnose/verdict/doctor/links.h"
 #include "diagnose/verdict/doctor/verdict.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // Returns the paths with the most loss first, and then the slowest.
 std::vector<diagnose::PathMeasurement> measure_paths(const Examination& all, const Links& links);
 // Returns the detail of the checklist's line, or "" if no link was measured.
 std::string describe_links(const Links& links);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

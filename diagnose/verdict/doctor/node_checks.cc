@@ -7,10 +7,8 @@
 #include "diagnose/verdict/doctor/wording.h"
 #include "model/node_conditions.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
-
-using diagnose::FindingText;
 
 constexpr int64_t kMicrosecondsPerSecond = 1'000'000;
 // Smaller differences do no harm, and larger ones confuse logs, events and restart delays.
@@ -318,4 +316,4 @@ void check_versions(const Survey& survey, Report& report) {
                                     "Finish the upgrade, one node at a time", evidence})));
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -5,7 +5,7 @@
 #include "diagnose/verdict/doctor/report.h"
 #include "proto/control_cluster.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 bool is_quorum_lost(const Survey& survey, const PortVerdicts& verdicts,
                     const control::GetRaftStatusResponse& raft);
@@ -20,4 +20,4 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
 void check_clocks(const Survey& survey, Report& report);
 void check_versions(const Survey& survey, Report& report);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -6,7 +6,7 @@
 #include "base/types/ip.h"
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 constexpr double kNearlyFull = 0.9;
@@ -136,4 +136,4 @@ Findings judge_pools(const control::InspectClusterResponse& cluster,
                      " in " + listed(use.subnets) + " are in use"}}))};
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

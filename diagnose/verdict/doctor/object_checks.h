@@ -6,7 +6,7 @@
 #include "diagnose/verdict/doctor/report.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // Reports an address family whose subnets are all full, or nearly so.
 Findings judge_subnets(const control::InspectNetworkResponse& network);
@@ -14,4 +14,4 @@ Findings judge_subnets(const control::InspectNetworkResponse& network);
 Findings judge_pools(const control::InspectClusterResponse& cluster,
                      const control::ListNetworksResponse& networks);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -5,7 +5,7 @@
 
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using agent::SentProbe;
@@ -354,4 +354,4 @@ diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& gro
   return diagnose::error_finding("mtu-black-hole", as_sentences(std::move(text)));
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

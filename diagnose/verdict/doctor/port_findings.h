@@ -9,7 +9,7 @@
 #include "diagnose/verdict/doctor/links.h"
 #include "proto/finding.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 struct PortVerdicts {
   Links links;
@@ -35,4 +35,4 @@ PortVerdicts judge_ports(const Survey& survey);
 diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& group);
 diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& group);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

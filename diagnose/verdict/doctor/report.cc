@@ -4,10 +4,8 @@
 
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
-
-using diagnose::Finding;
 
 // Up to this many nodes with the same problem get a finding each.
 constexpr size_t kMaxRepeats = 3;
@@ -85,4 +83,4 @@ diagnose::RunDoctorResponse Report::finish() && {
   return std::move(response_);
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

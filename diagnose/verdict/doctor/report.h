@@ -6,7 +6,7 @@
 
 #include "proto/doctor.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 using Findings = std::vector<diagnose::Finding>;
 
@@ -30,4 +30,4 @@ class Report {
   Findings findings_;
 };
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -5,14 +5,10 @@
 #include "model/services.h"
 #include "model/task_conditions.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using control::ListedTask;
-using diagnose::error_finding;
-using diagnose::FindingText;
-using diagnose::note_finding;
-using diagnose::warning_finding;
 using manager::TaskState;
 
 // A task normally leaves each state on its way to running within this time.
@@ -147,14 +143,14 @@ class ServiceJudge {
     const Duration uptime = now_ - WallTime{task.status().running_at()};
     if (task.revision() != service_.revision()) return false;
     if (history < 2) {  // The cluster's task history limit may be that low.
-      return node::is_restart_loop(task.attempt(),
-                                   Duration(task.created_at() - service_.updated_at()), uptime);
+      return is_restart_loop(task.attempt(), Duration(task.created_at() - service_.updated_at()),
+                             uptime);
     }
     // A task that runs has overcome whatever kept the one before it from starting.
     if (exits.empty() || exits.front()->task().status().running_at() == 0) return false;
     std::vector<Duration> runs;
     for (const ListedTask* exit : exits) runs.push_back(run_time(*exit));
-    return node::is_restart_loop(runs, uptime);
+    return is_restart_loop(runs, uptime);
   }
 
   void examine(const SlotTasks& slot) {
@@ -370,4 +366,4 @@ Findings judge_services(const control::ListServicesResponse& services,
   return findings;
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -11,7 +11,7 @@
 #include "diagnose/verdict/doctor/report.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 struct ServiceVerdict {
   Findings findings;
@@ -25,4 +25,4 @@ std::map<std::string, ServiceVerdict> judge_each_service(
 Findings judge_services(const control::ListServicesResponse& services,
                         const control::ListTasksResponse& tasks, WallTime now);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -6,7 +6,7 @@
 
 #include "model/services.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using enum manager::TaskState;
@@ -193,4 +193,4 @@ TEST(ServiceChecks, TheVerdictNamesTheTaskThatIsBetweenExits) {
 }
 
 }  // namespace
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -2,7 +2,7 @@
 
 #include "base/types/ip.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 // A node probes at least this many neighbors on each side, in a ring of the nodes that answer.
@@ -123,4 +123,4 @@ std::vector<uint32_t> sizes_to_try(const Flow& flow) {
   return sizes;
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -13,7 +13,7 @@
 #include "proto/agent_ports.pb.h"
 #include "proto/common.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 using NodePair = std::pair<size_t, size_t>;  // from, to
 
@@ -121,4 +121,4 @@ void note_paths(Survey& survey, size_t node, const agent::CheckPathsResponse& pa
 // Returns sizes between the largest packet that arrived and the smallest that was lost, ascending.
 std::vector<uint32_t> sizes_to_try(const Flow& flow);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -9,10 +9,8 @@
 #include "diagnose/verdict/doctor/port_findings.h"
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
-
-using diagnose::Finding;
 
 constexpr size_t kMaxSkipReasons = 3;
 
@@ -434,4 +432,4 @@ diagnose::RunDoctorResponse judge_single_host(const agent::CheckHostResponse& ho
   return std::move(report).finish();
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

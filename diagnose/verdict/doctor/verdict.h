@@ -12,7 +12,7 @@
 #include "proto/agent_paths.pb.h"
 #include "proto/control_cluster.pb.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 // The result of a check of the cluster's objects.
 struct ObjectCheck {
@@ -36,4 +36,4 @@ diagnose::RunDoctorResponse judge_cluster(const Examination& examination);
 diagnose::RunDoctorResponse judge_single_host(const agent::CheckHostResponse& host,
                                               const std::vector<ObjectCheck>& objects);
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

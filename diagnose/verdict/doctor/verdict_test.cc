@@ -8,11 +8,10 @@
 #include "diagnose/verdict/doctor/object_checks.h"
 #include "diagnose/verdict/doctor/wording.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 namespace {
 
 using agent::SentProbe;
-using diagnose::Finding;
 using Access = SurveyNode::Access;
 
 constexpr int64_t kSecondUs = 1'000'000;
@@ -390,4 +389,4 @@ TEST(DoctorSubnets, ThePoolsCountSubnetsOfTheDefaultSize) {
 }
 
 }  // namespace
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

@@ -8,7 +8,7 @@
 
 #include "proto/findings.h"
 
-namespace shoal::api::doctor {
+namespace shoal::diagnose::doctor {
 
 using Words = std::vector<std::string>;
 
@@ -45,8 +45,6 @@ inline std::string percent_text(uint64_t part, uint64_t whole) {
          "%";
 }
 
-using diagnose::round_trip_text;
-
 // Returns the name if a shell and the command line both take it literally, and otherwise the ID.
 inline std::string reference_to(const std::string& name, const std::string& id) {
   const auto plain = [](char c) {
@@ -72,4 +70,4 @@ void add_once(std::vector<T>& items, const T& item) {
   if (std::ranges::find(items, item) == items.end()) items.push_back(item);
 }
 
-}  // namespace shoal::api::doctor
+}  // namespace shoal::diagnose::doctor

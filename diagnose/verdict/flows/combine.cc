@@ -6,14 +6,13 @@
 #include "diagnose/verdict/flows/suggest.h"
 #include "diagnose/verdict/why/report.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 namespace {
 
 using agent::Flow;
 using agent::FlowPeer;
 using agent::FlowSubject;
-using api::why::list_text;
-using diagnose::GetFlowsResponse;
+using why::list_text;
 
 // This keeps the answer within the size of one message.
 constexpr size_t kMaxListedFlows = 10'000;
@@ -173,4 +172,4 @@ bool is_known_name(const std::string& name, const std::vector<NodeFlows>& nodes)
   });
 }
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

@@ -7,7 +7,7 @@
 #include "base/types/result.h"
 #include "proto/flows.pb.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 
 struct NodeFlows {
   std::string hostname;
@@ -21,4 +21,4 @@ diagnose::GetFlowsResponse combine_flows(const diagnose::GetFlowsRequest& reques
 // Reports whether a node knows a service, a stack or a container of that name.
 bool is_known_name(const std::string& name, const std::vector<NodeFlows>& nodes);
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

@@ -5,7 +5,7 @@
 #include "model/policy/match.h"
 #include "model/rules/rules.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 namespace {
 
 using agent::Flow;
@@ -285,4 +285,4 @@ bool keep_most_relevant(google::protobuf::RepeatedPtrField<Flow>& flows, size_t 
   return excess > 0;
 }
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

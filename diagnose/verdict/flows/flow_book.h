@@ -21,7 +21,7 @@
 #include "model/objects.h"
 #include "proto/agent_flows.pb.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 
 using Direction = agent::Flow::Direction;
 using Verdict = agent::Flow::Verdict;
@@ -177,4 +177,4 @@ void set_policy_labels(const manager::PolicyText& policy, agent::FlowSubject& ou
 // Keeps the denials and then the most recent flows. Returns true if it removed any.
 bool keep_most_relevant(google::protobuf::RepeatedPtrField<agent::Flow>& flows, size_t limit);
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

@@ -8,7 +8,7 @@
 #include "diagnose/verdict/trace/policy_verdict.h"
 #include "model/policy/match.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 namespace {
 
 using agent::Flow;
@@ -294,30 +294,29 @@ TEST(FlowSuggestions, ParseAndAllowEveryFlowThatWasSeen) {
 }
 
 TEST(PolicyHop, NamesTheLabelAndTheCommand) {
-  const worker::PolicyParty db{ServiceId("1"), "shop_db", "shop"};
-  const worker::PolicyParty web{ServiceId("2"), "shop_web", "shop"};
+  const PolicyParty db{ServiceId("1"), "shop_db", "shop"};
+  const PolicyParty web{ServiceId("2"), "shop_web", "shop"};
   policy::ServiceIndex services;
   for (const auto& each : {db, web}) services.add(each.service, each.name, each.stack);
   policy::Policy rules =
       *policy::parse_policy({.in = "web:80", .out = "none", .published = "192.0.2.0/24:8080"});
   const auto inbound = [&](uint16_t port) {
-    return worker::judge_inbound_policy(db, rules, services, web, {kTcp, port});
+    return judge_inbound_policy(db, rules, services, web, {kTcp, port});
   };
   EXPECT_EQ(inbound(80).result(), diagnose::Hop::PASSED);
-  EXPECT_EQ(worker::judge_inbound_policy(db, rules, services, web, {kIcmp, 0}).result(),
+  EXPECT_EQ(judge_inbound_policy(db, rules, services, web, {kIcmp, 0}).result(),
             diagnose::Hop::PASSED);
   EXPECT_EQ(inbound(81).finding().code(), "policy-denied");
   EXPECT_EQ(inbound(81).finding().remedy(),
             "if the connection should be allowed, run `shoal service update --label-add "
             "'shoal.allow.in=web:80, web:81' shop_db`, and make the same change in the stack file");
-  EXPECT_EQ(
-      worker::judge_outbound_policy({.name = "c"}, rules, *Ip::parse("2001:db8::1"), {kUdp, 53}, {})
-          .finding()
-          .remedy(),
-      "if the connection should be allowed, recreate the container with `--label "
-      "'shoal.allow.out=[2001:db8::1]:53/udp'`");
+  EXPECT_EQ(judge_outbound_policy({.name = "c"}, rules, *Ip::parse("2001:db8::1"), {kUdp, 53}, {})
+                .finding()
+                .remedy(),
+            "if the connection should be allowed, recreate the container with `--label "
+            "'shoal.allow.out=[2001:db8::1]:53/udp'`");
   const auto published = [&](const std::optional<Ip>& client, uint16_t port) {
-    return worker::judge_published_policy(db, rules, client, {kTcp, port}).result();
+    return judge_published_policy(db, rules, client, {kTcp, port}).result();
   };
   EXPECT_EQ(published(*Ip::parse("192.0.2.9"), 8080), diagnose::Hop::PASSED);
   EXPECT_EQ(published(*Ip::parse("192.0.3.9"), 8080), diagnose::Hop::FAILED);
@@ -329,4 +328,4 @@ TEST(PolicyHop, NamesTheLabelAndTheCommand) {
 }
 
 }  // namespace
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

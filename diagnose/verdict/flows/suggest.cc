@@ -5,7 +5,7 @@
 #include "api/view/flow_view.h"
 #include "diagnose/verdict/trace/policy_verdict.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 namespace {
 
 using agent::Flow;
@@ -190,8 +190,8 @@ class Suggester {
     const FlowPeer& client = flow.client();
     if (client.kind() != FlowPeer::SERVICE && client.kind() != FlowPeer::CONTAINER) return false;
     const ServiceId service(client.kind() == FlowPeer::SERVICE ? client.name() : "");
-    return worker::find_inbound_rule(rules, services_, owner_, {service, client.name()},
-                                     target_of(flow)) != nullptr;
+    return find_inbound_rule(rules, services_, owner_, {service, client.name()}, target_of(flow)) !=
+           nullptr;
   }
 
   std::optional<PeerRule> rule_for(const FlowPeer& client) const {
@@ -279,4 +279,4 @@ diagnose::PolicySuggestion suggest_labels(const agent::FlowSubject& subject,
   return Suggester(subject, flows, services).run();
 }
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

@@ -12,7 +12,7 @@
 #include "model/policy/match.h"
 #include "proto/flows.pb.h"
 
-namespace shoal::flows {
+namespace shoal::diagnose::flows {
 
 // The services' names also serve as their IDs in `services`. `flows` are those that the subject's
 // own labels judge.
@@ -20,4 +20,4 @@ diagnose::PolicySuggestion suggest_labels(const agent::FlowSubject& subject,
                                           std::span<const agent::Flow* const> flows,
                                           const policy::ServiceIndex& services);
 
-}  // namespace shoal::flows
+}  // namespace shoal::diagnose::flows

@@ -2,7 +2,7 @@
 
 #include "model/security/x509.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 // A certificate that cannot be parsed has no problem with time.
@@ -73,4 +73,4 @@ std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,
   return std::nullopt;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

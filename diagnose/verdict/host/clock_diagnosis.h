@@ -9,7 +9,7 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 inline constexpr char kClockRemedy[] =
     "set the clock that is wrong, for example with `timedatectl set-ntp true`";
@@ -46,4 +46,4 @@ class OwnDates {
 std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,
                                               const std::string& certificate, WallTime now);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -5,7 +5,7 @@
 
 #include "model/security/x509.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using std::chrono::hours;
@@ -75,4 +75,4 @@ TEST_F(ClockDiagnosisTest, ComparesWithAManager) {
 }
 
 }  // namespace
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

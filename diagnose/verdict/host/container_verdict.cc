@@ -5,7 +5,7 @@
 #include "base/codec/shell_word.h"
 #include "diagnose/verdict/host/restart_loop.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 using containers::ContainerStatus;
@@ -88,4 +88,4 @@ Outcome judge_containers(const std::string& host, const std::vector<ContainerFac
   return out;
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -7,7 +7,7 @@
 #include "diagnose/verdict/host/verdicts.h"
 #include "proto/containers.pb.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 struct ContainerFacts {
   std::string name;
@@ -21,4 +21,4 @@ struct ContainerFacts {
 Outcome judge_containers(const std::string& host, const std::vector<ContainerFacts>& containers,
                          WallTime now);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

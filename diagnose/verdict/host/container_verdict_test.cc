@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 TEST(ContainerVerdict, NamesContainersThatRestartOrAreUnhealthy) {
@@ -52,4 +52,4 @@ TEST(ContainerVerdict, NamesContainersThatRestartOrAreUnhealthy) {
 }
 
 }  // namespace
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

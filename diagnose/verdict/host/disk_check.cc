@@ -4,7 +4,7 @@
 
 #include "base/codec/shell_word.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 std::vector<HealthWarning> DiskCheck::check(const std::vector<DiskFacts>& disks) {
   const auto before = std::exchange(short_of_, {});
@@ -37,4 +37,4 @@ std::vector<HealthWarning> DiskCheck::check(const std::vector<DiskFacts>& disks)
   return out;
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

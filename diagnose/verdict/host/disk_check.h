@@ -9,7 +9,7 @@
 
 #include "diagnose/verdict/host/verdicts.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 class DiskCheck {
  public:
@@ -28,4 +28,4 @@ class DiskCheck {
   std::set<std::pair<uint64_t, Resource>> short_of_;  // by device
 };
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

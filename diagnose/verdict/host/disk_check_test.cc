@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 TEST(DiskCheck, WarnsBelowTheReserveUntilTwiceAsMuchIsFree) {
@@ -43,4 +43,4 @@ TEST(DiskCheck, WarnsBelowTheReserveUntilTwiceAsMuchIsFree) {
 }
 
 }  // namespace
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -2,7 +2,7 @@
 
 #include "base/codec/unicode.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
                                       const std::vector<DroppedPort>& dropped,
@@ -36,4 +36,4 @@ diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned
                  : diagnose::error_finding("firewall-drops-traffic", std::move(text));
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

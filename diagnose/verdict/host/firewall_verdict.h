@@ -7,7 +7,7 @@
 #include "diagnose/verdict/host/verdicts.h"
 #include "vxlan/filter/foreign_advice.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 struct DroppedPort {
   std::string port;  // such as "7946/udp"
@@ -23,4 +23,4 @@ diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
 diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned,
                                            const HealthWarning& warning);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 // N endpoints that talk to each other need N * (N - 1) entries, so the default of 1,024 is enough
@@ -101,4 +101,4 @@ std::optional<HealthWarning> NeighborCheck::check(const NeighborTable& table, In
                            "3=" + std::to_string(limit) + "`"};
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

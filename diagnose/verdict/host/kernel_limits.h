@@ -12,7 +12,7 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 struct SysctlMinimum {
   std::string key;  // below /proc/sys
@@ -58,4 +58,4 @@ class NeighborCheck {
   bool crowded_ = false;
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 std::string text_or_nothing(const std::optional<HealthWarning>& warning) {
@@ -64,4 +64,4 @@ TEST(KernelLimits, AnOverflowIsReportedUntilItIsOldOrTheLimitIsRaised) {
 }
 
 }  // namespace
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

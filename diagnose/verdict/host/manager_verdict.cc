@@ -7,7 +7,7 @@
 #include "base/codec/unicode.h"
 #include "model/security/x509.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 constexpr size_t kMaxHostName = 253;
@@ -298,4 +298,4 @@ Outcome judge_manager(const std::string& host, const ManagerFacts& facts, bool m
   return ManagerJudge(host, facts, member).run();
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -8,7 +8,7 @@
 #include "base/types/result.h"
 #include "diagnose/verdict/host/verdicts.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 inline constexpr size_t kMaxManagers = 7;
 inline constexpr uint16_t kDefaultClusterPort = 2377;
@@ -75,4 +75,4 @@ Outcome judge_manager(const std::string& host, const ManagerFacts& facts, bool m
 Outcome unresolved_manager(const std::string& host, const std::string& address,
                            const std::string& reason);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

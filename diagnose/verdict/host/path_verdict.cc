@@ -5,7 +5,7 @@
 
 #include "worker/overlay/paths/path_warnings.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 namespace {
 
 using worker::PathStatus;
@@ -81,4 +81,4 @@ std::optional<diagnose::Finding> judge_path(const std::string& self,
   return std::nullopt;
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

@@ -7,10 +7,10 @@
 #include "proto/findings.h"
 #include "worker/overlay/paths/path_checker.h"
 
-namespace shoal::node {
+namespace shoal::diagnose {
 
 // `self` is this host's name. A healthy path has no finding.
 std::optional<diagnose::Finding> judge_path(const std::string& self,
                                             const worker::PathCheck& check);
 
-}  // namespace shoal::node
+}  // namespace shoal::diagnose

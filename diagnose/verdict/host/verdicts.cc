@@ -10,13 +10,8 @@
 #include "model/ipam/subnet_index.h"
 #include "model/security/x509.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
-
-using diagnose::error_finding;
-using diagnose::FindingText;
-using diagnose::note_finding;
-using diagnose::warning_finding;
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
 // A manager's snapshot or an image layer no longer fits.
@@ -487,4 +482,4 @@ Outcome judge_certificate(const std::string& host, const std::string& certificat
   return out;
 }
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -14,7 +14,7 @@
 #include "base/types/time.h"
 #include "proto/findings.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 
 struct Outcome {
   std::string detail;
@@ -122,4 +122,4 @@ struct Ambiguity {
 };
 Outcome judge_names(const std::map<std::string, Ambiguity>& ambiguous);
 
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

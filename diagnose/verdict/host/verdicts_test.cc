@@ -4,7 +4,7 @@
 
 #include "diagnose/verdict/host/manager_verdict.h"
 
-namespace shoal::node::host_check {
+namespace shoal::diagnose::host_check {
 namespace {
 
 using namespace std::chrono_literals;
@@ -183,4 +183,4 @@ TEST_F(ManagerVerdictTest, SkewMustExceedTheErrorOfItsMeasurement) {
 }
 
 }  // namespace
-}  // namespace shoal::node::host_check
+}  // namespace shoal::diagnose::host_check

@@ -8,10 +8,9 @@
 #include "diagnose/verdict/trace/overlay_hops.h"
 #include "diagnose/verdict/trace/path_hops.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
-using diagnose::Hop;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
@@ -196,4 +195,4 @@ TEST(Probes, APingDoesNotOverruleARuleForAPort) {
 }
 
 }  // namespace
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -1,6 +1,6 @@
 #include "diagnose/verdict/trace/firewall_verdict.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 const vxlan::FirewallDrop* drop_in(const FirewallCheck& check) {
@@ -107,4 +107,4 @@ diagnose::Hop inbound_firewall_hop(
   return hop;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -12,7 +12,7 @@ namespace shoal::vxlan {
 class NamespaceFd;
 }
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 struct FirewallCheck {
   const vxlan::NamespaceFd* space = nullptr;
@@ -37,4 +37,4 @@ diagnose::Hop inbound_firewall_hop(
     const Result<std::vector<std::optional<vxlan::FirewallDrop>>>& drops,
     const std::optional<Ip>& client, const HostPort& to, const std::string& hostname);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::ListeningSocket;
@@ -100,4 +100,4 @@ diagnose::Hop ping_ignored(const TraceSubject& subject, const std::string& key) 
                                            {"the sysctl net/" + key + " is 1"}}));
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -7,7 +7,7 @@
 #include "diagnose/verdict/trace/subject.h"
 #include "proto/agent_trace.pb.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // Returns the hop "listener". `workload` names the namespace's owner in the finding.
 diagnose::Hop judge_listeners(std::span<const agent::ListeningSocket> sockets,
@@ -16,4 +16,4 @@ diagnose::Hop judge_listeners(std::span<const agent::ListeningSocket> sockets,
 // `key` is the sysctl below /proc/sys/net that is set.
 diagnose::Hop ping_ignored(const TraceSubject& subject, const std::string& key);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

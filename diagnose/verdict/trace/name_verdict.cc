@@ -7,7 +7,7 @@
 
 #include "worker/dns/codec/name.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::NameTrace;
@@ -32,7 +32,8 @@ std::vector<std::vector<std::string>> words_by_line(const std::string& text) {
 
 std::string canonical_name(std::string name) {
   if (name.ends_with('.')) name.pop_back();
-  for (char& each : name) each = static_cast<char>(dns::ascii_lower(static_cast<uint8_t>(each)));
+  for (char& each : name)
+    each = static_cast<char>(worker::dns::ascii_lower(static_cast<uint8_t>(each)));
   return name;
 }
 
@@ -251,7 +252,7 @@ LookupPlan plan_lookups(const std::string& resolv_conf, const std::string& name)
   for (const std::string& domain : search) {
     std::string longer = name;
     longer.append(".").append(domain);
-    if (!dns::Name::from_text(longer) || domain == ".") continue;
+    if (!worker::dns::Name::from_text(longer) || domain == ".") continue;
     if (out.names.size() < kMaxSearchDomains) out.names.push_back(std::move(longer));
   }
   out.names.insert(std::ranges::count(name, '.') >= ndots ? out.names.begin() : out.names.end(),
@@ -297,4 +298,4 @@ NameTrace judge_name(const TraceSubject& subject, const NameEvidence& evidence) 
   return out;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -10,7 +10,7 @@
 #include "diagnose/verdict/trace/subject.h"
 #include "proto/agent_trace.pb.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 inline const Ip& embedded_resolver() {
   static const Ip address = Ip::v4(std::array<uint8_t, 4>{127, 0, 0, 11});
@@ -63,4 +63,4 @@ agent::NameTrace judge_name(const TraceSubject& subject, const NameEvidence& evi
 agent::NameTrace resolved_name(const std::string& name, std::vector<Ip> addresses,
                                const std::string& answered_by);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

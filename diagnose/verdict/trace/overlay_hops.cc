@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 // Returns why the port cannot carry frames, or an empty string.
@@ -171,4 +171,4 @@ OverlayHops follow_overlay(const TraceSubject& subject, const TracedEndpoint& fr
   return OverlayWalk(subject, from, overlay, address).run();
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -8,7 +8,7 @@
 #include "diagnose/verdict/trace/subject.h"
 #include "vxlan/model/model.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 struct OverlayHops {
   std::vector<diagnose::Hop> hops;  // "neighbor" and "fdb", up to the first failure
@@ -26,4 +26,4 @@ diagnose::Hop judge_bridge_port(const TraceSubject& subject, const TracedEndpoin
 OverlayHops follow_overlay(const TraceSubject& subject, const TracedEndpoint& from,
                            const vxlan::NamespaceState& overlay, const Ip& address);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -5,11 +5,10 @@
 
 #include "vxlan/plan/plan_handover.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
 using agent::DestinationTrace;
-using diagnose::Hop;
 
 constexpr int kMaxReturnedBackends = 1024;
 
@@ -239,4 +238,4 @@ void overrule_by_probes(DestinationTrace& trace) {
   }
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -10,7 +10,7 @@
 #include "proto/agent_trace.pb.h"
 #include "vxlan/model/model.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 using VipBackends = std::map<Ip, std::vector<Ip>>;
 // Returns false if the address is no VIP.
@@ -51,4 +51,4 @@ diagnose::Hop inbound_forwarding_disabled(const std::string& hostname, const std
 // since they were read. An answered probe therefore overrules a failed hop.
 void overrule_by_probes(agent::DestinationTrace& trace);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

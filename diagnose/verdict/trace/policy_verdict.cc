@@ -5,10 +5,9 @@
 #include "diagnose/verdict/flows/flow_book.h"
 #include "diagnose/verdict/trace/subject.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 namespace {
 
-using diagnose::Hop;
 using policy::AddressRule;
 using policy::PeerRule;
 
@@ -155,4 +154,4 @@ Hop judge_published_policy(const PolicyParty& owner, const policy::Policy& polic
                                                "; give the client's address as the source");
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

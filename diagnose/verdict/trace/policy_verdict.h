@@ -8,7 +8,7 @@
 #include "model/policy/match.h"
 #include "proto/findings.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // A service, or a standalone container if `service` is empty.
 struct PolicyParty {
@@ -37,4 +37,4 @@ diagnose::Hop judge_outbound_policy(const PolicyParty& owner, const policy::Poli
 diagnose::Hop judge_published_policy(const PolicyParty& owner, const policy::Policy& policy,
                                      const std::optional<Ip>& client, policy::Target target);
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

@@ -12,7 +12,7 @@
 #include "model/quote.h"
 #include "proto/findings.h"
 
-namespace shoal::worker {
+namespace shoal::diagnose {
 
 // The endpoint that has an address. The ID is known only for endpoints of this host.
 struct AddressOwner {
@@ -94,4 +94,4 @@ inline std::string port_text(uint32_t port, bool udp) {
   return std::to_string(port) + (udp ? "/udp" : "/tcp");
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal::diagnose

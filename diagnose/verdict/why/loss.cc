@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 // TCP copes with less loss than this, so the path counts as working.
@@ -25,7 +25,7 @@ doctor::Link ping_loss_of(const Leg& leg) {
 
 std::string loss_text(const doctor::Link& link, const std::string& what) {
   return doctor::percent_text(link.lost, link.sent) + " of " + doctor::counted(link.sent, what) +
-         " lost, round trip " + doctor::round_trip_text(link.round_trip_us);
+         " lost, round trip " + round_trip_text(link.round_trip_us);
 }
 
 // Many hosts limit only ICMP, so lost pings count only if the test connection suffered too.
@@ -72,4 +72,4 @@ bool loss_explains(const Leg& leg, const agent::ProbeResult& probe) {
          std::pow(loss, probe.sent() == 0 ? 3 : probe.sent()) > kMaxChanceOfLoss;
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

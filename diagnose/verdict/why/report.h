@@ -11,15 +11,8 @@
 #include "proto/findings.h"
 #include "proto/why.pb.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
-using diagnose::error_finding;
-using diagnose::failed_hop;
-using diagnose::Finding;
-using diagnose::FindingText;
-using diagnose::Hop;
-using diagnose::passed_hop;
-using diagnose::skipped_hop;
 using Report = diagnose::ExplainPathResponse;
 
 inline Hop at_node(Hop hop, const std::string& hostname) {
@@ -93,4 +86,4 @@ inline std::string without_length(const std::string& prefix) {
   return prefix.substr(0, prefix.find('/'));
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

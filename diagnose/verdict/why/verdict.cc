@@ -4,12 +4,11 @@
 
 #include "diagnose/verdict/why/loss.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 namespace {
 
 using agent::Path;
 using agent::ProbeResult;
-using doctor::round_trip_text;
 
 bool is_answered(const ProbeResult& probe) { return probe.outcome() == ProbeResult::ANSWERED; }
 bool is_sent(const ProbeResult& probe) { return probe.outcome() != ProbeResult::NOT_SENT; }
@@ -459,4 +458,4 @@ Finding unexplained(const std::string& summary, std::vector<std::string> evidenc
                         .nodes = std::move(nodes)});
 }
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why

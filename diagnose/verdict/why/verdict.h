@@ -13,7 +13,7 @@
 #include "diagnose/verdict/why/report.h"
 #include "proto/agent_paths.pb.h"
 
-namespace shoal::api::why {
+namespace shoal::diagnose::why {
 
 // The facts about the path to one address.
 struct Leg {
@@ -63,4 +63,4 @@ void overrule(Hop& hop);
 Finding unexplained(const std::string& summary, std::vector<std::string> evidence,
                     std::vector<std::string> nodes);
 
-}  // namespace shoal::api::why
+}  // namespace shoal::diagnose::why
