@@ -71,8 +71,8 @@ void GossipKeyRotation::rotate() {
       [&replica = replica_] {
         return control::rotate_gossip_key(replica.store(), {replica.wall(), replica.rng()});
       },
-      [this, alive = std::weak_ptr(alive_)](const Result<Answer>& answer) {
-        if (alive.expired()) return;
+      [this, alive = lifetime_.watch()](const Result<Answer>& answer) {
+        if (alive.ended()) return;
         proposing_ = false;
         if (answer.ok()) {
           log::info("manager", "rotated the gossip keys newest={}", newest_key_);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/runtime/health.h"
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "manager/control/gossip_keys.h"
 #include "manager/dispatcher/dispatcher.h"
@@ -48,7 +49,7 @@ class GossipKeyRotation {
   int64_t seen_slot_ = 0;
   bool proposing_ = false;
   health::Source health_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

@@ -45,15 +45,15 @@ void Joiner::ask(Instant now) {
   attempt->context.set_deadline(std::chrono::system_clock::now() + kAttemptTimeout);
   attempt->request.set_address(self_.str());
   attempt->stub = ca::Membership::NewStub(manager_channel(identity_, address));
-  attempt->stub->async()->JoinRaft(&attempt->context, &attempt->request, &attempt->response,
-                                   [this, &strand = strand_, alive = std::weak_ptr(alive_),
-                                    attempt](const grpc::Status& status) {
-                                     strand.post([this, alive, attempt, status] {
-                                       if (!alive.expired() && attempt == attempt_) {
-                                         answered(attempt, status);
-                                       }
-                                     });
-                                   });
+  attempt->stub->async()->JoinRaft(
+      &attempt->context, &attempt->request, &attempt->response,
+      [this, &strand = strand_, alive = lifetime_.watch(), attempt](const grpc::Status& status) {
+        strand.post([this, alive, attempt, status] {
+          if (!alive.ended() && attempt == attempt_) {
+            answered(attempt, status);
+          }
+        });
+      });
 }
 
 void Joiner::answered(const std::shared_ptr<Attempt>& attempt, const grpc::Status& status) {
@@ -65,9 +65,7 @@ void Joiner::answered(const std::shared_ptr<Attempt>& attempt, const grpc::Statu
       const std::string text(leader->second.data(), leader->second.size());
       if (HostPort::parse(text)) leader_ = text;
     }
-    timer_->wake_at(steady_now() + backoff_.next(), [this, alive = std::weak_ptr(alive_)] {
-      if (!alive.expired()) ask(steady_now());
-    });
+    timer_->wake_at(steady_now() + backoff_.next(), lifetime_.guard([this] { ask(steady_now()); }));
     return;
   }
   RaftMemberFile file;

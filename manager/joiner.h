@@ -14,6 +14,7 @@
 
 #include "base/runtime/strand.h"
 #include "base/types/backoff.h"
+#include "base/types/lifetime.h"
 #include "manager/raft_member_file.h"
 #include "model/security/credentials.h"
 #include "proto/ca.grpc.pb.h"
@@ -55,7 +56,7 @@ class Joiner {
   Error last_ = unavailable("no manager answered");
   Done done_;
   std::shared_ptr<Attempt> attempt_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

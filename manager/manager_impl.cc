@@ -86,7 +86,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
 ManagerImpl::~ManagerImpl() {
   const auto teardown = [this] {
     stop();
-    alive_.reset();
+    lifetime_.end();
     // What uses goes before what is used.
     joiner_.reset();
     membership_service_.reset();
@@ -124,8 +124,8 @@ std::vector<grpc::Service*> ManagerImpl::cluster_port_services() {
 void ManagerImpl::take_raft_link(UniqueFd socket) {
   // NetTransport::accept() would post, too; but whether there is a transport is the strand's.
   strand_.post(
-      [this, alive = std::weak_ptr(alive_), taken = std::make_shared<UniqueFd>(std::move(socket))] {
-        if (!alive.expired() && transport_) transport_->accept(std::move(*taken));
+      [this, alive = lifetime_.watch(), taken = std::make_shared<UniqueFd>(std::move(socket))] {
+        if (!alive.ended() && transport_) transport_->accept(std::move(*taken));
       });
 }
 
@@ -170,9 +170,8 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   succession_->start();
   // Not at once: what was loaded may be older than what the log brings, and each change is an
   // fsync.
-  key_timer_->wake_at(clock_.now() + kFollowKeyAgain, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) follow_unlock_key();
-  });
+  key_timer_->wake_at(clock_.now() + kFollowKeyAgain,
+                      lifetime_.guard([this] { follow_unlock_key(); }));
 }
 
 void ManagerImpl::bootstrap(InitCluster init, Done done) {
@@ -257,9 +256,8 @@ void ManagerImpl::wait_until_caught_up() {
                           "yet: check that they can reach its cluster port at " +
                           config_.control_address.str()));
   }
-  join_timer_->wake_at(clock_.now() + kJoinPoll, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) wait_until_caught_up();
-  });
+  join_timer_->wake_at(clock_.now() + kJoinPoll,
+                       lifetime_.guard([this] { wait_until_caught_up(); }));
 }
 
 void ManagerImpl::finish_pending(const Status& status) {

@@ -5,6 +5,7 @@
 // that die with them, on the strand.
 #pragma once
 
+#include "base/types/lifetime.h"
 #include "manager/api/ca_rotation.h"
 #include "manager/api/ca_service.h"
 #include "manager/api/cluster_api.h"
@@ -190,7 +191,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   bool stopped_ = false;
   std::function<void(const ManagerStatus&)> leader_callback_;
   std::function<void()> removed_callback_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

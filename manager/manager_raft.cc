@@ -23,8 +23,8 @@ void ManagerImpl::propose(Command command, AnswerDone done) {
   if (const auto readable = wire::decode_command(bytes); !readable) return done(readable.error());
   if (!std::exchange(flush_due_, true)) {
     // Behind the calls that came in together with this one.
-    strand_.post([this, alive = std::weak_ptr(alive_)] {
-      if (alive.expired()) return;
+    strand_.post([this, alive = lifetime_.watch()] {
+      if (alive.ended()) return;
       flush_due_ = false;
       driver_->flush();
     });
@@ -124,9 +124,8 @@ void ManagerImpl::follow_unlock_key() {
   }
   data_key_error_ =
       "cannot apply the cluster's unlock key on this manager: " + followed.error().message;
-  key_timer_->wake_at(clock_.now() + kFollowKeyAgain, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) follow_unlock_key();
-  });
+  key_timer_->wake_at(clock_.now() + kFollowKeyAgain,
+                      lifetime_.guard([this] { follow_unlock_key(); }));
 }
 
 void ManagerImpl::on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) {
@@ -143,8 +142,8 @@ void ManagerImpl::on_leader_change(raft::RaftId leader, raft::Term term, bool is
     log::error("manager", "this manager has stopped participating in raft error={}", why);
   }
   // From inside the driver: what follows may call it again, so it comes after it.
-  strand_.post([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired() || stopped_) return;
+  strand_.post([this, alive = lifetime_.watch()] {
+    if (alive.ended() || stopped_) return;
     dispatcher_->leader_changed();
     gossip_keys_->leader_changed();
     orchestrator_->leader_changed();
@@ -164,8 +163,8 @@ void ManagerImpl::on_members(const std::vector<raft::Member>& members) {
   const bool member = std::any_of(members.begin(), members.end(), [this](const auto& candidate) {
     return candidate.id == raft_id_;
   });
-  strand_.post([this, gone = was_member_ && !member, alive = std::weak_ptr(alive_)] {
-    if (alive.expired() || stopped_) return;
+  strand_.post([this, gone = was_member_ && !member, alive = lifetime_.watch()] {
+    if (alive.ended() || stopped_) return;
     calls_->leader_changed();  // The leader may have a new address.
     if (gone && removed_callback_) removed_callback_();
     if (!gone && is_leader()) housekeeping();  // there may be a learner
@@ -178,9 +177,7 @@ void ManagerImpl::housekeeping() {
   const bool learners = members_->tick();
   gossip_keys_->tick();
   housekeeping_timer_->wake_at(clock_.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
-                               [this, alive = std::weak_ptr(alive_)] {
-                                 if (!alive.expired()) housekeeping();
-                               });
+                               lifetime_.guard([this] { housekeeping(); }));
 }
 
 }  // namespace shoal::manager

@@ -128,9 +128,9 @@ void ManagerImpl::refound(std::optional<Restoration> from, Done done) {
   if (!planned) return done(planned.error());
   pending_ = std::move(done);
   refounding_ = true;
-  log_->save(std::move(planned->batch), [this, alive = std::weak_ptr(alive_),
+  log_->save(std::move(planned->batch), [this, alive = lifetime_.watch(),
                                          member = std::move(planned->member)](const Status& saved) {
-    if (alive.expired() || stopped_) return;
+    if (alive.ended() || stopped_) return;
     if (!saved) return finish_pending(saved);
     start_refounded(member);
   });
@@ -145,8 +145,8 @@ void ManagerImpl::start_refounded(const RaftMemberFile& member) {
 
 void ManagerImpl::finish_refound() {
   refounding_ = false;
-  read([this, alive = std::weak_ptr(alive_)](const Status& status) {
-    if (alive.expired() || !refounded_) return;
+  read([this, alive = lifetime_.watch()](const Status& status) {
+    if (alive.ended() || !refounded_) return;
     const RaftMemberFile member = *std::exchange(refounded_, std::nullopt);
     finish_pending(status ? write_raft_member(config_.state_dir, member) : status);
   });

@@ -193,13 +193,11 @@ void ManagerImpl::watch_quorum() {
   if (guard_.take_refusal()) {
     ask_peers_for_members(
         *this, *calls_,
-        [this, alive = std::weak_ptr(alive_)](const std::vector<NodeId>& members, uint64_t index) {
-          if (!alive.expired()) guard_.vouch(members, index, store());
+        [this, alive = lifetime_.watch()](const std::vector<NodeId>& members, uint64_t index) {
+          if (!alive.ended()) guard_.vouch(members, index, store());
         });
   }
-  quorum_timer_->wake_at(clock_.now() + kQuorumPoll, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) watch_quorum();
-  });
+  quorum_timer_->wake_at(clock_.now() + kQuorumPoll, lifetime_.guard([this] { watch_quorum(); }));
 }
 
 std::vector<Replica::Peer> ManagerImpl::peers() const {

@@ -31,14 +31,14 @@ void OrchestratorLoop::leader_changed() {
 // A new leader's store may lack what the former one decided: planned from it, tasks would be made
 // twice.
 void OrchestratorLoop::catch_up() {
-  replica_.read([this, alive = alive()](const Status& status) {
-    if (alive.expired() || stopped_ || !replica_.is_leader()) return;
+  replica_.read([this, alive = lifetime_.watch()](const Status& status) {
+    if (alive.ended() || stopped_ || !replica_.is_leader()) return;
     if (status) {
       core_.become_leader();
       return turn_soon();
     }
     catch_up_timer_->wake_at(clock_.now() + kCatchUpAgain, [this, alive] {
-      if (!alive.expired() && !stopped_ && replica_.is_leader() && !core_.leading()) catch_up();
+      if (!alive.ended() && !stopped_ && replica_.is_leader() && !core_.leading()) catch_up();
     });
   });
 }
@@ -73,8 +73,8 @@ void OrchestratorLoop::publish_warnings() {
 // Behind what is applied now, so that many changes are one look.
 void OrchestratorLoop::turn_soon() {
   if (std::exchange(turning_, true)) return;
-  strand_.post([this, alive = alive()] {
-    if (alive.expired()) return;
+  strand_.post([this, alive = lifetime_.watch()] {
+    if (alive.ended()) return;
     turning_ = false;
     turn();
   });
@@ -83,26 +83,25 @@ void OrchestratorLoop::turn_soon() {
 void OrchestratorLoop::turn() {
   if (stopped_ || !core_.leading()) return timer_->cancel();
   for (auto& proposal : core_.take_proposals(replica_.wall())) {
-    replica_.propose(
-        {replica_.wall(), replica_.rng().next(), std::move(proposal.operation)},
-        [this, alive = alive(), service = proposal.service](const Result<Answer>& answer) {
-          if (alive.expired()) return;
-          if (!answer) {
-            log::debug("manager",
-                       "task changes failed and will be planned again service={} error={}",
-                       service.str(), answer.error().message);
-          }
-          core_.answered(service, answer.ok(), replica_.wall());
-          turn_soon();
-        });
+    replica_.propose({replica_.wall(), replica_.rng().next(), std::move(proposal.operation)},
+                     [this, alive = lifetime_.watch(),
+                      service = proposal.service](const Result<Answer>& answer) {
+                       if (alive.ended()) return;
+                       if (!answer) {
+                         log::debug(
+                             "manager",
+                             "task changes failed and will be planned again service={} error={}",
+                             service.str(), answer.error().message);
+                       }
+                       core_.answered(service, answer.ok(), replica_.wall());
+                       turn_soon();
+                     });
   }
   publish_warnings();
   const auto next = core_.next_deadline();
   if (!next) return timer_->cancel();
   timer_->wake_at(clock_.now() + std::max(*next - replica_.wall(), Duration::zero()),
-                  [this, alive = alive()] {
-                    if (!alive.expired()) turn();
-                  });
+                  lifetime_.guard([this] { turn(); }));
 }
 
 }  // namespace shoal::manager

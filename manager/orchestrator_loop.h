@@ -8,6 +8,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "manager/orchestrator/orchestrator.h"
 
@@ -27,7 +28,6 @@ class OrchestratorLoop {
   void turn_soon();
   void turn();
   void publish_warnings();
-  std::weak_ptr<int> alive() const { return alive_; }
 
   Strand& strand_;
   Clock& clock_;
@@ -39,7 +39,7 @@ class OrchestratorLoop {
   std::vector<HealthWarning> warnings_;  // that health_ has
   bool turning_ = false;
   bool stopped_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

@@ -176,8 +176,8 @@ void CaSupervisor::schedule() {
   const Duration interval = rotating ? kRotationCheckInterval : kCaCheckInterval;
   // Frequent changes of the cluster object must not postpone the check.
   next_check_ = std::min(next_check_, clock_.now() + interval);
-  timer_->wake_at(next_check_, [this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  timer_->wake_at(next_check_, [this, alive = lifetime_.watch()] {
+    if (alive.ended()) return;
     next_check_ = Instant::max();
     schedule();
     check();
@@ -185,7 +185,7 @@ void CaSupervisor::schedule() {
 }
 
 void CaSupervisor::stop() {
-  alive_.reset();
+  lifetime_.end();
   timer_->cancel();
   health_.clear();
 }
@@ -205,8 +205,8 @@ void CaSupervisor::finish_rotation(const CaRotation& rotation) {
   FinishCaRotation finish{rotation.root_certificate, new_join_secret(replica_.rng()),
                           new_join_secret(replica_.rng())};
   replica_.propose({replica_.wall(), replica_.rng().next(), std::move(finish)},
-                   [this, alive = std::weak_ptr(alive_)](const Result<Answer>& answer) {
-                     if (alive.expired()) return;
+                   [this, alive = lifetime_.watch()](const Result<Answer>& answer) {
+                     if (alive.ended()) return;
                      finishing_ = false;
                      if (answer) return log::info("manager", "replaced the root CA");
                      log::warn("manager", "cannot finish the CA rotation, retrying error={}",

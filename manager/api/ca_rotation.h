@@ -9,6 +9,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "proto/control.pb.h"
 
@@ -47,7 +48,7 @@ class CaSupervisor {
   Instant next_check_ = Instant::max();
   health::Source health_;
   bool finishing_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

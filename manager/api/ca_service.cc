@@ -39,8 +39,8 @@ std::string id_for_join(const Store& store, const ca::IssueCertificateRequest& r
 }  // namespace
 
 void CaService::post(grpc::ServerUnaryReactor* reactor, std::function<void()> work) {
-  strand_.post([alive = std::weak_ptr(alive_), reactor, work = std::move(work)] {
-    if (alive.expired()) return finish(reactor, unavailable("this manager is stopping"));
+  strand_.post([alive = lifetime_.watch(), reactor, work = std::move(work)] {
+    if (alive.ended()) return finish(reactor, unavailable("this manager is stopping"));
     work();
   });
 }
@@ -101,9 +101,9 @@ grpc::ServerUnaryReactor* CaService::IssueCertificate(grpc::CallbackServerContex
     }
     if (call.forwarded) return calls_.start(call);
     call.request_id = id_for_join(replica_.store(), *request);
-    call.done = [this, alive = std::weak_ptr(alive_), reactor](const Status& status) {
+    call.done = [this, alive = lifetime_.watch(), reactor](const Status& status) {
       finish(reactor, status);
-      if (!alive.expired()) joins_.finished(clock_.now());
+      if (!alive.ended()) joins_.finished(clock_.now());
     };
     // Clients of every version try again after kUnavailable.
     const auto refuse = [this, reactor] {

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "base/types/rate_limit.h"
 #include "manager/api/certificate_recovery.h"
 #include "manager/api/join_queue.h"
@@ -93,7 +94,7 @@ class CaService final : public ca::Ca::CallbackService {
   uint64_t flooded_ = 0;     // refused before anything was computed
   uint64_t ill_formed_ = 0;  // not a request at all
   uint64_t bad_tokens_ = 0;  // well-formed and not of this cluster, or void
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

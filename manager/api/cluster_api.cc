@@ -64,15 +64,15 @@ bool is_yield(const ClusterCall& call) {
 }  // namespace
 
 void ClusterApi::handle(std::shared_ptr<ClusterCall> call) {
-  strand_.post([this, alive = std::weak_ptr(alive_), call = std::move(call)] {
-    if (alive.expired()) return call->done(unavailable("this manager is stopping"));
+  strand_.post([this, alive = lifetime_.watch(), call = std::move(call)] {
+    if (alive.ended()) return call->done(unavailable("this manager is stopping"));
     start(call);
   });
 }
 
 void ClusterApi::open(std::shared_ptr<LogStream> stream) {
-  strand_.post([this, alive = std::weak_ptr(alive_), stream = std::move(stream)] {
-    if (alive.expired()) return stream->finish(unavailable("this manager is stopping"));
+  strand_.post([this, alive = lifetime_.watch(), stream = std::move(stream)] {
+    if (alive.ended()) return stream->finish(unavailable("this manager is stopping"));
     logs_.start(stream);
   });
 }

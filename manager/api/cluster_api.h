@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/types/health_warning.h"
+#include "base/types/lifetime.h"
 #include "manager/api/cluster_call.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/log_calls.h"
@@ -95,7 +96,7 @@ class ClusterApi final : public ClusterHandler {
   NodeRelay node_relay_;
   std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

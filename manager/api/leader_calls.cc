@@ -75,8 +75,8 @@ void LeaderCalls::step(const std::shared_ptr<State>& state) {
   if (replica_.is_leader() || (state->call.anywhere && replica_.leader_raft_id() != 0)) {
     state->local = true;
     state->call.local(state->call,
-                      [this, alive = std::weak_ptr(alive_), state, attempt](const Status& status) {
-                        if (!alive.expired() && attempt == state->attempt) tried(state, status);
+                      [this, alive = lifetime_.watch(), state, attempt](const Status& status) {
+                        if (!alive.ended() && attempt == state->attempt) tried(state, status);
                       });
     return;
   }
@@ -100,10 +100,10 @@ void LeaderCalls::send(const std::shared_ptr<State>& state, const HostPort& addr
   for (const auto& [key, value] : state->call.metadata) context.AddMetadata(key, value);
   Strand& strand = strand_;
   state->call.remote(channel_to(state->sent_to), context,
-                     [this, &strand, alive = std::weak_ptr(alive_), state, held = state->context,
+                     [this, &strand, alive = lifetime_.watch(), state, held = state->context,
                       attempt](const grpc::Status& status, const std::function<void()>& accept) {
                        strand.post([this, alive, state, held, attempt, status, accept] {
-                         if (alive.expired() || attempt != state->attempt) return;
+                         if (alive.ended() || attempt != state->attempt) return;
                          if (status.ok()) accept();
                          state->context.reset();
                          tried(state, status.ok() ? ok_status() : Status(from_grpc(status)));
@@ -129,8 +129,8 @@ void LeaderCalls::tried(const std::shared_ptr<State>& state, const Status& statu
   if (!state->timer) state->timer = strand_.make_timer();
   const Instant when{std::chrono::steady_clock::now().time_since_epoch().count()};
   state->timer->wake_at(when + std::min(state->backoff, left),
-                        [this, alive = std::weak_ptr(alive_), state, attempt = state->attempt] {
-                          if (!alive.expired() && attempt == state->attempt) step(state);
+                        [this, alive = lifetime_.watch(), state, attempt = state->attempt] {
+                          if (!alive.ended() && attempt == state->attempt) step(state);
                         });
   state->backoff = std::min(state->backoff * 2, kRetryMost);
 }

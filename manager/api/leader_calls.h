@@ -21,6 +21,7 @@
 #include <string>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "model/security/credentials.h"
 
@@ -116,7 +117,7 @@ class LeaderCalls {
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
   std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
   bool stopped_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

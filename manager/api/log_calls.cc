@@ -49,10 +49,10 @@ void LogCalls::start(std::shared_ptr<LogStream> stream) {
   call->give_up = now() + kLeaderPatience;
   calls_.insert(call);
   call->stream->on_gone(
-      [this, &strand = strand_, alive = std::weak_ptr(alive_), weak = std::weak_ptr(call)] {
+      [this, &strand = strand_, alive = lifetime_.watch(), weak = std::weak_ptr(call)] {
         strand.post([this, alive, weak] {
           const CallPtr gone = weak.lock();
-          if (!alive.expired() && gone) drop(gone);
+          if (!alive.ended() && gone) drop(gone);
         });
       });
   step(call);
@@ -69,8 +69,8 @@ void LogCalls::step(const CallPtr& call) {
 // What was acknowledged before the call is seen by it.
 void LogCalls::read_here(const CallPtr& call) {
   const uint64_t attempt = call->attempt;
-  const auto is_void = [alive = std::weak_ptr(alive_), call, attempt] {
-    return alive.expired() || call->attempt != attempt;
+  const auto is_void = [alive = lifetime_.watch(), call, attempt] {
+    return alive.ended() || call->attempt != attempt;
   };
   replica_.read([this, call, is_void](const Status& status) {
     if (is_void()) return;
@@ -96,8 +96,8 @@ void LogCalls::read_here(const CallPtr& call) {
 }
 
 void LogCalls::read_there(const CallPtr& call, const std::string& leader) {
-  const auto is_void = [alive = std::weak_ptr(alive_), call, attempt = call->attempt] {
-    return alive.expired() || call->attempt != attempt;
+  const auto is_void = [alive = lifetime_.watch(), call, attempt = call->attempt] {
+    return alive.ended() || call->attempt != attempt;
   };
   call->leader = leader;
   call->fetch = LogFetch::open(strand_, channels_.channel_to(leader), call->request(),
@@ -135,8 +135,8 @@ void LogCalls::ended(const CallPtr& call, const Status& status) {
     return write(call);
   }
   call->timer->wake_at(now() + call->backoff.next(),
-                       [this, call, alive = std::weak_ptr(alive_), attempt = call->attempt] {
-                         if (!alive.expired() && call->attempt == attempt) step(call);
+                       [this, call, alive = lifetime_.watch(), attempt = call->attempt] {
+                         if (!alive.ended() && call->attempt == attempt) step(call);
                        });
 }
 
@@ -152,15 +152,15 @@ void LogCalls::write(const CallPtr& call) {
     call->stream->finish(allowed);
     // This may be a callback of the log source, which must not lose its reader meanwhile.
     call->writing = true;
-    return strand_.post([this, alive = std::weak_ptr(alive_), call] {
-      if (!alive.expired()) drop(call);
+    return strand_.post([this, alive = lifetime_.watch(), call] {
+      if (!alive.ended()) drop(call);
     });
   }
   call->writing = true;
   call->stream->write(call->pieces.front().response,
-                      [this, &strand = strand_, alive = std::weak_ptr(alive_), call] {
+                      [this, &strand = strand_, alive = lifetime_.watch(), call] {
                         strand.post([this, alive, call] {
-                          if (alive.expired() || !call->writing) return;
+                          if (alive.ended() || !call->writing) return;
                           call->writing = false;
                           const auto taken = std::move(call->pieces.front().taken);
                           call->pieces.pop_front();

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/cluster_call.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/log_fetch.h"
@@ -54,7 +55,7 @@ class LogCalls {
   LogSource& source_;
   std::set<CallPtr> calls_;
   bool stopped_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

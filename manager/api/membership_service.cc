@@ -11,22 +11,21 @@ void MembershipService::start(grpc::CallbackServerContext* context,
   if (const Status allowed = authorize(caller, Method::kRaft); !allowed) {
     return reactor->Finish(to_grpc(allowed.error()));
   }
-  strand_.post(
-      [this, alive = std::weak_ptr(alive_), context, reactor, caller, work = std::move(work)] {
-        if (alive.expired()) {
-          return reactor->Finish(to_grpc(unavailable("this manager is stopping")));
-        }
-        if (!replica_.is_leader()) {
-          name_leader(*context, replica_.leader_address());
-          return reactor->Finish(to_grpc(not_leader(replica_)));
-        }
-        if (const Status allowed = admit(replica_.store(), caller, Method::kRaft); !allowed) {
-          return reactor->Finish(to_grpc(allowed.error()));
-        }
-        work(caller.node, [reactor](const Status& status) {
-          reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
-        });
-      });
+  strand_.post([this, alive = lifetime_.watch(), context, reactor, caller, work = std::move(work)] {
+    if (alive.ended()) {
+      return reactor->Finish(to_grpc(unavailable("this manager is stopping")));
+    }
+    if (!replica_.is_leader()) {
+      name_leader(*context, replica_.leader_address());
+      return reactor->Finish(to_grpc(not_leader(replica_)));
+    }
+    if (const Status allowed = admit(replica_.store(), caller, Method::kRaft); !allowed) {
+      return reactor->Finish(to_grpc(allowed.error()));
+    }
+    work(caller.node, [reactor](const Status& status) {
+      reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
+    });
+  });
 }
 
 grpc::ServerUnaryReactor* MembershipService::JoinRaft(grpc::CallbackServerContext* context,
@@ -72,9 +71,9 @@ grpc::ServerUnaryReactor* MembershipService::CompareGenerations(
     reactor->Finish(to_grpc(allowed.error()));
     return reactor;
   }
-  strand_.post([this, alive = std::weak_ptr(alive_), reactor, caller, request, response] {
-    const Status status = alive.expired() ? Status(unavailable("this manager is stopping"))
-                                          : compare_(caller, *request, *response);
+  strand_.post([this, alive = lifetime_.watch(), reactor, caller, request, response] {
+    const Status status = alive.ended() ? Status(unavailable("this manager is stopping"))
+                                        : compare_(caller, *request, *response);
     reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
   });
   return reactor;

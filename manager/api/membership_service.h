@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/raft_members.h"
 #include "manager/api/replica.h"
 #include "model/security/policy.h"
@@ -39,7 +40,7 @@ class MembershipService final : public ca::Membership::CallbackService {
   Replica& replica_;
   RaftMembers& members_;
   Compare compare_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

@@ -35,9 +35,9 @@ void RaftMembers::join(const NodeId& id, const HostPort& address,
   }
   if (!is_member(node->raft_id)) return add(id, address, std::move(done));
   // It lost its state or never got our answer: the old member must not count as a voter any more.
-  driver_->remove_member(node->raft_id, [this, alive = std::weak_ptr(alive_), id, address,
+  driver_->remove_member(node->raft_id, [this, alive = lifetime_.watch(), id, address,
                                          done = std::move(done)](const Status& status) {
-    if (alive.expired()) return;
+    if (alive.ended()) return;
     if (!status) return done(status.error());
     add(id, address, done);
   });
@@ -57,13 +57,13 @@ void RaftMembers::add(const NodeId& id, const HostPort& address,
     return Command{replica_.wall(), replica_.rng().next(), update};
   };
   change(replica_, build,
-         [this, alive = std::weak_ptr(alive_), address, raft_id,
+         [this, alive = lifetime_.watch(), address, raft_id,
           done = std::move(done)](const Result<Answer>& answer) {
-           if (alive.expired()) return;
+           if (alive.ended()) return;
            if (!answer) return done(answer.error());
            driver_->add_member({raft_id, address.str(), true},
                                [this, alive, raft_id, done](const Status& status) {
-                                 if (alive.expired()) return;
+                                 if (alive.ended()) return;
                                  if (!status) return done(status.error());
                                  done(Joined{raft_id, driver_->members()});
                                });
@@ -155,14 +155,14 @@ void RaftMembers::demote(const NodeId& id, AnswerDone done) {
                          " is the last manager: promote another node first"));
   }
   ++leaving_[id];
-  const auto settle = [this, alive = std::weak_ptr(alive_), id,
+  const auto settle = [this, alive = lifetime_.watch(), id,
                        done = std::move(done)](const Result<Answer>& answer) {
-    if (alive.expired()) return;
+    if (alive.ended()) return;
     if (--leaving_[id] == 0) leaving_.erase(id);
     done(answer);
   };
-  leave(id, [this, alive = std::weak_ptr(alive_), id, settle](const Status& status) {
-    if (alive.expired()) return;
+  leave(id, [this, alive = lifetime_.watch(), id, settle](const Status& status) {
+    if (alive.ended()) return;
     if (!status) return settle(status.error());
     const auto build = [this, id]() -> Result<Command> {
       const Node* now = replica_.store().node(id);
@@ -200,8 +200,8 @@ bool RaftMembers::tick() {
   const auto propose = [this](const raft::Member& member) {
     changing_ = true;
     // The next tick asks again after a refusal.
-    driver_->add_member(member, [this, alive = std::weak_ptr(alive_)](const Status&) {
-      if (!alive.expired()) changing_ = false;
+    driver_->add_member(member, [this, alive = lifetime_.watch()](const Status&) {
+      if (!alive.ended()) changing_ = false;
     });
   };
   if (const std::optional<raft::Member> moved = find_moved()) {

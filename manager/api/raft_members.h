@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "raft/driver/driver.h"
 
@@ -62,7 +63,7 @@ class RaftMembers {
   bool changing_ = false;          // A change that tick() proposed is under way.
   uint64_t led_term_ = 0;  // the last term in which this manager was seen to lead, and since when
   WallTime led_since_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

@@ -60,8 +60,8 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       push_timer_(strand.make_timer()) {}
 
 void DispatcherServer::post(std::function<void()> work) {
-  strand_.post([alive = std::weak_ptr(alive_), work = std::move(work)] {
-    if (!alive.expired()) work();
+  strand_.post([alive = lifetime_.watch(), work = std::move(work)] {
+    if (!alive.ended()) work();
   });
 }
 
@@ -327,14 +327,14 @@ void DispatcherServer::leader_changed() {
 // A new leader's store may lack what the former one acknowledged: told from it, a worker would
 // take down an endpoint it has just put up.
 void DispatcherServer::catch_up() {
-  replica_.read([this, alive = std::weak_ptr(alive_)](const Status& status) {
-    if (alive.expired() || stopped_ || !replica_.is_leader()) return;
+  replica_.read([this, alive = lifetime_.watch()](const Status& status) {
+    if (alive.ended() || stopped_ || !replica_.is_leader()) return;
     if (status) {
       core_.become_leader(clock_.now());
       return pump();
     }
     catch_up_timer_->wake_at(clock_.now() + kCatchUpAgain, [this, alive] {
-      if (!alive.expired() && !stopped_ && replica_.is_leader() && !core_.leading()) catch_up();
+      if (!alive.ended() && !stopped_ && replica_.is_leader() && !core_.leading()) catch_up();
     });
   });
 }
@@ -356,8 +356,8 @@ void DispatcherServer::push() {
     pump();
   };
   if (now >= earliest) return post(push);
-  push_timer_->wake_at(earliest, [alive = std::weak_ptr(alive_), push] {
-    if (!alive.expired()) push();
+  push_timer_->wake_at(earliest, [alive = lifetime_.watch(), push] {
+    if (!alive.ended()) push();
   });
 }
 
@@ -457,9 +457,7 @@ void DispatcherServer::pump() {
   pumping_ = false;
   const Instant next = std::min(core_.next_deadline(), relayed_.next_deadline());
   if (stopped_ || next == Instant::max()) return timer_->cancel();
-  timer_->wake_at(next, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) pump();
-  });
+  timer_->wake_at(next, lifetime_.guard([this] { pump(); }));
 }
 
 }  // namespace shoal::manager

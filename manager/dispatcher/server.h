@@ -11,6 +11,7 @@
 
 #include "base/runtime/events.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/dispatcher/life_signs.h"
@@ -143,7 +144,7 @@ class DispatcherServer final : public DispatchService {
   bool pumping_ = false;
   bool push_due_ = false;
   Instant pushed_;  // last by push()
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

@@ -39,9 +39,9 @@ void QuorumSurvey::ask(std::function<void()> done) {
   };
   for (const Replica::Peer& peer : peers) {
     ask_raft_status(calls_, peer,
-                    [this, alive = std::weak_ptr(alive_), id = peer.raft_id, count_down](
+                    [this, alive = lifetime_.watch(), id = peer.raft_id, count_down](
                         const grpc::Status& status, const auto& response) {
-                      if (alive.expired()) return;
+                      if (alive.ended()) return;
                       replies_.erase(id);
                       if (const auto reply = read_reply(id, status, response, clock_.now())) {
                         replies_[id] = *reply;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/types/lifetime.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
 
@@ -43,7 +44,7 @@ class QuorumSurvey {
   std::map<uint64_t, Reply> replies_;
   std::optional<Instant> asked_;
   bool refreshing_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

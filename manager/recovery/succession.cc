@@ -81,15 +81,13 @@ void Succession::start() {
 
 void Succession::stop() {
   running_ = false;
-  alive_.reset();
+  lifetime_.end();
   timer_->cancel();
   health_.clear();
 }
 
 void Succession::wake_in(Duration delay) {
-  timer_->wake_at(clock_.now() + delay, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) tick();
-  });
+  timer_->wake_at(clock_.now() + delay, lifetime_.guard([this] { tick(); }));
 }
 
 std::optional<uint64_t> Succession::generation() const {
@@ -227,9 +225,9 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
   };
   call->stub->async()->CompareGenerations(
       &call->context, &call->request, &call->response,
-      [post = calls_.poster(), alive = std::weak_ptr(alive_), finish](const grpc::Status& status) {
+      [post = calls_.poster(), alive = lifetime_.watch(), finish](const grpc::Status& status) {
         post([alive, finish, status] {
-          if (!alive.expired()) finish(status);
+          if (!alive.ended()) finish(status);
         });
       });
 }
@@ -307,8 +305,8 @@ void Succession::deliberate() {
   if (!replica_.is_leader() || std::exchange(reading_, true)) return;
   // Changes that were proposed before the meeting may not have been committed yet.
   replica_.read(
-      [this, alive = std::weak_ptr(alive_), last = ports_.last_index()](const Status& confirmed) {
-        if (alive.expired()) return;
+      [this, alive = lifetime_.watch(), last = ports_.last_index()](const Status& confirmed) {
+        if (alive.ended()) return;
         reading_ = false;
         if (confirmed && replica_.is_leader() && ports_.applied_index() >= last) conclude(true);
       });

@@ -18,6 +18,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
 #include "manager/recovery/baseline.h"
@@ -89,7 +90,7 @@ class Succession {
   bool running_ = false;
   bool reading_ = false;
   bool yielding_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

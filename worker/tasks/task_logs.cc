@@ -162,20 +162,20 @@ std::optional<dispatch::SendLogsRequest> TaskLogs::Errand::next() {
 // The crew's part.
 struct TaskLogs::Look {
   TaskLogs* self;
-  std::weak_ptr<int> alive;
+  Lifetime::Watch alive;
   Containers& containers;
   Strand& strand;
   std::shared_ptr<Errand> errand;
 
   void operator()() const {
-    if (alive.expired() || containers.is_stopping()) return;
+    if (alive.ended() || containers.is_stopping()) return;
     auto piece = errand->next();
     if (!piece) {
       containers.crew().after(kLookAgain, *this);
       return;
     }
     strand.post([self = self, alive = alive, errand = errand, piece = std::move(*piece)]() mutable {
-      if (!alive.expired()) self->send(errand, std::move(piece));
+      if (!alive.ended()) self->send(errand, std::move(piece));
     });
   }
 };
@@ -185,13 +185,13 @@ void TaskLogs::read(ReadLogs asked) {
 }
 
 void TaskLogs::go_on(const std::shared_ptr<Errand>& errand) {
-  containers_.crew().post(Look{this, alive_, containers_, strand_, errand});
+  containers_.crew().post(Look{this, lifetime_.watch(), containers_, strand_, errand});
 }
 
 void TaskLogs::send(const std::shared_ptr<Errand>& errand, dispatch::SendLogsRequest piece) {
   const bool last = piece.last();
-  send_(std::move(piece), [this, alive = std::weak_ptr(alive_), errand, last](const Status& taken) {
-    if (taken && !last && !alive.expired()) go_on(errand);
+  send_(std::move(piece), [this, alive = lifetime_.watch(), errand, last](const Status& taken) {
+    if (taken && !last && !alive.ended()) go_on(errand);
   });
 }
 

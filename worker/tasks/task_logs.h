@@ -13,6 +13,7 @@
 #include <memory>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "proto/dispatch.pb.h"
 #include "worker/runtime/containers.h"
 #include "worker/session/messages.h"
@@ -43,7 +44,7 @@ class TaskLogs {
   Containers& containers_;
   Strand& strand_;
   const Send send_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::worker

@@ -99,9 +99,7 @@ void TaskRunner::set_host_stopping(bool stopping) {
 // Much may come at once, and is told together.
 void TaskRunner::turn_soon() {
   if (std::exchange(turn_pending_, true)) return;
-  strand_.post([this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) turn();
-  });
+  strand_.post(lifetime_.guard([this] { turn(); }));
 }
 
 void TaskRunner::turn() {
@@ -137,13 +135,13 @@ void TaskRunner::run(Lane& lane, Work work, Then then) {
     return;
   }
   ++lane.under_way;
-  containers_.crew().post([this, &lane, work, then, alive = std::weak_ptr(alive_),
-                           &strand = strand_, &containers = containers_] {
+  containers_.crew().post([this, &lane, work, then, alive = lifetime_.watch(), &strand = strand_,
+                           &containers = containers_] {
     auto result = work();
     // It may have failed for that reason, which is none of the task's.
     if (containers.is_stopping()) return;
     strand.post([this, &lane, then, alive, result = std::move(result)]() mutable {
-      if (alive.expired()) return;
+      if (alive.ended()) return;
       end_run(lane);
       then(std::move(result));
       turn_soon();
@@ -208,12 +206,12 @@ void TaskRunner::carry_out(const TaskStep& step) {
 }
 
 void TaskRunner::look() {
-  const auto listener = [this, alive = std::weak_ptr(alive_),
+  const auto listener = [this, alive = lifetime_.watch(),
                          &strand = strand_](const ContainerNews& news) {
     auto task = task_of(news);
     if (!task) return;
     strand.post([this, alive, task = std::move(*task)] {
-      if (alive.expired()) return;
+      if (alive.ended()) return;
       core_.changed(task.first, task.second, now());
       turn_soon();
     });

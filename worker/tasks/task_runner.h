@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "worker/runtime/containers.h"
 #include "worker/session/catalogue.h"
 #include "worker/tasks/task_container.h"
@@ -75,7 +76,7 @@ class TaskRunner {
   Lane ends_{128, 0, {}};
   bool turn_pending_ = false;
   std::unique_ptr<Timer> timer_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
 };
 
 // Takes the containers of all tasks from this host, without asking them: for a node that leaves its
