@@ -45,10 +45,7 @@ struct ManagerConfig {
   ClusterId cluster;
   HostPort control_address;  // where other managers and workers reach this one's cluster port
   IdentityFiles identity;    // must hold a manager's certificate before a service is called
-  // Raft: the leader's heartbeat period and the shortest election timeout (drawn up to twice it).
-  Duration raft_heartbeat = std::chrono::milliseconds(100);
-  Duration raft_election = std::chrono::milliseconds(500);
-  std::string unlock_key;           // of a locked state; else empty
+  std::string unlock_key;    // of a locked state; else empty
   LifeSigns* life_signs = nullptr;  // of the nodes; may be null
 };
 

@@ -103,6 +103,7 @@ ManagerImpl::~ManagerImpl() {
     survey_.reset();
     calls_.reset();
     driver_.reset();
+    proposer_.reset();
     raft_timer_.reset();
     housekeeping_timer_.reset();
     join_timer_.reset();
@@ -145,18 +146,11 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
           [this](const auto& context) { return guard_.identify(caller_of(context)); },
           [this](SSL& tls) { return guard_.identify(caller_of(tls)); },
           [this](const NodeId& node, raft::RaftId from) { return guard_.admit(node, from); }});
-  raft::DriverConfig config;
-  config.core.id = raft_id;
-  config.core.heartbeat_interval = config_.raft_heartbeat;
-  config.core.election_timeout_min = config_.raft_election;
-  config.core.election_timeout_max = config_.raft_election * 2;
-  config.core.max_inflight = kMaxInflight;
-  config.core.max_append_bytes = kMaxAppendBytes;
-  config.core.commit_notice = kCommitNotice;
-  config.core.gather_proposals = true;
-  config.initial_peers = std::move(peers);
-  driver_ = std::make_unique<raft::Driver>(std::move(config), *log_, *transport_, *machine_, clock_,
-                                           *raft_timer_, rng_, *this);
+  driver_ =
+      std::make_unique<raft::Driver>(driver_config(raft_id, std::move(peers)), *log_, *transport_,
+                                     *machine_, clock_, *raft_timer_, rng_, *this);
+  proposer_ = std::make_unique<Proposer>(strand_, *this, *driver_,
+                                         [this] { return machine_->last_answer(); });
   transport_->set_handlers(
       {[this](raft::Message message) { receive_raft(std::move(message)); },
        [this](raft::RaftId to, bool delivered) { driver_->report_snapshot(to, delivered); },

@@ -19,6 +19,7 @@
 #include "manager/joiner.h"
 #include "manager/manager.h"
 #include "manager/orchestrator_loop.h"
+#include "manager/proposer.h"
 #include "manager/quorum.h"
 #include "manager/raft_gate.h"
 #include "manager/raft_guard.h"
@@ -39,14 +40,6 @@ inline constexpr Duration kHousekeepingOfLearners = std::chrono::milliseconds(20
 // When the data key is compared with the cluster's unlock key again: after a start, by when the log
 // is replayed, and after a disk that refused.
 inline constexpr Duration kFollowKeyAgain = std::chrono::seconds(5);
-// Appends on their way to a follower. While one is, proposals gather and go together: one message
-// and one fsync for many. With a second under way, each smaller, the median at 3,000 changes a
-// second was half as long again, and there were no more changes a second (docs/adr/0005).
-inline constexpr size_t kMaxInflight = 1;
-// Of one such message, so that a long way with few of them still carries much.
-inline constexpr size_t kMaxAppendBytes = 256U << 10;
-// Followers learn of a commit with the next append, mostly.
-inline constexpr Duration kCommitNotice = std::chrono::milliseconds(5);
 // How often join() looks whether this member has caught up.
 inline constexpr Duration kJoinPoll = std::chrono::milliseconds(50);
 // Without a leader for so long, and too few voters heard of: the quorum is lost. An election takes
@@ -175,14 +168,13 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   TlsContexts tls_;
   std::unique_ptr<raft::NetTransport> transport_;
   std::unique_ptr<raft::Driver> driver_;
+  std::unique_ptr<Proposer> proposer_;
 
   uint64_t raft_id_ = 0;
   uint64_t leader_changes_ = 0;
   std::optional<Command> init_;  // to be proposed by bootstrap() once this member leads
   Done pending_;                 // of bootstrap() or join()
   Instant join_deadline_;
-  bool flush_due_ = false;                   // the driver's, of proposals
-  uint64_t pending_addresses_ = 0;           // that unanswered proposals may allocate
   bool refounding_ = false;                  // pending_ is refound()'s
   std::optional<RaftMemberFile> refounded_;  // to be written once it leads
   std::map<raft::RaftId, Instant> heard_;    // of other members, by messages

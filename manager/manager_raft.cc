@@ -4,39 +4,13 @@
 #include "base/runtime/log.h"
 #include "manager/control/commands.h"
 #include "manager/manager_impl.h"
-#include "manager/wire/store_wire.h"
 #include "model/registry.h"
 
 namespace shoal::manager {
 
 void ManagerImpl::propose(Command command, AnswerDone done) {
   if (!driver_ || stopped_) return done(unavailable("raft is not running on this manager"));
-  if (const Status known = store().check_version(version_of(command.operation)); !known) {
-    return done(known.error());
-  }
-  if (!is_status_report(command.operation)) {
-    if (const Status writable = check_writable(); !writable) return done(writable.error());
-  }
-  command.reuse_quarantined = store().needs_address_reuse(command.operation, pending_addresses_);
-  std::string bytes = wire::encode_command(command);
-  // A command that cannot be read would stop every manager.
-  if (const auto readable = wire::decode_command(bytes); !readable) return done(readable.error());
-  if (!std::exchange(flush_due_, true)) {
-    // Behind the calls that came in together with this one.
-    strand_.post([this, alive = lifetime_.watch()] {
-      if (alive.ended()) return;
-      flush_due_ = false;
-      driver_->flush();
-    });
-  }
-  const uint64_t addresses = Store::addresses_needed(command.operation);
-  pending_addresses_ += addresses;
-  driver_->propose(std::move(bytes),
-                   [this, addresses, done = std::move(done)](const Result<std::string>& result) {
-                     pending_addresses_ -= addresses;
-                     // Called right after apply: the last answer is this command's.
-                     done(result ? machine_->last_answer() : Result<Answer>(result.error()));
-                   });
+  proposer_->propose(std::move(command), std::move(done));
 }
 
 void ManagerImpl::read(StatusDone done) {
