@@ -3,9 +3,9 @@ shoal_library(manager_liveness PURE FOLDERS liveness DEPS manager_store)
 shoal_library(manager_core PURE
   SOURCES quorum.cc recovery/baseline.cc recovery/verdict.cc security/token.cc voter_health.cc
   FOLDERS backup control dispatcher orchestrator scheduler
-  EXCEPT dispatcher/log_broker.cc dispatcher/server.cc dispatcher/server_diagnostics.cc
-         dispatcher/server_rename.cc dispatcher/server_volumes.cc dispatcher/session_stream.cc
-         dispatcher/wire.cc
+  EXCEPT dispatcher/grpc_service.cc dispatcher/log_broker.cc dispatcher/server.cc
+         dispatcher/server_diagnostics.cc dispatcher/server_rename.cc dispatcher/server_volumes.cc
+         dispatcher/session_stream.cc dispatcher/wire.cc
   DEPS manager_liveness manager_store raft_core)
 shoal_library(manager_tables SHELL HOT FOLDERS tables wire ALONE wire/object_wire.cc
   DEPS manager_store model_wire proto_store raft_storage)

@@ -28,6 +28,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       succession_(make_succession()),
       members_(std::make_unique<RaftMembers>(*this)),
       dispatcher_(std::make_unique<DispatcherServer>(strand, clock, *this, config_.life_signs)),
+      dispatch_service_(std::make_unique<DispatchService>(*dispatcher_, clock)),
       gossip_keys_(std::make_unique<GossipKeyRotation>(clock, *this, dispatcher_->core(),
                                                        config_.life_signs)),
       orchestrator_(std::make_unique<OrchestratorLoop>(strand, clock, *this)),
@@ -97,6 +98,7 @@ ManagerImpl::~ManagerImpl() {
     log_calls_.reset();
     orchestrator_.reset();
     gossip_keys_.reset();
+    dispatch_service_.reset();
     dispatcher_.reset();
     members_.reset();
     succession_.reset();
@@ -118,7 +120,7 @@ ManagerImpl::~ManagerImpl() {
 }
 
 std::vector<grpc::Service*> ManagerImpl::cluster_port_services() {
-  return {&gate_, dispatcher_.get(), ca_service_.get(), membership_service_.get(),
+  return {&gate_, dispatch_service_.get(), ca_service_.get(), membership_service_.get(),
           cluster_service_.get()};
 }
 

@@ -14,7 +14,7 @@
 #include "manager/api/membership_service.h"
 #include "manager/api/raft_members.h"
 #include "manager/cluster_events.h"
-#include "manager/dispatcher/server.h"
+#include "manager/dispatcher/grpc_service.h"
 #include "manager/gossip_key_rotation.h"
 #include "manager/joiner.h"
 #include "manager/manager.h"
@@ -156,6 +156,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<Succession> succession_;
   std::unique_ptr<RaftMembers> members_;
   std::unique_ptr<DispatcherServer> dispatcher_;
+  std::unique_ptr<DispatchService> dispatch_service_;
   std::unique_ptr<GossipKeyRotation> gossip_keys_;
   std::unique_ptr<OrchestratorLoop> orchestrator_;
   std::unique_ptr<LogCalls> log_calls_;

@@ -5,9 +5,7 @@
 #include "manager/control/commands.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
-#include "manager/dispatcher/peer_address.h"
 #include "manager/dispatcher/wire.h"
-#include "model/security/credentials.h"
 #include "model/spec/ipv6_sysctls.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
@@ -60,9 +58,7 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       push_timer_(strand.make_timer()) {}
 
 void DispatcherServer::post(std::function<void()> work) {
-  strand_.post([alive = lifetime_.watch(), work = std::move(work)] {
-    if (!alive.ended()) work();
-  });
+  strand_.post(lifetime_.guard(std::move(work)));
 }
 
 std::string DispatcherServer::leader_text() const {
@@ -72,25 +68,20 @@ std::string DispatcherServer::leader_text() const {
 
 // Streams.
 
-grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* DispatcherServer::Session(
-    grpc::CallbackServerContext* context) {
+void DispatcherServer::accept(const Caller& caller, const std::optional<Ip>& source,
+                              const MakeStream& make) {
   const StreamId id = next_stream_++;
-  const Caller caller = caller_of(*context);
-  const auto stream = SessionStream::open(context, clock_,
-                                          {[this, id](const dispatch::WorkerMessage& message) {
-                                             post([this, id, message] { receive(id, message); });
-                                           },
-                                           [this, id] {
-                                             post([this, id] {
-                                               core_.written(id, clock_.now());
-                                               pump();
-                                             });
-                                           },
-                                           [this, id] { post([this, id] { over(id); }); }});
-  post([this, id, caller, source = peer_address(context->peer()), stream] {
-    open(id, caller, source, stream);
-  });
-  return stream.get();
+  const auto received = [this, id](const dispatch::WorkerMessage& message) {
+    post([this, id, message] { receive(id, message); });
+  };
+  const auto written = [this, id] {
+    post([this, id] {
+      core_.written(id, clock_.now());
+      pump();
+    });
+  };
+  const auto stream = make({received, written, [this, id] { post([this, id] { over(id); }); }});
+  post([this, id, caller, source, stream] { open(id, caller, source, stream); });
 }
 
 void DispatcherServer::open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
@@ -186,35 +177,26 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
 
 // Unary calls.
 
-grpc::ServerUnaryReactor* DispatcherServer::AttachEndpoint(
-    grpc::CallbackServerContext* context, const dispatch::AttachEndpointRequest* request,
-    dispatch::AttachEndpointResponse* response) {
-  const Unary call{context, context->DefaultReactor(), caller_of(*context)};
-  post([this, call, request, response] { attach(call, *request, response); });
-  return call.reactor;
+void DispatcherServer::serve(const Unary& call, const dispatch::AttachEndpointRequest& request,
+                             dispatch::AttachEndpointResponse& response) {
+  post([this, call, &request, &response] { attach(call, request, &response); });
 }
 
-grpc::ServerUnaryReactor* DispatcherServer::DetachEndpoint(
-    grpc::CallbackServerContext* context, const dispatch::DetachEndpointRequest* request,
-    dispatch::DetachEndpointResponse*) {
-  const Unary call{context, context->DefaultReactor(), caller_of(*context)};
-  post([this, call, request] { detach(call, *request); });
-  return call.reactor;
+void DispatcherServer::serve(const Unary& call, const dispatch::DetachEndpointRequest& request,
+                             dispatch::DetachEndpointResponse& /*response*/) {
+  post([this, call, &request] { detach(call, request); });
 }
 
-grpc::ServerUnaryReactor* DispatcherServer::SendLogs(grpc::CallbackServerContext* context,
-                                                     const dispatch::SendLogsRequest* request,
-                                                     dispatch::SendLogsResponse*) {
-  auto* reactor = context->DefaultReactor();
-  const auto done = [reactor](const Status& status) {
-    reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
+void DispatcherServer::serve(const Unary& call, const dispatch::SendLogsRequest& request,
+                             dispatch::SendLogsResponse& /*response*/) {
+  const auto done = [reply = call.reply](const Status& status) {
+    reply(status ? grpc::Status::OK : to_grpc(status.error()), "");
   };
-  post([this, caller = caller_of(*context), request, done] {
+  post([this, caller = call.caller, &request, done] {
     const Status allowed = may_dispatch(caller);
     if (!allowed) return done(allowed);
-    logs_.receive(caller.node, *request, done);
+    logs_.receive(caller.node, request, done);
   });
-  return reactor;
 }
 
 Status DispatcherServer::admit_unary(const Unary& call) {
@@ -227,16 +209,11 @@ Status DispatcherServer::admit_unary(const Unary& call) {
 }
 
 void DispatcherServer::finish(const Unary& call, const Status& status) {
-  if (status) return call.reactor->Finish(grpc::Status::OK);
+  if (status) return call.reply(grpc::Status::OK, "");
   Error error = status.error();
   // Whether it happened is not known, and asking again is harmless.
   if (error.code == ErrorClass::kDeadlineExceeded) error.code = ErrorClass::kUnavailable;
-  if (error.code == ErrorClass::kUnavailable) {
-    if (const std::string leader = leader_text(); !leader.empty()) {
-      call.context->AddTrailingMetadata(kLeaderMetadata, leader);
-    }
-  }
-  call.reactor->Finish(to_grpc(error));
+  call.reply(to_grpc(error), error.code == ErrorClass::kUnavailable ? leader_text() : "");
 }
 
 // Here and not in apply: managers of different versions must not disagree there.

@@ -1,6 +1,7 @@
-// DispatcherServer: dispatch.Dispatcher over gRPC, and the shell of the Dispatcher core.
+// DispatcherServer is the shell of the Dispatcher core. It serves the nodes' sessions and calls
+// over any transport; grpc_service.h has the daemon's.
 //
-// Thread rule: the service methods run on gRPC's threads and post; everything else on the strand.
+// Thread rule: any thread may call accept() and serve(). The strand owns everything else.
 #pragma once
 
 #include <atomic>
@@ -9,6 +10,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/rpc/status.h"
 #include "base/runtime/events.h"
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
@@ -29,16 +31,7 @@ inline constexpr size_t kMaxAttachCalls = 4096;
 // A new leader asks again after this whether its store is complete.
 inline constexpr Duration kCatchUpAgain = std::chrono::milliseconds(50);
 
-// Sessions carry bytes: what many are told is encoded once.
-using DispatchService = dispatch::Dispatcher::WithRawCallbackMethod_Session<
-    dispatch::Dispatcher::WithCallbackMethod_AttachEndpoint<
-        dispatch::Dispatcher::WithCallbackMethod_DetachEndpoint<
-            dispatch::Dispatcher::WithCallbackMethod_RenameEndpoint<
-                dispatch::Dispatcher::WithCallbackMethod_SendLogs<
-                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<
-                        dispatch::Dispatcher::Service>>>>>>;
-
-class DispatcherServer final : public DispatchService {
+class DispatcherServer {
  public:
   // `life_signs` may be null: then heartbeats alone say who lives.
   DispatcherServer(Strand& strand, Clock& clock, Replica& replica, LifeSigns* life_signs);
@@ -59,31 +52,28 @@ class DispatcherServer final : public DispatchService {
   void emit_service_event(const std::string& service_id, const std::string& action,
                           const events::Attributes& attributes);
 
-  grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* Session(
-      grpc::CallbackServerContext* context) override;
-  grpc::ServerUnaryReactor* AttachEndpoint(grpc::CallbackServerContext* context,
-                                           const dispatch::AttachEndpointRequest* request,
-                                           dispatch::AttachEndpointResponse* response) override;
-  grpc::ServerUnaryReactor* DetachEndpoint(grpc::CallbackServerContext* context,
-                                           const dispatch::DetachEndpointRequest* request,
-                                           dispatch::DetachEndpointResponse* response) override;
-  grpc::ServerUnaryReactor* RenameEndpoint(grpc::CallbackServerContext* context,
-                                           const dispatch::RenameEndpointRequest* request,
-                                           dispatch::RenameEndpointResponse* response) override;
-  grpc::ServerUnaryReactor* SendLogs(grpc::CallbackServerContext* context,
-                                     const dispatch::SendLogsRequest* request,
-                                     dispatch::SendLogsResponse* response) override;
-  grpc::ServerUnaryReactor* SyncVolumes(grpc::CallbackServerContext* context,
-                                        const dispatch::SyncVolumesRequest* request,
-                                        dispatch::SyncVolumesResponse* response) override;
+  // Takes a new session, whose stream `make` creates before this call returns.
+  using MakeStream = std::function<std::shared_ptr<SessionStream>(SessionStream::Events)>;
+  void accept(const Caller& caller, const std::optional<Ip>& source, const MakeStream& make);
+
+  struct Unary {
+    Caller caller;
+    // It is called once, on the strand. `leader` is the address to try instead, or empty.
+    std::function<void(const grpc::Status& status, const std::string& leader)> reply;
+  };
+  // The request and the response must stay valid until the reply.
+  void serve(const Unary& call, const dispatch::AttachEndpointRequest& request,
+             dispatch::AttachEndpointResponse& response);
+  void serve(const Unary& call, const dispatch::DetachEndpointRequest& request,
+             dispatch::DetachEndpointResponse& response);
+  void serve(const Unary& call, const dispatch::RenameEndpointRequest& request,
+             dispatch::RenameEndpointResponse& response);
+  void serve(const Unary& call, const dispatch::SendLogsRequest& request,
+             dispatch::SendLogsResponse& response);
+  void serve(const Unary& call, const dispatch::SyncVolumesRequest& request,
+             dispatch::SyncVolumesResponse& response);
 
  private:
-  struct Unary {
-    grpc::CallbackServerContext* context = nullptr;
-    grpc::ServerUnaryReactor* reactor = nullptr;
-    Caller caller;
-  };
-
   void post(std::function<void()> work);
   void open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
             const std::shared_ptr<SessionStream>& stream);

@@ -1,16 +1,12 @@
 // Serves RenameEndpoint; see server.h.
 #include "manager/control/commands.h"
 #include "manager/dispatcher/server.h"
-#include "model/security/credentials.h"
 
 namespace shoal::manager {
 
-grpc::ServerUnaryReactor* DispatcherServer::RenameEndpoint(
-    grpc::CallbackServerContext* context, const dispatch::RenameEndpointRequest* request,
-    dispatch::RenameEndpointResponse*) {
-  const Unary call{context, context->DefaultReactor(), caller_of(*context)};
-  post([this, call, request] { rename(call, *request); });
-  return call.reactor;
+void DispatcherServer::serve(const Unary& call, const dispatch::RenameEndpointRequest& request,
+                             dispatch::RenameEndpointResponse& /*response*/) {
+  post([this, call, &request] { rename(call, request); });
 }
 
 void DispatcherServer::rename(const Unary& call, const dispatch::RenameEndpointRequest& request) {

@@ -1,25 +1,21 @@
 // Serves SyncVolumes; see server.h.
 #include "manager/control/slot_volumes.h"
 #include "manager/dispatcher/server.h"
-#include "model/security/credentials.h"
 #include "model/spec/task_spec.h"
 
 namespace shoal::manager {
 
-grpc::ServerUnaryReactor* DispatcherServer::SyncVolumes(grpc::CallbackServerContext* context,
-                                                        const dispatch::SyncVolumesRequest* request,
-                                                        dispatch::SyncVolumesResponse* response) {
-  const Unary call{context, context->DefaultReactor(), caller_of(*context)};
-  post([this, call, request, response] {
+void DispatcherServer::serve(const Unary& call, const dispatch::SyncVolumesRequest& request,
+                             dispatch::SyncVolumesResponse& response) {
+  post([this, call, &request, &response] {
     if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
     // The node deletes data on this answer, so a deposed or new leader must not give a stale one.
-    replica_.read([this, call, request, response](const Status& current) {
-      if (current) return sync_volumes(call, *request, response);
+    replica_.read([this, call, &request, &response](const Status& current) {
+      if (current) return sync_volumes(call, request, &response);
       --unary_calls_;
       finish(call, current);
     });
   });
-  return call.reactor;
 }
 
 void DispatcherServer::sync_volumes(const Unary& call, const dispatch::SyncVolumesRequest& request,

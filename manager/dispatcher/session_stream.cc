@@ -1,19 +1,12 @@
 #include "manager/dispatcher/session_stream.h"
 
-#include "manager/api/replica.h"
+#include <grpcpp/impl/codegen/proto_utils.h>
 
 namespace shoal::manager {
 
-std::shared_ptr<SessionStream> SessionStream::open(grpc::CallbackServerContext* context,
-                                                   Clock& clock, Events events) {
-  std::shared_ptr<SessionStream> stream(new SessionStream(context, clock, std::move(events)));
-  stream->keep_ = stream;
-  return stream;
-}
-
 void SessionStream::read() {
   const std::lock_guard lock(mutex_);
-  if (!done_ && !finished_) StartRead(&incoming_);
+  if (!done_ && !finished_) start_read(incoming_);
 }
 
 std::optional<Instant> SessionStream::take_heard() {
@@ -40,14 +33,14 @@ bool SessionStream::write_when_idle(const dispatch::ManagerMessage& message) {
 void SessionStream::write_next_locked() {
   if (writing_ != Writing::kNothing || (queue_.empty() && idle_queue_.empty())) return;
   writing_ = queue_.empty() ? Writing::kIdleMessage : Writing::kBatch;
-  StartWrite(queue_.empty() ? &idle_queue_.front() : &queue_.front());
+  start_write(queue_.empty() ? idle_queue_.front() : queue_.front());
 }
 
 void SessionStream::finish(grpc::Status status, const std::string& leader, bool stuck) {
   const std::lock_guard lock(mutex_);
   if (done_ || finished_ || status_) return;
-  if (!leader.empty()) context_->AddTrailingMetadata(kLeaderMetadata, leader);
-  if (stuck) context_->TryCancel();
+  if (!leader.empty()) name_leader(leader);
+  if (stuck) cancel();
   finish_locked(std::move(status));
 }
 
@@ -57,10 +50,10 @@ void SessionStream::finish_locked(grpc::Status status) {
   if (!status_) status_ = std::move(status);
   if (writing_ != Writing::kNothing) return;
   finished_ = true;
-  Finish(*status_);
+  send_status(*status_);
 }
 
-void SessionStream::OnReadDone(bool ok) {
+void SessionStream::on_read(bool ok) {
   grpc::Status over = grpc::Status::OK;
   if (ok) {
     dispatch::WorkerMessage message;
@@ -70,7 +63,7 @@ void SessionStream::OnReadDone(bool ok) {
     if (over.ok()) {
       const std::lock_guard lock(mutex_);
       heard_ = clock_.now();
-      if (!done_ && !finished_) StartRead(&incoming_);
+      if (!done_ && !finished_) start_read(incoming_);
       return;
     }
   }
@@ -78,7 +71,7 @@ void SessionStream::OnReadDone(bool ok) {
   finish_locked(over);
 }
 
-void SessionStream::OnWriteDone(bool ok) {
+void SessionStream::on_written(bool ok) {
   bool written = false;
   {
     const std::lock_guard lock(mutex_);
@@ -97,17 +90,15 @@ void SessionStream::OnWriteDone(bool ok) {
   if (written) events_.written();
 }
 
-void SessionStream::OnCancel() {
+void SessionStream::on_cancel() {
   const std::lock_guard lock(mutex_);
   finish_locked(grpc::Status(grpc::StatusCode::CANCELLED, "the worker disconnected"));
 }
 
-void SessionStream::OnDone() {
-  std::shared_ptr<SessionStream> self;
+void SessionStream::on_done() {
   {
     const std::lock_guard lock(mutex_);
     done_ = true;
-    self = std::move(keep_);
   }
   events_.over();
 }
