@@ -180,7 +180,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   part->ingress_ = SHOAL_TRY(IngressPart::start(paths, strand));
 
   worker::SessionClientConfig session;
-  session.identity = identity_files(paths.state_dir);
+  session.connect = worker::grpc_channels(identity_files(paths.state_dir));
   std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
   session.description = std::move(description);
   session.description.host_routes = routes;

@@ -22,9 +22,9 @@ bool is_refusal(ErrorClass code) {
 
 }  // namespace
 
-std::shared_ptr<grpc::Channel> SessionClient::Impl::channel_to(const HostPort& manager) {
+std::shared_ptr<ManagerChannel> SessionClient::Impl::channel_to(const HostPort& manager) {
   auto& channel = channels_[manager];
-  if (!channel) channel = manager::manager_channel(config_.identity, manager.str());
+  if (!channel) channel = config_.connect(manager);
   const auto out = channel;
   // Forgets one that is not in use when managers have moved about a lot.
   if (channels_.size() > kMaxChannels) {
@@ -180,8 +180,9 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     stream_number_ = open->stream;
     stream_target_ = open->manager;
     opened_ = clock_.now();
-    stream_ = Stream::open(
-        channel_to(open->manager), strand_, registration(),
+    stream_ = channel_to(open->manager)->make_stream(strand_);
+    stream_->open(
+        registration(),
         [weak = weak_from_this(), number = open->stream](Session::Input input) {
           const auto self = weak.lock();
           if (!self || self->stopped_) return;

@@ -1,21 +1,20 @@
-// SessionClient: runs a Session over gRPC, and makes the unary calls to the same leader.
+// SessionClient: runs a Session over a ManagerChannel, and makes the unary calls to the same
+// leader.
 //
 // Thread rule: the strand owns it; gRPC's threads only post to the strand. Observer calls come on
 // the strand, not from inside a method.
 #pragma once
-
-#include <grpcpp/channel.h>
 
 #include <map>
 #include <memory>
 #include <vector>
 
 #include "base/runtime/strand.h"
-#include "model/security/credentials.h"
 #include "proto/dispatch.pb.h"
 #include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
 #include "worker/session/identity_guard.h"
+#include "worker/session/manager_channel.h"
 #include "worker/session/session.h"
 
 namespace shoal::rpc {
@@ -50,7 +49,7 @@ struct OwnManager {
 };
 
 struct SessionClientConfig {
-  manager::IdentityFiles identity;
+  ConnectToManager connect;
   manager::NodeDescription description;
   manager::NodeAddresses addresses;
   std::vector<HostPort> managers;  // remembered

@@ -10,24 +10,17 @@ bool worth_repeating(ErrorClass code) {
   return code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded;
 }
 
-std::chrono::system_clock::time_point in(Duration duration) {
-  return std::chrono::system_clock::now() +
-         std::chrono::duration_cast<std::chrono::system_clock::duration>(duration);
-}
-
 }  // namespace
 
 // A unary call under way: its request, what it got, and how often it may go on.
 template <typename Request, typename Response>
 struct SessionClient::Impl::Call {
   Request request;
-  void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*, Response*,
-                                                    std::function<void(grpc::Status)>);
+  std::string_view method;
   std::function<void(Result<Response>)> done;
   Instant deadline;
   Backoff backoff{kTryAgain, kMaxTryAgain};
-  std::unique_ptr<dispatch::Dispatcher::Stub> stub;
-  std::unique_ptr<grpc::ClientContext> context;
+  ManagerChannel::Cancel cancel;  // of the latest try
   Response response;
   std::unique_ptr<Timer> timer;
   std::shared_ptr<Waiting> waiting;
@@ -42,40 +35,37 @@ void SessionClient::Impl::send_logs(dispatch::SendLogsRequest request,
   struct Sending {
     dispatch::SendLogsRequest request;
     dispatch::SendLogsResponse response;
-    std::unique_ptr<dispatch::Dispatcher::Stub> stub;
-    grpc::ClientContext context;
+    ManagerChannel::Cancel cancel;
     std::function<void(Status)> done;
     std::shared_ptr<Waiting> waiting = std::make_shared<Waiting>();
   };
   const auto sending = std::make_shared<Sending>();
   sending->request = std::move(request);
-  sending->stub = dispatch::Dispatcher::NewStub(channel_to(*leader));
   sending->done = std::move(done);
   sending->waiting->fail = [weak = std::weak_ptr(sending)](const Error& error) {
     const auto self = weak.lock();
     if (!self || !self->done) return;
-    self->context.TryCancel();
+    self->cancel();
     std::exchange(self->done, nullptr)(error);
   };
   waiting_.insert(sending->waiting);
-  sending->stub->async()->SendLogs(
-      &sending->context, &sending->request, &sending->response,
-      [weak = weak_from_this(), sending, strand = &strand_](const grpc::Status& status) {
-        strand->post([weak, sending, status] {
-          if (const auto self = weak.lock()) self->waiting_.erase(sending->waiting);
-          if (!sending->done) return;
-          std::exchange(sending->done,
-                        nullptr)(status.ok() ? ok_status() : Status(error_of(status)));
-        });
-      });
+  sending->cancel =
+      channel_to(*leader)->call("SendLogs", sending->request, sending->response, std::nullopt,
+                                [weak = weak_from_this(), sending, strand = &strand_](
+                                    const grpc::Status& status, const auto&) {
+                                  strand->post([weak, sending, status] {
+                                    if (const auto self = weak.lock())
+                                      self->waiting_.erase(sending->waiting);
+                                    if (!sending->done) return;
+                                    std::exchange(sending->done, nullptr)(
+                                        status.ok() ? ok_status() : Status(error_of(status)));
+                                  });
+                                });
 }
 
 template <typename Request, typename Response>
-void SessionClient::Impl::call(
-    Request request,
-    void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*,
-                                                      Response*, std::function<void(grpc::Status)>),
-    std::function<void(Result<Response>)> done, Instant deadline) {
+void SessionClient::Impl::call(Request request, std::string_view method,
+                               std::function<void(Result<Response>)> done, Instant deadline) {
   auto call = std::make_shared<Call<Request, Response>>();
   call->request = std::move(request);
   call->method = method;
@@ -87,7 +77,7 @@ void SessionClient::Impl::call(
     const auto self = weak.lock();
     if (!self) return;
     self->timer->cancel();
-    if (self->context) self->context->TryCancel();
+    if (self->cancel) self->cancel();
     std::exchange(self->done, nullptr)(error);
   };
   waiting_.insert(call->waiting);
@@ -118,25 +108,24 @@ void SessionClient::Impl::attempt(const std::shared_ptr<C>& call) {
     again(call, unavailable("no manager is reachable: " + reason), kTryAgain);
     return;
   }
-  call->stub = dispatch::Dispatcher::NewStub(channel_to(*leader));
-  call->context = std::make_unique<grpc::ClientContext>();
-  call->context->set_deadline(in(std::min(kTryDeadline, call->deadline - clock_.now())));
   call->response.Clear();
-  auto finished_on_strand = [weak = weak_from_this(), call,
-                             strand = &strand_](const grpc::Status& status) {
-    strand->post([weak, call, status] {
-      if (const auto self = weak.lock()) self->finished(call, status);
+  auto finished_on_strand = [weak = weak_from_this(), call, strand = &strand_](
+                                const grpc::Status& status, std::optional<HostPort> named) {
+    strand->post([weak, call, status, named] {
+      if (const auto self = weak.lock()) self->finished(call, status, named);
     });
   };
-  (call->stub->async()->*call->method)(call->context.get(), &call->request, &call->response,
-                                       std::move(finished_on_strand));
+  call->cancel = channel_to(*leader)->call(call->method, call->request, call->response,
+                                           std::min(kTryDeadline, call->deadline - clock_.now()),
+                                           std::move(finished_on_strand));
 }
 
 template <typename C>
-void SessionClient::Impl::finished(const std::shared_ptr<C>& call, const grpc::Status& status) {
+void SessionClient::Impl::finished(const std::shared_ptr<C>& call, const grpc::Status& status,
+                                   const std::optional<HostPort>& leader) {
   if (!call->done) return;
   if (!status.ok()) {
-    if (const auto leader = leader_of(*call->context)) {
+    if (leader) {
       session_.hint_leader(*leader, clock_.now());
       turn_soon();
     }
@@ -182,7 +171,7 @@ void SessionClient::attach(const EndpointId& id, const std::string& network,
     return lease;
   };
   impl_->call<dispatch::AttachEndpointRequest, dispatch::AttachEndpointResponse>(
-      std::move(request), &dispatch::Dispatcher::Stub::async::AttachEndpoint,
+      std::move(request), "AttachEndpoint",
       [read, done = std::move(done)](const Result<dispatch::AttachEndpointResponse>& response) {
         if (!response) {
           done(response.error());
@@ -205,7 +194,7 @@ void SessionClient::rename(const EndpointId& id, const std::string& name, Instan
   request.set_endpoint_id(id.str());
   request.set_name(name);
   impl_->call<dispatch::RenameEndpointRequest, dispatch::RenameEndpointResponse>(
-      std::move(request), &dispatch::Dispatcher::Stub::async::RenameEndpoint,
+      std::move(request), "RenameEndpoint",
       [done = std::move(done)](const Result<dispatch::RenameEndpointResponse>& response) {
         done(response.ok() ? ok_status() : Status(response.error()));
       },
@@ -215,15 +204,14 @@ void SessionClient::rename(const EndpointId& id, const std::string& name, Instan
 void SessionClient::sync_volumes(dispatch::SyncVolumesRequest request, Instant deadline,
                                  std::function<void(Result<dispatch::SyncVolumesResponse>)> done) {
   impl_->call<dispatch::SyncVolumesRequest, dispatch::SyncVolumesResponse>(
-      std::move(request), &dispatch::Dispatcher::Stub::async::SyncVolumes, std::move(done),
-      deadline);
+      std::move(request), "SyncVolumes", std::move(done), deadline);
 }
 
 void SessionClient::detach(const EndpointId& id, std::function<void(Status)> done) {
   dispatch::DetachEndpointRequest request;
   request.set_endpoint_id(id.str());
   impl_->call<dispatch::DetachEndpointRequest, dispatch::DetachEndpointResponse>(
-      std::move(request), &dispatch::Dispatcher::Stub::async::DetachEndpoint,
+      std::move(request), "DetachEndpoint",
       [done = std::move(done)](const Result<dispatch::DetachEndpointResponse>& response) {
         done(response.ok() ? ok_status() : Status(response.error()));
       });

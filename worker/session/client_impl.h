@@ -72,11 +72,8 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);
   template <typename Request, typename Response>
-  void call(Request request,
-            void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*,
-                                                              Response*,
-                                                              std::function<void(grpc::Status)>),
-            std::function<void(Result<Response>)> done, Instant deadline = Instant::max());
+  void call(Request request, std::string_view method, std::function<void(Result<Response>)> done,
+            Instant deadline = Instant::max());
 
   void set_health_source(std::function<std::vector<HealthWarning>()> source) {
     health_source_ = std::move(source);
@@ -103,14 +100,15 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   dispatch::WorkerMessage registration();
   void report_health();
   void run_call(const dispatch::RelayedCall& call);
-  std::shared_ptr<grpc::Channel> channel_to(const HostPort& manager);
+  std::shared_ptr<ManagerChannel> channel_to(const HostPort& manager);
 
   template <typename Request, typename Response>
   struct Call;
   template <typename C>
   void attempt(const std::shared_ptr<C>& call);
   template <typename C>
-  void finished(const std::shared_ptr<C>& call, const grpc::Status& status);
+  void finished(const std::shared_ptr<C>& call, const grpc::Status& status,
+                const std::optional<HostPort>& leader);
   template <typename C>
   void again(const std::shared_ptr<C>& call, const Error& error, Duration delay);
 
@@ -129,7 +127,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::optional<std::vector<HealthWarning>> health_sent_;  // on the open stream
   common::TunnelSummary tunnel_sent_;                      // on the open stream
   Instant tunnel_sent_at_;
-  std::map<HostPort, std::shared_ptr<grpc::Channel>> channels_;
+  std::map<HostPort, std::shared_ptr<ManagerChannel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;
   HostPort stream_target_;

@@ -1,24 +1,11 @@
 #include "worker/session/stream.h"
 
-#include <grpc/grpc_security_constants.h>
-#include <grpcpp/security/auth_context.h>
-
 #include "base/rpc/status.h"
 #include "base/runtime/events.h"
 #include "model/relay_limits.h"
 #include "worker/session/wire.h"
 
 namespace shoal::worker {
-
-std::optional<HostPort> leader_of(const grpc::ClientContext& context) {
-  const auto& metadata = context.GetServerTrailingMetadata();
-  const auto named = metadata.find("shoal-leader");
-  if (named == metadata.end()) return std::nullopt;
-  const Result<HostPort> leader =
-      HostPort::parse(std::string_view(named->second.data(), named->second.size()));
-  if (!leader) return std::nullopt;
-  return *leader;
-}
 
 Error error_of(const grpc::Status& status) {
   constexpr std::string_view kReason = "last error: ";
@@ -28,25 +15,13 @@ Error error_of(const grpc::Status& status) {
   return error;
 }
 
-Stream::Stream(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-               std::function<void(Session::Input)> on_input)
-    : strand_(strand),
-      stub_(dispatch::Dispatcher::NewStub(channel)),
-      on_input_(std::move(on_input)) {}
-
-std::shared_ptr<Stream> Stream::open(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-                                     dispatch::WorkerMessage first,
-                                     std::function<void(Session::Input)> on_input, OnCall on_call) {
-  std::shared_ptr<Stream> stream(new Stream(std::move(channel), strand, std::move(on_input)));
-  stream->self_ = stream;
-  stream->on_call_ = std::move(on_call);
-  stream->out_ = std::move(first);
-  stream->stub_->async()->Session(&stream->context_, stream.get());
-  stream->AddHold();
-  stream->StartRead(&stream->in_);
-  stream->StartWrite(&stream->out_);
-  stream->StartCall();
-  return stream;
+void Stream::open(dispatch::WorkerMessage first, std::function<void(Session::Input)> on_input,
+                  OnCall on_call) {
+  self_ = shared_from_this();
+  on_input_ = std::move(on_input);
+  on_call_ = std::move(on_call);
+  out_ = std::move(first);
+  start(in_, out_);
 }
 
 void Stream::deliver(Session::Input input) {
@@ -141,23 +116,23 @@ void Stream::write_due() {
   } else {
     take_answer_chunk(*out_.mutable_answer());
   }
-  StartWrite(&out_);
+  start_write(out_);
 }
 
 void Stream::end_writing() {
   if (!holds_) return;
   holds_ = false;
-  RemoveHold();
+  stop_writing();
 }
 
 void Stream::close() {
   on_input_ = nullptr;
   on_call_ = nullptr;
-  context_.TryCancel();
+  cancel();
   end_writing();
 }
 
-void Stream::OnReadDone(bool ok) {
+void Stream::on_read(bool ok) {
   if (!ok) {
     strand_.post([self = self_] { self->end_writing(); });
     return;
@@ -165,7 +140,7 @@ void Stream::OnReadDone(bool ok) {
   Result<std::optional<Session::Input>> input = from_wire(in_);
   if (!input) {
     deliver(Session::Closed{input.error().wrap("invalid message from the manager"), {}});
-    context_.TryCancel();
+    cancel();
     return;
   }
   if (in_.registered().has_generation()) {
@@ -187,10 +162,10 @@ void Stream::OnReadDone(bool ok) {
                  {event.attributes().begin(), event.attributes().end()}, events::Scope::kSwarm);
   }
   in_.Clear();
-  StartRead(&in_);
+  start_read(in_);
 }
 
-void Stream::OnWriteDone(bool ok) {
+void Stream::on_written(bool ok) {
   if (!ok) return;  // the read side ends too and tells
   strand_.post([self = self_] {
     self->writing_ = false;
@@ -198,16 +173,12 @@ void Stream::OnWriteDone(bool ok) {
   });
 }
 
-void Stream::OnDone(const grpc::Status& status) {
+void Stream::on_done(const grpc::Status& status, std::optional<HostPort> leader, NodeId manager) {
   const Error error =
       status.ok() ? unavailable("the manager closed the session") : error_of(status);
-  Session::Closed closed{error, leader_of(context_)};
+  Session::Closed closed{error, leader};
   closed.quorum_lost = status.error_details() == kQuorumLostDetails;
-  if (const auto peer = context_.auth_context()) {
-    for (const grpc::string_ref& name : peer->FindPropertyValues(GRPC_X509_CN_PROPERTY_NAME)) {
-      if (const auto id = NodeId::parse({name.data(), name.size()})) closed.manager = *id;
-    }
-  }
+  closed.manager = std::move(manager);
   deliver(std::move(closed));
   self_.reset();
 }

@@ -1,25 +1,22 @@
-// One stream of a session: a gRPC call whose events are posted to the strand. Inside SessionClient.
+// Stream is the worker's end of one session stream. It decides which message is written next, and
+// posts what arrives to the strand. A subclass moves the messages.
 //
-// The strand starts writes and ends the stream; gRPC's threads read. The object keeps itself alive
-// until gRPC is done with it.
+// Thread rule: the strand starts writes and ends the stream. The transport's threads report events.
+// The object keeps itself alive until on_done().
 #pragma once
 
-#include <grpcpp/channel.h>
+#include <grpcpp/support/status.h>
 
 #include <deque>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 
 #include "base/runtime/strand.h"
-#include "proto/dispatch.grpc.pb.h"
+#include "proto/dispatch.pb.h"
 #include "worker/session/session.h"
 
 namespace shoal::worker {
-
-// The address a follower named in its trailing metadata.
-std::optional<HostPort> leader_of(const grpc::ClientContext& context);
 
 // from_grpc() with the reason why nothing could be reached, without gRPC's words around it: those
 // are the command line's sign that its own daemon does not run.
@@ -29,16 +26,16 @@ Error error_of(const grpc::Status& status);
 // has acted, so waiting for one is in vain.
 inline constexpr char kQuorumLostDetails[] = "shoal quorum-lost";
 
-class Stream final
-    : public grpc::ClientBidiReactor<dispatch::WorkerMessage, dispatch::ManagerMessage> {
+class Stream : public std::enable_shared_from_this<Stream> {
  public:
   using OnCall = std::function<void(const dispatch::RelayedCall&)>;
 
+  virtual ~Stream() = default;
+
   // `on_input` is called on the strand for each message and at last with Closed, unless close() was
   // called before. Relayed calls go to `on_call` instead.
-  static std::shared_ptr<Stream> open(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-                                      dispatch::WorkerMessage first,
-                                      std::function<void(Session::Input)> on_input, OnCall on_call);
+  void open(dispatch::WorkerMessage first, std::function<void(Session::Input)> on_input,
+            OnCall on_call);
 
   // Strand only.
   void send_heartbeat(bool quiet);
@@ -57,24 +54,32 @@ class Stream final
   std::optional<uint64_t> generation() const { return generation_; }
   void close();
 
- private:
-  Stream(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-         std::function<void(Session::Input)> on_input);
+ protected:
+  explicit Stream(Strand& strand) : strand_(strand) {}
 
-  void OnReadDone(bool ok) override;
-  void OnWriteDone(bool ok) override;
-  void OnDone(const grpc::Status& status) override;
+  // The transport reports these events. on_done() is the last one, and comes only after
+  // stop_writing(). `manager` is the node that the peer's certificate names, if there was one.
+  void on_read(bool ok);
+  void on_written(bool ok);
+  void on_done(const grpc::Status& status, std::optional<HostPort> leader, NodeId manager);
+
+ private:
+  // At most one read and one write are in progress. start() begins the first of each.
+  virtual void start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) = 0;
+  virtual void start_read(dispatch::ManagerMessage& in) = 0;
+  virtual void start_write(const dispatch::WorkerMessage& out) = 0;
+  virtual void stop_writing() = 0;
+  virtual void cancel() = 0;
+
   void deliver(Session::Input input);
   void end_writing();
   void write_due();
   void take_answer_chunk(dispatch::CallAnswer& out);
 
   Strand& strand_;
-  std::unique_ptr<dispatch::Dispatcher::Stub> stub_;
-  grpc::ClientContext context_;
   dispatch::WorkerMessage out_;
   dispatch::ManagerMessage in_;
-  std::shared_ptr<Stream> self_;  // until OnDone
+  std::shared_ptr<Stream> self_;  // until on_done()
   // Strand only:
   std::function<void(Session::Input)> on_input_;
   OnCall on_call_;
@@ -89,7 +94,7 @@ class Stream final
   uint64_t identities_due_ = 0;
   std::deque<dispatch::CallAnswer> answers_due_;
   size_t answer_sent_ = 0;  // bytes of the first answer
-  bool holds_ = true;       // gRPC waits for end_writing()
+  bool holds_ = true;       // The transport waits for end_writing()
 };
 
 }  // namespace shoal::worker
