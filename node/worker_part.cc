@@ -265,7 +265,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->start_floating_ips(identity, paths, host, clock);
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
-        place, containers, part->worker_->catalogue(), strand, clock,
+        place, worker::make_task_runtime(containers), part->worker_->catalogue(), strand, clock,
         [raw](const std::vector<manager::TaskReport>& reports) {
           raw->session_->tell_tasks(reports);
           raw->runtime_->on_reports(reports);

@@ -112,9 +112,9 @@ class TasksTest : public ::testing::Test {
         std::move(none));
     containers_->start();
     strand_.call([this] {
-      runner_ =
-          std::make_unique<TaskRunner>(TaskPlace{NodeId(), "h1"}, *containers_, catalogue_, strand_,
-                                       clock_, [this](const auto& reports) { hear(reports); });
+      runner_ = std::make_unique<TaskRunner>(
+          TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_), catalogue_, strand_, clock_,
+          [this](const auto& reports) { hear(reports); });
     });
   }
   // SIGKILL could not do less.

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <future>
-#include <thread>
 
 #include "base/runtime/log.h"
-#include "worker/runtime/containerd/bind_source.h"
 #include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
 
@@ -20,62 +18,17 @@ std::string service_name_of(const Catalogue& catalogue, const TaskId& id) {
   return found == catalogue.tasks().end() ? "-" : found->second.service_name;
 }
 
-Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
-  // As in Swarm, such a task is rejected before it has a container. Only the start knows which
-  // sockets stand for Docker's, and need not exist.
-  for (const containers::Mount& mount : spec.mounts()) {
-    if (mount.type() != "bind" || mount.make_source()) continue;
-    if (binds_docker_directory(mount)) continue;  // Creating the container checks this source.
-    if (mount.source().find(".sock") == std::string::npos) {
-      SHOAL_TRY(check_bind_source(mount.source()));
-    }
-  }
-  containers::CreateRequest create;
-  *create.mutable_spec() = std::move(spec);
-  const auto created = SHOAL_TRY(containers.create(create));
-  return created.container().id();
-}
-
-Result<std::string> start_container(Containers& containers, const std::string& id,
-                                    const std::vector<GivenFile>& files) {
-  containers::StartRequest start;
-  start.set_container(id);
-  SHOAL_TRY(containers.start(start, files));
-  return std::string();
-}
-
-Result<std::string> stop_container(Containers& containers, const std::string& id) {
-  containers::StopRequest stop;
-  stop.set_container(id);
-  SHOAL_TRY(containers.stop(stop));
-  return std::string();
-}
-
-Result<std::string> remove_container(Containers& containers, const std::string& id) {
-  containers::RemoveRequest remove;
-  remove.set_container(id);
-  remove.set_force(true);
-  remove.set_volumes(true);
-  SHOAL_TRY(containers.remove(remove));
-  return std::string();
-}
-
-Result<std::string> abandon_container(Containers& containers, const std::string& id, bool keep) {
-  SHOAL_TRY(containers.abandon_task(id, keep));
-  return std::string();
-}
-
 }  // namespace
 
-TaskRunner::TaskRunner(TaskPlace place, Containers& containers, const Catalogue& catalogue,
-                       Strand& strand, Clock& clock, Tell tell)
+TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
+                       const Catalogue& catalogue, Strand& strand, Clock& clock, Tell tell)
     : place_(std::move(place)),
-      containers_(containers),
+      runtime_(std::move(runtime)),
       catalogue_(catalogue),
       strand_(strand),
       clock_(clock),
       tell_(std::move(tell)),
-      starts_{std::clamp<size_t>(2 * std::thread::hardware_concurrency(), 4, 32), 0, {}},
+      starts_{std::clamp<size_t>(2 * runtime_->cpus(), 4, 32), 0, {}},
       timer_(strand.make_timer()) {}
 
 TaskRunner::~TaskRunner() { timer_->cancel(); }
@@ -128,18 +81,14 @@ void TaskRunner::turn() {
   timer_->wake_at(next, [this] { turn(); });
 }
 
-template <typename Work, typename Then>
-void TaskRunner::run(Lane& lane, Work work, Then then) {
+template <typename Begin, typename Then>
+void TaskRunner::run(Lane& lane, Begin begin, Then then) {
   if (lane.under_way >= lane.most) {
-    lane.waiting.push_back([this, &lane, work, then] { run(lane, work, then); });
+    lane.waiting.push_back([this, &lane, begin, then] { run(lane, begin, then); });
     return;
   }
   ++lane.under_way;
-  containers_.crew().post([this, &lane, work, then, alive = lifetime_.watch(), &strand = strand_,
-                           &containers = containers_] {
-    auto result = work();
-    // It may have failed for that reason, which is none of the task's.
-    if (containers.is_stopping()) return;
+  begin([this, &lane, then, alive = lifetime_.watch(), &strand = strand_](auto result) {
     strand.post([this, &lane, then, alive, result = std::move(result)]() mutable {
       if (alive.ended()) return;
       end_run(lane);
@@ -157,9 +106,8 @@ void TaskRunner::end_run(Lane& lane) {
   next();
 }
 
-void TaskRunner::run_step(Lane& lane, const TaskStep& step,
-                          std::function<Result<std::string>()> work) {
-  run(lane, std::move(work), [this, step](const Result<std::string>& result) {
+void TaskRunner::run_step(Lane& lane, const TaskStep& step, std::function<void(Done)> begin) {
+  run(lane, std::move(begin), [this, step](const Result<std::string>& result) {
     if (!result) {
       log::info(kLog, "task operation failed id={} service={} error={}", step.task.str(),
                 service_name_of(catalogue_, step.task), result.error().message);
@@ -169,39 +117,35 @@ void TaskRunner::run_step(Lane& lane, const TaskStep& step,
 }
 
 void TaskRunner::carry_out(const TaskStep& step) {
-  Containers& containers = containers_;
+  TaskRuntime* const runtime = runtime_.get();
   const std::string& subject = step.subject;
   switch (step.kind) {
     case TaskStep::Kind::kLook:
       return look();
     case TaskStep::Kind::kFetch:
-      return run_step(fetches_, step, [&containers, image = image_to_fetch(catalogue_, subject)] {
-        return fetch_task_image(containers.images(), image);
-      });
+      return run_step(
+          fetches_, step,
+          std::bind_front(&TaskRuntime::fetch, runtime, image_to_fetch(catalogue_, subject)));
     case TaskStep::Kind::kFind:
       // Not behind the fetches, which are what is late.
       return run(
           starts_,
-          [&containers, image = image_to_find(catalogue_, step.task, subject)] {
-            return find_task_image(containers.images(), image);
-          },
+          std::bind_front(&TaskRuntime::find, runtime,
+                          image_to_find(catalogue_, step.task, subject)),
           [this, step](const Result<std::string>& result) { core_.done(step, result, now()); });
     case TaskStep::Kind::kMake:
       return make(step);
     case TaskStep::Kind::kStart:
       return start(step);
     case TaskStep::Kind::kStop:
-      return run_step(ends_, step,
-                      [&containers, subject] { return stop_container(containers, subject); });
+      return run_step(ends_, step, std::bind_front(&TaskRuntime::stop, runtime, subject));
     case TaskStep::Kind::kRemove:
-      return run_step(ends_, step,
-                      [&containers, subject] { return remove_container(containers, subject); });
+      return run_step(ends_, step, std::bind_front(&TaskRuntime::remove, runtime, subject));
     case TaskStep::Kind::kKeepVolumes:
     case TaskStep::Kind::kKeepContainer:
       return run_step(ends_, step,
-                      [&containers, subject, keep = step.kind == TaskStep::Kind::kKeepContainer] {
-                        return abandon_container(containers, subject, keep);
-                      });
+                      std::bind_front(&TaskRuntime::abandon, runtime, subject,
+                                      step.kind == TaskStep::Kind::kKeepContainer));
   }
 }
 
@@ -216,8 +160,7 @@ void TaskRunner::look() {
       turn_soon();
     });
   };
-  run(
-      ends_, [&containers = containers_, listener] { return containers.table().follow(listener); },
+  run(ends_, std::bind_front(&TaskRuntime::follow, runtime_.get(), listener),
       [this](const Result<std::vector<ContainerNews>>& all) {
         if (!all) return core_.looked(all.error(), now());
         TaskCore::Found found;
@@ -235,26 +178,27 @@ void TaskRunner::make(const TaskStep& step) {
                         not_found("the task is no longer assigned to this node"))
                   : container_of_task(assigned->second, catalogue_, place_);
   if (spec) spec->set_image(image_of_task(assigned->second));
-  run_step(starts_, step,
-           [&containers = containers_, spec = std::move(spec)]() -> Result<std::string> {
-             if (!spec) return spec.error();
-             return make_container(containers, *spec);
-           });
+  run_step(starts_, step, [this, spec = std::move(spec)](const Done& done) {
+    if (!spec) return done(spec.error());
+    runtime_->create(*spec, done);
+  });
 }
 
 void TaskRunner::start(const TaskStep& step) {
   const auto assigned = catalogue_.tasks().find(step.task);
   if (assigned == catalogue_.tasks().end()) {
-    return run_step(starts_, step, []() -> Result<std::string> {
-      return not_found("the task is no longer assigned to this node");
+    return run_step(starts_, step, [](const Done& done) {
+      done(not_found("the task is no longer assigned to this node"));
     });
   }
+  const TaskRuntime::ExpandFiles expand =
+      [task = assigned->second, place = place_,
+       files = files_of_task(assigned->second, catalogue_)]() -> Result<std::vector<GivenFile>> {
+    if (!files) return files.error();
+    return expand_files(task, place, *files);
+  };
   run_step(starts_, step,
-           [&containers = containers_, id = step.subject, task = assigned->second, place = place_,
-            files = files_of_task(assigned->second, catalogue_)]() -> Result<std::string> {
-             if (!files) return files.error();
-             return start_container(containers, id, SHOAL_TRY(expand_files(task, place, *files)));
-           });
+           std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject, expand));
 }
 
 void remove_tasks(Containers& containers) {

@@ -1,8 +1,8 @@
 // TaskRunner: runs the tasks of this node on its containers, as TaskCore decides, and tells what
 // became of them.
 //
-// Thread rule: the strand owns it. What blocks is done by the containers' crew, so many at a time;
-// `containers`, `catalogue` and the strand outlive it. Its end leaves all containers as they are.
+// Thread rule: the strand owns it. The runtime does what blocks, so many steps at a time;
+// `catalogue` and the strand outlive it. Its end leaves all containers as they are.
 #pragma once
 
 #include <deque>
@@ -16,6 +16,7 @@
 #include "worker/session/catalogue.h"
 #include "worker/tasks/task_container.h"
 #include "worker/tasks/task_core.h"
+#include "worker/tasks/task_runtime.h"
 
 namespace shoal::worker {
 
@@ -25,8 +26,8 @@ class TaskRunner {
   static constexpr size_t kMostReports = 1000;
   using Tell = std::function<void(const std::vector<manager::TaskReport>&)>;
 
-  TaskRunner(TaskPlace place, Containers& containers, const Catalogue& catalogue, Strand& strand,
-             Clock& clock, Tell tell);
+  TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime, const Catalogue& catalogue,
+             Strand& strand, Clock& clock, Tell tell);
   ~TaskRunner();
 
   // After the catalogue has them.
@@ -40,6 +41,7 @@ class TaskRunner {
   bool is_drained() const { return core_.is_drained(); }
 
  private:
+  using Done = TaskRuntime::Done;
   // Steps of one kind side by side; the rest waits its turn.
   struct Lane {
     size_t most;
@@ -54,15 +56,15 @@ class TaskRunner {
   void look();
   void make(const TaskStep& step);
   void start(const TaskStep& step);
-  // `work` blocks, and its result is given to `then` on the strand.
-  template <typename Work, typename Then>
-  void run(Lane& lane, Work work, Then then);
+  // Calls `begin` with a callback once the lane has room. `then` gets the result, on the strand.
+  template <typename Begin, typename Then>
+  void run(Lane& lane, Begin begin, Then then);
   void end_run(Lane& lane);
   // A step whose result is told to the core.
-  void run_step(Lane& lane, const TaskStep& step, std::function<Result<std::string>()> work);
+  void run_step(Lane& lane, const TaskStep& step, std::function<void(Done)> begin);
 
   TaskPlace place_;
-  Containers& containers_;
+  const std::unique_ptr<TaskRuntime> runtime_;
   const Catalogue& catalogue_;
   Strand& strand_;
   Clock& clock_;

@@ -1,0 +1,99 @@
+#include "worker/tasks/task_runtime.h"
+
+#include <thread>
+#include <utility>
+
+#include "worker/runtime/containerd/bind_source.h"
+#include "worker/runtime/containers.h"
+
+namespace shoal::worker {
+namespace {
+
+Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
+  // As in Swarm, such a task is rejected before it has a container. Only the start knows which
+  // sockets stand for Docker's, and need not exist.
+  for (const containers::Mount& mount : spec.mounts()) {
+    if (mount.type() != "bind" || mount.make_source()) continue;
+    if (binds_docker_directory(mount)) continue;  // Creating the container checks this source.
+    if (mount.source().find(".sock") == std::string::npos) {
+      SHOAL_TRY(check_bind_source(mount.source()));
+    }
+  }
+  containers::CreateRequest create;
+  *create.mutable_spec() = std::move(spec);
+  const auto created = SHOAL_TRY(containers.create(create));
+  return created.container().id();
+}
+
+class ContainerTaskRuntime final : public TaskRuntime {
+ public:
+  explicit ContainerTaskRuntime(Containers& containers) : containers_(containers) {}
+
+  size_t cpus() const override { return std::thread::hardware_concurrency(); }
+  void follow(ContainerTable::Listener listener, Listed done) override {
+    run(std::move(done), [listener](Containers& all) { return all.table().follow(listener); });
+  }
+  void fetch(TaskImage image, Done done) override {
+    run(std::move(done),
+        [image](Containers& all) { return fetch_task_image(all.images(), image); });
+  }
+  void find(TaskImage image, Done done) override {
+    run(std::move(done), [image](Containers& all) { return find_task_image(all.images(), image); });
+  }
+  void create(containers::ContainerSpec spec, Done done) override {
+    run(std::move(done),
+        [spec = std::move(spec)](Containers& all) { return make_container(all, spec); });
+  }
+  void start(std::string id, ExpandFiles files, Done done) override {
+    run(std::move(done), [id, files = std::move(files)](Containers& all) -> Result<std::string> {
+      containers::StartRequest request;
+      request.set_container(id);
+      const std::vector<GivenFile> expanded = SHOAL_TRY(files());
+      SHOAL_TRY(all.start(request, expanded));
+      return std::string();
+    });
+  }
+  void stop(std::string id, Done done) override {
+    run(std::move(done), [id](Containers& all) -> Result<std::string> {
+      containers::StopRequest request;
+      request.set_container(id);
+      SHOAL_TRY(all.stop(request));
+      return std::string();
+    });
+  }
+  void remove(std::string id, Done done) override {
+    run(std::move(done), [id](Containers& all) -> Result<std::string> {
+      containers::RemoveRequest request;
+      request.set_container(id);
+      request.set_force(true);
+      request.set_volumes(true);
+      SHOAL_TRY(all.remove(request));
+      return std::string();
+    });
+  }
+  void abandon(std::string id, bool keep_container, Done done) override {
+    run(std::move(done), [id, keep_container](Containers& all) -> Result<std::string> {
+      SHOAL_TRY(all.abandon_task(id, keep_container));
+      return std::string();
+    });
+  }
+
+ private:
+  template <typename Callback, typename Work>
+  void run(Callback done, Work work) {
+    containers_.crew().post([&all = containers_, done = std::move(done), work = std::move(work)] {
+      auto result = work(all);
+      if (!all.is_stopping()) done(std::move(result));
+    });
+  }
+
+  Containers& containers_;
+};
+
+}  // namespace
+
+std::unique_ptr<TaskRuntime> make_task_runtime(Containers& containers) {
+  return std::make_unique<ContainerTaskRuntime>(containers);
+}
+
+}  // namespace shoal::worker
