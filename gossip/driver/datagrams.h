@@ -14,6 +14,7 @@
 
 #include "base/codec/bytes.h"
 #include "base/types/ip.h"
+#include "gossip/driver/transport.h"
 #include "gossip/wire/seal.h"
 
 namespace shoal::gossip {
@@ -30,18 +31,9 @@ inline size_t packet_budget(const Ip& address, size_t link_mtu) {
 
 class Datagrams {
  public:
-  static constexpr size_t kBatch = 32;
-
-  struct Received {
-    HostPort from;
-    std::span<uint8_t> packet;  // until the next receive()
-    bool whole = true;          // false: it was longer than kMaxDatagram
-  };
-  struct Sent {
-    uint64_t packets = 0;
-    uint64_t bytes = 0;
-    uint64_t failed = 0;  // the socket refused: full, or no route
-  };
+  static constexpr size_t kBatch = Transport::kBatch;
+  using Received = Transport::Received;
+  using Sent = Transport::Sent;
 
   // Takes a bound, non-blocking socket, and asks for large buffers (more than rmem_max where this
   // process may, as the daemon may).

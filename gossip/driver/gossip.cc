@@ -1,29 +1,18 @@
 #include "gossip/driver/gossip.h"
 
-#include <boost/asio/ip/udp.hpp>
-#include <boost/asio/ip/v6_only.hpp>
-
 #include "base/codec/probe_marker.h"
 #include "base/runtime/log.h"
 #include "gossip/driver/datagrams.h"
-#include "gossip/driver/endpoint.h"
 #include "gossip/driver/rate_limit.h"
 #include "gossip/driver/sockets.h"
-#include "gossip/driver/streams.h"
 #include "gossip/node/core.h"
 #include "gossip/wire/guard.h"
 
 namespace shoal::gossip {
 namespace {
 
-using boost::asio::ip::tcp;
-using boost::asio::ip::udp;
-using ErrorCode = boost::system::error_code;
-
 // Batches of datagrams taken per turn of the strand, so that a flood leaves turns to others.
 constexpr int kReceiveBatches = 2;
-// A free port for TCP may be taken for UDP: others are tried.
-constexpr int kPortTries = 16;
 // While the socket holds more, time is not judged, as the answer that is waited for may be among
 // it; but no flood holds the clock for longer than this.
 constexpr Duration kMaxPutOff = std::chrono::milliseconds(100);
@@ -35,8 +24,8 @@ static_assert(Gossip::kMaxSeeds == Swim::kMaxSeeds);
 // What runs; kept alive by the handle, and weakly known to what it started.
 class Driver : public std::enable_shared_from_this<Driver> {
  public:
-  Driver(const Config& config, KeyRing keys, Sockets sockets, Strand& strand, Clock& clock,
-         Rng& rng, Observer& observer)
+  Driver(const Config& config, KeyRing keys, std::unique_ptr<Transport> transport,
+         OpenTransport open, Strand& strand, Clock& clock, Rng& rng, Observer& observer)
       : strand_(strand),
         clock_(clock),
         rng_(rng),
@@ -48,15 +37,15 @@ class Driver : public std::enable_shared_from_this<Driver> {
         tcp_timeout_(config.swim.tcp_timeout),
         bound_(config.bind),
         advertised_(config.advertise),
-        datagrams_(std::move(sockets.datagrams), bound_.ip.family()),
+        transport_(std::move(transport)),
+        open_(std::move(open)),
         rate_limit_(rng.next()),
-        streams_(strand, clock, std::move(sockets.acceptor), stream_hooks()),
         timer_(strand.make_timer()),
         location_{config.bind, config.advertise, config.link_mtu} {}
 
   void start() {
-    streams_.start();
-    wait_datagrams(datagrams_);
+    transport_->start(stream_hooks());
+    wait_datagrams(*transport_);
     wake_soon();
   }
   void stop();
@@ -74,27 +63,17 @@ class Driver : public std::enable_shared_from_this<Driver> {
   const HostPort& advertised() const { return advertised_; }
 
  private:
-  // A socket that is bound to one address does not serve the second network.
-  struct SecondSockets {
-    SecondSockets(Driver& driver, Sockets sockets)
-        : datagrams(std::move(sockets.datagrams), Family::kV4),
-          streams(driver.strand_, driver.clock_, std::move(sockets.acceptor),
-                  driver.stream_hooks()) {}
-    Datagrams datagrams;
-    Streams streams;
-  };
-
-  Streams::Hooks stream_hooks() {
+  Transport::Hooks stream_hooks() {
     return {[this](PacketKind kind, ByteView header) { return guard_.check_header(kind, header); },
             [this](std::span<uint8_t> question) { return answer(question); },
             [this](DropReason reason) { core_.count_drop(reason); }};
   }
   void announce_location();
   HostPort route_to(const Peer& peer, const HostPort& address) const;
-  void wait_datagrams(Datagrams& datagrams);
+  void wait_datagrams(Transport& transport);
   bool receive_datagrams();
-  bool receive_from(Datagrams& datagrams);
-  void receive(const Datagrams::Received& received, Instant now);
+  bool receive_from(Transport& transport);
+  void receive(const Transport::Received& received, Instant now);
   Bytes answer(std::span<uint8_t> question);
   std::optional<ByteView> open_answer(std::optional<Bytes>& sealed, const QuestionName& question);
   void ask(Effects::Exchange exchange);
@@ -113,13 +92,14 @@ class Driver : public std::enable_shared_from_this<Driver> {
   Duration tcp_timeout_;
   HostPort bound_;
   HostPort advertised_;
-  Datagrams datagrams_;
+  std::unique_ptr<Transport> transport_;
+  OpenTransport open_;
   SourceRateLimit rate_limit_;
-  Streams streams_;
   std::unique_ptr<Timer> timer_;
   Location location_;
   std::optional<SecondNetwork> second_;
-  std::unique_ptr<SecondSockets> second_sockets_;
+  // A socket that is bound to one address does not serve the second network.
+  std::unique_ptr<Transport> second_transport_;
   std::function<void()> left_;
   bool waking_ = false;     // A run is posted.
   bool has_input_ = false;  // The core has received a datagram since its last tick.
@@ -133,12 +113,8 @@ class Driver : public std::enable_shared_from_this<Driver> {
 void Driver::stop() {
   if (stopped_) return;
   stopped_ = true;
-  datagrams_.close();
-  streams_.close();
-  if (second_sockets_) {
-    second_sockets_->datagrams.close();
-    second_sockets_->streams.close();
-  }
+  transport_->close();
+  if (second_transport_) second_transport_->close();
   timer_->cancel();
 }
 
@@ -169,9 +145,9 @@ void Driver::step(bool drained) {
   core_.tick(now);
   Effects effects = core_.take_effects(now);
   for (const Effects::Datagram& datagram : effects.datagrams) send(datagram);
-  datagrams_.flush();
-  if (second_sockets_) second_sockets_->datagrams.flush();
-  if (datagrams_.take_too_large()) core_.too_large(now);
+  transport_->flush();
+  if (second_transport_) second_transport_->flush();
+  if (transport_->take_too_large()) core_.too_large(now);
   for (Effects::Exchange& exchange : effects.exchanges) ask(std::move(exchange));
   for (Effects::TcpProbe& asked : effects.tcp_probes) probe(std::move(asked));
   tell(effects);
@@ -217,11 +193,9 @@ void Driver::leave(std::function<void()> done) {
 
 Status Driver::relocate(const Location& location) {
   if (location.bind != bound_) {
-    Sockets sockets = SHOAL_TRY(bind_sockets(strand_.context(), location.bind));
-    datagrams_.rebind(std::move(sockets.datagrams));
-    streams_.rebind(std::move(sockets.acceptor));
+    SHOAL_TRY(transport_->rebind(location.bind));
     bound_ = location.bind;
-    wait_datagrams(datagrams_);
+    wait_datagrams(*transport_);
   }
   location_ = location;
   announce_location();
@@ -232,12 +206,11 @@ Status Driver::set_second_network(std::optional<SecondNetwork> network) {
   const bool moved = !network || !second_ || network->address != second_->address;
   if (moved && network && !bound_.ip.is_unspecified()) {
     const HostPort at{network->address.ip, bound_.port};
-    Sockets sockets = SHOAL_TRY(bind_sockets(strand_.context(), at, true));
-    second_sockets_ = std::make_unique<SecondSockets>(*this, std::move(sockets));
-    second_sockets_->streams.start();
-    wait_datagrams(second_sockets_->datagrams);
+    second_transport_ = SHOAL_TRY(open_(at, true));
+    second_transport_->start(stream_hooks());
+    wait_datagrams(*second_transport_);
   }
-  if (!network) second_sockets_.reset();
+  if (!network) second_transport_.reset();
   const bool same_location =
       !moved && network->advertised == second_->advertised && network->mtu == second_->mtu;
   second_ = std::move(network);
@@ -249,7 +222,7 @@ void Driver::announce_location() {
   advertised_ = location_.advertise;
   if (second_ && second_->advertised) advertised_.ip = second_->address.ip;
   const size_t mtu = second_ ? std::min(location_.link_mtu, second_->mtu) : location_.link_mtu;
-  datagrams_.link_changed();
+  transport_->link_changed();
   core_.relocate(advertised_, packet_budget(location_.advertise.ip, mtu), clock_.now());
   guard_.set_epoch(core_.epoch());
   wake_soon();
@@ -261,36 +234,34 @@ HostPort Driver::route_to(const Peer& peer, const HostPort& address) const {
   return detour == second_->detours.end() ? address : detour->second;
 }
 
-void Driver::wait_datagrams(Datagrams& datagrams) {
-  const auto ready = [weak = weak_from_this(),
-                      second = &datagrams != &datagrams_](const ErrorCode& error) {
+void Driver::wait_datagrams(Transport& transport) {
+  transport.wait([weak = weak_from_this(), &transport] {
     const auto self = weak.lock();
-    if (!self || self->stopped_ || error || (second && !self->second_sockets_)) return;
+    if (!self || self->stopped_) return;
     const bool drained = self->receive_datagrams();
-    self->wait_datagrams(second ? self->second_sockets_->datagrams : self->datagrams_);
+    self->wait_datagrams(transport);
     // A run that is posted takes the input along.
     if (self->has_input_ && !self->waking_) self->step(drained);
-  };
-  datagrams.socket().async_wait(udp::socket::wait_read, ready);
+  });
 }
 
 // True when the sockets are empty.
 bool Driver::receive_datagrams() {
-  const bool second_drained = !second_sockets_ || receive_from(second_sockets_->datagrams);
-  return receive_from(datagrams_) && second_drained;
+  const bool second_drained = !second_transport_ || receive_from(*second_transport_);
+  return receive_from(*transport_) && second_drained;
 }
 
-bool Driver::receive_from(Datagrams& datagrams) {
+bool Driver::receive_from(Transport& transport) {
   for (int i = 0; i < kReceiveBatches; ++i) {
-    const std::span<const Datagrams::Received> batch = datagrams.receive();
+    const std::span<const Transport::Received> batch = transport.receive();
     const Instant now = clock_.now();
-    for (const Datagrams::Received& received : batch) receive(received, now);
-    if (batch.size() < Datagrams::kBatch) return true;
+    for (const Transport::Received& received : batch) receive(received, now);
+    if (batch.size() < Transport::kBatch) return true;
   }
   return false;
 }
 
-void Driver::receive(const Datagrams::Received& received, Instant now) {
+void Driver::receive(const Transport::Received& received, Instant now) {
   if (is_port_probe(received.packet)) return observer_.on_marked_datagram(received.packet);
   ++packets_received_;
   bytes_received_ += received.packet.size();
@@ -320,8 +291,8 @@ void Driver::receive(const Datagrams::Received& received, Instant now) {
 // Sealed where it is sent from.
 void Driver::send(const Effects::Datagram& datagram) {
   const HostPort to = route_to(datagram.peer, datagram.to);
-  const bool second = second_sockets_ && second_->address.contains(to.ip);
-  Datagrams& out = second ? second_sockets_->datagrams : datagrams_;
+  const bool second = second_transport_ && second_->address.contains(to.ip);
+  Transport& out = second ? *second_transport_ : *transport_;
   out.add(to, guard_.seal(out.next(), PacketKind::kDatagram, datagram.peer, datagram.plain));
 }
 
@@ -358,7 +329,7 @@ void Driver::ask(Effects::Exchange exchange) {
     self->guard_.set_epoch(self->core_.epoch());
     self->wake_soon();
   };
-  streams_.ask(route_to(exchange.peer, exchange.to), std::move(sealed), finish);
+  transport_->ask(route_to(exchange.peer, exchange.to), std::move(sealed), finish);
 }
 
 void Driver::probe(Effects::TcpProbe probe) {
@@ -372,16 +343,16 @@ void Driver::probe(Effects::TcpProbe probe) {
     self->guard_.set_epoch(self->core_.epoch());
     self->wake_soon();
   };
-  streams_.probe(route_to(probe.peer, probe.to), std::move(sealed), tcp_timeout_, finish);
+  transport_->probe(route_to(probe.peer, probe.to), std::move(sealed), tcp_timeout_, finish);
 }
 
 Counters Driver::counters() const {
   Counters all = core_.counters();
-  all.packets_sent = datagrams_.sent().packets;
+  all.packets_sent = transport_->sent().packets;
   all.packets_received = packets_received_;
-  all.bytes_sent = datagrams_.sent().bytes;
+  all.bytes_sent = transport_->sent().bytes;
   all.bytes_received = bytes_received_;
-  all.sends_failed = datagrams_.sent().failed;
+  all.sends_failed = transport_->sent().failed;
   return all;
 }
 
@@ -475,17 +446,20 @@ Status validate(const Config& config, const KeyRing& keys) {
 
 Result<std::unique_ptr<Gossip>> Gossip::start(Config config, KeyRing keys, Strand& strand,
                                               Clock& clock, Rng& rng, Observer& observer) {
+  return start(config, std::move(keys), strand, clock, rng, observer,
+               std::bind_front(open_sockets, std::ref(strand), std::ref(clock)));
+}
+
+Result<std::unique_ptr<Gossip>> Gossip::start(Config config, KeyRing keys, Strand& strand,
+                                              Clock& clock, Rng& rng, Observer& observer,
+                                              OpenTransport open) {
   SHOAL_TRY(validate(config, keys));
-  Result<Sockets> sockets = bind_sockets(strand.context(), config.bind);
-  for (int i = 1; !sockets && config.bind.port == 0 && i < kPortTries; ++i) {
-    sockets = bind_sockets(strand.context(), config.bind);
-  }
-  if (!sockets) return sockets.error();
-  config.bind.port = sockets->acceptor.local_endpoint().port();
+  std::unique_ptr<Transport> transport = SHOAL_TRY(open(config.bind, false));
+  config.bind.port = transport->port();
   if (config.advertise.ip.is_unspecified()) config.advertise.ip = config.bind.ip;
   if (config.advertise.port == 0) config.advertise.port = config.bind.port;
-  const auto driver = std::make_shared<Driver>(config, std::move(keys), std::move(*sockets), strand,
-                                               clock, rng, observer);
+  const auto driver = std::make_shared<Driver>(config, std::move(keys), std::move(transport),
+                                               std::move(open), strand, clock, rng, observer);
   driver->start();
   return std::unique_ptr<Gossip>(std::make_unique<Handle>(driver));
 }

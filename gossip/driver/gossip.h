@@ -89,12 +89,21 @@ class Observer {
   virtual void on_marked_datagram(ByteView /*datagram*/) {}
 };
 
+class Transport;
+// Returns a transport on that address. With `early`, the host need not have the address yet.
+using OpenTransport =
+    std::function<Result<std::unique_ptr<Transport>>(const HostPort& at, bool early)>;
+
 class Gossip {
  public:
   // kAlreadyExists when the port is taken, kInvalidArgument for a bad configuration or key ring,
   // kUnavailable when the address is not one of this host.
   static Result<std::unique_ptr<Gossip>> start(Config config, KeyRing keys, Strand& strand,
                                                Clock& clock, Rng& rng, Observer& observer);
+  // The same on other transports than the host's sockets.
+  static Result<std::unique_ptr<Gossip>> start(Config config, KeyRing keys, Strand& strand,
+                                               Clock& clock, Rng& rng, Observer& observer,
+                                               OpenTransport open);
   virtual ~Gossip() = default;
 
   // kInvalidArgument for a bad ring, which changes nothing. A rotation is: everywhere the new key

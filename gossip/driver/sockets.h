@@ -1,21 +1,15 @@
-// Opens gossip's UDP and TCP sockets on one port.
+// Gossip's transport in the daemon: a UDP and a TCP socket on one port.
 #pragma once
 
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/ip/udp.hpp>
+#include <memory>
 
-#include "base/types/ip.h"
-#include "base/types/result.h"
+#include "base/runtime/strand.h"
+#include "gossip/driver/transport.h"
 
 namespace shoal::gossip {
 
-struct Sockets {
-  boost::asio::ip::udp::socket datagrams;
-  boost::asio::ip::tcp::acceptor acceptor;
-};
-
-// With `early`, the host need not have the address yet.
-Result<Sockets> bind_sockets(boost::asio::io_context& context, const HostPort& at,
-                             bool early = false);
+// With `early`, the host need not have the address yet. Port 0 takes a free port.
+Result<std::unique_ptr<Transport>> open_sockets(Strand& strand, Clock& clock, const HostPort& at,
+                                                bool early);
 
 }  // namespace shoal::gossip

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "base/runtime/strand.h"
+#include "gossip/driver/transport.h"
 #include "gossip/wire/message.h"
 #include "gossip/wire/seal.h"
 
@@ -21,17 +22,9 @@ namespace shoal::gossip {
 
 class Streams {
  public:
-  // What the owner provides. Called on the strand; not after close().
-  struct Hooks {
-    std::function<DropReason(PacketKind kind, ByteView header)> check_header;
-    // The sealed answer to a sealed question, which is opened where it lies; empty closes the
-    // connection without one.
-    std::function<Bytes(std::span<uint8_t> question)> answer;
-    std::function<void(DropReason)> drop;
-  };
-  using Finish = std::function<void(std::optional<Bytes> sealed_answer)>;
-  // kAnswers with a sealed answer, or what became of the connection instead.
-  using FinishProbe = std::function<void(Reach reach, std::optional<Bytes> sealed_answer)>;
+  using Hooks = Transport::Hooks;
+  using Finish = Transport::Finish;
+  using FinishProbe = Transport::FinishProbe;
 
   // Connections served at once, and of one address: some exchanges of each of a few peers.
   static constexpr size_t kMaxConnections = 64;
@@ -40,8 +33,7 @@ class Streams {
   static constexpr size_t kMaxUnprovedBytes = 4 * kMaxFrame;
   // A question must be whole after this; a peer sends it in one go.
   static constexpr Duration kQuestionTimeout = std::chrono::seconds(3);
-  // A whole exchange, asking or answering.
-  static constexpr Duration kExchangeTimeout = std::chrono::seconds(10);
+  static constexpr Duration kExchangeTimeout = Transport::kExchangeTimeout;
 
   Streams(Strand& strand, Clock& clock, boost::asio::ip::tcp::acceptor acceptor, Hooks hooks);
   ~Streams();
