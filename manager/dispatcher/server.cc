@@ -99,14 +99,10 @@ void DispatcherServer::open(StreamId id, const Caller& caller, const std::option
   pump();
 }
 
-// The node has its time from when it was heard last, noted or not.
 void DispatcherServer::over(StreamId id) {
-  const auto stream = streams_.find(id);
-  if (stream != streams_.end()) {
-    note_heard(id, *stream->second);
-    streams_.erase(stream);
-  }
-  core_.closed(id, clock_.now());
+  const auto stream = streams_.extract(id);
+  core_.closed(id, clock_.now(), stream ? stream.mapped()->take_heard() : std::nullopt,
+               life_signs_);
   callable_.erase(id);
   sources_.erase(id);
   tunnels_.erase(id);
@@ -369,32 +365,16 @@ grpc::ByteBuffer DispatcherServer::encode(const Told& told) {
   return {slices.data(), slices.size()};
 }
 
-void DispatcherServer::note_heard(StreamId id, SessionStream& stream) {
-  if (const auto when = stream.take_heard()) core_.heard(id, *when);
-  const NodeId* node = core_.node_of(id);
-  if (life_signs_ == nullptr || node == nullptr) return;
-  if (const auto when = life_signs_->heard(*node)) core_.gossiped(*node, *when);
-}
-
-// Only when a deadline is reached: the core asks them all once a period, and judges then.
-void DispatcherServer::ask_who_was_heard(Instant now) {
-  if (now < core_.next_liveness_check()) return;
-  for (const auto& [id, stream] : streams_) {
-    if (const auto when = stream->take_heard()) core_.heard(id, *when);
-  }
-  if (life_signs_ == nullptr) return;
-  for (const Node* node : replica_.store().nodes()) {
-    if (const auto when = life_signs_->heard(node->id)) core_.gossiped(node->id, *when);
-    if (const auto until = life_signs_->kept_until(node->id)) core_.kept(node->id, *until, now);
-  }
-}
-
 void DispatcherServer::pump() {
   if (pumping_) return;  // a refused proposal calls back from inside
   pumping_ = true;
   // Both must use one time, or a deadline could pass between them and be judged on old evidence.
   const Instant now = clock_.now();
-  ask_who_was_heard(now);
+  const auto take_heard = [this](StreamId id) -> std::optional<Instant> {
+    const auto stream = streams_.find(id);
+    return stream == streams_.end() ? std::nullopt : stream->second->take_heard();
+  };
+  core_.collect_evidence(take_heard, life_signs_, now);
   observe_addresses(now);
   core_.tick(now);
   relayed_.tick(clock_.now());

@@ -104,8 +104,6 @@ class DispatcherServer {
   void finish(const Unary& call, const Status& status);
   void catch_up();
   grpc::ByteBuffer encode(const Told& told);
-  void note_heard(StreamId id, SessionStream& stream);
-  void ask_who_was_heard(Instant now);
   void push();
   void pump();
   std::string leader_text() const;
