@@ -158,7 +158,7 @@ void HostPart::configure(const Config& config) {
 
 void HostPart::finish_restoring(std::function<bool()> knows_peers) {
   dns_->finish_restoring();
-  drop_inherited_names(worker::Worker::kAdoptGrace, std::move(knows_peers));
+  drop_inherited_names(worker::PeerTracker::kAdoptGrace, std::move(knows_peers));
 }
 
 void HostPart::drop_inherited_names(Duration delay, std::function<bool()> knows_peers) {

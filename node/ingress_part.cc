@@ -27,12 +27,18 @@ IngressPart::~IngressPart() {
   strand_.call([] {});
 }
 
-void IngressPart::follow(const NodeId& self, worker::Worker& worker, Clock& clock,
-                         std::function<void(uint64_t round)> on_followed) {
+void IngressPart::follow(const NodeId& self, worker::Worker& worker, Clock& clock) {
+  static constexpr char kName[] = "routing-mesh";
   worker_ = &worker;
   worker::IngressPorts& ports = *this;
-  ingress_ = std::make_unique<worker::Ingress>(self, ports, clock, strand_.make_timer(),
-                                               std::move(on_followed));
+  const auto acknowledge = [&worker](uint64_t round) {
+    worker.assignments().acknowledge_through(worker::RoundKind::kServices, kName, round);
+  };
+  ingress_ =
+      std::make_unique<worker::Ingress>(self, ports, clock, strand_.make_timer(), acknowledge);
+  worker.assignments().subscribe(worker::AssignmentStage::kRoutingMesh, kName,
+                                 worker::RoundKind::kServices,
+                                 [this](const auto&...) { review_soon(); });
   review_soon();
 }
 

@@ -24,9 +24,8 @@ class IngressPart final : private worker::IngressPorts {
   static Result<std::unique_ptr<IngressPart>> start(const Paths& paths, Strand& strand);
   ~IngressPart() override;
 
-  // From now on, for that worker, which outlives follow(): `on_followed` as Ingress'.
-  void follow(const NodeId& self, worker::Worker& worker, Clock& clock,
-              std::function<void(uint64_t round)> on_followed);
+  // Subscribes the routing mesh to the assignments of `worker`, which must exist until stop().
+  void follow(const NodeId& self, worker::Worker& worker, Clock& clock);
   // Nothing more is decided.
   void stop();
   // Something changed of what the worker knows: it is looked at when this turn of the strand is

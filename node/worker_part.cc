@@ -129,7 +129,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   };
   options.on_problems = [raw, &strand](std::vector<std::string> problems) {
     strand.post([raw, problems = std::move(problems)]() mutable {
-      if (raw->worker_) raw->worker_->on_kernel_problems(std::move(problems));
+      if (raw->worker_) raw->worker_->kernel().set_problems(std::move(problems));
     });
   };
   options.on_drops = [raw, &strand](std::map<std::string, uint64_t> drops) {
@@ -139,19 +139,19 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   };
   options.on_groups = [raw, &strand](const NetworkId& network, worker::GroupSet groups) {
     strand.post([raw, network, groups = std::move(groups)] {
-      if (raw->worker_) raw->worker_->on_groups(network, groups);
+      if (raw->worker_) raw->worker_->lan().on_groups(network, groups);
     });
   };
   options.on_sightings = [raw, &strand](std::vector<worker::Sighting> sightings) {
     strand.post([raw, sightings = std::move(sightings)] {
-      if (raw->worker_) raw->worker_->on_sightings(sightings);
+      if (raw->worker_) raw->worker_->lan().on_sightings(sightings);
     });
   };
   options.on_tunnel_paths = [raw, &strand](worker::TunnelPaths tunnel) {
     strand.post([raw, tunnel = std::move(tunnel)]() mutable {
       if (!raw->worker_) return;
       raw->session_->report_tunnel(tunnel.paths);
-      raw->worker_->on_tunnel_paths(std::move(tunnel));
+      raw->worker_->sites().set_tunnel_paths(std::move(tunnel));
     });
   };
   const auto probe_sockets = SHOAL_TRY(worker::ProbeSockets::create());
@@ -255,7 +255,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->paths_ = std::make_unique<worker::PathMonitor>(identity.node, probe_sockets,
                                                          *part->worker_, strand, clock, rng);
     part->session_->set_health_source(part->hooks_.health);
-    part->worker_->allow_gossip(part->session_->identity_guard().standing().may_gossip);
+    part->worker_->membership().allow(part->session_->identity_guard().standing().may_gossip);
     part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
     // The start may create gateway endpoints, which need their policies.
     part->local_networks_ = &host.networks();
@@ -276,9 +276,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
         [raw](dispatch::SendLogsRequest piece, std::function<void(Status)> done) {
           raw->session_->send_logs(std::move(piece), std::move(done));
         });
-    part->ingress_->follow(identity.node, *part->worker_, clock, [raw](uint64_t round) {
-      raw->worker_->on_published_ports_follow(round);
-    });
+    part->ingress_->follow(identity.node, *part->worker_, clock);
+    part->subscribe_to_assignments();
     part->routes_ = SHOAL_TRY(worker::HostRouteWatch::start(
         strand, clock, std::move(routes),
         [raw](std::vector<Prefix> now) { raw->session_->set_host_routes(std::move(now)); }));
@@ -377,15 +376,15 @@ void WorkerPart::relocate(const Identity& identity, const Underlay& underlay,
   if (tasks_) tasks_->set_hostname(hostname);
   const gossip::Location location = gossip_location_of(identity, underlay);
   const gossip::Location before = std::exchange(gossip_location_, location);
-  if (location != before) worker_->relocate_gossip(location);
-  const bool moved = worker_->set_data_path(identity.data_path, underlay.vtep);
+  if (location != before) worker_->membership().relocate(location);
+  const bool moved = worker_->sites().set_data_path(identity.data_path, underlay.vtep);
   // A promotion registers the control address by itself, when the cluster port is open.
   if (moved || location.advertise != before.advertise) {
     session_->set_addresses(addresses_of(identity));
   }
   if (std::exchange(source_, underlay.source) != underlay.source) session_->reconnect();
   if (session_->reachable()) return;
-  std::vector<HostPort> managers = worker_->moved_managers();
+  std::vector<HostPort> managers = worker_->membership().moved_managers();
   if (identity.role == manager::Role::kManager) managers.push_back(own_manager(identity, underlay));
   session_->add_managers(managers);
 }
@@ -418,7 +417,7 @@ void WorkerPart::on_session(bool active, const HostPort& manager, const Error& e
 }
 
 void WorkerPart::on_standing(const worker::Standing& standing) {
-  worker_->allow_gossip(standing.may_gossip);
+  worker_->membership().allow(standing.may_gossip);
   // The node's tasks belong to the other host.
   if (standing.clone && tasks_) tasks_->on_assignments({.complete = true});
   hooks_.on_standing(standing);
@@ -447,17 +446,22 @@ void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
 
 void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant opened) {
   worker_->on_assignments(assignments, opened);
-  if (assignments.complete || !assignments.services.empty() || !assignments.nodes.empty() ||
-      !assignments.removed_services.empty() || !assignments.removed_nodes.empty()) {
-    follow_policies(*worker_, *local_networks_);
-  }
-  if (floating_ips_) floating_ips_->review();
-  if (beacons_) {
-    beacons_->review(assignments.complete || !assignments.nodes.empty() ||
-                     !assignments.removed_nodes.empty());
-  }
-  if (tasks_) tasks_->on_assignments(assignments);
-  ingress_->review_soon();
+}
+
+void WorkerPart::subscribe_to_assignments() {
+  using Change = worker::AssignmentChange;
+  using Stage = worker::AssignmentStage;
+  worker::AssignmentFeed& feed = worker_->assignments();
+  feed.subscribe(Stage::kLocalPolicies, "local-policies", [this](const Change& change) {
+    if (change.services || change.nodes) follow_policies(*worker_, *local_networks_);
+  });
+  feed.subscribe(Stage::kFloatingIps, "floating-ips",
+                 [this](const Change&) { floating_ips_->review(); });
+  feed.subscribe(Stage::kBeacons, "beacons",
+                 [this](const Change& change) { beacons_->review(change.nodes); });
+  feed.subscribe(Stage::kTasks, "tasks", [this](const Change& change) {
+    if (tasks_) tasks_->on_assignments(change.update);
+  });
 }
 
 void WorkerPart::on_read_logs(worker::ReadLogs read) {

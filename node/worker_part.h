@@ -89,6 +89,7 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
                      const Config& config, HostPart& host, const Clock& clock);
   void start_floating_ips(const Identity& identity, const Paths& paths, HostPart& host,
                           const Clock& clock);
+  void subscribe_to_assignments();
   void on_session(bool active, const HostPort& manager, const Error& error) override;
   void on_standing(const worker::Standing& standing) override;
   void on_generation(const worker::GenerationFence::Record& record) override;

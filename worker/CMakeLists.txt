@@ -3,12 +3,13 @@ shoal_library(worker_dns_server SHELL HOT FOLDERS dns EXCEPT dns/server/test_net
   DEPS base_runtime worker_dns)
 
 shoal_library(worker_network_core PURE
-  SOURCES host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
+  SOURCES assignments/change.cc assignments/feed.cc assignments/round_tracker.cc
+          host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
           overlay/groups/group_wire.cc overlay/groups/listeners.cc
           policy/identity_index.cc policy/inbound_rules.cc policy/policy_resolver.cc
           sandbox/naming/name_files.cc sandbox/naming/space_names.cc
           service/balance/departed_backends.cc service/balance/service_map.cc
-          service/floating_ip/candidacy.cc
+          service/backends.cc service/floating_ip/candidacy.cc service/peer_liveness.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
           session/identity_guard.cc session/record.cc session/session.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile

@@ -21,7 +21,7 @@ OverlayLeases::OverlayLeases(Ports& ports, const Catalogue& catalogue)
     : ports_(ports), catalogue_(catalogue), retry_timer_(ports.make_timer()) {}
 
 void OverlayLeases::stop() {
-  alive_.reset();
+  lifetime_.end();
   retry_timer_->cancel();
   for (const RequestPtr& request : std::exchange(requests_, {})) request->timer.reset();
   session_waiters_.clear();
@@ -65,8 +65,8 @@ void OverlayLeases::ask(const RequestPtr& request) {
   manager::EndpointSpec spec = asked.spec;
   if (request->abbreviated) spec.name = abbreviate_name(spec.name);
   ports_.managers.attach(asked.id, asked.network, spec, asked.deadline,
-                         [this, alive = std::weak_ptr(alive_), request](Result<Lease> lease) {
-                           if (!alive.expired()) on_answer(request, std::move(lease));
+                         [this, watch = lifetime_.watch(), request](Result<Lease> lease) {
+                           if (!watch.ended()) on_answer(request, std::move(lease));
                          });
 }
 
@@ -140,8 +140,8 @@ void OverlayLeases::rename(const EndpointId& id, const std::string& name,
   ports_.managers.hurry();
   ports_.managers.rename(
       id, name, ports_.clock.now() + kManagerTimeout,
-      [alive = std::weak_ptr(alive_), done = std::move(done)](const Status& renamed) {
-        if (alive.expired()) return;
+      [watch = lifetime_.watch(), done = std::move(done)](const Status& renamed) {
+        if (watch.ended()) return;
         if (renamed || renamed.error().code != ErrorClass::kUnimplemented) return done(renamed);
         done(unimplemented(
             "renaming an endpoint on an overlay network needs a newer shoald on all managers: "
@@ -198,36 +198,36 @@ bool OverlayLeases::queue_release(const manager::Endpoint& endpoint) {
 
 void OverlayLeases::send_release(const EndpointId& id, std::function<void()> done) {
   if (!releasing_.insert(id).second) return done();
-  ports_.managers.detach(id, [this, alive = std::weak_ptr(alive_), id,
-                              done = std::move(done)](const Status& released) {
-    if (alive.expired()) return;
-    releasing_.erase(id);
-    if (!released) {
-      log::warn("worker", "cannot release a lease, will retry endpoint={} error={}", id.str(),
-                released.error().message);
-      const Duration delay = kReleaseBackoff.after(release_delay_);
-      const bool awaited = !requests_.empty();
-      retry_timer_->wake_at(ports_.clock.now() + delay, [this, delay, awaited] {
-        release_delay_ = awaited || !requests_.empty() ? Duration::zero() : delay;
+  ports_.managers.detach(
+      id, [this, watch = lifetime_.watch(), id, done = std::move(done)](const Status& released) {
+        if (watch.ended()) return;
+        releasing_.erase(id);
+        if (!released) {
+          log::warn("worker", "cannot release a lease, will retry endpoint={} error={}", id.str(),
+                    released.error().message);
+          const Duration delay = kReleaseBackoff.after(release_delay_);
+          const bool awaited = !requests_.empty();
+          retry_timer_->wake_at(ports_.clock.now() + delay, [this, delay, awaited] {
+            release_delay_ = awaited || !requests_.empty() ? Duration::zero() : delay;
+            send_pending();
+          });
+          return done();
+        }
+        release_delay_ = Duration::zero();
+        const std::string name = pending_.extract(id).mapped();
+        for (const RequestPtr& request : requests_) {
+          const bool same = name.empty() || name == short_form_of(request->asked.spec.name);
+          if (same || asks_for_addresses(request->asked.spec)) request->name_released = true;
+        }
+        ports_.sandboxes.on_released(Scope::kOverlay, id);
+        retry_waiting();
         send_pending();
+        done();
       });
-      return done();
-    }
-    release_delay_ = Duration::zero();
-    const std::string name = pending_.extract(id).mapped();
-    for (const RequestPtr& request : requests_) {
-      const bool same = name.empty() || name == short_form_of(request->asked.spec.name);
-      if (same || asks_for_addresses(request->asked.spec)) request->name_released = true;
-    }
-    ports_.sandboxes.on_released(Scope::kOverlay, id);
-    retry_waiting();
-    send_pending();
-    done();
-  });
 }
 
 void OverlayLeases::send_pending() {
-  if (!alive_ || !ports_.managers.reachable()) return;  // on_session() tries again
+  if (lifetime_.ended() || !ports_.managers.reachable()) return;  // on_session() tries again
   for (const auto& [id, name] : pending_) {
     if (releasing_.size() >= kMaxReleasing) break;
     send_release(id, [] {});

@@ -18,6 +18,7 @@
 #include <string>
 
 #include "base/types/backoff.h"
+#include "base/types/lifetime.h"
 #include "worker/overlay/ports.h"
 
 namespace shoal::worker {
@@ -85,7 +86,7 @@ class OverlayLeases {
 
   Ports& ports_;
   const Catalogue& catalogue_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   std::set<RequestPtr> requests_;
   std::map<uint64_t, SessionWaiter> session_waiters_;  // in the order of the calls
   uint64_t last_waiter_ = 0;

@@ -1,7 +1,7 @@
 // Inside the worker: small translations. Not for others.
 #pragma once
 
-#include "worker/overlay/worker.h"
+#include "worker/overlay/ports.h"
 #include "worker/session/record.h"
 
 namespace shoal::worker {

@@ -1,5 +1,5 @@
-// This file holds Worker's side of NetworkDriver, and applies the managers' assignments to the
-// endpoints of this host. See worker.h.
+#include "worker/overlay/overlay_driver.h"
+
 #include <algorithm>
 
 #include "base/runtime/log.h"
@@ -7,8 +7,7 @@
 #include "model/rules/rules.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
-#include "worker/overlay/worker.h"
-#include "worker/policy/policy_resolver.h"
+#include "worker/overlay/operations.h"
 
 namespace shoal::worker {
 namespace {
@@ -16,41 +15,101 @@ namespace {
 // A Linux bridge has 1,023 ports, and one of them leads to the other hosts.
 constexpr size_t kMaxLocalEndpoints = 1022;
 
-// Most updates of a service change only its tasks.
-bool changes_service_names(const Catalogue& before, const Assignments& update) {
-  const auto is_renamed = [&before](const ServiceView& service) {
-    const auto known = before.services().find(service.id);
-    return known == before.services().end() || known->second->name != service.name ||
-           known->second->networks != service.networks;
-  };
-  return !update.removed_services.empty() || std::ranges::any_of(update.services, is_renamed);
-}
-
-// The endpoints of this node reach the data plane by their attach, and not by an assignment.
-bool changes_shared_objects(const Assignments& update) {
-  return update.complete || !update.networks.empty() || !update.removed_networks.empty() ||
-         !update.nodes.empty() || !update.removed_nodes.empty() || !update.services.empty() ||
-         !update.removed_services.empty();
-}
-
-bool changes_task_endpoints(const Catalogue& before, const Assignments& update) {
-  const auto has_task = [](const manager::Endpoint& endpoint) { return !endpoint.task_id.empty(); };
-  const auto had_task = [&](const EndpointId& id) {
-    const auto known = before.endpoints().find(id);
-    return known != before.endpoints().end() && has_task(known->second);
-  };
-  return std::ranges::any_of(update.endpoints, has_task) ||
-         std::ranges::any_of(update.removed_endpoints, had_task);
-}
-
 }  // namespace
 
-Result<NetworkId> Worker::resolve(const std::string& network) const {
-  const Result<manager::Network> known = catalogue_.find_network(network);
+OverlayDriver::OverlayDriver(WorkerContext& context, const Parts& parts)
+    : context_(context),
+      ports_(context.ports),
+      parts_(parts),
+      leases_(context.ports, context.catalogue()) {
+  context.assignments.subscribe(AssignmentStage::kSandboxes, "sandboxes",
+                                [this](const AssignmentChange& change) {
+                                  release_orphans(change.update);
+                                  if (!networks_known_) sync_sandboxes();
+                                });
+  context.assignments.subscribe(AssignmentStage::kEndpoints, "endpoints",
+                                std::bind_front(&OverlayDriver::reconcile_endpoints, this));
+}
+
+void OverlayDriver::restore(OverlayRecords records) {
+  Sandboxes& sandboxes = ports_.sandboxes;
+  sandboxes.add_driver(Scope::kOverlay, *this, ports_.disk);
+  for (auto& [id, attachment] : records.attachments) {
+    if (attachment.phase == Attachment::Phase::kAttached) {
+      sandboxes.restore(Scope::kOverlay, std::move(attachment));
+      continue;
+    }
+    log::info("worker", "rolling back an interrupted attach endpoint={}", id.str());
+    leases_.queue_release(attachment.endpoint);
+    sandboxes.resume_removal(Scope::kOverlay, std::move(attachment), true);
+  }
+  for (const auto& [id, local] : context_.locals()) {
+    const Attachment& record = local.record;
+    if (record.endpoint.ports.empty()) continue;
+    ports_.ways_out.publish_again(id, record.space,
+                                  owner_text(record.endpoint.spec.name, record.network_name),
+                                  record.endpoint.ports);
+  }
+}
+
+void OverlayDriver::resume() {
+  Sandboxes& sandboxes = ports_.sandboxes;
+  for (const auto& [id, removal] : sandboxes.removals(Scope::kOverlay)) {
+    const NamespaceRef& space = removal.record.space;
+    const bool shared = !sandboxes.table().in_namespace(space_key(space), Scope::kOverlay).empty();
+    if (!shared && !space.is_host()) parts_.services.lead(space, {});
+  }
+  sync_sandboxes();
+  for (const auto& [id, local] : context_.locals()) advertise(local.record);
+  mark_task_endpoints();
+}
+
+void OverlayDriver::stop() {
+  leases_.stop();
+  ports_.sandboxes.remove_driver(Scope::kOverlay);
+}
+
+void OverlayDriver::sync_sandboxes() {
+  networks_known_ = true;
+  for (const auto& [id, local] : context_.locals()) {
+    const Status served = ports_.sandboxes.sync(Scope::kOverlay, local.record.space);
+    // A namespace that is gone, as after a reboot, needs no resolver.
+    if (!served && served.error().code != ErrorClass::kNotFound) {
+      log::warn("worker", "cannot start the DNS resolver endpoint={} error={}", id.str(),
+                served.error().message);
+    }
+  }
+  if (networks_known_) ports_.ways_out.settle();
+}
+
+void OverlayDriver::advertise(const Attachment& attachment) {
+  const manager::Endpoint& endpoint = attachment.endpoint;
+  const EndpointRecord record = record_of(attachment, parts_.sites.vtep_on(endpoint.network_id));
+  ports_.sandboxes.names().upsert(name_entry(
+      endpoint.network_id, context_.network_name(endpoint.network_id), endpoint.id.str(), record));
+  gossip::Gossip* const gossip = parts_.membership.running();
+  if (gossip == nullptr) return;
+  gossip->join_network(endpoint.network_id);
+  const Status announced =
+      gossip->upsert(endpoint.network_id, endpoint.id.str(), encode_record(record));
+  if (!announced) {
+    log::error("worker", "cannot announce an endpoint through gossip endpoint={} error={}",
+               endpoint.id.str(), announced.error().message);
+  }
+}
+
+void OverlayDriver::advertise_all() {
+  for (const auto& [id, local] : context_.locals()) {
+    if (local.plumbed) advertise(local.record);
+  }
+}
+
+Result<NetworkId> OverlayDriver::resolve(const std::string& network) const {
+  const Result<manager::Network> known = context_.catalogue().find_network(network);
   if (known) return known->id;
   if (known.error().code != ErrorClass::kNotFound) return known.error();
   // An endpoint can be detached even if its network is missing from the assignment cache.
-  for (const auto& [id, local] : locals()) {
+  for (const auto& [id, local] : context_.locals()) {
     const NetworkId& own = local.record.endpoint.network_id;
     if (local.attached() && (local.record.network_name == network || own.view() == network)) {
       return own;
@@ -59,14 +118,9 @@ Result<NetworkId> Worker::resolve(const std::string& network) const {
   return known.error();
 }
 
-const manager::Network* Worker::network(const NetworkId& id) const {
-  const auto known = catalogue_.networks().find(id);
-  return known == catalogue_.networks().end() ? nullptr : known->second.get();
-}
-
-NameLimits Worker::name_limits(const NetworkId& id) const {
-  NameLimits limits{.network = network_name(id)};
-  for (const auto& [service_id, service] : catalogue_.services()) {
+NameLimits OverlayDriver::name_limits(const NetworkId& id) const {
+  NameLimits limits{.network = context_.network_name(id)};
+  for (const auto& [service_id, service] : context_.catalogue().services()) {
     for (const ServiceView::Network& on : service->networks) {
       if (on.id != id) continue;
       limits.services.insert(manager::folded(service->name));
@@ -76,18 +130,18 @@ NameLimits Worker::name_limits(const NetworkId& id) const {
   return limits;
 }
 
-void Worker::check_namespace(const AttachRequest& request, const std::string& ifname,
-                             Done<NamespaceRef> done) {
+void OverlayDriver::check_namespace(const AttachRequest& request, const std::string& ifname,
+                                    Done<NamespaceRef> done) {
   // Only the ingress endpoint may be in the host's own namespace. A handed-over endpoint gets its
   // namespace later.
   if (request.gate || request.handed_over) return done(NamespaceRef());
   ports_.kernel.check_namespace(request.space, ifname, std::move(done));
 }
 
-Result<NetworkId> Worker::validate(AttachRequest& request) const {
+Result<NetworkId> OverlayDriver::validate(AttachRequest& request) const {
   SHOAL_TRY(take_ifname(request.spec.driver_options, request.ifname));
   // The managers may know a network that has not reached the assignment cache yet.
-  const Result<manager::Network> known = catalogue_.find_network(request.network);
+  const Result<manager::Network> known = context_.catalogue().find_network(request.network);
   if (!known) return NetworkId();
   SHOAL_TRY(manager::check_has_family(request.spec.driver_options, known->spec));
   const PublishGround ground{known->spec.name, known->spec.internal, Ip(), true, true};
@@ -95,32 +149,32 @@ Result<NetworkId> Worker::validate(AttachRequest& request) const {
   return known->id;
 }
 
-void Worker::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
+void OverlayDriver::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
   const std::optional<Mac> mac = request.spec.mac;
-  leases_.acquire(
-      std::move(request), [this, mac, done = std::move(done)](const Result<Lease>& lease) {
-        if (!lease) return done(lease.error());
-        if (mac && lease->endpoint.mac != *mac) {
-          // This class of error makes the caller release the lease.
-          return done(unavailable(
-              "the leader is too old to assign a requested MAC address: upgrade all managers"));
-        }
-        std::vector<Ip> ips;
-        for (const Prefix& address : lease->endpoint.addresses) ips.push_back(address.ip);
-        peers_.drop_taken(lease->network.id, lease->endpoint.id.str(), ips, lease->endpoint.mac);
-        if (network(lease->network.id) == nullptr) {
-          Assignments update;
-          update.networks.push_back(lease->network);
-          catalogue_.apply(update);
-          desired_networks_stale_ = true;
-          uncached_networks_.insert(lease->network.id);
-        }
-        done(lease->endpoint);
-      });
+  leases_.acquire(std::move(request), [this, mac,
+                                       done = std::move(done)](const Result<Lease>& lease) {
+    if (!lease) return done(lease.error());
+    if (mac && lease->endpoint.mac != *mac) {
+      // This class of error makes the caller release the lease.
+      return done(unavailable(
+          "the leader is too old to assign a requested MAC address: upgrade all managers"));
+    }
+    std::vector<Ip> ips;
+    for (const Prefix& address : lease->endpoint.addresses) ips.push_back(address.ip);
+    parts_.peers.drop_taken(lease->network.id, lease->endpoint.id.str(), ips, lease->endpoint.mac);
+    if (network(lease->network.id) == nullptr) {
+      Assignments update;
+      update.networks.push_back(lease->network);
+      context_.assignments.preload(update);
+      parts_.desired.invalidate_networks();
+      parts_.cache.mark_unsaved(lease->network.id);
+    }
+    done(lease->endpoint);
+  });
 }
 
 // The endpoint counts as plumbed as soon as this returns, so concurrent attaches cannot overshoot.
-void Worker::join(const Attachment& record, const Done<void>& done) {
+void OverlayDriver::join(const Attachment& record, const Done<void>& done) {
   if (record.is_gate()) return done(ok_status());
   const NetworkId& id = record.endpoint.network_id;
   const auto& endpoints = ports_.sandboxes.table().on_network(id);
@@ -137,7 +191,7 @@ void Worker::join(const Attachment& record, const Done<void>& done) {
   done(needs_gateway ? ports_.ways_out.check_room(record.space) : ok_status());
 }
 
-void Worker::update(const NamespaceRef& space) {
+void OverlayDriver::update(const NamespaceRef& space) {
   std::map<NetworkId, std::string> named;
   std::vector<Prefix> subnets;
   std::optional<int32_t> priority;  // the highest among the networks that are not internal
@@ -145,7 +199,7 @@ void Worker::update(const NamespaceRef& space) {
   for (const SandboxEndpoint* local :
        ports_.sandboxes.table().in_namespace(space_key(space), Scope::kOverlay)) {
     const manager::Endpoint& endpoint = local->record.endpoint;
-    named.emplace(endpoint.network_id, network_name(endpoint.network_id));
+    named.emplace(endpoint.network_id, context_.network_name(endpoint.network_id));
     const manager::Network* const overlay = network(endpoint.network_id);
     known = known && overlay != nullptr;
     if (overlay == nullptr) continue;
@@ -159,14 +213,15 @@ void Worker::update(const NamespaceRef& space) {
   if (priority || known) {
     ports_.ways_out.lead(space, priority.has_value(), subnets, priority.value_or(0));
   }
-  ways_known_ = ways_known_ && known;
-  services_.lead(space, std::move(named));
+  networks_known_ = networks_known_ && known;
+  parts_.services.lead(space, std::move(named));
 }
 
-void Worker::plumb(const Attachment& record, Done<PlumbedInterface> done) {
+void OverlayDriver::plumb(const Attachment& record, Done<PlumbedInterface> done) {
   // Peers begin to arrive while the kernel is made ready.
-  if (gossip_) gossip_->join_network(record.endpoint.network_id);
-  refresh_kernel([this, record, done = std::move(done)](const PassResult& pass) {
+  if (auto* const gossip = parts_.membership.running())
+    gossip->join_network(record.endpoint.network_id);
+  parts_.kernel.refresh([this, record, done = std::move(done)](const PassResult& pass) {
     const manager::Endpoint& endpoint = record.endpoint;
     const auto failed = pass.endpoint_errors.find(endpoint.id);
     if (failed != pass.endpoint_errors.end()) return done(failed->second);
@@ -175,7 +230,7 @@ void Worker::plumb(const Attachment& record, Done<PlumbedInterface> done) {
       return done(internal_error("the data plane did not create the interface"));
     }
     // The next start cannot restore the interface unless the cache has its network.
-    if (uncached_networks_.contains(endpoint.network_id)) cache_now();
+    parts_.cache.save_if_unsaved(endpoint.network_id);
     const AttachedInterface& link = made->second;
     if (endpoint.spec.ports.empty()) {
       return done(PlumbedInterface{link.ifname, link.mtu, endpoint.ports});
@@ -189,21 +244,21 @@ void Worker::plumb(const Attachment& record, Done<PlumbedInterface> done) {
   });
 }
 
-void Worker::settle(const NamespaceRef& space, const std::function<void()>& done) {
-  refresh_kernel([this, space, done](const PassResult&) {
-    when_routed(space, guarded([this, done](const Status&) {
-                  ports_.sandboxes.resolvers().when_redirected(guarded(done));
-                }));
+void OverlayDriver::settle(const NamespaceRef& space, const std::function<void()>& done) {
+  parts_.kernel.refresh([this, space, done](const PassResult&) {
+    when_routed(space, context_.lifetime.guard([this, done](const Status&) {
+      ports_.sandboxes.resolvers().when_redirected(context_.lifetime.guard(done));
+    }));
   });
 }
 
-void Worker::announce(const Attachment& record, std::function<void()> done) {
+void OverlayDriver::announce(const Attachment& record, std::function<void()> done) {
   advertise(record);
-  if (ports_.on_change) ports_.on_change();
-  if (cache_failed_) cache_soon();
+  context_.notify_change();
+  parts_.cache.retry_if_failed();
   // The data plane must learn that the endpoint is established, and so may lose IPv6.
   const auto is_v6 = [](const Prefix& address) { return address.ip.is_v6(); };
-  if (std::ranges::any_of(record.endpoint.addresses, is_v6)) kernel_dirty();
+  if (std::ranges::any_of(record.endpoint.addresses, is_v6)) parts_.kernel.mark_dirty();
   when_routed(record.space,
               [id = record.endpoint.id, done = std::move(done)](const Status& routed) {
                 // The overlay itself works. `status` reports the problem, and it is retried.
@@ -215,10 +270,10 @@ void Worker::announce(const Attachment& record, std::function<void()> done) {
               });
 }
 
-void Worker::when_routed(const NamespaceRef& space, std::function<void(Status)> done) {
+void OverlayDriver::when_routed(const NamespaceRef& space, std::function<void(Status)> done) {
   ports_.ways_out.when_led(
-      space, guarded([this, space, done = std::move(done)](const Status& egress) {
-        services_.when_led(space, [egress, done](const Status& balanced) {
+      space, context_.lifetime.guard([this, space, done = std::move(done)](const Status& egress) {
+        parts_.services.when_led(space, [egress, done](const Status& balanced) {
           if (!egress) return done(egress.error().wrap("cannot set up the default route"));
           if (!balanced)
             return done(balanced.error().wrap("cannot set up load balancing for services"));
@@ -227,91 +282,63 @@ void Worker::when_routed(const NamespaceRef& space, std::function<void(Status)> 
       }));
 }
 
-void Worker::unplumb(const Attachment& record, std::function<void()> done) {
+void OverlayDriver::unplumb(const Attachment& record, std::function<void()> done) {
   const manager::Endpoint& endpoint = record.endpoint;
   ports_.sandboxes.names().remove(endpoint.network_id, endpoint.id.str());
-  if (gossip_) gossip_->remove(endpoint.network_id, endpoint.id.str());
+  if (auto* const gossip = parts_.membership.running())
+    gossip->remove(endpoint.network_id, endpoint.id.str());
   ports_.ways_out.withdraw(endpoint.id);
   const auto finish = [this, id = endpoint.network_id, done = std::move(done)](const Status&) {
-    if (!network_in_use(id)) {
-      if (gossip_) gossip_->leave_network(id);
-      peers_.remove_network(id);
-      kernel_dirty();
+    const auto is_plumbed = [](const auto& item) { return item.second->plumbed; };
+    if (std::ranges::none_of(ports_.sandboxes.table().on_network(id), is_plumbed)) {
+      if (auto* const gossip = parts_.membership.running()) gossip->leave_network(id);
+      parts_.peers.remove_network(id);
+      parts_.kernel.mark_dirty();
     }
     done();
   };
-  refresh_kernel([this, space = record.space, finish](const PassResult&) {
-    when_routed(space, guarded(finish));
+  parts_.kernel.refresh([this, space = record.space, finish](const PassResult&) {
+    when_routed(space, context_.lifetime.guard(finish));
   });
 }
 
-void Worker::release(const manager::Endpoint& endpoint, bool awaited, std::function<void()> done) {
-  if (ports_.on_change) ports_.on_change();
+void OverlayDriver::release(const manager::Endpoint& endpoint, bool awaited,
+                            std::function<void()> done) {
+  context_.notify_change();
   leases_.release(endpoint, awaited, std::move(done));
 }
 
-void Worker::on_assignments(const Assignments& assignments, Instant opened) {
-  const bool names_changed = assignments.complete || changes_service_names(catalogue_, assignments);
-  const bool shared_changed = changes_shared_objects(assignments);
-  const bool cache_stale = shared_changed || changes_task_endpoints(catalogue_, assignments);
-  catalogue_.apply(assignments);
-  follow_policies(assignments);
-  desired_networks_stale_ = desired_networks_stale_ || shared_changed;
-  if (assignments.complete || !assignments.nodes.empty() || !assignments.removed_nodes.empty()) {
-    follow_sites();
-  }
-  for (const manager::Network& network : assignments.networks) {
-    uncached_networks_.insert(network.id);
-  }
-  for (const manager::Endpoint& endpoint : assignments.endpoints) {
-    if (!endpoint.task_id.empty() || locals().contains(endpoint.id)) continue;
+void OverlayDriver::release_orphans(const Assignments& update) {
+  for (const manager::Endpoint& endpoint : update.endpoints) {
+    if (!endpoint.task_id.empty() || context_.locals().contains(endpoint.id)) continue;
     if (!leases_.queue_release(endpoint)) continue;
     log::warn("worker",
               "releasing the lease of an endpoint that this host does not have endpoint={} name={}",
               endpoint.id.str(), endpoint.spec.name);
     ++orphans_;
   }
-  std::vector<EndpointId> unassigned = assignments.removed_endpoints;
-  if (assignments.complete) {
-    for (const auto& [id, local] : locals()) {
-      if (local.allocated_at < opened && !catalogue_.endpoints().contains(id)) {
+}
+
+void OverlayDriver::reconcile_endpoints(const AssignmentChange& change) {
+  const bool complete = change.update.complete;
+  std::vector<EndpointId> unassigned = change.update.removed_endpoints;
+  if (complete) {
+    for (const auto& [id, local] : context_.locals()) {
+      if (local.allocated_at < change.opened && !context_.catalogue().endpoints().contains(id)) {
         unassigned.push_back(id);
       }
     }
   }
-  if (!ways_known_) sync_all_sandboxes();
-  follow_services(assignments);
   for (const EndpointId& id : unassigned) remove_unassigned(id);
-  if (assignments.complete) note_tasks();
-  if (names_changed) ports_.sandboxes.review_names();
-  leases_.on_assignments(assignments.complete);
-  // Only the answer to a new state reports that a failed removal has succeeded since.
-  const bool removing = std::ranges::any_of(ports_.sandboxes.removals(Scope::kOverlay),
-                                            [](const auto& item) { return item.second.in_kernel; });
-  if (shared_changed || removing) kernel_dirty();
-  // The routing mesh must acknowledge a generation even if no service changed with it.
-  if (assignments.services_round != 0 && ports_.on_change) ports_.on_change();
-  if (cache_stale || cache_failed_) cache_soon();
+  if (complete) mark_task_endpoints();
+  if (change.service_names) ports_.sandboxes.review_names();
+  leases_.on_assignments(complete);
 }
 
-// The acknowledgement need not wait for the cache, because the next process leaves the kernel's
-// rules alone until it has heard from a leader.
-void Worker::follow_policies(const Assignments& update) {
-  if (policies_->follow(update)) {
-    for (const auto& changed : policy_watchers_) changed();
-  }
-  if (update.identities_round != 0) {
-    refresh_kernel([this, round = update.identities_round](const PassResult&) {
-      ports_.managers.tell_identities_in_place(round);
-    });
-  }
-  if (policies_->is_stale()) kernel_dirty();
-  if (update.identities_round != 0 || !update.reset_identities.empty()) cache_soon();
-}
-
-void Worker::remove_unassigned(const EndpointId& id) {
-  const auto found = locals().find(id);
-  if (found == locals().end() || found->second.leaving || !found->second.attached()) return;
+void OverlayDriver::remove_unassigned(const EndpointId& id) {
+  const auto found = context_.locals().find(id);
+  if (found == context_.locals().end() || found->second.leaving || !found->second.attached())
+    return;
   log::warn("worker",
             "removing an endpoint that is no longer assigned to this node endpoint={} name={}",
             id.str(), found->second.record.endpoint.spec.name);
@@ -319,20 +346,22 @@ void Worker::remove_unassigned(const EndpointId& id) {
   ports_.sandboxes.remove(id, nullptr);
 }
 
-void Worker::note_tasks() {
-  for (const auto& [id, assigned] : catalogue_.endpoints()) ports_.sandboxes.set_task(assigned);
+void OverlayDriver::mark_task_endpoints() {
+  for (const auto& [id, assigned] : context_.catalogue().endpoints())
+    ports_.sandboxes.set_task(assigned);
 }
 
-void Worker::leave(std::function<void(Status)> done) {
+void OverlayDriver::leave(std::function<void(Status)> done) {
   std::vector<EndpointId> ids;
-  for (const auto& [id, local] : locals()) ids.push_back(id);
-  const auto remove_all =
-      guarded([this, done = std::move(done)] { ports_.kernel.remove_all(guarded(done)); });
+  for (const auto& [id, local] : context_.locals()) ids.push_back(id);
+  const std::function<void()> remove_all = context_.lifetime.guard(
+      [this, done = std::move(done)] { ports_.kernel.remove_all(context_.lifetime.guard(done)); });
   const auto pending = std::make_shared<size_t>(ids.size() + 1);
   const auto part_done = [this, pending, remove_all] {
     if (--*pending != 0) return;
-    if (!gossip_) return remove_all();
-    gossip_->leave(remove_all);
+    gossip::Gossip* const gossip = parts_.membership.running();
+    if (gossip == nullptr) return remove_all();
+    gossip->leave(remove_all);
   };
   for (const EndpointId& id : ids) ports_.sandboxes.remove(id, part_done);
   part_done();

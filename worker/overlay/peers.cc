@@ -96,7 +96,7 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   const auto ignored = ignored_.find({network, key});
   if (ignored != ignored_.end() && ignored->second.owner == owner) ignored_.erase(ignored);
   if (find(network, key, owner) == nullptr) return false;
-  if (failed_.contains(owner)) {
+  if (liveness_.daemon_failed(owner)) {
     const Known& known = networks_.at(network).endpoints.at(key);
     hidden_.emplace(Place(network, key), &known);
     name_hidden({network, key}, known);
@@ -122,7 +122,7 @@ void Peers::keep(const NodeId& owner, std::set<manager::TaskId> backends) {
   const auto [kept, added] = kept_.try_emplace(owner);
   if (!added && kept->second == backends) return;
   kept->second = std::move(backends);
-  if (!failed_.contains(owner)) return;
+  if (!liveness_.daemon_failed(owner)) return;
   for (const auto& [place, known] : hidden_) {
     if (known->owner == owner) name_hidden(place, *known);
   }
@@ -130,15 +130,10 @@ void Peers::keep(const NodeId& owner, std::set<manager::TaskId> backends) {
 
 // A node that is back has until drop_hidden() to announce its endpoints again.
 void Peers::stop_keeping(const NodeId& owner) {
-  if (kept_.erase(owner) == 0 || !failed_.contains(owner)) return;
+  if (kept_.erase(owner) == 0 || !liveness_.daemon_failed(owner)) return;
   for (const auto& [place, known] : hidden_) {
     if (known->owner == owner) name_hidden(place, *known);
   }
-}
-
-bool Peers::set_alive(const NodeId& owner) {
-  failed_.erase(owner);
-  return hides_endpoints_of(owner);
 }
 
 bool Peers::hides_endpoints_of(const NodeId& owner) const {
@@ -160,7 +155,6 @@ bool Peers::drop_if(Condition condition) {
 }
 
 bool Peers::drop_node(const NodeId& owner) {
-  failed_.erase(owner);
   return drop_if([&](const NetworkId&, const std::string&, const Known& known) {
     return known.owner == owner;
   });
@@ -168,7 +162,7 @@ bool Peers::drop_node(const NodeId& owner) {
 
 bool Peers::drop_hidden() {
   return drop_if([&](const NetworkId&, const std::string&, const Known& known) {
-    return !failed_.contains(known.owner);
+    return !liveness_.daemon_failed(known.owner);
   });
 }
 

@@ -18,6 +18,7 @@
 #include "model/objects.h"
 #include "worker/dns/names/name_table.h"
 #include "worker/overlay/reconcile/state.h"
+#include "worker/service/peer_liveness.h"
 #include "worker/session/record.h"
 
 namespace shoal::worker {
@@ -25,7 +26,9 @@ namespace shoal::worker {
 class Peers {
  public:
   // `self`: this host's VTEP. Entries that name it are leftovers of an earlier life of this host.
-  Peers(dns::NameTable& names, Ip self) : names_(names), self_(std::move(self)) {}
+  // `liveness` learns of a failure before the entries of that node are removed.
+  Peers(dns::NameTable& names, Ip self, const PeerLiveness& liveness)
+      : names_(names), self_(std::move(self)), liveness_(liveness) {}
 
   // This host moved. Entries that name its old VTEP now belong to the node that took that address.
   void set_self(const Ip& self);
@@ -36,15 +39,10 @@ class Peers {
   bool remove(const NetworkId& network, const std::string& key, const NodeId& owner);
   void remove_network(const NetworkId& network);
 
-  // Told before the entries of that node are removed or come again.
-  void set_failed(const NodeId& owner) { failed_.insert(owner); }
-  bool is_failed(const NodeId& owner) const { return failed_.contains(owner); }
   // `backends` are the node's tasks that services still use.
   void keep(const NodeId& owner, std::set<manager::TaskId> backends);
   void stop_keeping(const NodeId& owner);
   bool hides_endpoints_of(const NodeId& owner) const;
-  // True when some of its endpoints are hidden; after a while, drop_hidden().
-  bool set_alive(const NodeId& owner);
   // Forgets hidden endpoints: of a node that does not come back, of all that are not failed, or
   // that have one of these addresses. True when something changed for the data plane.
   bool drop_node(const NodeId& owner);
@@ -89,11 +87,11 @@ class Peers {
 
   dns::NameTable& names_;
   Ip self_;
+  const PeerLiveness& liveness_;
   std::map<NetworkId, Table> networks_;
   SharedList<RemoteEndpoint> remotes_;  // one for each Known, sorted
   std::map<Place, const Known*> hidden_;
   uint64_t last_revision_ = 0;
-  std::set<NodeId> failed_;
   std::map<NodeId, std::set<manager::TaskId>> kept_;  // with their backends
   std::map<Place, Ignored> ignored_;                  // entries that name self_
 };

@@ -98,7 +98,7 @@ TEST_F(WorkerAssigned, IsTakenAgainByTheNextStart) {
   const EndpointId id = make("e1");
   tell();
   attach(id, "/ns/a");
-  host_.loop.advance(Worker::kCacheDelay * 2);
+  host_.loop.advance(AssignmentCache::kDelay * 2);
   host_.boot(host_.disk.saved, true);
   host_.kernel.spaces["/ns/a"] = 101;
   attach(id, "/ns/b");

@@ -71,13 +71,13 @@ TEST(Worker, AChangeCopiesOnlyAFewEndpoints) {
 TEST(Worker, AnAttachCostsOnePassAndNoWriteOfTheCache) {
   Host host;
   ASSERT_TRUE(host.attach("front", "/ns/a", "first").ok());
-  host.loop.advance(2 * Worker::kCacheDelay);
+  host.loop.advance(2 * AssignmentCache::kDelay);
   const int passes = host.kernel.passes;
   const int writes = host.disk.cluster_writes;
   const Result<Attached> attached = host.attach("front", "/ns/b", "second");
   ASSERT_TRUE(attached.ok());
   host.worker->on_assignments({.endpoints = {attached->endpoint}}, host.loop.now());
-  host.loop.advance(2 * Worker::kCacheDelay);
+  host.loop.advance(2 * AssignmentCache::kDelay);
   EXPECT_EQ(host.kernel.passes, passes + 1);
   EXPECT_EQ(host.disk.cluster_writes, writes);
 }
@@ -104,11 +104,11 @@ TEST(Worker, AnAttachRepeatsAFailedWriteOfTheCache) {
   Host host;
   host.disk.cluster_error = resource_exhausted("the disk is full");
   ASSERT_TRUE(host.attach("front", "/ns/a", "first").ok());
-  host.loop.advance(2 * Worker::kCacheDelay);
+  host.loop.advance(2 * AssignmentCache::kDelay);
   ASSERT_TRUE(host.disk.assignments.networks.empty());
   host.disk.cluster_error.reset();
   ASSERT_TRUE(host.attach("front", "/ns/b", "second").ok());
-  host.loop.advance(2 * Worker::kCacheDelay);
+  host.loop.advance(2 * AssignmentCache::kDelay);
   EXPECT_FALSE(host.disk.assignments.networks.empty());
 }
 
@@ -156,13 +156,13 @@ TEST(Worker, EndpointsOfAFailedNodeAreHiddenAndStayReachable) {
   fail();
   observer.on_member({kOther, address, gossip::MemberState::kAlive});
   observer.on_entry(front, key, kOther, encode_record(record));
-  host.loop.advance(Worker::kAdoptGrace * 2);
+  host.loop.advance(PeerTracker::kAdoptGrace * 2);
   EXPECT_EQ(host.kernel.state.remote.size(), 1U) << "it is back";
   EXPECT_EQ(host.resolvers.names().size(), 2U);
 
   fail();
   observer.on_member({kOther, address, gossip::MemberState::kAlive});
-  host.loop.advance(Worker::kAdoptGrace * 2);
+  host.loop.advance(PeerTracker::kAdoptGrace * 2);
   EXPECT_TRUE(host.kernel.state.remote.empty()) << "the node is back and does not have it";
 
   fail();
@@ -232,7 +232,7 @@ TEST(Worker, AMoveAnnouncesTheNewVtepAndFreesTheOldOneForOthers) {
   EXPECT_TRUE(host.kernel.state.remote.empty());
   const Ip advertised = Ip::v4(0xcb007109);
   const Ip local = Ip::v4(0xac1f0502);
-  EXPECT_TRUE(host.worker->set_data_path(advertised, local));
+  EXPECT_TRUE(host.worker->sites().set_data_path(advertised, local));
   host.loop.run();
   EXPECT_EQ(host.kernel.state.data_path_address, local);
   EXPECT_TRUE(host.kernel.state.behind_nat);

@@ -107,9 +107,9 @@ TEST_F(ServicesOfAWorker, ANodeThatIsNeverHeardAfterAStartLosesItsBackends) {
   say({service}, 1);
   host_.gossip.members = {{kThird, {}, gossip::MemberState::kAlive}};
   host_.worker->set_kept(kept, WallTime{1});
-  host_.loop.advance(Worker::kAdoptGrace / 2);
+  host_.loop.advance(PeerTracker::kAdoptGrace / 2);
   EXPECT_EQ(led().size(), 4U);
-  host_.loop.advance(Worker::kAdoptGrace);
+  host_.loop.advance(PeerTracker::kAdoptGrace);
   EXPECT_EQ(led(), (std::vector{kHere, on_kept, on_third}));
   member(kOther, gossip::MemberState::kAlive);
   EXPECT_EQ(led().size(), 4U);
@@ -153,7 +153,7 @@ TEST_F(ServicesOfAWorker, AKeptNodeKeepsItsNamesAndBackends) {
   member(kOther, gossip::MemberState::kAlive);
   host_.worker->set_kept(kOther, std::nullopt);
   EXPECT_EQ(resolve("db"), std::vector{db}) << "the node has time to announce it again";
-  host_.loop.advance(2 * Worker::kAdoptGrace);
+  host_.loop.advance(2 * PeerTracker::kAdoptGrace);
   EXPECT_TRUE(resolve("db").empty());
 }
 
@@ -188,19 +188,20 @@ TEST_F(ServicesOfAWorker, AreInPlaceOnlyWhenTheNextProcessWouldFollowToo) {
 
 // The leader sends such a generation with a new gossip key, and waits for it to use the key.
 TEST_F(ServicesOfAWorker, AcknowledgeAGenerationThatChangesNothing) {
-  host_.on_change = [this] {
-    host_.worker->on_published_ports_follow(host_.worker->catalogue().services_round());
-  };
-  host_.boot({}, true);
+  AssignmentFeed& feed = host_.worker->assignments();
+  feed.subscribe(AssignmentStage::kRoutingMesh, "mesh", RoundKind::kServices, [](auto&&...) {});
   say({web()}, 1);
   say({}, 2);
+  EXPECT_TRUE(host_.managers.rounds.empty());
+  EXPECT_EQ(feed.outstanding(RoundKind::kServices), std::set<std::string>{"mesh"});
+  feed.acknowledge_through(RoundKind::kServices, "mesh", feed.catalogue().services_round());
   EXPECT_EQ(host_.managers.rounds, (std::vector<uint64_t>{1, 2}));
 }
 
 TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);
-  host_.loop.advance(Worker::kCacheDelay);
+  host_.loop.advance(AssignmentCache::kDelay);
   const OverlayRecords saved = host_.disk.saved;
   host_.balance.vips.clear();
   host_.balance.led.clear();
@@ -228,7 +229,7 @@ TEST_F(ServicesOfAWorker, ConnectionsAreResetWhenATaskHasLeftAndCannotAnswer) {
   say({service}, 2);
   host_.loop.advance(Services::kLostInterval);
   EXPECT_TRUE(host_.balance.reset.contains(kThere));
-  host_.loop.advance(2 * Worker::kAdoptGrace);
+  host_.loop.advance(2 * PeerTracker::kAdoptGrace);
   EXPECT_EQ(host_.balance.reset, (std::set{kHere, kThere})) << "no endpoint has that address";
 }
 

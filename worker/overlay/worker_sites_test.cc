@@ -141,7 +141,7 @@ TEST_F(WorkerSites, ARelayRunsTheTunnelWhileAnyNetworkIsEncrypted) {
 }
 
 TEST_F(WorkerSites, ARestartWithoutManagersKeepsTheVirtualAddress) {
-  host_.loop.advance(Worker::kCacheDelay * 2);
+  host_.loop.advance(AssignmentCache::kDelay * 2);
   host_.gossip.second_network.reset();
   host_.boot(host_.disk.saved, false);
   EXPECT_TRUE(host_.gossip.second_network.value().advertised);

@@ -107,11 +107,11 @@ TEST(Worker, RemembersWhereMembersWere) {
   const HostPort one{Ip::v4(0xc0a85a01), 7946};
   const HostPort two{Ip::v4(0xc0a85a02), 7946};
   host.gossip.live = {one, two};
-  host.loop.advance(Worker::kRememberInterval + Worker::kCacheDelay * 2);
+  host.loop.advance(GossipMembership::kRememberInterval + AssignmentCache::kDelay * 2);
   EXPECT_EQ(host.gossip.seeds, (std::vector<HostPort>{one, two}));
   // Alone, it forgets nobody.
   host.gossip.live.clear();
-  host.loop.advance(Worker::kRememberInterval * 3);
+  host.loop.advance(GossipMembership::kRememberInterval * 3);
   EXPECT_EQ(host.disk.cluster->gossip_seeds, (std::vector<HostPort>{one, two}));
   host.gossip.seeds.clear();
   host.boot(host.disk.saved, false);
@@ -119,7 +119,7 @@ TEST(Worker, RemembersWhereMembersWere) {
   // Who moved is remembered where it is.
   host.gossip.live = {two};
   host.connect();
-  host.loop.advance(Worker::kRememberInterval + Worker::kCacheDelay * 2);
+  host.loop.advance(GossipMembership::kRememberInterval + AssignmentCache::kDelay * 2);
   EXPECT_EQ(host.disk.cluster->gossip_seeds, (std::vector<HostPort>{two}));
 }
 
@@ -236,7 +236,7 @@ TEST(Worker, DetachWithoutManagersNeedsForceAndGivesBackLater) {
 TEST(Worker, ComesBackFromDiskWithoutManagers) {
   Host host;
   ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
-  host.loop.advance(Worker::kCacheDelay * 2);
+  host.loop.advance(AssignmentCache::kDelay * 2);
   const uint64_t epoch = host.gossip.epoch;
   host.resolvers.served.clear();  // sockets die with the process
   host.gossip.entries.clear();
@@ -247,7 +247,7 @@ TEST(Worker, ComesBackFromDiskWithoutManagers) {
   EXPECT_FALSE(host.kernel.state.complete) << "peers are not known yet";
   EXPECT_EQ(host.gossip.entries.at(network("front").id).size(), 1U) << "announced again";
   EXPECT_GT(host.gossip.epoch, epoch);
-  host.loop.advance(Worker::kAdoptGrace * 2);
+  host.loop.advance(PeerTracker::kAdoptGrace * 2);
   EXPECT_TRUE(host.kernel.state.complete);
   EXPECT_EQ(host.managers.leases.size(), 1U);
 }

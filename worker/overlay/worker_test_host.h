@@ -42,7 +42,6 @@ struct Host {
   fakes::FakeDisk disk{loop};
   fakes::GossipState gossip;
   Sandboxes sandboxes;
-  std::function<void()> on_change;  // for the next boot()
   std::unique_ptr<Worker> worker;
 
   explicit Host(std::shared_ptr<NamespaceWatch> namespaces = nullptr)
@@ -66,8 +65,7 @@ struct Host {
                 gossip.observer = &observer;
                 gossip.epoch = epoch;
                 return {std::make_unique<fakes::FakeGossip>(gossip, loop)};
-              },
-              on_change});
+              }});
     worker->start(std::move(state), disk.cluster, disk.assignments);
     loop.run();
     if (with_managers) connect();

@@ -6,11 +6,30 @@
 
 namespace shoal::worker {
 
-void Services::follow(const Catalogue& catalogue, const Assignments& news,
-                      std::function<void()> done) {
-  map_.follow(catalogue, news);
+Services::Services(WorkerContext& context, Addresses addresses)
+    : catalogue_(context.catalogue()),
+      names_(context.ports.sandboxes.names()),
+      balance_(context.ports.balance),
+      clock_(context.ports.clock),
+      timer_(context.ports.make_timer()),
+      addresses_(std::move(addresses)),
+      map_(context.self) {
+  const auto on_change = [this, &context](const AssignmentChange& change,
+                                          const AssignmentFeed::Acknowledge& acknowledge) {
+    if (!acknowledge) return follow(change.update, {});
+    // The round also waits until the resolvers have received the new DNS records.
+    follow(change.update, context.lifetime.guard([&context, acknowledge] {
+      context.ports.sandboxes.resolvers().when_redirected(acknowledge);
+    }));
+  };
+  context.assignments.subscribe(AssignmentStage::kServices, "services", RoundKind::kServices,
+                                on_change);
+}
+
+void Services::follow(const Assignments& news, std::function<void()> done) {
+  map_.follow(catalogue_, news);
   apply(std::move(done));
-  departed_.follow(catalogue.services());
+  departed_.follow(catalogue_.services());
   reset_lost_later();
   if (std::exchange(known_, true)) return;
   for (const auto& [key, space] : spaces_) tell(key);
@@ -60,9 +79,8 @@ void Services::when_led(const NamespaceRef& space, std::function<void(Status)> d
 void Services::tell(const std::string& key) {
   Space& here = spaces_.at(key);
   ++here.pending;
-  balance_.lead(here.ref, here.networks, [this, key, alive = std::weak_ptr(alive_)](Status status) {
-    if (!alive.expired()) told(key, std::move(status));
-  });
+  balance_.lead(here.ref, here.networks,
+                lifetime_.guard([this, key](Status status) { told(key, std::move(status)); }));
 }
 
 void Services::told(const std::string& key, Status status) {
@@ -86,21 +104,21 @@ void Services::apply(std::function<void()> done) {
 
 void Services::reset_lost_later() {
   if (departed_.empty() || std::exchange(timer_set_, true)) return;
-  timer_->wake_at(clock_.now() + kLostInterval, [this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  timer_->wake_at(clock_.now() + kLostInterval, lifetime_.guard([this] {
     timer_set_ = false;
     reset_lost();
     reset_lost_later();
-  });
+  }));
 }
 
 void Services::reset_lost() {
   std::map<NetworkId, std::optional<std::set<Ip>>> networks;
-  LostBackends lost = departed_.take_lost(missing(), [&](const NetworkId& network, const Ip& ip) {
-    const auto [addresses, is_new] = networks.try_emplace(network);
-    if (is_new) addresses->second = addresses_(network);
-    return !addresses->second || addresses->second->contains(ip);
-  });
+  LostBackends lost =
+      departed_.take_lost(map_.missing(), [&](const NetworkId& network, const Ip& ip) {
+        const auto [addresses, is_new] = networks.try_emplace(network);
+        if (is_new) addresses->second = addresses_(network);
+        return !addresses->second || addresses->second->contains(ip);
+      });
   if (!lost.empty()) balance_.reset_flows(std::move(lost));
 }
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "worker/overlay/ports.h"
+#include "worker/overlay/worker_context.h"
 #include "worker/service/balance/service_map.h"
 
 namespace shoal::worker {
@@ -24,22 +24,14 @@ class Services {
   // Returns the addresses of all endpoints of a network, or nothing while they are unknown.
   using Addresses = std::function<std::optional<std::set<Ip>>(const NetworkId&)>;
 
-  Services(dns::NameTable& names, Balance& balance, Clock& clock, std::unique_ptr<Timer> timer,
-           Addresses addresses, NodeId self = {})
-      : names_(names),
-        balance_(balance),
-        clock_(clock),
-        timer_(std::move(timer)),
-        addresses_(std::move(addresses)),
-        map_(std::move(self)) {}
+  Services(WorkerContext& context, Addresses addresses);
 
   // What the catalogue has now, changed by `news`. `done` (may be empty) when names and VIPs
   // follow. Until the first call, which needs all that there is, no namespace is touched: what an
   // earlier process left in them goes on.
-  void follow(const Catalogue& catalogue, const Assignments& news, std::function<void()> done);
+  void follow(const Assignments& news, std::function<void()> done);
   // Gossip misses that node, or not any more.
   void set_missing(const NodeId& node, bool missing);
-  const std::set<NodeId>& missing() const { return map_.missing(); }
   // That namespace is on these networks, by their names, and no others.
   void lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks);
   // Called at once, or when services are reached from there as was asked last; else why not.
@@ -60,6 +52,7 @@ class Services {
   void reset_lost_later();
   void reset_lost();
 
+  const Catalogue& catalogue_;
   dns::NameTable& names_;
   Balance& balance_;
   Clock& clock_;
@@ -71,7 +64,7 @@ class Services {
   bool known_ = false;
   std::map<std::string, Space> spaces_;  // by space_key()
   std::map<NetworkId, size_t> users_;    // namespaces on it
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::worker

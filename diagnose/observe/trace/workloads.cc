@@ -286,7 +286,8 @@ void add_cluster_facts(const worker::Worker& cluster, const std::vector<HostPort
   };
   for (const TracedEndpoint& own : subject.endpoints) {
     if (own.driver != "overlay") continue;
-    const std::vector<worker::EndpointRecord> peers = cluster.peers(own.network);
+    const std::vector<worker::EndpointRecord> peers =
+        cluster.remote_endpoints().records(own.network);
     for (const worker::FloatingAddress& holder : cluster.floating_holders(own.network)) {
       if (!is_wanted(holder.address)) continue;
       const auto peer = std::ranges::find(peers, holder.endpoint_mac, &worker::EndpointRecord::mac);

@@ -45,15 +45,15 @@ HostRouteWatch::HostRouteWatch(Strand& strand, Clock& clock, vxlan::NetlinkMonit
       reader_("shoal-routes") {}
 
 HostRouteWatch::~HostRouteWatch() {
-  alive_.reset();
+  lifetime_.end();
   timer_->cancel();
 }
 
 void HostRouteWatch::wait() {
   notified_->socket.async_wait(
       boost::asio::posix::stream_descriptor::wait_read,
-      [this, alive = std::weak_ptr(alive_)](const boost::system::error_code& error) {
-        if (!error && !alive.expired()) look_after(kLook);
+      [this, watch = lifetime_.watch()](const boost::system::error_code& error) {
+        if (!error && !watch.ended()) look_after(kLook);
       });
 }
 
@@ -65,9 +65,9 @@ void HostRouteWatch::look_after(Duration pause) {
 }
 
 void HostRouteWatch::look() {
-  reader_.post([this, alive = std::weak_ptr(alive_), strand = &strand_] {
-    strand->post([this, alive, routes = read()] {
-      if (!alive.expired()) seen(routes);
+  reader_.post([this, watch = lifetime_.watch(), strand = &strand_] {
+    strand->post([this, watch, routes = read()] {
+      if (!watch.ended()) seen(routes);
     });
   });
 }

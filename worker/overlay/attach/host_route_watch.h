@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "base/types/result.h"
 #include "vxlan/netlink/socket.h"
 
@@ -51,7 +52,7 @@ class HostRouteWatch {
   std::vector<Prefix> known_;
   Changed changed_;
   std::unique_ptr<Timer> timer_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   WorkThread reader_;  // last: joined first
 };
 

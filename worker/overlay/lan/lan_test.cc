@@ -308,8 +308,8 @@ class LanOfWorker : public testing::Test {
 
 TEST_F(LanOfWorker, ReportsStayOutOfTheEndpointTableAndEndWithTheNetwork) {
   const LocalEndpoint near = state().local.at(0);
-  host_.worker->on_groups(front_, {});
-  host_.worker->on_sightings({{front_, near.id, {{kVip, near.mac}}, {{kVip, near.mac}}}});
+  host_.worker->lan().on_groups(front_, {});
+  host_.worker->lan().on_sightings({{front_, near.id, {{kVip, near.mac}}, {{kVip, near.mac}}}});
   host_.loop.advance(1ms);
   EXPECT_EQ(host_.gossip.entries.at(front_).size(), 1U);
   EXPECT_EQ(host_.gossip.entries.at(table_).size(), 2U);
@@ -322,7 +322,7 @@ TEST_F(LanOfWorker, TheLastOfManyGroupChangesIsGossipedLater) {
   GroupSet groups;
   for (uint8_t i = 0; i < 100; ++i) {
     groups.macs = {Mac({1, 0, 0x5e, 0, 1, i})};
-    host_.worker->on_groups(front_, groups);
+    host_.worker->lan().on_groups(front_, groups);
   }
   const Bytes& entry = host_.gossip.entries.at(table_).at(std::string(kGroupsKey));
   EXPECT_NE(decode_groups(entry), groups);

@@ -24,7 +24,9 @@ PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeSockets> socke
       worker_(worker),
       clock_(clock),
       core_(self, sockets_->token(),
-            {[this](const NodeId& node) { return worker_.misses_daemon(node); },
+            {[this](const NodeId& node) {
+               return worker_.liveness().state(node) != PeerState::kAlive;
+             },
              [this](const ProbeTarget& target) { return sockets_->handshake(target.key); },
              [this](const ProbeTarget& target) { return sockets_->dropped_from(target.address); }},
             rng),
@@ -40,8 +42,8 @@ PathMonitor::~PathMonitor() {
 void PathMonitor::wait_for_frames() {
   readable_->descriptor.async_wait(
       boost::asio::posix::stream_descriptor::wait_read,
-      [this, alive = std::weak_ptr(alive_)](const boost::system::error_code& error) {
-        if (error || alive.expired()) return;
+      [this, watch = lifetime_.watch()](const boost::system::error_code& error) {
+        if (error || watch.ended()) return;
         receive_frames();
         carry_out();
         wait_for_frames();
@@ -80,7 +82,8 @@ void PathMonitor::carry_out() {
   PathChecker::Effects effects = core_.take_effects();
   for (const auto& frame : effects.frames) sockets_->send(frame.network, frame.bytes, frame.tcp);
   for (auto& note : effects.notes) {
-    worker_.send_note(note.to, std::move(note.bytes), note.every_route);
+    gossip::Gossip* const gossip = worker_.membership().running();
+    if (gossip != nullptr) gossip->send_note(note.to, std::move(note.bytes), note.every_route);
   }
   if (!effects.changes.empty()) {
     const PathSnapshot now = snapshot();

@@ -12,6 +12,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "worker/overlay/paths/path_checker.h"
 
 namespace shoal::worker {
@@ -57,7 +58,7 @@ class PathMonitor {
   std::map<uint64_t, Checked> checks_;
   uint64_t last_check_ = 0;
   health::Source health_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::worker

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/container/project.h"
+#include "worker/service/backends.h"
 
 namespace shoal::worker {
 namespace {
@@ -31,29 +32,6 @@ std::vector<Ip> local_backends(const ServiceView& service, const NetworkId& netw
 }
 
 }  // namespace
-
-TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,
-                           const std::set<NodeId>& missing) {
-  const auto is_missing = [&](const ServiceView::Backend& task) {
-    return missing.contains(task.node);
-  };
-  const auto& tasks = service.backends;
-  const bool all = std::all_of(tasks.begin(), tasks.end(), is_missing);
-  TaskAddresses out;
-  for (const ServiceView::Backend& task : tasks) {
-    const auto addresses = task.addresses.find(network);
-    if (addresses == task.addresses.end()) continue;
-    for (const Ip& ip : addresses->second) {
-      if (is_missing(task) && !all) {
-        out.missing.push_back(ip);
-      } else {
-        out.led_to.push_back(ip);
-        out.shares.insert(out.shares.end(), task.weight, ip);
-      }
-    }
-  }
-  return out;
-}
 
 std::vector<Ip> keep_places(const std::vector<Ip>& before, std::vector<Ip> now) {
   std::sort(now.begin(), now.end());
@@ -162,7 +140,7 @@ void ServiceMap::refresh(Known& service) {
 
 void ServiceMap::put(const ServiceView::Network& network, Known& service) {
   const ServiceView& view = *service.view;
-  TaskAddresses tasks = addresses_of(view, network.id, missing_);
+  const BackendAddresses tasks = select_backends(view, network.id, missing_);
   OnNetwork& was = service.on[network.id];
   OnNetwork now;
   now.client_affinity = view.client_affinity;
@@ -171,7 +149,7 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
                           .network_name = joined_.at(network.id),
                           .key = tasks_key(view.id),
                           .aliases = with_tasks(network.aliases),
-                          .ips = tasks.led_to};
+                          .ips = tasks.usable};
   of_tasks.project = tagged_project(network.aliases);
   of_tasks.service = view.name;
   of_tasks.aliases.push_back(kTasks + view.name);
@@ -194,7 +172,7 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
     std::vector<Ip> to;
     if (view.prefers_local) to = local_backends(view, network.id, self_, vip.family());
     if (to.empty()) {
-      std::ranges::copy_if(tasks.shares, std::back_inserter(to),
+      std::ranges::copy_if(tasks.weighted, std::back_inserter(to),
                            [&vip](const Ip& ip) { return ip.family() == vip.family(); });
     }
     const auto before = was.vips.find(vip);

@@ -6,9 +6,7 @@
 //   without (dnsrr)       NAME and its aliases       the tasks' addresses
 //   either                tasks.NAME, tasks.ALIAS    the tasks' addresses
 //
-// A task whose node gossip misses is left out, and comes back with it; no manager is needed for
-// that. Where it is so with all tasks of a service, it is with none: often it is this node that is
-// alone, or only the daemons of the others are gone.
+// The tasks are those that worker/service/backends.h selects.
 //
 // With shoal.traffic=local, a VIP has only the tasks on this host, as long as there are any.
 //
@@ -44,15 +42,6 @@ struct ServiceChanges {
   std::vector<std::pair<NetworkId, std::string>> removed_names;  // with their keys
   std::vector<VipChange> vips;
 };
-
-// Addresses of a service's tasks on one network, and those of tasks that are left out.
-struct TaskAddresses {
-  std::vector<Ip> led_to;
-  std::vector<Ip> shares;  // the same, each as often as its weight says
-  std::vector<Ip> missing;
-};
-TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,
-                           const std::set<NodeId>& missing);
 
 class ServiceMap {
  public:

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "worker/service/balance/in_place.h"
-
 namespace shoal::worker {
 namespace {
 
@@ -237,21 +235,6 @@ TEST(KeepPlaces, WhoStaysStaysWhereItIs) {
   EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3"})), ips({"10.0.0.3", "10.0.0.2"}));
   EXPECT_EQ(keep_places({}, ips({"10.0.0.2", "10.0.0.2"})).size(), 2U) << "two shares";
   EXPECT_TRUE(keep_places(before, {}).empty());
-}
-
-TEST(InPlaceTest, WaitsForAllPartsAndNeverGoesBack) {
-  std::vector<uint64_t> told;
-  InPlace in_place([&](uint64_t round) { told.push_back(round); });
-  const auto first = in_place.begin(41, 2);
-  const auto second = in_place.begin(42, 2);
-  first();
-  EXPECT_TRUE(told.empty());
-  second();
-  second();
-  first();
-  EXPECT_EQ(told, std::vector<uint64_t>{42});
-  in_place.begin(3, 1)();  // another leader counts anew
-  EXPECT_EQ(told, (std::vector<uint64_t>{42, 3}));
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "worker/service/backends.h"
+
 namespace shoal::worker {
 
 std::map<Ip, FloatingIpWish> floating_ip_wishes(
@@ -11,8 +13,7 @@ std::map<Ip, FloatingIpWish> floating_ip_wishes(
   std::map<Ip, FloatingIpWish> out;
   for (const manager::ServiceView* service : services) {
     const bool has_local = std::ranges::count(service->backends, node.self, &Backend::node) > 0;
-    const bool has_live = std::ranges::any_of(
-        service->backends, [&](const Backend& each) { return !missing.contains(each.node); });
+    const bool has_live = has_reachable_backend(*service, missing);
     for (const Ip& address : service->floating) {
       FloatingIpWish& wish = out[address];
       wish.services.push_back(service->name);

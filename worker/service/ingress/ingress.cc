@@ -4,7 +4,7 @@
 
 #include "base/runtime/log.h"
 #include "model/ingress.h"
-#include "worker/service/balance/service_map.h"
+#include "worker/service/backends.h"
 
 namespace shoal::worker {
 namespace {
@@ -75,7 +75,7 @@ void Ingress::review() {
   departed_.follow(ports_.catalogue().services());
   const uint64_t round = ports_.catalogue().services_round();
   if (round == 0 && clock_.now() < begun_ + kPatience) {
-    return timer_->wake_at(begun_ + kPatience, guarded([this] { review(); }));
+    return timer_->wake_at(begun_ + kPatience, lifetime_.guard([this] { review(); }));
   }
   const NetworkPtr wanted = is_published() ? network() : nullptr;
   keep_gate(wanted.get());
@@ -94,7 +94,8 @@ void Ingress::review() {
   }
   round_ = round;
   ++passing_;
-  ports_.set_state(state, guarded([this, round](const IngressPass& pass) { passed(round, pass); }));
+  ports_.set_state(
+      state, lifetime_.guard([this, round](const IngressPass& pass) { passed(round, pass); }));
 }
 
 bool Ingress::update_state(const NetworkPtr& wanted) {
@@ -147,7 +148,7 @@ void Ingress::retry() {
   const Instant now = clock_.now();
   const Duration delay = tries_ < kMostTries ? kRetry : retry_backoff_.next();
   const Instant when = next_attach_ > now ? std::min(next_attach_, now + delay) : now + delay;
-  timer_->wake_at(when, guarded([this] { review(); }));
+  timer_->wake_at(when, lifetime_.guard([this] { review(); }));
 }
 
 // Attached while a service publishes, to the network that is the ingress' now.
@@ -157,7 +158,7 @@ void Ingress::keep_gate(const manager::Network* wanted) {
   if (gate == nullptr) {
     if (wanted == nullptr) return gate_problem_.clear();
     if (clock_.now() >= next_attach_) return attach_gate(wanted->id);
-    return timer_->wake_at(next_attach_, guarded([this] { review(); }));
+    return timer_->wake_at(next_attach_, lifetime_.guard([this] { review(); }));
   }
   // One of an older version was in a namespace of its own.
   if (wanted != nullptr && gate->endpoint.network_id == wanted->id && gate->is_gate()) {
@@ -165,15 +166,14 @@ void Ingress::keep_gate(const manager::Network* wanted) {
     return;
   }
   changing_gate_ = true;
-  ports_.detach(EndpointId(gate->endpoint.id), guarded([this](const Status& detached) {
-                  changing_gate_ = false;
-                  if (!detached.ok()) {
-                    log::warn(kLog, "cannot detach the ingress endpoint error={}",
-                              detached.error().message);
-                    return retry();
-                  }
-                  review();
-                }));
+  ports_.detach(EndpointId(gate->endpoint.id), lifetime_.guard([this](const Status& detached) {
+    changing_gate_ = false;
+    if (!detached.ok()) {
+      log::warn(kLog, "cannot detach the ingress endpoint error={}", detached.error().message);
+      return retry();
+    }
+    review();
+  }));
 }
 
 void Ingress::attach_gate(const NetworkId& network) {
@@ -191,7 +191,8 @@ void Ingress::attach_gate(const NetworkId& network) {
   request.spec.name = manager::ingress_endpoint_name(self_);
   request.ifname = vxlan::kIngressLink;
   request.deadline = clock_.now() + kAttachPatience;
-  ports_.attach(std::move(request), guarded([this, failed](const Result<Attached>& attached) {
+  ports_.attach(std::move(request),
+                lifetime_.guard([this, failed](const Result<Attached>& attached) {
                   if (!attached.ok()) return failed(attached.error());
                   attach_backoff_.reset();
                   changing_gate_ = false;
@@ -271,11 +272,11 @@ void Ingress::follow_services(const NetworkId& network, std::set<NodeId> ipv4_on
 
 void Ingress::publish(const ServiceView& told, const NetworkId& network) {
   if (told.ports.empty()) return published_.erase(told.id.view());
-  TaskAddresses tasks = addresses_of(told, network, missing_);
+  BackendAddresses tasks = select_backends(told, network, missing_);
   PublishedService made;
   made.id = told.id.str();
   made.name = told.name;
-  made.backends = std::move(tasks.shares);
+  made.backends = std::move(tasks.weighted);
   for (const NodeId& node : ipv4_only_) {
     for (const Ip& ip : addresses_on(node, told, network)) {
       if (ip.is_v6()) std::erase(made.backends, ip);

@@ -18,6 +18,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/backoff.h"
+#include "base/types/lifetime.h"
 #include "worker/sandbox/attach_request.h"
 #include "worker/sandbox/state/attachments.h"
 #include "worker/service/balance/departed_backends.h"
@@ -93,20 +94,13 @@ class Ingress {
   void passed(uint64_t round, const IngressPass& pass);
   void retry();
 
-  template <typename F>
-  auto guarded(F callback) {
-    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
-      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
-    };
-  }
-
   const NodeId self_;
   IngressPorts& ports_;
   Clock& clock_;
   const Instant begun_;
   std::unique_ptr<Timer> timer_;
   const std::function<void(uint64_t)> on_followed_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
 
   DepartedBackends departed_;
   std::set<Ip> lost_;  // until the plane has answered all states

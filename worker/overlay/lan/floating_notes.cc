@@ -1,7 +1,6 @@
-// Worker: describes the holders of floating addresses to users; see worker.h.
-#include <algorithm>
+#include "worker/overlay/lan/floating_notes.h"
 
-#include "worker/overlay/worker.h"
+#include <algorithm>
 
 namespace shoal::worker {
 namespace {
@@ -16,13 +15,15 @@ std::string describe_holder(const FloatingAddress& holder, const Catalogue& cata
 
 }  // namespace
 
-std::vector<std::string> Worker::floating_notes(const manager::Network& network) const {
+std::vector<std::string> describe_floating_addresses(const manager::Network& network,
+                                                     const std::vector<FloatingAddress>* holders,
+                                                     const Catalogue& catalogue,
+                                                     const std::set<NodeId>& missing) {
   std::vector<std::string> notes;
   const auto reserves = [](const manager::Subnet& subnet) { return !subnet.aux_addresses.empty(); };
   if (network.spec.driver != "overlay" || std::ranges::none_of(network.subnets, reserves)) {
     return notes;
   }
-  const std::vector<FloatingAddress>* const holders = lan_.holders(network.id);
   if (holders == nullptr) {
     return {"only a node with an endpoint on this network shows who holds its reserved addresses"};
   }
@@ -34,8 +35,8 @@ std::vector<std::string> Worker::floating_notes(const manager::Network& network)
         notes.push_back(subject + " has no holder");
         continue;
       }
-      notes.push_back(subject + " is held by " + describe_holder(*holder, catalogue_) +
-                      (missing().contains(holder->node) ? ", but that node is down" : ""));
+      notes.push_back(subject + " is held by " + describe_holder(*holder, catalogue) +
+                      (missing.contains(holder->node) ? ", but that node is down" : ""));
     }
   }
   return notes;

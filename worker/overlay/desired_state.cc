@@ -1,0 +1,99 @@
+#include "worker/overlay/desired_state.h"
+
+#include <algorithm>
+
+#include "vxlan/netlink/ipv6_support.h"
+#include "worker/overlay/operations.h"
+#include "worker/policy/policy_resolver.h"
+
+namespace shoal::worker {
+
+DesiredState::DesiredState(WorkerContext& context, KernelSync& kernel, const Sources& sources)
+    : context_(context), sources_(sources) {
+  // The endpoints of this node reach the data plane through their attach, and not through this.
+  const auto on_change = [this, &kernel](const AssignmentChange& change) {
+    if (change.shared_objects) invalidate_networks();
+    // Only the answer to a new state reports that a failed removal has succeeded since.
+    const bool removing =
+        std::ranges::any_of(context_.ports.sandboxes.removals(Scope::kOverlay),
+                            [](const auto& item) { return item.second.in_kernel; });
+    if (change.shared_objects || removing) kernel.mark_dirty();
+  };
+  context.assignments.subscribe(AssignmentStage::kKernel, "desired-state", on_change);
+}
+
+void DesiredState::update_endpoints() {
+  Sandboxes& sandboxes = context_.ports.sandboxes;
+  for (const EndpointId& id : sandboxes.take_changed_overlays()) {
+    const auto local = context_.locals().find(id);
+    std::optional<LocalEndpoint> wanted;
+    if (local != context_.locals().end() && local->second.plumbed) {
+      const Attachment& record = local->second.record;
+      wanted = local_endpoint_of(record, sandboxes.resolvers().port(record.space));
+      wanted->siblings = sandboxes.table().siblings_of(local->second);
+      sources_.policies.add_local(record.endpoint, wanted->established);
+    } else {
+      sources_.policies.remove_local(id);
+    }
+    const auto held = kept_.local.lower_bound(id, &LocalEndpoint::id);
+    const bool known = held != kept_.local.end() && held->id == id;
+    if (known && wanted == *held) continue;
+    if (wanted && ++endpoints_on_[wanted->network] == 1) networks_stale_ = true;
+    if (known) {
+      if (--endpoints_on_[held->network] == 0) {
+        endpoints_on_.erase(held->network);
+        networks_stale_ = true;
+      }
+      kept_.local.erase(held);
+    }
+    if (!wanted) continue;
+    kept_.local.insert(kept_.local.lower_bound(id, &LocalEndpoint::id), std::move(*wanted));
+  }
+}
+
+void DesiredState::update_networks() {
+  if (!std::exchange(networks_stale_, false)) return;
+  std::vector<OverlayNetwork>& networks = kept_.networks;
+  networks.clear();
+  for (const auto& [id, endpoints] : endpoints_on_) {
+    if (const manager::Network* const known = context_.network(id)) {
+      networks.push_back(overlay_of(*known));
+    }
+  }
+  for (const auto& [id, service] : context_.catalogue().services()) {
+    for (const auto& joined : service->networks) {
+      const auto overlay = std::ranges::lower_bound(networks, joined.id, {}, &OverlayNetwork::id);
+      if (overlay == networks.end() || overlay->id != joined.id) continue;
+      overlay->vips.insert(overlay->vips.end(), joined.vips.begin(), joined.vips.end());
+    }
+  }
+  kept_.tunnel_hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
+}
+
+WorkerState DesiredState::build() {
+  update_endpoints();
+  update_networks();
+  WorkerState state = kept_;
+  state.self = context_.self;
+  sources_.sites.fill(state);
+  const std::optional<ClusterInfo>& cluster = context_.cluster;
+  if (cluster && cluster->data_path_port != 0) state.data_path_port = cluster->data_path_port;
+  state.policies = sources_.policies.inbound();
+  state.remote = sources_.peers.remotes();
+  if (!sources_.membership.allowed()) state.tunnel_hosts.clear();
+  for (const auto& [id, removal] : context_.ports.sandboxes.removals(Scope::kOverlay)) {
+    if (!removal.in_kernel) continue;
+    state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
+  }
+  const auto& nodes = context_.catalogue().nodes();
+  if (const auto own = nodes.find(context_.self); own != nodes.end()) {
+    state.gossip_port = own->second.addresses.gossip.value_or(HostPort()).port;
+    state.control_port = own->second.addresses.control.value_or(HostPort()).port;
+  }
+  state.complete = sources_.tracker.knows_peers();
+  state.kernel_ipv6 = vxlan::kernel_has_ipv6();
+  sources_.lan.fill(state, sources_.peers);
+  return state;
+}
+
+}  // namespace shoal::worker

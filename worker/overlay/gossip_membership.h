@@ -1,0 +1,79 @@
+// GossipMembership keeps this node in the gossip cluster. It starts gossip once the keys are known
+// and a new epoch is on disk, retries failures, and maintains the keys, addresses and seeds.
+// The strand owns it.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/types/backoff.h"
+#include "worker/overlay/worker_context.h"
+
+namespace shoal::worker {
+
+class GossipMembership {
+ public:
+  static constexpr Duration kRetry = std::chrono::seconds(5);
+  static constexpr Duration kMaxRetry = std::chrono::seconds(20);
+  // The addresses of live members are sampled this often, as seeds for the next process.
+  static constexpr Duration kRememberInterval = std::chrono::minutes(1);
+
+  struct Hooks {
+    std::function<void(gossip::Gossip&)> started;
+    std::function<void()> stopping;
+    std::function<void()> allowed_changed;
+    std::function<void()> seeds_changed;
+  };
+
+  GossipMembership(WorkerContext& context, gossip::Observer& observer, Hooks hooks);
+
+  // Both arguments are what the previous process stored.
+  void start(uint64_t epoch, std::vector<HostPort> seeds);
+  // Stops gossip without a leave message.
+  void stop();
+  // Applies WorkerContext::cluster.
+  void on_cluster();
+  // While gossip is not allowed, this host neither gossips nor opens tunnels, because another host
+  // may be using the node's identity. The call may precede start().
+  void allow(bool allowed);
+  bool allowed() const { return allowed_; }
+  // Ports::start_gossip must use the same location from now on.
+  void relocate(const gossip::Location& location);
+  void set_second_network(std::optional<gossip::SecondNetwork> network);
+
+  // Returns null while gossip does not run.
+  gossip::Gossip* running() const { return gossip_.get(); }
+  // Returns the leader's seeds, followed by the remembered ones.
+  std::vector<HostPort> seeds() const;
+  // Returns the new cluster ports of the live managers that have moved.
+  std::vector<HostPort> moved_managers() const;
+  // Returns the latest error, or an empty string.
+  const std::string& error() const { return error_; }
+  void add_counters(std::map<std::string, uint64_t>& out) const;
+
+ private:
+  void begin_epoch();
+  void try_start();
+  void apply_second_network();
+  void remember_later();
+
+  WorkerContext& context_;
+  gossip::Observer& observer_;
+  const Hooks hooks_;
+  const std::unique_ptr<Timer> retry_timer_;
+  const std::unique_ptr<Timer> remember_timer_;
+  Backoff backoff_{kRetry, kMaxRetry};
+  std::unique_ptr<gossip::Gossip> gossip_;
+  bool allowed_ = true;
+  uint64_t epoch_ = 0;
+  bool epoch_written_ = false;  // A failed write counts too.
+  std::optional<gossip::SecondNetwork> second_network_;
+  std::vector<HostPort> remembered_;
+  std::string error_;
+};
+
+}  // namespace shoal::worker

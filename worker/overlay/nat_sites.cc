@@ -1,0 +1,110 @@
+#include "worker/overlay/nat_sites.h"
+
+#include <algorithm>
+
+#include "base/runtime/log.h"
+#include "model/nat.h"
+#include "worker/overlay/reconcile/sites.h"
+
+namespace shoal::worker {
+namespace {
+
+// A node behind NAT may not reach the real address of an ordinary node either, so all of its gossip
+// takes the tunnel, which can use a relay.
+std::optional<gossip::SecondNetwork> second_network_of(const Site& site, const NodesById& nodes) {
+  if (!site.virtual_address) return std::nullopt;
+  gossip::SecondNetwork out{{*site.virtual_address, manager::virtual_range().length},
+                            kVirtualMtu,
+                            site.nat_address.has_value()};
+  if (!site.nat_address) return out;
+  for (const auto& [id, node] : nodes) {
+    const manager::NodeAddresses& addresses = node.addresses;
+    if (!addresses.virtual_address || !addresses.gossip) continue;
+    out.detours.emplace(id, HostPort{*addresses.virtual_address, addresses.gossip->port});
+  }
+  return out;
+}
+
+}  // namespace
+
+NatSites::NatSites(WorkerContext& context, const Ip& advertised, const Ip& local, Peers& peers,
+                   GossipMembership& membership, KernelSync& kernel, std::function<void()> on_moved)
+    : context_(context),
+      peers_(peers),
+      membership_(membership),
+      kernel_(kernel),
+      on_moved_(std::move(on_moved)),
+      advertised_(advertised),
+      local_(local) {
+  const auto on_change = [this](const AssignmentChange& change) {
+    if (change.nodes) update();
+  };
+  context.assignments.subscribe(AssignmentStage::kSites, "nat-sites", on_change);
+}
+
+void NatSites::update() {
+  const NodesById& nodes = context_.catalogue().nodes();
+  const auto own = nodes.find(context_.self);
+  const Site site =
+      own == nodes.end() ? Site() : site_of(own->second, uses_virtual_addresses(nodes));
+  const Site before = std::exchange(site_, site);
+  membership_.set_second_network(second_network_of(site, nodes));
+  if (site.nat_address.has_value() == before.nat_address.has_value()) return;
+  if (site.nat_address) {
+    log::info("worker", "this node is behind NAT address={} virtual_address={}",
+              site.nat_address->str(), site.virtual_address->str());
+  } else {
+    log::info("worker", "this node is no longer behind NAT");
+  }
+  // Another node may have this host's private address.
+  peers_.set_self(site.nat_address ? *site.virtual_address : advertised_);
+  on_moved_();
+}
+
+bool NatSites::set_data_path(const Ip& advertised, const Ip& local) {
+  const bool moved = advertised != advertised_;
+  if (!moved && local == local_) return false;
+  advertised_ = advertised;
+  local_ = local;
+  if (moved) {
+    if (!site_.nat_address) peers_.set_self(advertised);
+    on_moved_();
+  }
+  kernel_.mark_dirty();
+  return moved;
+}
+
+// Other networks keep the real address, and so still work between the nodes behind one router.
+Ip NatSites::vtep_on(const NetworkId& id) const {
+  if (!site_.nat_address) return advertised_;
+  const manager::Network* const known = context_.network(id);
+  const bool tunnel =
+      known == nullptr || (manager::is_encrypted(known->spec) && !manager::is_by_esp(known->spec));
+  return tunnel ? *site_.virtual_address : advertised_;
+}
+
+void NatSites::fill(WorkerState& state) const {
+  state.data_path_address = local_;
+  state.behind_nat = local_ != advertised_;
+  state.site = site_;
+  state.keeps_tunnel =
+      site_.virtual_address || (site_.relay && context_.catalogue().has_encrypted_network());
+}
+
+std::optional<NodeId> NatSites::relay_of(const NodeId& peer) const {
+  const auto path = std::ranges::lower_bound(tunnel_paths_.paths, peer, {}, &TunnelPath::peer);
+  if (path == tunnel_paths_.paths.end() || path->peer != peer) return std::nullopt;
+  return path->route == TunnelRoute::kRelayed ? std::optional(path->relay) : std::nullopt;
+}
+
+std::vector<HealthWarning> NatSites::warnings(const std::vector<OverlayNetwork>& networks) const {
+  const NodesById& nodes = context_.catalogue().nodes();
+  std::vector<HealthWarning> out = nat_warnings(nodes, context_.self);
+  for (HealthWarning& warning :
+       cut_network_warnings(nodes, context_.self, networks, peers_.remotes())) {
+    out.push_back(std::move(warning));
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,152 @@
+#include "worker/overlay/peer_tracker.h"
+
+#include <algorithm>
+
+#include "base/runtime/log.h"
+
+namespace shoal::worker {
+
+PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& peers,
+                         LanChannel& lan, Services& services, KernelSync& kernel)
+    : context_(context),
+      liveness_(liveness),
+      peers_(peers),
+      lan_(lan),
+      services_(services),
+      kernel_(kernel),
+      adopt_timer_(context.ports.make_timer()),
+      return_timer_(context.ports.make_timer()) {
+  context.assignments.subscribe(AssignmentStage::kPeers, "peers", [this](const AssignmentChange&) {
+    for (const auto& [node, until] : liveness_.kept()) update_kept_backends(node);
+  });
+}
+
+void PeerTracker::start(const GossipMembership& membership) {
+  adopted_ = context_.locals().empty();
+  adopt_later(membership);
+}
+
+void PeerTracker::adopt_later(const GossipMembership& membership) {
+  context_.wake_after(*adopt_timer_, kAdoptGrace, [this, &membership] { adopt(membership); });
+}
+
+// A node that hears no other node, or has lost its cache, cannot tell which peers are gone. It
+// keeps what it found in the kernel, unless it is the only node of its cluster.
+void PeerTracker::adopt(const GossipMembership& membership) {
+  const Catalogue& catalogue = context_.catalogue();
+  bool informed = context_.cluster && catalogue.nodes().size() == 1;
+  if (const gossip::Gossip* const gossip = membership.running()) {
+    const std::vector<gossip::MemberInfo> members = gossip->members();
+    informed = informed || std::ranges::count(members, gossip::MemberState::kAlive,
+                                              &gossip::MemberInfo::state) > 0;
+    for (const NodeId& node : liveness_.on_discovery_timeout(catalogue.services(), members)) {
+      log::info("worker", "leaving out the tasks of a node that gossip has not found node={}",
+                node.str());
+      services_.set_missing(node, true);
+      context_.notify_change();
+    }
+  }
+  if (adopted_) return;
+  // A kept node can announce its endpoints only when its daemon is back.
+  for (const auto& [node, until] : liveness_.kept()) {
+    informed = informed && peers_.hides_endpoints_of(node);
+  }
+  if (!informed) return adopt_later(membership);
+  adopted_ = true;
+  kernel_.mark_dirty();
+}
+
+void PeerTracker::on_member(const gossip::MemberInfo& member) {
+  context_.notify_change();
+  log::info("worker", "gossip member changed node={} address={} state={}", member.id.str(),
+            member.address.str(), gossip::to_string(member.state));
+  lan_.on_member(member);
+  const std::vector<manager::Node> none;
+  apply(member.id,
+        liveness_.on_member(member, context_.cluster ? context_.cluster->managers : none));
+}
+
+void PeerTracker::on_beacons(const NodeId& node, std::optional<WallTime> until) {
+  const PeerEffects effects = liveness_.on_beacons(node, until);
+  if (until) {
+    update_kept_backends(node);
+  } else {
+    peers_.stop_keeping(node);
+  }
+  apply(node, effects);
+  if (effects.missing.has_value()) context_.notify_change();
+}
+
+void PeerTracker::on_removed(const NodeId& node) {
+  apply(node, liveness_.on_removed(node));
+  lan_.drop_node(node);
+}
+
+void PeerTracker::apply(const NodeId& node, const PeerEffects& effects) {
+  if (effects.hurry_session) context_.ports.managers.hurry();
+  if (effects.doubt_manager) context_.ports.managers.doubt(*effects.doubt_manager);
+  if (effects.missing.has_value()) services_.set_missing(node, *effects.missing);
+  if (effects.await_endpoints && peers_.hides_endpoints_of(node)) {
+    context_.wake_after(*return_timer_, kAdoptGrace, [this] {
+      if (peers_.drop_hidden()) kernel_.mark_dirty();
+    });
+  }
+  if (effects.drop_endpoints && peers_.drop_node(node)) kernel_.mark_dirty();
+}
+
+void PeerTracker::update_kept_backends(const NodeId& node) {
+  std::set<TaskId> backends;
+  for (const auto& [id, service] : context_.catalogue().services()) {
+    for (const ServiceView::Backend& backend : service->backends) {
+      if (backend.node == node) backends.insert(backend.task);
+    }
+  }
+  peers_.keep(node, std::move(backends));
+}
+
+void PeerTracker::on_entry(const NetworkId& network, const std::string& key, const NodeId& owner,
+                           const Bytes& value) {
+  if (owner == context_.self) return;  // The driver has added these DNS records already.
+  if (LanChannel::is_report(key)) {
+    if (!lan_.on_entry(network, key, owner, value)) ++bad_records_;
+    return;
+  }
+  Result<EndpointRecord> record = decode_record(value);
+  if (!record) {
+    ++bad_records_;
+    log::warn("worker", "ignoring a malformed endpoint record from gossip node={}", owner.str());
+    return;
+  }
+  if (peers_.upsert(network, context_.network_name(network), key, owner, std::move(*record))) {
+    kernel_.mark_dirty();
+  }
+}
+
+void PeerTracker::on_entry_removed(const NetworkId& network, const std::string& key,
+                                   const NodeId& owner) {
+  if (owner == context_.self) return;
+  if (LanChannel::is_report(key)) return lan_.on_entry_removed(network, key, owner);
+  if (peers_.remove(network, key, owner)) kernel_.mark_dirty();
+}
+
+void PeerTracker::on_note(const NodeId& from, const Bytes& body) {
+  if (context_.ports.on_note) context_.ports.on_note(from, body);
+}
+
+void PeerTracker::on_marked_datagram(ByteView datagram) {
+  if (context_.ports.on_beacon) context_.ports.on_beacon(datagram);
+}
+
+std::optional<std::set<Ip>> PeerTracker::addresses_on(const NetworkId& network) const {
+  if (!adopted_) return std::nullopt;
+  std::set<Ip> out;
+  for (const EndpointRecord* peer : peers_.view(network)) {
+    out.insert(peer->ips.begin(), peer->ips.end());
+  }
+  for (const auto& [id, local] : context_.ports.sandboxes.table().on_network(network)) {
+    for (const Prefix& address : local->record.endpoint.addresses) out.insert(address.ip);
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,22 @@
+#include "worker/policy/policy_subscriber.h"
+
+#include "worker/policy/policy_resolver.h"
+
+namespace shoal::worker {
+
+PolicySubscriber::PolicySubscriber(AssignmentFeed& assignments, PolicyResolver& resolver,
+                                   KernelSync& kernel, AssignmentCache& cache) {
+  const auto on_change = [this, &resolver, &kernel, &cache](
+                             const AssignmentChange& change,
+                             const AssignmentFeed::Acknowledge& acknowledge) {
+    if (resolver.follow(change.update)) {
+      for (const auto& changed : watchers_) changed();
+    }
+    if (acknowledge) kernel.refresh([acknowledge](const PassResult&) { acknowledge(); });
+    if (resolver.is_stale()) kernel.mark_dirty();
+    if (acknowledge || !change.update.reset_identities.empty()) cache.save_soon();
+  };
+  assignments.subscribe(AssignmentStage::kPolicies, "policies", RoundKind::kIdentities, on_change);
+}
+
+}  // namespace shoal::worker
