@@ -50,7 +50,7 @@ class Liveness {
   };
 
   // `self` is the node that the leader runs on.
-  Liveness(const Store& store, NodeId self) : store_(store), self_(std::move(self)) {}
+  Liveness(const Store& store, NodeId self) : store_(store), self_(self) {}
 
   // Starts from the node's stored status. It does nothing if the node is already watched.
   void watch(const Node& node, Instant now);

@@ -26,7 +26,7 @@ NodeId id_of(size_t number) {
 
 // A leader whose status updates are stored immediately.
 struct Leader {
-  Leader(size_t node_count, Duration period, NodeId self = {}) : core(store, std::move(self)) {
+  Leader(size_t node_count, Duration period, NodeId self = {}) : core(store, self) {
     set_period(period);
     core.settings_loaded();
     for (size_t i = 0; i < node_count; ++i) nodes[id_of(i)] = {.id = id_of(i), .status = kReady};
@@ -68,7 +68,7 @@ struct Leader {
 // The heartbeat period is 5 seconds. The tests are about node a. Node b keeps the rounds going.
 class LivenessCoreTest : public testing::Test, protected Leader {
  protected:
-  explicit LivenessCoreTest(NodeId self = {}) : Leader(2, seconds(5), std::move(self)) {
+  explicit LivenessCoreTest(NodeId self = {}) : Leader(2, seconds(5), self) {
     open(a_);
     open(b_);
   }
