@@ -34,7 +34,7 @@ OverlayDriver::OverlayDriver(WorkerContext& context, const Parts& parts)
 void OverlayDriver::restore(OverlayRecords records) {
   Sandboxes& sandboxes = ports_.sandboxes;
   sandboxes.add_driver(Scope::kOverlay, *this, ports_.disk);
-  for (auto& [id, attachment] : records.attachments) {
+  for (auto& [id, attachment] : std::exchange(records.attachments, {})) {
     if (attachment.phase == Attachment::Phase::kAttached) {
       sandboxes.restore(Scope::kOverlay, std::move(attachment));
       continue;
