@@ -24,6 +24,7 @@
 #include "base/runtime/allocation_cache.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log_output.h"
+#include "base/runtime/system_ports.h"
 #include "base/types/check_output.h"
 #include "base/version/version.h"
 #include "diagnose/observe/live_swarm.h"
@@ -54,8 +55,8 @@ constexpr std::chrono::seconds kStatusInterval{2};
 
 // What a host lacks may be loaded later, and until then attaches say what is missing. A capability
 // does not come.
-Result<Node::Missing> probe() {
-  Node::Missing out;
+Result<MissingFeatures> probe() {
+  MissingFeatures out;
   for (const worker::MissingFeature& feature : worker::probe_features()) {
     if (feature.name.starts_with("cap_")) return permission_denied(feature.sentence);
     out.names.push_back(feature.name);
@@ -262,7 +263,7 @@ Status run(const Options& options) {
   const UniqueFd run_lock = SHOAL_TRY(lock_run_dir(options.paths.run_dir, RunDirUser::kDaemon));
   SHOAL_TRY(group.prepare_directories());
   systemd.starting();
-  Node::Missing missing = SHOAL_TRY(probe());
+  MissingFeatures missing = SHOAL_TRY(probe());
   for (const std::string& note : options.config.notes) log::warn(kLog, "{}", note);
   record_effective_settings(options, options.config);
   SystemClock clock;

@@ -16,6 +16,9 @@
 
 namespace shoal::node {
 
+// The time that a first manager has to create or restore its cluster.
+inline constexpr std::chrono::seconds kBootstrapTimeout{30};
+
 class ManagerPart {
  public:
   // Opens the state, with the unlock key if it is locked, and listens on the cluster port.

@@ -11,6 +11,7 @@
 #include "model/objects.h"
 #include "model/security/credentials.h"
 #include "model/security/x509.h"
+#include "node/membership/identity.h"
 
 namespace shoal::node {
 
@@ -38,13 +39,6 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
                                    const manager::NodeDescription& description,
                                    manager::Availability availability, bool avoid_swarm_vnis,
                                    Clock& clock, const std::stop_token& stop);
-
-struct Renewed {
-  std::string certificate;
-  std::string private_key;
-  std::string root_certificate;
-  manager::Role role = manager::Role::kWorker;
-};
 
 // Verifies a new certificate against `roots` and this host's clock.
 Result<Renewed> checked_renewal(const std::string& certificate, const std::string& private_key,

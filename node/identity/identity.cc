@@ -8,6 +8,7 @@
 #include "base/runtime/mirrored_file.h"
 #include "node/identity/host_record.h"
 #include "node/identity/tunnel_key.h"
+#include "node/membership/member.h"
 
 namespace shoal::node {
 namespace {
@@ -129,12 +130,12 @@ Status repair_identity(const Paths& paths) {
     return std::filesystem::exists(file, error);
   };
   const std::string path = state_file(paths.state_dir);
-  // Without an identity, the other files are the rest of an unfinished init, join or leave. If
-  // nothing is unfinished, the identity was lost.
-  const bool in_cluster =
-      !is_present(paths.unfinished()) && (is_present(paths.state_dir + "/attachments") ||
-                                          is_present(paths.manager_dir() + "/raft_member"));
-  if (!is_present(path) && !in_cluster) return ok_status();
+  const membership::IdentityEvidence found{
+      .identity = is_present(path),
+      .unfinished = is_present(paths.unfinished()),
+      .attachments = is_present(paths.state_dir + "/attachments"),
+      .manager_state = is_present(paths.manager_dir() + "/raft_member")};
+  if (!membership::expects_identity(found)) return ok_status();
   const Result<std::string> repaired = MirroredFile(path).repair([&](const std::string& content) {
     return status_of(decode_identity(as_bytes(content), path));
   });

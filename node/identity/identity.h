@@ -10,9 +10,8 @@
 #include <vector>
 
 #include "base/codec/bytes.h"
-#include "model/objects.h"
 #include "model/security/credentials.h"
-#include "node/address/addressing.h"
+#include "node/membership/identity.h"
 #include "node/paths.h"
 #include "worker/sandbox/state/frame.h"
 
@@ -21,20 +20,6 @@ namespace shoal::node {
 // Version 2 appends the origins of the addresses.
 inline constexpr worker::FrameKind kIdentityKind{
     {'S', 'H', 'I', 'D'}, 2, "the identity of this node"};
-
-struct Identity : Addressing {
-  NodeId node;
-  ClusterId cluster;
-  manager::Role role = manager::Role::kWorker;  // of the certificate
-  uint16_t data_path_port = 4789;
-  uint16_t gossip_port = 7946;
-  std::string certificate;       // PEM
-  std::string private_key;       // PEM
-  std::string root_certificate;  // PEM
-  std::vector<HostPort> managers;
-
-  friend bool operator==(const Identity&, const Identity&) = default;
-};
 
 Bytes encode_identity(const Identity& identity);
 Result<Identity> decode_identity(ByteView file, const std::string& path);

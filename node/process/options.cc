@@ -6,7 +6,6 @@
 #include "base/runtime/log_output.h"
 #include "base/version/version.h"
 #include "node/config/load.h"
-#include "node/node.h"
 #include "node/process/client_group.h"
 
 namespace shoal::node {
@@ -131,7 +130,7 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
           });
   // To see renewals within minutes: an environment variable, so that nobody sets it by accident.
   int64_t shortest_seconds =
-      std::chrono::duration_cast<std::chrono::seconds>(Node::kShortestCertExpiry).count();
+      std::chrono::duration_cast<std::chrono::seconds>(kShortestCertExpiry).count();
   app.add_option("--shortest-cert-expiry", shortest_seconds)
       ->envname("SHOAL_SHORTEST_CERT_EXPIRY")
       ->check(CLI::PositiveNumber)

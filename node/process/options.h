@@ -14,6 +14,9 @@ namespace shoal::node {
 
 inline constexpr int kFailureExit = 1;  // the exit code of all that is not about the arguments
 
+// Docker has the same bound. A shorter validity leaves no time for a manager to come back.
+inline constexpr Duration kShortestCertExpiry = std::chrono::hours(1);
+
 struct Options {
   Paths paths;
   Config config;            // of the file; flags are not in it

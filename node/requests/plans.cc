@@ -1,8 +1,7 @@
-// init: the first manager of a new cluster; see node.h.
+#include "node/requests/plans.h"
+
 #include <algorithm>
 
-#include "base/runtime/files.h"
-#include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/live_swarm.h"
 #include "manager/security/data_key.h"
@@ -10,16 +9,18 @@
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
 #include "model/security/x509.h"
+#include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/address/addresses.h"
-#include "node/address/host_watch.h"
-#include "node/node.h"
 #include "worker/overlay/attach/data_path_port.h"
 
 namespace shoal::node {
 namespace {
 
+constexpr uint16_t kClusterPort = 2377;
 constexpr uint16_t kDataPathPort = 4789;
+// This is shorter than the validity of the root certificate.
+constexpr Duration kLongestCertExpiry = std::chrono::hours(24 * 3650);
 
 Result<uint16_t> port_or(uint32_t asked, uint16_t otherwise, uint32_t lowest, const char* option) {
   if (asked == 0) return otherwise;
@@ -31,13 +32,13 @@ Result<uint16_t> port_or(uint32_t asked, uint16_t otherwise, uint32_t lowest, co
 }
 
 template <typename Id>
-Id draw_id(Rng& rng) {
+Id random_id(Rng& rng) {
   std::array<uint8_t, 16> random;
   rng.fill(random);
   return Id::from_random(random);
 }
 
-std::string draw_bytes(Rng& rng, size_t size) {
+std::string random_bytes(Rng& rng, size_t size) {
   Bytes out(size);
   rng.fill(out);
   return std::string(as_text(out));
@@ -144,34 +145,34 @@ Status check_ports(const Identity& identity) {
   SHOAL_TRY(diagnose::check_port_free(identity.listen, true, false, "cluster"));
   SHOAL_TRY(
       diagnose::check_port_free({identity.listen.ip, identity.gossip_port}, true, true, "gossip"));
-  // A joiner learns its port from the managers; until it is free its status warns.
+  // A joining node learns this port from the managers, and its status warns until it is free.
   if (identity.data_path_port == 0) return ok_status();
   return worker::check_data_path_port(identity.data_path, identity.data_path_port);
 }
 
-}  // namespace
-
-Result<Identity> Node::plan_manager(const control::InitRequest& request,
-                                    uint16_t data_path_port) const {
-  Identity out = SHOAL_TRY(plan_addresses(request, std::nullopt, *host_watch_));
+Result<Identity> plan_manager(const Context& c, const control::InitRequest& request,
+                              uint16_t data_path_port) {
+  Identity out = SHOAL_TRY(plan_addresses(request, std::nullopt, *c.host_watch));
   out.role = manager::Role::kManager;
   out.data_path_port = data_path_port;
   out.managers = {out.advertise};
-  out.node = draw_id<NodeId>(rng_);
+  out.node = random_id<NodeId>(c.rng);
   SHOAL_TRY(check_ports(out));
   return out;
 }
 
-Result<Identity> Node::plan_init(const control::InitRequest& request,
-                                 manager::InitCluster& init) const {
-  // Docker's bound: below 1024 are the ports of system services.
+}  // namespace
+
+Result<Identity> plan_init(const Context& c, const control::InitRequest& request,
+                           manager::InitCluster& init) {
+  // As in Docker, the ports below 1024 are left to system services.
   const uint16_t data_path_port =
       SHOAL_TRY(port_or(request.data_path_port(), kDataPathPort, 1024, "--data-path-port"));
-  Identity out = SHOAL_TRY(plan_manager(request, data_path_port));
-  SHOAL_TRY(set_pools(request, rng_, init.cluster));
-  SHOAL_TRY(set_expiry(request, shortest_expiry_, kLongestCertExpiry, init.cluster));
-  out.cluster = draw_id<ClusterId>(rng_);
-  const WallTime now = clock_.wall();
+  Identity out = SHOAL_TRY(plan_manager(c, request, data_path_port));
+  SHOAL_TRY(set_pools(request, c.rng, init.cluster));
+  SHOAL_TRY(set_expiry(request, c.shortest_cert_expiry, kLongestCertExpiry, init.cluster));
+  out.cluster = random_id<ClusterId>(c.rng);
+  const WallTime now = c.clock.wall();
   const manager::KeyPair root = SHOAL_TRY(manager::make_root_ca(now));
   const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
   out.root_certificate = root.certificate;
@@ -184,86 +185,88 @@ Result<Identity> Node::plan_init(const control::InitRequest& request,
   cluster.id = out.cluster;
   cluster.root_certificate = root.certificate;
   cluster.root_key = root.private_key;
-  cluster.worker_secret = draw_bytes(rng_, manager::kTokenSecretSize);
-  cluster.manager_secret = draw_bytes(rng_, manager::kTokenSecretSize);
-  if (request.autolock()) cluster.unlock_key = draw_bytes(rng_, manager::kUnlockKeySize);
+  cluster.worker_secret = random_bytes(c.rng, manager::kTokenSecretSize);
+  cluster.manager_secret = random_bytes(c.rng, manager::kTokenSecretSize);
+  if (request.autolock()) cluster.unlock_key = random_bytes(c.rng, manager::kUnlockKeySize);
   cluster.encrypt_by_default = request.encrypt_by_default();
   if (request.dispatcher_heartbeat_ms() != 0) {
     cluster.heartbeat_period = std::chrono::milliseconds(request.dispatcher_heartbeat_ms());
     SHOAL_TRY(manager::check_heartbeat(cluster.heartbeat_period));
   }
-  cluster.gossip_keys.keys = {{1, draw_bytes(rng_, 32)}};
+  cluster.gossip_keys.keys = {{1, random_bytes(c.rng, 32)}};
   cluster.data_path_port = out.data_path_port;
   cluster.created_at = now;
   manager::Node& node = init.node;
   node.id = out.node;
   node.spec.role = node.certified_role = manager::Role::kManager;
   node.spec.availability = SHOAL_TRY(manager::wire::from_wire(request.availability()));
-  node.description = description_;
+  node.description = c.description;
   node.addresses = addresses_of(out);
   node.created_at = now;
   return out;
 }
 
-Status Node::start_as_first(const Identity& identity, const std::string& what,
-                            const std::function<Status()>& fill) {
-  const auto make = [&]() -> Status {
-    SHOAL_TRY(write_file_atomic(paths_.unfinished(), ""));
-    SHOAL_TRY(write_identity_files(paths_.state_dir, identity));
-    SHOAL_TRY(open_manager(identity));
-    SHOAL_TRY(fill());
-    SHOAL_TRY(start_worker(identity));
-    if (!worker_part_->wait_registered(kRegisterTimeout, stopping_.get_token())) {
-      SHOAL_TRY(require_running());
-      return deadline_exceeded("cannot connect to " + what + " at " + identity.advertise.str() +
-                               ": check that --advertise-addr is an address of this host and that "
-                               "no firewall blocks the port");
+Result<Identity> plan_restore(const Context& c, const control::InitRequest& settings,
+                              const manager::Cluster& cluster, manager::Restoration& restoration) {
+  if (settings.gossip_port() == 0 && diagnose::is_swarm_running()) {
+    std::vector<const manager::Network*> networks;
+    for (const manager::Object& object : restoration.objects) {
+      if (const auto* network = std::get_if<manager::Network>(&object)) networks.push_back(network);
     }
-    SHOAL_TRY(save_identity(paths_.state_dir, identity));
-    return remove_file(paths_.unfinished());
-  };
-  if (const Status made = make(); !made) {
-    forget_everything();
-    return made;
+    SHOAL_TRY(manager::check_no_swarm_vnis(cluster, networks));
   }
-  set_identity(identity);
-  schedule_renewal();
-  return ok_status();
+  Identity out = SHOAL_TRY(plan_manager(c, settings, cluster.data_path_port));
+  out.cluster = cluster.id;
+  const WallTime now = c.clock.wall();
+  const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
+  out.root_certificate = cluster.root_certificate;
+  out.private_key = signing.private_key;
+  out.certificate = SHOAL_TRY(manager::sign_node_certificate(
+      {cluster.root_certificate, cluster.root_key}, signing.csr,
+      {out.node, out.cluster, manager::Role::kManager}, cluster.node_certificate_validity, now));
+  manager::Node& node = restoration.self;
+  node.id = out.node;
+  node.spec.role = manager::Role::kManager;
+  node.spec.availability = SHOAL_TRY(manager::wire::from_wire(settings.availability()));
+  node.description = c.description;
+  node.addresses = addresses_of(out);
+  return out;
 }
 
-Result<control::InitResponse> Node::do_init(const control::InitRequest& request) {
-  if (request.force_new_cluster()) return do_force_new_cluster(request);
-  SHOAL_TRY(require_inactive());
-  manager::InitCluster init;
-  const Identity identity = SHOAL_TRY(plan_init(request, init));
-  const std::string token =
-      manager::format_token(init.cluster.root_certificate, init.cluster.worker_secret);
-  SHOAL_TRY(start_as_first(identity, "the new manager", [&] {
-    return manager_part_->bootstrap(init, kBootstrapTimeout, stopping_.get_token());
-  }));
-  log::info("node", "created a cluster cluster={} node={}", identity.cluster.str(),
-            identity.node.str());
-  control::InitResponse response;
-  response.set_node_id(identity.node.str());
-  response.set_worker_token(token);
-  response.set_manager_address(identity.advertise.str());
-  response.set_port_notice(diagnose::port_notice({identity.advertise.port, identity.gossip_port}));
-  if (!init.cluster.unlock_key.empty()) {
-    response.set_unlock_key(manager::format_unlock_key(init.cluster.unlock_key));
+Result<membership::Joining> plan_join(const Context& c, const control::JoinRequest& request) {
+  SHOAL_TRY(manager::parse_token(request.token()));
+  std::vector<HostPort> remotes;
+  for (const std::string& text : request.remotes()) {
+    const std::vector<HostPort> resolved = SHOAL_TRY(diagnose::resolve_remote(text, kClusterPort));
+    remotes.insert(remotes.end(), resolved.begin(), resolved.end());
   }
-  return response;
-}
-
-Result<Identity> Node::plan_join(const control::JoinRequest& request,
-                                 const std::vector<HostPort>& remotes) const {
-  // The address this host reaches the managers from is the one they can answer to.
+  if (remotes.empty()) return invalid_argument("missing manager address: expected HOST:PORT");
+  const manager::Availability availability =
+      SHOAL_TRY(manager::wire::from_wire(request.availability()));
+  // The managers can answer to the address from which this host reaches them.
   std::optional<Ip> routed;
   if (request.advertise_addr().empty())
     routed = SHOAL_TRY(diagnose::address_towards(remotes.front()));
-  Identity out = SHOAL_TRY(plan_addresses(request, routed, *host_watch_));
-  out.data_path_port = 0;  // the managers name it
-  SHOAL_TRY(check_ports(out));
-  return out;
+  Identity addresses = SHOAL_TRY(plan_addresses(request, routed, *c.host_watch));
+  addresses.data_path_port = 0;  // The managers name it.
+  SHOAL_TRY(check_ports(addresses));
+  const auto certify = [&c, &request, remotes, availability](Identity& identity) -> Status {
+    // Before 0.3.0, a host with Swarm could join only with --gossip-port. That keeps working.
+    const bool avoid_swarm_vnis = request.gossip_port() == 0 && diagnose::is_swarm_running();
+    const Issued issued =
+        SHOAL_TRY(request_certificate(request.token(), remotes, c.description, availability,
+                                      avoid_swarm_vnis, c.clock, c.join_work.token()));
+    identity.node = issued.node;
+    identity.cluster = issued.cluster;
+    identity.role = issued.role;
+    identity.certificate = issued.certificate;
+    identity.private_key = issued.private_key;
+    identity.root_certificate = issued.root_certificate;
+    identity.managers = issued.managers;
+    identity.data_path_port = issued.data_path_port;
+    return ok_status();
+  };
+  return membership::Joining{addresses, certify};
 }
 
 }  // namespace shoal::node

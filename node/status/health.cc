@@ -1,8 +1,9 @@
-// Collects the health warnings of this node; see node.h.
+// Collects the health warnings of this node; see status.h.
 #include "base/runtime/health.h"
+
 #include "manager/security/data_key.h"
 #include "model/network_protections.h"
-#include "node/node.h"
+#include "node/status/status.h"
 #include "worker/runtime/logs/collector_warnings.h"
 
 namespace shoal::node {
@@ -37,45 +38,24 @@ void add_protection_warnings(std::vector<HealthWarning>& out,
   for (HealthWarning& each : manager::protection_warnings(networks)) out.push_back(std::move(each));
 }
 
-}  // namespace
-
-std::vector<HealthWarning> Node::health_warnings() const {
-  std::vector<HealthWarning> out = health::current();
-  add_each(out, "kernel-feature-missing", missing_.sentences,
-           "restart shoald after the host has been given this feature");
-  for (const std::string& warning : config_.health_warnings) {
-    out.push_back({"setting-ignored", "daemon.json: " + warning,
-                   "remove the key if this host does not depend on it"});
-  }
-  for (HealthWarning& warning : worker::log_collector_warnings(paths_.run_dir)) {
-    out.push_back(std::move(warning));
-  }
-  if (local_view_ != nullptr) {
-    add_each(out, "local-network", local_view_->problems(), kAutomaticRetry);
-    auto own = local_view_->book().networks();
-    std::erase_if(own, [](const manager::Network* each) { return each->spec.swarm_scope; });
-    add_protection_warnings(out, own);
-  }
-  if (worker_view_ != nullptr) add_cluster_warnings(out);
-  return out;
-}
-
-void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
-  const worker::Worker& worker = worker_view_->worker();
+void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
+  const std::optional<Identity>& self = c.member.identity();
+  const membership::RoleTracker& roles = c.member.roles();
+  const worker::Worker& worker = c.worker->worker();
   add_each(out, "overlay-network", worker.warnings(), kAutomaticRetry);
   for (HealthWarning& warning : worker.site_warnings()) out.push_back(std::move(warning));
-  add_each(out, "routing-mesh", worker_view_->ingress_problems(), kAutomaticRetry);
+  add_each(out, "routing-mesh", c.worker->ingress_problems(), kAutomaticRetry);
   // With a session, a release is pending only for the moment that its call takes.
-  if (worker.pending_releases() > 0 && !worker_view_->session_error().message.empty()) {
+  if (worker.pending_releases() > 0 && !c.worker->session_error().message.empty()) {
     out.push_back(
         {"release-pending",
          "the addresses of detached endpoints will be released when a manager is reachable",
          "check the connection to the managers if this lasts"});
   }
-  if (locked_view_) out.push_back(manager::locked_warning());
+  if (c.member.locked()) out.push_back(manager::locked_warning());
   const std::optional<manager::ManagerStatus> status =
-      manager_view_ != nullptr ? std::optional(manager_view_->status()) : std::nullopt;
-  if (status && status->raft_id == 0 && view_ && raft_join_pending_ && !knows_other_managers()) {
+      c.manager ? std::optional(c.manager->manager().status()) : std::nullopt;
+  if (status && status->raft_id == 0 && self && roles.incomplete() && !knows_other_managers(c)) {
     return out.push_back({"manager-state-lost", "this node is the only manager, and has no state",
                           "run `shoal init --force-new-cluster` to recover the state from the "
                           "damaged files, or restore a backup on this node"});
@@ -85,27 +65,50 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
     for (const auto& [id, each] : worker.catalogue().networks()) networks.push_back(each.get());
     add_protection_warnings(out, networks);
   }
-  if (!role_error_.empty()) {
-    out.push_back({"role-change-failed", "this node cannot change its role (" + role_error_ + ")",
+  if (!roles.error().empty()) {
+    out.push_back({"role-change-failed", "this node cannot change its role (" + roles.error() + ")",
                    kAutomaticRetry});
   }
-  const Error& error = worker_view_->session_error();
-  const worker::IdentityGuard& guard = worker_view_->session().identity_guard();
+  const Error& error = c.worker->session_error();
+  const worker::IdentityGuard& guard = c.worker->session().identity_guard();
   if (const auto warning = guard.warning()) out.push_back(*warning);
-  if (worker_view_->refused()) {
+  if (c.worker->refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
-                   worker_view_->removed() ? "it stops its tasks and keeps their volumes; use "
-                                             "`shoal leave --force`, then join again"
-                                           : "it was probably removed, but its tasks keep running; "
-                                             "use `shoal leave --force`, then join again"});
+                   c.worker->removed() ? "it stops its tasks and keeps their volumes; use "
+                                         "`shoal leave --force`, then join again"
+                                       : "it was probably removed, but its tasks keep running; "
+                                         "use `shoal leave --force`, then join again"});
   } else if (!error.message.empty() && !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working"});
   }
   // A new manager has a session with the leader before its own raft has heard of that leader.
-  const bool joining = (role_pending_ || raft_join_pending_ || !view_) && error.message.empty();
+  const bool joining = (roles.changing() || roles.incomplete() || !self) && error.message.empty();
   if (status) add_manager_warnings(out, *status, joining);
+}
+
+}  // namespace
+
+std::vector<HealthWarning> health_warnings(const Context& c) {
+  std::vector<HealthWarning> out = health::current();
+  add_each(out, "kernel-feature-missing", c.missing.sentences,
+           "restart shoald after the host has been given this feature");
+  for (const std::string& warning : c.config.health_warnings) {
+    out.push_back({"setting-ignored", "daemon.json: " + warning,
+                   "remove the key if this host does not depend on it"});
+  }
+  for (HealthWarning& warning : worker::log_collector_warnings(c.paths.run_dir)) {
+    out.push_back(std::move(warning));
+  }
+  if (c.host) {
+    add_each(out, "local-network", c.host->networks().problems(), kAutomaticRetry);
+    auto own = c.host->networks().book().networks();
+    std::erase_if(own, [](const manager::Network* each) { return each->spec.swarm_scope; });
+    add_protection_warnings(out, own);
+  }
+  if (c.worker) add_cluster_warnings(c, out);
+  return out;
 }
 
 }  // namespace shoal::node

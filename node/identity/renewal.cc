@@ -1,0 +1,83 @@
+#include "node/identity/renewal.h"
+
+#include <algorithm>
+#include <future>
+
+#include "node/membership/role_change.h"
+
+namespace shoal::node {
+namespace {
+
+std::optional<CertificateKeeper::View> keeper_view(const Context& c) {
+  const std::optional<Identity>& self = c.member.identity();
+  if (!self) return std::nullopt;
+  CertificateKeeper::View out{.identity = *self, .runs_manager = c.manager != nullptr};
+  if (!c.worker) return out;
+  out.managers = known_managers(*c.worker);
+  const auto& cluster = c.worker->worker().cluster();
+  if (!c.worker->session().reachable()) {
+    out.unreachable = out.managers;
+    return out;
+  }
+  if (cluster) out.cluster_roots = cluster->root_certificates;
+  if (c.manager) out.unreachable = c.manager->manager().silent_peers();
+  return out;
+}
+
+Result<Renewed> sign_own_certificate(const Context& c, const Identity& identity) {
+  const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
+  const auto sign = [&]() -> Result<manager::OwnCertificate> {
+    if (!c.manager) return unavailable("the manager on this node is not running");
+    return c.manager->manager().issue_own_certificate(
+        {identity.certificate, identity.root_certificate}, signing.csr);
+  };
+  const manager::OwnCertificate own = SHOAL_TRY(c.strand.call(sign));
+  return checked_renewal(own.certificate, signing.private_key, own.roots, c.clock.wall());
+}
+
+}  // namespace
+
+std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c) {
+  CertificateKeeper::Ports ports;
+  ports.view = [&c] { return c.strand.call([&c] { return keeper_view(c); }); };
+  ports.sign_locally = [&c](const Identity& identity) { return sign_own_certificate(c, identity); };
+  ports.install = [&c](const Identity& from, const Renewed& renewed) {
+    const auto promise = std::make_shared<std::promise<Status>>();
+    std::future<Status> result = promise->get_future();
+    c.lifecycle.post([&, promise] { promise->set_value(accept_renewal(c.member, from, renewed)); });
+    return result.get();
+  };
+  ports.explain = [&c](const std::string& cause) {
+    c.on_strand([&] {
+      if (c.worker) c.worker->session().explain_failure(cause);
+    });
+  };
+  return std::make_unique<CertificateKeeper>(std::move(ports), c.paths.state_dir, c.clock, c.rng,
+                                             c.stopping.get_token());
+}
+
+void renew_if_roots_changed(const Context& c, const std::string& roots) {
+  const std::optional<Identity>& self = c.member.identity();
+  if (self && !roots.empty() && roots != self->root_certificate) c.keeper->wake();
+}
+
+std::vector<HostPort> known_managers(WorkerPart& part) {
+  std::vector<HostPort> out;
+  const auto add = [&out](const std::optional<HostPort>& address) {
+    if (address && std::ranges::count(out, *address) == 0) out.push_back(*address);
+  };
+  add(part.session().manager());
+  for (const HostPort& address : part.session().managers()) add(address);
+  if (const auto& cluster = part.worker().cluster()) {
+    for (const manager::Node& node : cluster->managers) add(node.addresses.control);
+  }
+  return out;
+}
+
+void describe_certificate(const Identity& identity, manager::NodeDescription& description) {
+  description.roots_digest = manager::roots_digest(identity.root_certificate);
+  const auto info = manager::read_certificate(identity.certificate);
+  description.certificate_expires_at = info ? info->not_after : WallTime{};
+}
+
+}  // namespace shoal::node

@@ -1,0 +1,168 @@
+#include "node/membership/local_manager.h"
+
+#include <utility>
+
+namespace shoal::node::membership {
+namespace {
+
+// After a move, an election and the leader's housekeeping take a few seconds.
+constexpr Duration kRaftAddressTimeout = std::chrono::seconds(20);
+
+}  // namespace
+
+bool LocalManager::lacks_state() const {
+  return steps_.manager.is_open() && !steps_.disk.has(File::kManagerState);
+}
+
+Status LocalManager::start(const Identity& identity) {
+  // A locked manager stays out of raft anyway, until an operator unlocks it.
+  held_ = steps_.disk.is_from_other_host() && !steps_.disk.has(File::kManagerLock);
+  return held_ ? ok_status() : resume(identity);
+}
+
+Status LocalManager::resume(const Identity& identity) {
+  const bool has_state = steps_.disk.has(File::kManagerState);
+  if (has_state && steps_.disk.has(File::kManagerLock)) {
+    set_locked(true);
+    steps_.warn(steps_.daemon.locked_error().message + "; containers and networks keep working");
+    return ok_status();
+  }
+  SHOAL_TRY(steps_.manager.open(identity, ""));
+  if (has_state) return steps_.manager.resume();
+  // The daemon stopped after it had received a manager's certificate, but before it joined raft.
+  steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
+  return ok_status();
+}
+
+Status LocalManager::unlock(const Identity& identity, const std::string& key) {
+  Status opened = steps_.manager.open(identity, key);
+  if (opened) opened = steps_.manager.resume();
+  if (!opened) {
+    steps_.manager.close();
+    return opened;
+  }
+  set_locked(false);
+  steps_.info("unlocked this manager");
+  steps_.daemon.on_strand([this] { roles_.check(); });
+  return ok_status();
+}
+
+void LocalManager::set_held(const Identity& identity, bool held) {
+  if (std::exchange(held_, held) == held) return;
+  if (held) {
+    move_key_.reset();
+    steps_.manager.close();
+    return set_locked(false);
+  }
+  if (steps_.manager.is_open()) return;
+  const Status resumed = resume(identity);
+  if (!resumed) steps_.manager.close();
+  steps_.daemon.on_strand([&] {
+    if (!resumed) roles_.on_manager_start_failed(resumed.error());
+    steps_.worker.reconnect_soon();
+    roles_.check();
+  });
+}
+
+Status LocalManager::release(const Identity& identity) {
+  if (!held_) return ok_status();
+  if (const auto refusal = steps_.worker.session().refused_as_clone) return *refusal;
+  held_ = false;
+  return resume(identity);
+}
+
+// The node does not ask to leave raft. The managers removed it before they reported the demotion,
+// and a late request could undo a promotion that followed.
+Status LocalManager::resign() {
+  const bool was_open = steps_.manager.is_open();
+  // Only a demotion within its own generation proves that other managers hold the same state.
+  bool replicated = false;
+  if (was_open) {
+    steps_.info("this node was demoted; removing its copy of the cluster state");
+    steps_.daemon.on_strand([&] {
+      const ManagerView view = steps_.manager.view();
+      replicated =
+          !view.has_successor && view.generation == steps_.worker.session().confirmed_generation;
+    });
+  }
+  steps_.manager.close();
+  // An earlier attempt may have closed the manager and then failed to keep its state.
+  const bool has_state = steps_.disk.has(File::kManagerState);
+  if (was_open || locked_ || (!held_ && has_state)) {
+    if (has_state && !replicated) {
+      SHOAL_TRY(steps_.disk.move_manager_state_aside(DiskSteps::Aside::kYielded));
+    }
+    SHOAL_TRY(steps_.disk.remove_manager_state());
+    // The certificate is still a manager's. If the node is promoted again, it must rejoin raft.
+    steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
+  }
+  if (locked_) set_locked(false);
+  return ok_status();
+}
+
+// Reopening the manager rebinds the cluster port and replaces every connection of the old address.
+// The other managers learn the new address from the new raft links.
+void LocalManager::begin_move() {
+  move_key_ = steps_.manager.halt();
+  steps_.manager.close();
+  move_retry_at_ = clock_.now();
+  move_backoff_.reset();
+}
+
+Status LocalManager::reopen(const Identity& identity, const std::string& key) {
+  SHOAL_TRY(steps_.manager.open(identity, key));
+  if (lacks_state()) return ok_status();
+  Status resumed = steps_.manager.resume();
+  if (!resumed) steps_.manager.close();
+  return resumed;
+}
+
+void LocalManager::follow_move(const Identity& identity) {
+  if (steps_.manager.is_open() || !identity.is_manager()) move_key_.reset();
+  if (move_key_) {
+    if (clock_.now() < move_retry_at_) return;
+    if (const Status opened = reopen(identity, *move_key_); !opened) {
+      move_retry_at_ = clock_.now() + move_backoff_.next();
+      return steps_.daemon.set_move_warning(HealthWarning{
+          "manager-move-failed",
+          "cannot restart the manager at its new address (" + opened.error().message + ")",
+          "correct this, and shoald retries by itself"});
+    }
+    move_key_.reset();
+    steps_.worker.reconnect_soon();
+  }
+  check_raft_address(identity);
+}
+
+void LocalManager::check_raft_address(const Identity& identity) {
+  const std::optional<HostPort> configured =
+      steps_.manager.is_open() ? steps_.manager.view().raft_address : std::nullopt;
+  if (!configured || *configured == identity.advertise) {
+    stale_since_.reset();
+    return steps_.daemon.set_move_warning(std::nullopt);
+  }
+  if (!stale_since_) stale_since_ = clock_.now();
+  if (clock_.now() - *stale_since_ < kRaftAddressTimeout) {
+    return steps_.daemon.set_move_warning(std::nullopt);
+  }
+  steps_.daemon.set_move_warning(HealthWarning{
+      "manager-address-stale",
+      "this manager moved to " + identity.advertise.str() + ", but its raft address is still " +
+          configured->str(),
+      "check that the other managers can reach the new address, and upgrade any that run 0.1.0; "
+      "if all managers moved at the same time, run `shoal init --force-new-cluster` on one"});
+}
+
+void LocalManager::reset() {
+  steps_.manager.close();
+  set_locked(false);
+  held_ = false;
+  move_key_.reset();
+  steps_.daemon.set_move_warning(std::nullopt);
+}
+
+void LocalManager::set_locked(bool locked) {
+  steps_.daemon.on_strand([&] { locked_ = locked; });
+}
+
+}  // namespace shoal::node::membership

@@ -1,0 +1,55 @@
+// LocalManager decides when the manager of a node with a manager's certificate runs. The manager
+// stays closed for one of three reasons:
+//   locked  Its state is encrypted, and waits for the cluster's unlock key.
+//   held    This host may be a clone. Two hosts with one raft ID could vote twice.
+//   moving  The node's address has changed, and the manager could not reopen there yet.
+//
+// Thread rule: lifecycle thread. The strand may call locked().
+#pragma once
+
+#include "node/membership/role_tracker.h"
+
+namespace shoal::node::membership {
+
+class LocalManager {
+ public:
+  LocalManager(const Steps& steps, RoleTracker& roles, const Clock& clock)
+      : steps_(steps), roles_(roles), clock_(clock) {}
+
+  bool locked() const { return locked_; }
+  // Returns whether the manager is open, but has lost its state or has not joined raft yet.
+  bool lacks_state() const;
+
+  // Starts the manager when the daemon starts, unless the manager is locked or held.
+  Status start(const Identity& identity);
+  Status unlock(const Identity& identity, const std::string& key);
+  // Closes or starts the manager, as the check for a cloned host demands.
+  void set_held(const Identity& identity, bool held);
+  // Starts a held manager without waiting any longer, unless this host was refused as a clone.
+  Status release(const Identity& identity);
+  // Closes the manager of a demoted node, and removes its state.
+  Status resign();
+  // Closes the manager, so that follow_move() reopens it at the node's new address.
+  void begin_move();
+  void follow_move(const Identity& identity);
+  // Closes the manager of a node that leaves its cluster.
+  void reset();
+
+ private:
+  Status resume(const Identity& identity);
+  Status reopen(const Identity& identity, const std::string& key);
+  void check_raft_address(const Identity& identity);
+  void set_locked(bool locked);
+
+  const Steps steps_;
+  RoleTracker& roles_;
+  const Clock& clock_;
+  bool locked_ = false;
+  bool held_ = false;
+  std::optional<std::string> move_key_;  // It is set during a move, and empty without autolock.
+  Instant move_retry_at_;
+  Backoff move_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  std::optional<Instant> stale_since_;  // Raft has had another address since then.
+};
+
+}  // namespace shoal::node::membership
