@@ -70,7 +70,8 @@ Status demote(Member& member) {
 
 void change_role(Member& member, Role role) {
   const Steps& steps = member.steps();
-  if (!member.active()) return;
+  // The node may have left its cluster while this change waited in the queue.
+  if (!member.active()) return steps.daemon.on_strand([&] { member.roles().drop_change(); });
   const Status changed = role == Role::kManager ? promote(member) : demote(member);
   const std::string field = role == Role::kManager ? " role=manager" : " role=worker";
   if (changed) steps.info("changed this node's role" + field);

@@ -28,6 +28,8 @@ class RoleTracker {
   // Starts a change if one is needed and none is under way.
   void check();
   void end_change(Role role, const Status& result);
+  // Ends a change that was not attempted.
+  void drop_change() { changing_ = false; }
   // While this is set, a change is needed even if the certificate has the wanted role.
   void set_incomplete() { incomplete_ = true; }
   // Returns whether the node should still join raft. A demotion then ends the wait by halting the

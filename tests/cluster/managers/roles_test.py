@@ -87,6 +87,19 @@ class Roles(ClusterTest):
         reader.wait_to_reach(kept.ip4())
         self.works("h3", "h1")
 
+    @slow
+    def test_a_manager_that_left_by_force_can_join_and_be_promoted_again(self):
+        follower = next(h for h, role in self.roles("h1").items() if role[-1] == "Reachable")
+        others = [host for host in ("h1", "h2", "h3") if host != follower]
+        self.lab.shoal(follower, "leave", "--force")
+        self.wait_for_managers(others[0], others)
+        self.lab.shoal(others[0], "node", "rm", "--force", follower)
+        token = self.lab.shoal(others[0], "join-token", "worker", "-q").stdout.strip()
+        address = self.lab.env(others[0])["ADDRESS"]
+        self.lab.shoal(follower, "join", "--token", token, f"{address}:2377")
+        self.lab.shoal(others[0], "node", "promote", follower)
+        self.wait_for_managers(others[0], ["h1", "h2", "h3"])
+
     def test_all_managers_restart_at_once(self):
         self.network("kept")
         web = Workload(self, "h4", "web").attach("kept")
