@@ -14,4 +14,5 @@ if(NOT SHOAL_SANITIZE)  # sanitizers bring an allocator of their own
   target_link_libraries(shoald PRIVATE PkgConfig::jemalloc)
 endif()
 
+shoal_test(membership_test FOLDERS membership DEPS node_membership)
 shoal_test(node_test FOLDERS . DEPS node)
