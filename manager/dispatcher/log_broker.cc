@@ -61,8 +61,8 @@ void LogBroker::receive(const NodeId& node, const dispatch::SendLogsRequest& req
     turn_soon();
     return done(ok_status());
   }
-  auto taken = [this, alive = std::weak_ptr(alive_), errand, done = std::move(done)] {
-    if (!alive.expired()) {
+  auto taken = [this, owner = lifetime_.watch(), errand, done = std::move(done)] {
+    if (!owner.ended()) {
       book_.taken(errand, clock_.now());
       turn_soon();
     }
@@ -93,11 +93,10 @@ void LogBroker::clear(const Error& reason) {
 
 void LogBroker::turn_soon() {
   if (std::exchange(turn_pending_, true)) return;
-  strand_.post([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  strand_.post(lifetime_.guard([this] {
     turn_pending_ = false;
     turn();
-  });
+  }));
 }
 
 void LogBroker::turn() {

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "manager/api/log_source.h"
 #include "manager/api/replica.h"
 #include "manager/dispatcher/log_book.h"
@@ -47,7 +48,7 @@ class LogBroker final : public LogSource {
   std::map<ReaderId, Reader> readers_;
   std::unique_ptr<Timer> timer_;
   bool turn_pending_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::manager

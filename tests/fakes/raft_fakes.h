@@ -15,6 +15,7 @@
 
 #include "base/codec/bytes.h"
 #include "base/types/check.h"
+#include "base/types/lifetime.h"
 #include "raft/driver/ports.h"
 #include "tests/fakes/virtual_time.h"
 
@@ -30,8 +31,7 @@ struct FakeDisk {
 
 class FakeLogStore final : public raft::LogStore {
  public:
-  FakeLogStore(FakeDisk& disk, VirtualTime& time, Rng& rng)
-      : disk_(disk), time_(time), rng_(rng), alive_(std::make_shared<int>()) {}
+  FakeLogStore(FakeDisk& disk, VirtualTime& time, Rng& rng) : disk_(disk), time_(time), rng_(rng) {}
   // Saves under way are durable up to a random one; nobody hears of it.
   ~FakeLogStore() override {
     for (uint64_t keep = rng_.below(queue_.size() + 1); keep > 0 && !failed_ && !disk_.full;
@@ -56,10 +56,10 @@ class FakeLogStore final : public raft::LogStore {
     const auto delay = Duration(
         static_cast<int64_t>(rng_.below(4 * static_cast<uint64_t>(disk_.latency.count()) + 1)));
     time_.at(time_.now() + delay,
-             [this, alive = std::weak_ptr(alive_), meta = std::move(meta),
+             [this, owner = lifetime_.watch(), meta = std::move(meta),
               source = std::shared_ptr<raft::SnapshotSource>(std::move(source)), with_data,
               done = std::move(done)] {
-               if (alive.expired()) return;
+               if (owner.ended()) return;
                if (disk_.full) return done(resource_exhausted("fake disk: full"));
                auto snapshot = std::make_shared<raft::Snapshot>(raft::Snapshot{meta, nullptr});
                if (with_data) {
@@ -79,9 +79,7 @@ class FakeLogStore final : public raft::LogStore {
     const auto delay =
         Duration(base + static_cast<int64_t>(rng_.below(static_cast<uint64_t>(base) + 1)));
     free_at_ = std::max(free_at_, time_.now() + delay);  // one at a time, in order
-    time_.at(free_at_, [this, alive = std::weak_ptr(alive_)] {
-      if (!alive.expired()) finish_one();
-    });
+    time_.at(free_at_, lifetime_.guard([this] { finish_one(); }));
   }
 
  private:
@@ -128,7 +126,7 @@ class FakeLogStore final : public raft::LogStore {
   FakeDisk& disk_;
   VirtualTime& time_;
   Rng& rng_;
-  std::shared_ptr<int> alive_;
+  Lifetime lifetime_;
   std::deque<std::pair<Batch, std::function<void(Status)>>> queue_;
   Instant free_at_;
   bool failed_ = false;

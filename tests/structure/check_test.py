@@ -97,6 +97,10 @@ class Planted(unittest.TestCase):
         self.expect_duplicate("base/http/client.h", "#include <boost/beast/http.hpp>",
                               r'auto request = "GET / HTTP/1.0\r\n\r\n";')
 
+    def test_a_second_lifetime_guard(self):
+        self.expect_duplicate("base/types/lifetime.h", "std::shared_ptr<int> alive_;",
+                              "auto alive = std::weak_ptr(alive_);")
+
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
         self.plant("gossip/wire.h", '#pragma once\n\nauto found = note_finding("no-space", {});\n')

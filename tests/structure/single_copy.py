@@ -12,6 +12,11 @@ RULES = [
     # The second file is the server's parser. Registries need TLS and proxies, and get curl.
     (r" HTTP/1\.[01]\\r\\n|<boost/beast(/http|\.hpp)",
      {"base/http/client.cc", "api/http/request_parser.cc"}, "base/http/client.h"),
+    # The tokens of the strand and of Raft's driver are replaced to cancel earlier callbacks.
+    # Raft's transport resets its token when it stops.
+    (r"shared_ptr<(int|bool)> \w+_\b|weak_ptr(<\w+>)?\(alive_\)",
+     {"base/types/lifetime.h", "base/runtime/strand.cc", "raft/driver/driver.h",
+      "raft/transport/transport.h"}, "base/types/lifetime.h"),
 ]
 
 
