@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 namespace shoal {
 namespace {
@@ -70,9 +71,11 @@ TEST(HttpClient, ReportsAResponseThatIsCutShort) {
 
 TEST(HttpClient, TellsLimitsFromMalformedInput) {
   const std::string filler(200, 'x');
-  for (const std::string& text : {kOkLine + "X: " + filler + "\r\n\r\n", kOkLine + "\r\n" + filler,
-                                  kOkLine + "Content-Length: 101\r\n\r\n{",
-                                  kChunkedHead + "ffff\r\n", kChunkedHead + "1;a=" + filler}) {
+  const std::vector<std::string> oversized = {
+      kOkLine + "X: " + filler + "\r\n\r\n", kOkLine + "\r\n" + filler,
+      kOkLine + "Content-Length: 101\r\n\r\n{", kChunkedHead + "ffff\r\n",
+      kChunkedHead + "1;a=" + filler};
+  for (const std::string& text : oversized) {
     const Status status = HttpResponse({100, 100, 100}).receive(text);
     EXPECT_EQ(status.error().code, ErrorClass::kResourceExhausted) << text;
   }
