@@ -1,3 +1,4 @@
 add_subdirectory(gossip)
 add_subdirectory(raft)
 add_subdirectory(lifecycle)
+add_subdirectory(cluster)

@@ -1,0 +1,51 @@
+shoal_library(cluster_sim_fakes SHELL FOLDERS engine fakes
+  DEPS gossip_sim_world manager_server worker_runtime)
+shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.cc
+  DEPS cluster_sim_fakes)
+
+# Every mangled name in link_hooks.cc is redirected to that file.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS link_hooks.cc)
+file(READ link_hooks.cc hooks)
+string(REGEX REPLACE "\"\n +\"" "" hooks "${hooks}")
+string(REGEX MATCHALL "_ZN[A-Za-z0-9_]+" symbols "${hooks}")
+list(TRANSFORM symbols PREPEND LINKER:--wrap=)
+target_link_options(cluster_sim_runs INTERFACE ${symbols})
+shoal_executable(cluster_sim SOURCES link_hooks.cc DEPS cluster_sim_runs)
+
+function(cluster_sim_test name label)
+  add_test(NAME ${name} COMMAND cluster_sim ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${SHOAL_TEST_TIMEOUT})
+endfunction()
+cluster_sim_test(cluster_sim unit --seeds 100 --coverage)
+cluster_sim_test(cluster_sim_large slow --seed 1001 --seeds 40 --max-hosts 50)
+foreach(scenario IN ITEMS manager-loses-all-workers leader-disk-stalls starved-workers-converge
+                          slowed-workers-converge)
+  cluster_sim_test(cluster_sim.${scenario} unit --scenario ${scenario} --seeds 10)
+endforeach()
+cluster_sim_test(cluster_sim.mistyped-scale-can-be-undone unit
+  --scenario mistyped-scale-can-be-undone)
+
+# The simulator is built once more for each bug in mutants/. The patched copy of a source comes
+# first on the linker's command line, so its definitions win over those in the libraries.
+file(GLOB patches CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/mutants/*.patch)
+foreach(patch IN LISTS patches)
+  get_filename_component(mutant ${patch} NAME_WE)
+  file(STRINGS ${patch} target REGEX "^\\+\\+\\+ b/" LIMIT_COUNT 1)
+  string(REPLACE "+++ b/" "${CMAKE_SOURCE_DIR}/" source "${target}")
+  add_custom_command(OUTPUT ${mutant}.cc
+    COMMAND patch --silent --fuzz=0 --output=${mutant}.cc ${source} ${patch}
+    DEPENDS ${source} ${patch} COMMENT "Planting ${mutant}" VERBATIM)
+  set(program cluster_mutant_${mutant})
+  add_executable(${program} EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${mutant}.cc
+    $<TARGET_OBJECTS:cluster_sim>)
+  shoal_precompiled_headers(${program} shell)
+  target_link_libraries(${program} PRIVATE cluster_sim_runs)
+  target_link_options(${program} PRIVATE LINKER:--allow-multiple-definition)
+  set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+  add_dependencies(mutants ${program})
+  # The test passes only if the simulator reports the violation that the patch names.
+  file(STRINGS ${patch} expected REGEX "^Violation: " LIMIT_COUNT 1)
+  string(REPLACE "Violation: " "" expected "${expected}")
+  add_test(NAME ${program} COMMAND ${program} --seeds 30)
+  set_tests_properties(${program} PROPERTIES LABELS mutants PASS_REGULAR_EXPRESSION "${expected}")
+endforeach()

@@ -1,0 +1,109 @@
+#include "tests/sim/cluster/fakes/manager_channel.h"
+
+#include <string>
+#include <utility>
+
+#include "manager/dispatcher/server.h"
+#include "tests/sim/cluster/fakes/connection.h"
+#include "tests/sim/cluster/fakes/session_streams.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+using google::protobuf::Message;
+
+// The client's side of one unary call.
+struct UnaryCall : std::enable_shared_from_this<UnaryCall> {
+  std::shared_ptr<Process> client;
+  std::shared_ptr<Connection> connection;
+  Message* response = nullptr;
+  worker::ManagerChannel::Done done;
+
+  void end(const grpc::Status& status, const std::string& leader = "",
+           const std::string& bytes = "") {
+    if (!done) return;
+    connection->abort(Connection::Side::kClient);
+    client->post(Process::Thread::kRpc,
+                 [into = response, reply = std::exchange(done, nullptr), status, leader, bytes] {
+                   charge_message(bytes.size());
+                   SHOAL_CHECK(into->ParseFromString(bytes), "a malformed response");
+                   reply(status, parse_leader(leader));
+                 });
+  }
+};
+
+template <typename Request, typename Response>
+void serve_call(const Network::Sockets& server, const manager::Caller& caller,
+                const std::shared_ptr<UnaryCall>& call, const std::string& bytes) {
+  const auto messages = std::make_shared<std::pair<Request, Response>>();
+  charge_message(bytes.size());
+  SHOAL_CHECK(messages->first.ParseFromString(bytes), "a malformed request");
+  const auto reply = [call, messages](const grpc::Status& status, const std::string& leader) {
+    const std::string answer = messages->second.SerializeAsString();
+    charge_message(answer.size());
+    call->connection->send(Connection::Side::kServer, answer.size(),
+                           [=] { call->end(status, leader, answer); });
+  };
+  server.dispatcher->serve({caller, reply}, messages->first, messages->second);
+}
+
+class FakeChannel final : public worker::ManagerChannel {
+ public:
+  FakeChannel(Network& network, Process& process, HostIndex manager)
+      : network_(network), process_(process), manager_(manager) {}
+
+  std::shared_ptr<worker::Stream> make_stream(Strand& /*strand*/) override {
+    return make_fake_stream(network_, process_, manager_);
+  }
+
+  Cancel call(std::string_view method, const Message& request, Message& response,
+              std::optional<Duration> timeout, Done done) override {
+    SHOAL_CHECK(method == "AttachEndpoint" || method == "DetachEndpoint", "an unsimulated call");
+    const auto serve =
+        method == "AttachEndpoint"
+            ? serve_call<dispatch::AttachEndpointRequest, dispatch::AttachEndpointResponse>
+            : serve_call<dispatch::DetachEndpointRequest, dispatch::DetachEndpointResponse>;
+    const auto call = std::make_shared<UnaryCall>();
+    call->client = process_.shared_from_this();
+    call->connection = Connection::dial(network_, process_, manager_, kClusterPort);
+    call->response = &response;
+    call->done = std::move(done);
+    call->connection->on_closed(Connection::Side::kClient, [call] {
+      call->end({grpc::UNAVAILABLE, "Connection reset"});
+    });
+    const std::string bytes = request.SerializeAsString();
+    charge_message(bytes.size());
+    call->connection->send(Connection::Side::kClient, bytes.size(),
+                           [=, &server = network_.host(manager_),
+                            caller = network_.host(process_.host()).certificate] {
+                             server.process->post(Process::Thread::kRpc, [=, &server] {
+                               serve(server, caller, call, bytes);
+                             });
+                           });
+    if (timeout) {
+      process_.world().after(*timeout, [call] {
+        call->end({grpc::DEADLINE_EXCEEDED, "Deadline Exceeded"});
+      });
+    }
+    return [weak = std::weak_ptr(call)] {
+      if (const auto pending = weak.lock()) pending->end(grpc::Status::CANCELLED);
+    };
+  }
+
+ private:
+  Network& network_;
+  Process& process_;
+  const HostIndex manager_;
+};
+
+}  // namespace
+
+worker::ConnectToManager fake_channels(Network& network, Process& process) {
+  return [&network, &process](const HostPort& address) {
+    const std::optional<HostIndex> manager = network.host_at(address.ip);
+    SHOAL_CHECK(manager.has_value(), "a worker dials an address that no host has");
+    return std::make_shared<FakeChannel>(network, process, *manager);
+  };
+}
+
+}  // namespace shoal::cluster_sim

@@ -1,0 +1,51 @@
+#include "tests/sim/cluster/fakes/network.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+constexpr uint32_t kFirstAddress = 0xc0a80001;  // 192.168.0.1
+constexpr Duration kLoopbackDelay = 20us;
+constexpr Duration kTimePerByte = 8ns;  // 1 Gbit/s
+
+}  // namespace
+
+Ip address_of(HostIndex host) { return Ip::v4(kFirstAddress + host); }
+
+Network::Network(World& world, size_t hosts)
+    : world_(world), net_(world.rng().next()), hosts_(hosts) {
+  set_loss(0);
+}
+
+std::optional<HostIndex> Network::host_at(const Ip& address) const {
+  const auto host = static_cast<HostIndex>(address.number()) - kFirstAddress;
+  return address.is_v4() && host < hosts_.size() ? std::optional(host) : std::nullopt;
+}
+
+bool Network::passes(HostIndex from, HostIndex to, uint16_t port) const {
+  if (!hosts_.at(from).powered || !hosts_.at(to).powered) return false;
+  return from == to ||
+         (net_.open(from, to, world_.now()) && !blocked_ports_.contains({from, port}) &&
+          !blocked_ports_.contains({to, port}));
+}
+
+std::optional<Duration> Network::transit(HostIndex from, HostIndex to, uint16_t port,
+                                         size_t bytes) {
+  if (!passes(from, to, port)) return std::nullopt;
+  if (from == to) return kLoopbackDelay;
+  if (net_.lost(from, to, world_.rng())) return std::nullopt;
+  return net_.delay(from, to, world_.rng()) + kTimePerByte * static_cast<int64_t>(bytes);
+}
+
+void Network::set_loss(double share) {
+  gossip::sim::Model model = gossip::sim::quiet_model();
+  model.loss = share;
+  net_.set_model(model);
+}
+
+void Network::heal() {
+  net_.heal(world_.now());
+  blocked_ports_.clear();
+  set_loss(0);
+}
+
+}  // namespace shoal::cluster_sim

@@ -1,0 +1,68 @@
+// Network carries packets between the simulated hosts, and knows which sockets are open on each.
+// Delays, loss and partitions come from the gossip simulator's Net.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/types/ip.h"
+#include "model/security/policy.h"
+#include "tests/sim/cluster/engine/process.h"
+#include "tests/sim/gossip/net.h"
+
+namespace shoal::manager {
+class DispatcherServer;
+}
+
+namespace shoal::cluster_sim {
+
+class FakeGossipTransport;
+class FakeRaftTransport;
+
+inline constexpr uint16_t kClusterPort = 2377;
+inline constexpr uint16_t kGossipPort = 7946;
+inline constexpr uint16_t kDataPort = 4789;
+
+Ip address_of(HostIndex host);
+
+class Network {
+ public:
+  // What the daemon of a host listens with. A pointer is null while its socket is closed.
+  struct Sockets {
+    bool powered = true;
+    manager::Caller certificate;
+    std::shared_ptr<Process> process;
+    FakeGossipTransport* gossip = nullptr;
+    FakeRaftTransport* raft = nullptr;
+    manager::DispatcherServer* dispatcher = nullptr;
+  };
+
+  Network(World& world, size_t hosts);
+
+  World& world() const { return world_; }
+  size_t size() const { return hosts_.size(); }
+  Sockets& host(HostIndex index) { return hosts_.at(index); }
+  std::optional<HostIndex> host_at(const Ip& address) const;
+
+  // Whether packets of that port can travel in this direction. Single packets may still be lost.
+  bool passes(HostIndex from, HostIndex to, uint16_t port) const;
+  // Returns the delay of one packet, or nothing if it is dropped or lost.
+  std::optional<Duration> transit(HostIndex from, HostIndex to, uint16_t port, size_t bytes);
+
+  void block(HostIndex from, HostIndex to) { net_.block(from, to, world_.now()); }
+  // Drops the packets of one port in both directions.
+  void block_port(HostIndex host, uint16_t port) { blocked_ports_.emplace(host, port); }
+  void set_loss(double share);
+  void heal();
+
+ private:
+  World& world_;
+  gossip::sim::Net net_;
+  std::vector<Sockets> hosts_;
+  std::set<std::pair<HostIndex, uint16_t>> blocked_ports_;
+};
+
+}  // namespace shoal::cluster_sim

@@ -1,0 +1,241 @@
+#include "tests/sim/cluster/fakes/session_streams.h"
+
+#include <deque>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "manager/dispatcher/server.h"
+#include "tests/sim/cluster/fakes/connection.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+// A manager's write completes while the worker has at most this many bytes left to read.
+constexpr size_t kFlowWindow = 256U << 10;
+
+class WorkerEnd;
+
+// Calls a method of one end on that end's gRPC thread.
+template <typename End, typename Method, typename... Arguments>
+void post_to(const std::shared_ptr<End>& end, Method method, Arguments... arguments) {
+  end->process().post(Process::Thread::kRpc, std::bind_front(method, end, std::move(arguments)...));
+}
+
+class ManagerEnd final : public manager::SessionStream,
+                         public std::enable_shared_from_this<ManagerEnd> {
+ public:
+  ManagerEnd(Process& process, Events events, std::shared_ptr<Connection> connection,
+             std::weak_ptr<WorkerEnd> worker)
+      : SessionStream(process.world(), std::move(events)),
+        process_(process.shared_from_this()),
+        connection_(std::move(connection)),
+        worker_(std::move(worker)) {}
+
+  Process& process() const { return *process_; }
+  void receive(const std::string& message) {
+    inbox_.push_back(message);
+    progress();
+  }
+  // The worker has read a message. Only a write that waits for the window wakes the manager.
+  void consumed(size_t bytes) {
+    unread_ -= bytes;
+    if (writing_) post_to(shared_from_this(), &ManagerEnd::progress);
+  }
+  void broken() {
+    if (std::exchange(broken_, true)) return;
+    connection_->abort(Connection::Side::kServer);
+    on_cancel();
+    progress();
+  }
+
+ private:
+  void start_read(grpc::ByteBuffer& message) override {
+    reading_ = &message;
+    if (broken_ || !inbox_.empty()) post_to(shared_from_this(), &ManagerEnd::progress);
+  }
+  void start_write(const grpc::ByteBuffer& message) override;
+  void name_leader(const std::string& address) override { leader_ = address; }
+  void cancel() override { post_to(shared_from_this(), &ManagerEnd::broken); }
+  void send_status(const grpc::Status& status) override {
+    post_to(shared_from_this(), &ManagerEnd::transmit_status, status);
+  }
+  void transmit(const std::string& message);
+  void transmit_status(const grpc::Status& status);
+  void progress();
+
+  std::shared_ptr<Process> process_;
+  std::shared_ptr<Connection> connection_;
+  std::weak_ptr<WorkerEnd> worker_;
+  std::deque<std::string> inbox_;
+  grpc::ByteBuffer* reading_ = nullptr;
+  bool writing_ = false;
+  size_t unread_ = 0;
+  std::string leader_;
+  bool broken_ = false;
+};
+
+class WorkerEnd final : public worker::Stream {
+ public:
+  WorkerEnd(Network& network, Process& process, HostIndex manager)
+      : Stream(process.strand()),
+        network_(network),
+        process_(process.shared_from_this()),
+        manager_host_(manager) {}
+
+  Process& process() const { return *process_; }
+  void receive(const std::string& message) {
+    inbox_.push_back(message);
+    progress();
+  }
+  void ended(const grpc::Status& status, const std::string& leader) {
+    if (status_) return;
+    status_ = status;
+    leader_ = leader;
+    connection_->abort(Connection::Side::kClient);
+    progress();
+  }
+
+ private:
+  std::shared_ptr<WorkerEnd> self() {
+    return std::static_pointer_cast<WorkerEnd>(shared_from_this());
+  }
+  void start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) override;
+  void start_read(dispatch::ManagerMessage& in) override {
+    reading_ = &in;
+    if (status_ || !inbox_.empty()) post_to(self(), &WorkerEnd::progress);
+  }
+  void start_write(const dispatch::WorkerMessage& out) override {
+    post_to(self(), &WorkerEnd::transmit, out.SerializeAsString());
+  }
+  void stop_writing() override {
+    writing_ended_ = true;
+    post_to(self(), &WorkerEnd::progress);
+  }
+  void cancel() override { post_to(self(), &WorkerEnd::ended, grpc::Status::CANCELLED, ""); }
+  void accept();
+  void transmit(const std::string& message);
+  void progress();
+
+  Network& network_;
+  std::shared_ptr<Process> process_;
+  const HostIndex manager_host_;
+  std::shared_ptr<Connection> connection_;
+  std::shared_ptr<ManagerEnd> manager_;  // It exists once the manager has accepted the stream.
+  std::deque<std::string> inbox_;
+  dispatch::ManagerMessage* reading_ = nullptr;
+  std::optional<grpc::Status> status_;
+  std::string leader_;
+  bool writing_ended_ = false;
+  bool done_ = false;
+};
+
+void ManagerEnd::start_write(const grpc::ByteBuffer& message) {
+  std::vector<grpc::Slice> slices;
+  SHOAL_CHECK(message.Dump(&slices).ok(), "a message cannot be read");
+  std::string bytes;
+  for (const grpc::Slice& slice : slices) bytes.append(slice.begin(), slice.end());
+  post_to(shared_from_this(), &ManagerEnd::transmit, std::move(bytes));
+}
+
+void ManagerEnd::transmit(const std::string& message) {
+  charge_message(message.size());
+  connection_->send(Connection::Side::kServer, message.size(), [worker = worker_, message] {
+    if (const auto end = worker.lock()) post_to(end, &WorkerEnd::receive, message);
+  });
+  unread_ += message.size();
+  writing_ = true;
+  progress();
+}
+
+void ManagerEnd::transmit_status(const grpc::Status& status) {
+  charge_message(0);
+  connection_->send(Connection::Side::kServer, 0, [worker = worker_, status, leader = leader_] {
+    if (const auto end = worker.lock()) post_to(end, &WorkerEnd::ended, status, leader);
+  });
+  connection_->close(Connection::Side::kServer);
+  broken_ = true;
+  progress();
+  on_done();
+}
+
+void ManagerEnd::progress() {
+  if (writing_ && (broken_ || unread_ <= kFlowWindow)) {
+    writing_ = false;
+    on_written(!broken_);
+  }
+  if (reading_ == nullptr || (inbox_.empty() && !broken_)) return;
+  grpc::ByteBuffer& into = *std::exchange(reading_, nullptr);
+  if (broken_) return on_read(false);
+  charge_message(inbox_.front().size());
+  const grpc::Slice bytes(inbox_.front());
+  inbox_.pop_front();
+  into = grpc::ByteBuffer(&bytes, 1);
+  on_read(true);
+}
+
+void WorkerEnd::start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) {
+  connection_ = Connection::dial(network_, *process_, manager_host_, kClusterPort);
+  connection_->on_closed(Connection::Side::kClient, [end = self()] {
+    post_to(end, &WorkerEnd::ended, grpc::Status(grpc::UNAVAILABLE, "Connection reset"), "");
+  });
+  connection_->send(Connection::Side::kClient, 0, [end = self()] { end->accept(); });
+  start_read(in);
+  start_write(out);
+}
+
+// The manager's kernel calls this when the stream's headers arrive.
+void WorkerEnd::accept() {
+  const auto on_manager = [&sockets = network_.host(manager_host_)](Job job) {
+    sockets.process->post(Process::Thread::kRpc, std::move(job));
+  };
+  connection_->on_closed(Connection::Side::kServer, [end = self(), on_manager] {
+    on_manager([end] { end->manager_->broken(); });
+  });
+  on_manager([this, end = self()] {
+    const Network::Sockets& sockets = network_.host(manager_host_);
+    Process::charge(Work::kConnection);
+    sockets.dispatcher->accept(network_.host(process_->host()).certificate,
+                               address_of(process_->host()), [&](ManagerEnd::Events events) {
+                                 manager_ = std::make_shared<ManagerEnd>(
+                                     *sockets.process, std::move(events), connection_, end);
+                                 return manager_;
+                               });
+  });
+}
+
+void WorkerEnd::transmit(const std::string& message) {
+  if (status_) return on_written(false);
+  charge_message(message.size());
+  connection_->send(Connection::Side::kClient, message.size(), [this, end = self(), message] {
+    network_.host(manager_host_).process->post(Process::Thread::kRpc, [end, message] {
+      end->manager_->receive(message);
+    });
+  });
+  on_written(true);
+}
+
+void WorkerEnd::progress() {
+  if (reading_ != nullptr && !inbox_.empty()) {
+    const std::string message = std::move(inbox_.front());
+    inbox_.pop_front();
+    charge_message(message.size());
+    manager_->consumed(message.size());
+    SHOAL_CHECK(std::exchange(reading_, nullptr)->ParseFromString(message), "a malformed message");
+    return on_read(true);
+  }
+  if (!status_) return;
+  if (std::exchange(reading_, nullptr) != nullptr) on_read(false);
+  if (!writing_ended_ || std::exchange(done_, true)) return;
+  const NodeId manager = manager_ ? network_.host(manager_host_).certificate.node : NodeId();
+  on_done(*status_, parse_leader(leader_), manager);
+}
+
+}  // namespace
+
+std::shared_ptr<worker::Stream> make_fake_stream(Network& network, Process& worker,
+                                                 HostIndex manager) {
+  return std::make_shared<WorkerEnd>(network, worker, manager);
+}
+
+}  // namespace shoal::cluster_sim

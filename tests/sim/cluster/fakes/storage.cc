@@ -1,0 +1,142 @@
+#include "tests/sim/cluster/fakes/storage.h"
+
+#include <string>
+#include <utility>
+
+#include "manager/wire/store_wire.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+constexpr Duration kSyncLatency = 1ms;
+
+class TablesSnapshot final : public raft::SnapshotSource {
+ public:
+  TablesSnapshot(ManagerFiles& files, const manager::Store& store, raft::Index index)
+      : files_(files),
+        objects_(store.objects()),
+        text_(manager::wire::encode_snapshot(objects_)),
+        index_(index) {}
+
+  uint64_t size_hint() const override { return text_.size(); }
+  Result<std::string> next(size_t /*most*/) override { return std::exchange(text_, {}); }
+  Status make_durable() override {
+    if (index_ < files_.tables_index) return ok_status();
+    files_.tables = objects_;
+    files_.tables_index = index_;
+    return ok_status();
+  }
+
+ private:
+  ManagerFiles& files_;
+  std::vector<manager::Object> objects_;
+  std::string text_;
+  raft::Index index_;
+};
+
+}  // namespace
+
+void DiskLogStore::write_out(raft::SnapshotMeta meta, std::unique_ptr<raft::SnapshotSource> source,
+                             bool with_data, SnapshotCallback done) {
+  store_.write_out(std::move(meta), std::move(source), with_data, std::move(done));
+  complete_one();
+}
+
+void DiskLogStore::save(Batch batch, std::function<void(Status)> done) {
+  store_.save(std::move(batch), std::move(done));
+  complete_one();
+}
+
+void DiskLogStore::complete_one() {
+  process_.work(Work::kSync,
+                [this] { disk_.submit(process_, kSyncLatency, [this] { queue_.step(); }); });
+}
+
+StoreMachine::StoreMachine(ManagerFiles& files, Listener listener)
+    : files_(files), listener_(std::move(listener)) {
+  load_tables();
+}
+
+void StoreMachine::load_tables() {
+  store_ = manager::Store();
+  for (const manager::Object& object : files_.tables) store_.load(object);
+  Process::charge(Work::kChange, files_.tables.size());
+  const Status loaded = store_.finish_load(files_.tables_index);
+  SHOAL_CHECK(loaded.ok(), "the tables do not load");
+  applied_index_ = files_.tables_index;
+}
+
+Result<std::string> StoreMachine::apply(raft::Index index, raft::Term /*term*/,
+                                        std::string_view command) {
+  manager::Outcome outcome = store_.apply(index, SHOAL_TRY(manager::wire::decode_command(command)));
+  Process::charge(Work::kByte, command.size());
+  Process::charge(Work::kChange, outcome.changes.size());
+  applied_index_ = index;
+  last_answer_ = std::move(outcome.answer);
+  if (!outcome.changes.empty()) listener_.applied(outcome.changes);
+  return std::string();
+}
+
+std::unique_ptr<raft::SnapshotSource> StoreMachine::snapshot(raft::Index index) {
+  applied_index_ = index;
+  return std::make_unique<TablesSnapshot>(files_, store_, index);
+}
+
+Status StoreMachine::restore(raft::Index index,
+                             const std::shared_ptr<const raft::SnapshotData>& data) {
+  const std::string text = SHOAL_TRY(raft::read_all(*data));
+  Process::charge(Work::kByte, text.size());
+  files_.tables = SHOAL_TRY(manager::wire::decode_snapshot(text));
+  files_.tables_index = index;
+  load_tables();
+  listener_.replaced();
+  return ok_status();
+}
+
+void WorkerDisk::write(bool synced, Job change, Done done) {
+  const Job complete = [change = std::move(change), done = std::move(done)] {
+    change();
+    done(ok_status());
+  };
+  process_.work(Work::kFileWrite, [this, synced, complete] {
+    if (synced) return disk_.submit(process_, kSyncLatency, complete);
+    process_.post(complete);
+  });
+}
+
+void WorkerDisk::save_endpoint(worker::Attachment attachment, Done done) {
+  write(
+      false,
+      [this, attachment] { files_.records.attachments[attachment.endpoint.id] = attachment; },
+      std::move(done));
+}
+
+void WorkerDisk::forget_endpoint(const EndpointId& id, Done done) {
+  write(
+      false, [this, id] { files_.records.attachments.erase(id); }, std::move(done));
+}
+
+void WorkerDisk::save_epoch(uint64_t epoch, Done done) {
+  write(
+      false, [this, epoch] { files_.records.epoch = epoch; }, std::move(done));
+}
+
+void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
+                              Done done) {
+  worker::Assignments cache{.complete = true};
+  for (const auto& network : content.networks) cache.networks.push_back(*network);
+  for (const auto& service : content.services) cache.services.push_back(*service);
+  cache.endpoints = std::move(content.endpoints);
+  cache.nodes = std::move(content.nodes);
+  Process::charge(Work::kObject, cache.networks.size() + cache.services.size() +
+                                     cache.endpoints.size() + cache.nodes.size());
+  write(
+      true,
+      [this, cluster = std::move(cluster), cache = std::move(cache)] {
+        files_.cluster = cluster;
+        files_.cache = cache;
+      },
+      std::move(done));
+}
+
+}  // namespace shoal::cluster_sim

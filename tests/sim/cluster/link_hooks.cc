@@ -1,0 +1,82 @@
+// The linker redirects a few functions of the product to this file (--wrap, see CMakeLists.txt).
+// The product thus needs no virtual call or counter for the simulator's sake.
+//
+//   - A Strand runs its work and timers in virtual time.
+//   - The log goes to the run's trace.
+//   - Health warnings belong to the simulated process that raises them.
+//   - Each list that the Store returns costs CPU time for each of its objects.
+#include <vector>
+
+#include "base/runtime/health.h"
+#include "base/runtime/log.h"
+#include "manager/store/store.h"
+#include "tests/sim/cluster/engine/process.h"
+
+namespace shoal::cluster_sim {
+
+using manager::Store;
+
+// A method's first parameter is its object. The names are the mangled names of the originals.
+void strand_post(Strand* strand, Job work) asm("__wrap__ZN5shoal6Strand4postESt8functionIFvvEE");
+void strand_post(Strand* strand, Job work) { Process::of(*strand).post(std::move(work)); }
+
+std::unique_ptr<Timer> strand_timer(Strand* strand) asm("__wrap__ZN5shoal6Strand10make_timerEv");
+std::unique_ptr<Timer> strand_timer(Strand* strand) { return Process::of(*strand).make_timer(); }
+
+bool log_enabled(log::Level level) asm("__wrap__ZN5shoal3log7enabledENS0_5LevelE");
+bool log_enabled(log::Level /*level*/) {
+  return Process::running() != nullptr && Process::running()->world().tracing();
+}
+
+void log_line(log::Level, std::string_view, fmt::string_view, fmt::format_args) asm(
+    "__wrap__ZN5shoal3log15write_formattedENS0_5LevelESt17basic_string_viewIcSt11char_traitsIcEE"
+    "N3fmt2v917basic_string_viewIcEENS7_17basic_format_argsINS7_20basic_format_context"
+    "INS7_8appenderEcEEEE");
+void log_line(log::Level level, std::string_view component, fmt::string_view format,
+              fmt::format_args arguments) {
+  if (!log_enabled(level)) return;
+  const Process& process = *Process::running();
+  process.world().trace(process.name(),
+                        std::string(component) + " " + fmt::vformat(format, arguments));
+}
+
+void set_health(health::Source*, std::vector<HealthWarning>) asm(
+    "__wrap__ZN5shoal6health6Source3setESt6vectorINS_13HealthWarningESaIS3_EE");
+void set_health(health::Source* source, std::vector<HealthWarning> warnings) {
+  if (Process* const process = Process::running())
+    process->set_warnings(source, std::move(warnings));
+}
+
+template <typename List>
+List charged(List list) {
+  Process::charge(Work::kObject, list.size());
+  return list;
+}
+
+// NOLINTBEGIN(bugprone-macro-parentheses): the arguments are types and names.
+#define SHOAL_CHARGE_ALL(Item, name, symbol)                                \
+  std::vector<const Item*> real_##name(const Store*) asm("__real_" symbol); \
+  std::vector<const Item*> wrap_##name(const Store*) asm("__wrap_" symbol); \
+  std::vector<const Item*> wrap_##name(const Store* store) { return charged(real_##name(store)); }
+#define SHOAL_CHARGE_SOME(Item, name, Key, symbol)                                      \
+  std::vector<const Item*> real_##name(const Store*, const Key&) asm("__real_" symbol); \
+  std::vector<const Item*> wrap_##name(const Store*, const Key&) asm("__wrap_" symbol); \
+  std::vector<const Item*> wrap_##name(const Store* store, const Key& key) {            \
+    return charged(real_##name(store, key));                                            \
+  }
+// NOLINTEND(bugprone-macro-parentheses)
+
+SHOAL_CHARGE_ALL(manager::Node, nodes, "_ZNK5shoal7manager5Store5nodesEv")
+SHOAL_CHARGE_ALL(manager::Service, services, "_ZNK5shoal7manager5Store8servicesEv")
+SHOAL_CHARGE_ALL(manager::Network, networks, "_ZNK5shoal7manager5Store8networksEv")
+SHOAL_CHARGE_ALL(manager::Endpoint, endpoints, "_ZNK5shoal7manager5Store9endpointsEv")
+SHOAL_CHARGE_SOME(manager::Task, tasks_of, manager::ServiceId,
+                  "_ZNK5shoal7manager5Store8tasks_ofERKNS_8StrongIdINS0_10ServiceTagEEE")
+SHOAL_CHARGE_SOME(manager::Task, tasks_of_node, NodeId,
+                  "_ZNK5shoal7manager5Store13tasks_of_nodeERKNS_8StrongIdINS_7NodeTagEEE")
+SHOAL_CHARGE_SOME(manager::Endpoint, endpoints_of, NetworkId,
+                  "_ZNK5shoal7manager5Store12endpoints_ofERKNS_8StrongIdINS_10NetworkTagEEE")
+SHOAL_CHARGE_SOME(manager::Endpoint, endpoints_of_node, NodeId,
+                  "_ZNK5shoal7manager5Store17endpoints_of_nodeERKNS_8StrongIdINS_7NodeTagEEE")
+
+}  // namespace shoal::cluster_sim

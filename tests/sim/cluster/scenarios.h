@@ -1,0 +1,23 @@
+// Scripted runs. Each one shows how the cluster should behave under one partial failure.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "tests/sim/cluster/engine/world.h"
+#include "tests/sim/cluster/report.h"
+
+namespace shoal::cluster_sim {
+
+struct Scenario {
+  std::string_view name;
+  // Throws SetUpFailed, also if the scenario's control fails: the same steps without the fault.
+  Report (*run)(World& world);
+  // The product has a known fault here, and at least one seed must report a violation with this
+  // text. If it is empty, every seed must pass.
+  std::string_view expected_failure;
+};
+
+std::span<const Scenario> scenarios();
+
+}  // namespace shoal::cluster_sim

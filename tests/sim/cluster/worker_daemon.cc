@@ -1,0 +1,192 @@
+#include "tests/sim/cluster/worker_daemon.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/cluster/fakes/gossip_transport.h"
+#include "tests/sim/cluster/fakes/manager_channel.h"
+#include "worker/overlay/worker.h"
+#include "worker/overlay/worker_fakes.h"
+#include "worker/service/ingress/ingress.h"
+#include "worker/session/client.h"
+#include "worker/tasks/task_runner.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+constexpr size_t kLinkMtu = 1500;
+constexpr char kMesh[] = "routing-mesh";
+
+class WorkerDaemon final : public manager::LifeSigns,
+                           private worker::SessionObserver,
+                           private worker::IngressPorts {
+ public:
+  WorkerDaemon(Machine& machine, Network& network, Process& process)
+      : machine_(machine),
+        network_(network),
+        process_(process),
+        world_(process.world()),
+        kernel_(machine.kernel, process),
+        disk_(machine.worker_files, machine.disk, process),
+        sandboxes_({resolvers_, world_, world_.rng(), poster(), timers()}),
+        session_(session_config(), process.strand(), world_, world_.rng(), *this),
+        worker_({machine.node.id, address_of(machine.index)},
+                {session_, kernel_, sandboxes_, kernel_, kernel_, disk_, world_, world_.rng(),
+                 poster(), timers(), std::bind_front(&WorkerDaemon::start_gossip, this),
+                 [this] { review_soon(); }}),
+        tasks_({machine.node.id, process.name(), "linux", "x86_64"},
+               make_fake_runtime(machine.containerd, process, sandboxes_), worker_.catalogue(),
+               process.strand(), world_,
+               [this](const auto& reports) { session_.tell_tasks(reports); }),
+        ingress_(machine.node.id, *this, world_, process.make_timer(), [this](uint64_t round) {
+          worker_.assignments().acknowledge_through(worker::RoundKind::kServices, kMesh, round);
+        }) {
+    const WorkerFiles& files = machine.worker_files;
+    worker_.membership().allow(session_.identity_guard().standing().may_gossip);
+    worker_.start(files.records, files.cluster, files.cache);
+    worker_.assignments().subscribe(
+        worker::AssignmentStage::kTasks, "tasks",
+        [this](const worker::AssignmentChange& change) { tasks_.on_assignments(change.update); });
+    worker_.assignments().subscribe(worker::AssignmentStage::kRoutingMesh, kMesh,
+                                    worker::RoundKind::kServices,
+                                    [this](const auto&...) { review_soon(); });
+    session_.set_health_source([this] { return process_.warnings(); });
+    review_soon();
+    session_.start();
+  }
+  ~WorkerDaemon() override {
+    session_.stop();
+    worker_.stop();
+  }
+  WorkerDaemon(const WorkerDaemon&) = delete;
+  WorkerDaemon& operator=(const WorkerDaemon&) = delete;
+
+  // LifeSigns
+  std::optional<Instant> heard(const NodeId& node) const override { return worker_.heard(node); }
+  void ask(const std::vector<NodeId>& nodes) override { worker_.ping(nodes); }
+  void check_address(const NodeId& node, const HostPort& address) override {
+    worker_.check_address(node, address);
+  }
+  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const override {
+    return worker_.answered_at(node, address);
+  }
+
+ private:
+  std::function<void(Job)> poster() {
+    return [this](Job job) { process_.post(std::move(job)); };
+  }
+  std::function<std::unique_ptr<Timer>()> timers() {
+    return [this] { return process_.make_timer(); };
+  }
+
+  worker::SessionClientConfig session_config() const {
+    using Origin = worker::StateOrigin::Kind;
+    worker::SessionClientConfig config;
+    config.connect = fake_channels(network_, process_);
+    config.description = machine_.node.description;
+    config.addresses = machine_.node.addresses;
+    config.managers = machine_.managers;
+    config.self = machine_.node.id;
+    const bool rebooted = machine_.boots > 0 && !machine_.daemon_ran_since_boot;
+    config.origin = {rebooted ? Origin::kEarlierBoot : Origin::kThisBoot,
+                     process_.name() + "-" + std::to_string(machine_.boots)};
+    config.source_towards = [address = address_of(machine_.index)](const HostPort&) {
+      return address;
+    };
+    return config;
+  }
+
+  Result<std::unique_ptr<gossip::Gossip>> start_gossip(gossip::KeyRing keys, uint64_t epoch,
+                                                       gossip::Observer& observer) {
+    const HostPort address{address_of(machine_.index), kGossipPort};
+    return gossip::Gossip::start(
+        {machine_.node.id, machine_.cluster, address, address, epoch, kLinkMtu}, std::move(keys),
+        process_.strand(), world_, world_.rng(), observer, [this](const HostPort&, bool) {
+          return std::unique_ptr<gossip::Transport>(
+              std::make_unique<FakeGossipTransport>(network_, process_));
+        });
+  }
+
+  void review_soon() {
+    if (std::exchange(review_due_, true)) return;
+    process_.post([this] {
+      review_due_ = false;
+      ingress_.review();
+    });
+  }
+
+  // SessionObserver
+  void on_session(bool active, const HostPort& /*manager*/, const Error& /*error*/) override {
+    worker_.on_session(active);
+  }
+  void on_standing(const worker::Standing& standing) override {
+    worker_.membership().allow(standing.may_gossip);
+  }
+  void on_cluster(worker::ClusterInfo cluster) override { worker_.on_cluster(std::move(cluster)); }
+  void on_assignments(const worker::Assignments& assignments, Instant opened) override {
+    worker_.on_assignments(assignments, opened);
+  }
+  void on_read_logs(worker::ReadLogs /*read*/) override {}
+  std::optional<Instant> heard(const HostPort& manager) const override {
+    return worker_.heard(manager);
+  }
+
+  // IngressPorts
+  void set_state(worker::IngressState state,
+                 std::function<void(worker::IngressPass)> done) override {
+    kernel_.set_ingress(std::move(state), std::move(done));
+  }
+  const worker::Catalogue& catalogue() const override { return worker_.catalogue(); }
+  const worker::Attachment* attachment(const std::string& name) const override {
+    for (const worker::SandboxEndpoint* each : sandboxes_.table().named(name)) {
+      if (each->attached()) return &each->record;
+    }
+    return nullptr;
+  }
+  std::vector<const worker::Attachment*> attachments(const NetworkId& network) const override {
+    std::vector<const worker::Attachment*> all;
+    for (const auto& [id, each] : sandboxes_.table().on_network(network)) {
+      if (each->attached()) all.push_back(&each->record);
+    }
+    return all;
+  }
+  Revision revision(const NetworkId& network) const override {
+    return {sandboxes_.table().revision(network), worker_.remote_endpoints().revision(network)};
+  }
+  bool knows_peers() const override { return worker_.knows_peers(); }
+  const std::set<NodeId>& missing() const override { return worker_.missing(); }
+  std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
+    return worker_.remote_endpoints().view(network);
+  }
+  void attach(worker::AttachRequest request,
+              std::function<void(Result<worker::Attached>)> done) override {
+    worker_.attach(std::move(request), std::move(done));
+  }
+  void detach(const EndpointId& id, std::function<void(Status)> done) override {
+    worker_.detach("", id.str(), false, std::move(done));
+  }
+
+  Machine& machine_;
+  Network& network_;
+  Process& process_;
+  World& world_;
+  bool review_due_ = false;
+  FakeKernel kernel_;
+  WorkerDisk disk_;
+  worker::fakes::FakeResolvers resolvers_;
+  worker::Sandboxes sandboxes_;
+  worker::SessionClient session_;
+  worker::Worker worker_;
+  worker::TaskRunner tasks_;
+  worker::Ingress ingress_;
+};
+
+}  // namespace
+
+std::unique_ptr<manager::LifeSigns> start_worker_daemon(Machine& machine, Network& network,
+                                                        Process& process) {
+  return std::make_unique<WorkerDaemon>(machine, network, process);
+}
+
+}  // namespace shoal::cluster_sim
