@@ -1,7 +1,10 @@
 // Carries out the steps of the membership core; see membership/steps.h.
 #include "node/membership/steps.h"
 
+#include <fmt/args.h>
+
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <future>
 
@@ -137,8 +140,8 @@ class RealWorker final : public membership::WorkerSteps {
   }
   void stop() override {
     if (!running()) return;
-    std::unique_ptr<WorkerPart>
-        stopped;  // Its destructor blocks, so it must not run on the strand.
+    // Its destructor blocks, so it must not run on the strand.
+    std::unique_ptr<WorkerPart> stopped;
     context_.on_strand([&] {
       stopped = std::move(context_.worker);
       context_.parts.worker = nullptr;
@@ -265,8 +268,8 @@ class RealManager final : public membership::ManagerSteps {
   }
   void close() override {
     if (!is_open()) return;
-    std::unique_ptr<ManagerPart>
-        closed;  // Its destructor blocks, so it must not run on the strand.
+    // Its destructor blocks, so it must not run on the strand.
+    std::unique_ptr<ManagerPart> closed;
     context_.on_strand([&] {
       closed = std::move(context_.manager);
       context_.parts.manager = nullptr;
@@ -344,9 +347,11 @@ class RealDaemon final : public membership::DaemonSteps {
     context_.preempt(canceled,
                      [this, force, done = std::move(done)] { done(context_.member.leave(force)); });
   }
-  void log(Level level, const std::string& message) override {
-    if (level == Level::kInfo) return log::info("node", "{}", message);
-    level == Level::kWarn ? log::warn("node", "{}", message) : log::error("node", "{}", message);
+  void log(Level level, const std::string& format, const Values& values) override {
+    constexpr std::array kLevels = {log::Level::kInfo, log::Level::kWarn, log::Level::kError};
+    fmt::dynamic_format_arg_store<fmt::format_context> arguments;
+    for (const std::string& value : values) arguments.push_back(value);
+    log::write_formatted(kLevels.at(static_cast<size_t>(level)), "node", format, arguments);
   }
   void set_move_warning(std::optional<HealthWarning> warning) override {
     warning ? move_health_.raise(*std::move(warning)) : move_health_.clear();

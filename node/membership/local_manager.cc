@@ -24,7 +24,7 @@ Status LocalManager::resume(const Identity& identity) {
   const bool has_state = steps_.disk.has(File::kManagerState);
   if (has_state && steps_.disk.has(File::kManagerLock)) {
     set_locked(true);
-    steps_.warn(steps_.daemon.locked_error().message + "; containers and networks keep working");
+    steps_.warn("{}; containers and networks keep working", {steps_.daemon.locked_error().message});
     return ok_status();
   }
   SHOAL_TRY(steps_.manager.open(identity, ""));

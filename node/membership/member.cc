@@ -49,16 +49,17 @@ Status Member::start() {
   SHOAL_TRY(start_worker(identity));
   steps_.daemon.on_strand([this] { roles_.check(); });
   steps_.daemon.schedule_renewal();
-  const std::string ids = " node=" + identity.node.str() + " cluster=" + identity.cluster.str();
   if (steps_.disk.has(File::kLeaving)) {
-    steps_.warn("resuming an interrupted leave" + ids);
+    steps_.warn("resuming an interrupted leave node={} cluster={}",
+                {identity.node.str(), identity.cluster.str()});
     steps_.daemon.queue_leave(true, [this](const Status& left) {
       steps_.warn_if_failed(left, "cannot leave the cluster");
     });
     return ok_status();
   }
-  steps_.info("resumed cluster membership" + ids +
-              (identity.is_manager() ? " role=manager" : " role=worker"));
+  steps_.info(
+      "resumed cluster membership node={} cluster={} role={}",
+      {identity.node.str(), identity.cluster.str(), identity.is_manager() ? "manager" : "worker"});
   return ok_status();
 }
 
@@ -66,7 +67,7 @@ Result<Identity> Member::init(const Plan<Founding>& plan) {
   SHOAL_TRY(require_no_cluster());
   const Founding founding = SHOAL_TRY(plan());
   SHOAL_TRY(found(founding, "the new manager"));
-  steps_.info("created a cluster cluster=" + self().cluster.str() + " node=" + self().node.str());
+  steps_.info("created a cluster cluster={} node={}", {self().cluster.str(), self().node.str()});
   return self();
 }
 
@@ -124,7 +125,7 @@ Result<Joined> Member::join(const Plan<Joining>& plan) {
   set_identity(joined.identity);
   steps_.daemon.schedule_renewal();
   steps_.daemon.on_strand([this] { roles_.check(); });
-  steps_.info("joined a cluster cluster=" + self().cluster.str() + " node=" + self().node.str());
+  steps_.info("joined a cluster cluster={} node={}", {self().cluster.str(), self().node.str()});
   return joined;
 }
 
@@ -206,7 +207,7 @@ Status Member::leave(bool force) {
   }
   const std::string cluster = self().cluster.str();
   erase();
-  steps_.info("left the cluster cluster=" + cluster);
+  steps_.info("left the cluster cluster={}", {cluster});
   return ok_status();
 }
 

@@ -50,8 +50,8 @@ Result<Snapshot> salvage_own_state(Member& member) {
   if (!state && state.error().code != ErrorClass::kDataLoss) return state;
   if (!state) return data_loss("cannot recover the state: " + state.error().message + remedy);
   SHOAL_TRY(check_restorable_in_place(member, SHOAL_TRY(cluster_in(*state))));
-  steps.info("recovered the cluster state from damaged files path=" + damaged->path +
-             " index=" + std::to_string(state->index));
+  steps.info("recovered the cluster state from damaged files path={} index={}",
+             {damaged->path, std::to_string(state->index)});
   return state;
 }
 
@@ -134,8 +134,8 @@ Result<Identity> force_new_cluster(Member& member, const RecoveryOptions& option
     SHOAL_TRY(steps.manager.require_no_quorum());
   }
   SHOAL_TRY(refound(member, identity, std::move(from)));
-  steps.warn("forced a new cluster with this node as its only manager cluster=" +
-             identity.cluster.str());
+  steps.warn("forced a new cluster with this node as its only manager cluster={}",
+             {identity.cluster.str()});
   return member.self();
 }
 
@@ -158,8 +158,8 @@ Result<Restored> restore(
     const Identity identity = SHOAL_TRY(plan_identity(member, options));
     SHOAL_TRY(refound(member, identity, std::move(backup)));
   }
-  steps.info("restored a backup with this node as the only manager cluster=" + cluster.id.str() +
-             " node=" + member.self().node.str());
+  steps.info("restored a backup with this node as the only manager cluster={} node={}",
+             {cluster.id.str(), member.self().node.str()});
   return Restored{member.self(), in_place, !cluster.unlock_key.empty()};
 }
 

@@ -140,6 +140,7 @@ class ManagerSteps {
 class DaemonSteps {
  public:
   enum class Level { kInfo, kWarn, kError };
+  using Values = std::vector<std::string>;
 
   virtual ~DaemonSteps() = default;
   // Fails from the moment that the daemon begins to stop.
@@ -149,8 +150,9 @@ class DaemonSteps {
   // Runs `work` on the strand, and waits for it.
   virtual void on_strand(const std::function<void()>& work) = 0;
   // Queues `work` for the lifecycle thread. The work is dropped if the daemon stops first.
-  virtual void queue(std::function<void()> work) = 0;             // quick
-  virtual void log(Level level, const std::string& message) = 0;  // quick
+  virtual void queue(std::function<void()> work) = 0;  // quick
+  // Each "{}" in `format` stands for a value. The JSON log finds its fields in the format.
+  virtual void log(Level level, const std::string& format, const Values& values) = 0;  // quick
   // Queues Member::leave(). A forced leave cancels the join or change of role that is ahead of it.
   virtual void queue_leave(bool force, std::function<void(const Status&)> done) = 0;
   virtual void set_move_warning(std::optional<HealthWarning> warning) = 0;
@@ -175,17 +177,20 @@ struct Steps {
   ManagerSteps& manager;
   DaemonSteps& daemon;
 
-  void info(const std::string& message) const { daemon.log(DaemonSteps::Level::kInfo, message); }
+  void info(const std::string& format, const DaemonSteps::Values& values = {}) const {
+    daemon.log(DaemonSteps::Level::kInfo, format, values);
+  }
+  void warn(const std::string& format, const DaemonSteps::Values& values = {}) const {
+    daemon.log(DaemonSteps::Level::kWarn, format, values);
+  }
   // These two log a failure that the operation survives, and do nothing for a success.
   void warn_if_failed(const Status& status, const std::string& message) const {
-    if (!status)
-      daemon.log(DaemonSteps::Level::kWarn, message + " error=" + status.error().message);
+    if (!status) warn(message + " error={}", {status.error().message});
   }
   void error_if_failed(const Status& status, const std::string& message) const {
-    if (!status)
-      daemon.log(DaemonSteps::Level::kError, message + " error=" + status.error().message);
+    if (status) return;
+    daemon.log(DaemonSteps::Level::kError, message + " error={}", {status.error().message});
   }
-  void warn(const std::string& message) const { daemon.log(DaemonSteps::Level::kWarn, message); }
 };
 
 }  // namespace shoal::node::membership

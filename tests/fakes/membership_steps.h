@@ -327,7 +327,10 @@ class FakeDaemon final : public DiskSteps,
       done(member_.leave(force));
     });
   }
-  void log(Level level, const std::string& message) override {
+  void log(Level level, const std::string& format, const Values& values) override {
+    std::string message = format;
+    for (const std::string& value : values) message.replace(message.find("{}"), 2, value);
+    SHOAL_CHECK(message.find("{}") == std::string::npos, "a value is missing");
     if (level != Level::kInfo) problems.push_back(message);
   }
   void set_move_warning(std::optional<HealthWarning> /*warning*/) override {}

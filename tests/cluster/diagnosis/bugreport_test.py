@@ -242,6 +242,9 @@ class Bugreport(DockerTest):
         self.wait_for_session("h3")
         lines = [json.loads(line) for line in log.read_bytes()[before:].split(b"\n")[:-1]]
         self.assertIn("grpc", {line["component"] for line in lines})
+        resumed = [line for line in lines if line["msg"] == "resumed cluster membership"]
+        self.assertEqual([(line["node"], line["role"]) for line in resumed],
+                         [(self.ids["h3"], "worker")])
         for line in lines:
             self.assertEqual(list(line)[:4], ["time", "level", "component", "msg"])
         listening = next(line for line in lines if line["msg"] == "listening")
