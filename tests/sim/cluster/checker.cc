@@ -176,9 +176,11 @@ std::string Checker::unrest_of(const manager::Store& store, const manager::Servi
   }
   for (HostIndex host = 0; host < cluster_.size() && wanted > 0; ++host) {
     const uint16_t port = service.ports.front().published;
-    const std::string failure = send_request(cluster_, host, port);
-    if (!failure.empty())
-      return "a request to " + name + " on " + host_name(host) + " fails: " + failure;
+    if (std::string failure = send_request(cluster_, host, port); !failure.empty()) {
+      return failure.append(", so a request to ")
+          .append(name)
+          .append(" fails on " + host_name(host));
+    }
     const std::vector<Ip>& backends = cluster_.machine(host).kernel.backends.at(port);
     if (std::set(backends.begin(), backends.end()).size() != wanted) {
       return host_name(host) + " does not use every task of " + name;

@@ -21,7 +21,7 @@ bool is_transient(const Error& error) {
 
 }  // namespace
 
-Operator::Outcome Operator::submit(const std::string& what, Build build) {
+Operator::Outcome Operator::submit(const std::string& what, const Build& build) {
   World& world = cluster_.world();
   world.trace("operator", what);
   auto outcome = std::make_shared<std::optional<Status>>();

@@ -53,7 +53,7 @@ class Operator {
   using Build = std::function<Result<manager::Command>(
       const manager::Store&, const manager::control::Request&, manager::control::Draw)>;
 
-  Outcome submit(const std::string& what, Build build);
+  Outcome submit(const std::string& what, const Build& build);
   void attempt(const Outcome& outcome, const manager::control::Request& request,
                const Build& build);
   void join_manager(HostIndex host);
