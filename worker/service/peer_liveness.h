@@ -41,7 +41,7 @@ struct PeerEffects {
 
 class PeerLiveness {
  public:
-  explicit PeerLiveness(NodeId self) : self_(std::move(self)) {}
+  explicit PeerLiveness(const NodeId& self) : self_(self) {}
 
   // `managers` are those that the leader reported last.
   PeerEffects on_member(const gossip::MemberInfo& member,
