@@ -221,8 +221,9 @@ TEST_F(StoreTest, FlippedByteOfAnEntryIsFound) {
   ASSERT_FALSE(log.empty());
   {
     std::fstream file(log, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekp(static_cast<std::streamoff>(fs::file_size(log) / 2));
-    file.put('\x7f');
+    const auto middle = static_cast<std::streamoff>(fs::file_size(log) / 2);
+    const int byte = file.seekg(middle).get();
+    file.seekp(middle).put(static_cast<char>(byte ^ 0x7f));
   }
   auto opened = RocksLogStore::open(path(), kKey, strand_);
   Error error;
