@@ -18,12 +18,21 @@ function(cluster_sim_test name label)
 endfunction()
 cluster_sim_test(cluster_sim unit --seeds 100 --coverage)
 cluster_sim_test(cluster_sim_large slow --seed 1001 --seeds 40 --max-hosts 50)
-foreach(scenario IN ITEMS manager-loses-all-workers leader-disk-stalls starved-workers-converge
-                          slowed-workers-converge)
-  cluster_sim_test(cluster_sim.${scenario} unit --scenario ${scenario} --seeds 10)
+file(GLOB groups CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${groups})
+foreach(group IN LISTS groups)
+  file(READ ${group} text)
+  string(REGEX REPLACE ".*_scenarios\\(\\) {" "" text "${text}")
+  string(REGEX MATCHALL "{\"[a-z0-9-]+" names "${text}")
+  list(TRANSFORM names REPLACE "^.." "")
+  set(seeds 10)
+  if(group MATCHES "bounds.cc$")
+    set(seeds 1)  # A busy leader is as expensive to simulate as to run.
+  endif()
+  foreach(scenario IN LISTS names)
+    cluster_sim_test(cluster_sim.${scenario} unit --scenario ${scenario} --seeds ${seeds})
+  endforeach()
 endforeach()
-cluster_sim_test(cluster_sim.mistyped-scale-can-be-undone unit
-  --scenario mistyped-scale-can-be-undone)
 
 # The simulator is built once more for each bug in mutants/. The patched copy of a source comes
 # first on the linker's command line, so its definitions win over those in the libraries.

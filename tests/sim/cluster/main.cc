@@ -36,7 +36,6 @@ struct Options {
 
 struct Outcome {
   Report report;
-  bool completed = false;  // The run neither crashed nor failed in its set-up.
   std::string digest;
 };
 
@@ -65,7 +64,6 @@ Outcome decode(const std::string& text) {
     if (line[0] == 'S') outcome.report.seen[rest.substr(rest.find(' ') + 1)] = std::stoull(rest);
     if (line[0] == 'D') outcome.digest = rest;
   }
-  outcome.completed = !outcome.digest.empty();
   if (text.empty()) outcome.report.violations.emplace_back("the run crashed or hung");
   return outcome;
 }
@@ -95,12 +93,6 @@ Outcome run_in_child(const Options& options, uint64_t seed, const Scenario* scen
   return decode(text);
 }
 
-bool reports(const Outcome& outcome, std::string_view text) {
-  return std::ranges::any_of(outcome.report.violations, [text](const std::string& each) {
-    return each.find(text) != std::string::npos;
-  });
-}
-
 // Returns whether the runs met every fault, and every situation that a rule is about.
 bool check_coverage(const std::map<std::string, uint64_t>& seen) {
   std::vector<std::string> needed = fault_names();
@@ -115,10 +107,8 @@ bool run_seeds(const Options& options, const Scenario* scenario) {
   const std::string command = scenario != nullptr
                                   ? "cluster_sim --scenario " + options.scenario
                                   : "cluster_sim --max-hosts " + std::to_string(options.max_hosts);
-  const std::string_view expected = scenario != nullptr ? scenario->expected_failure : "";
   std::map<std::string, uint64_t> seen;
   uint64_t failed = 0;
-  uint64_t as_expected = 0;
   for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
     Outcome outcome = run_in_child(options, seed, scenario);
     const bool repeats = options.coverage && seed % 10 == 1;
@@ -127,21 +117,13 @@ bool run_seeds(const Options& options, const Scenario* scenario) {
     }
     for (const auto& [name, count] : outcome.report.seen) seen[name] += count;
     if (outcome.report.violations.empty()) continue;
-    const bool known = outcome.completed && !expected.empty() && reports(outcome, expected);
-    ++(known ? as_expected : failed);
-    std::cout << "seed " << seed << (known ? " failed as expected\n" : " FAILED\n");
+    ++failed;
+    std::cout << "seed " << seed << " FAILED\n";
     for (const std::string& each : outcome.report.violations) std::cout << "  " << each << '\n';
-    if (!known) std::cout << "  replay: " << command << " --seed " << seed << " --trace\n";
+    std::cout << "  replay: " << command << " --seed " << seed << " --trace\n";
   }
   const bool covered = !options.coverage || check_coverage(seen);
-  std::cout << options.seeds << " seeds, " << failed << " failed";
-  if (!expected.empty()) std::cout << ", " << as_expected << " failed as expected";
-  std::cout << '\n';
-  if (!expected.empty() && as_expected == 0) {
-    std::cout << "FAILED: no seed shows the expected failure. If it is fixed, remove it from "
-                 "scenarios.cc.\n";
-    return false;
-  }
+  std::cout << options.seeds << " seeds, " << failed << " failed\n";
   return failed == 0 && covered;
 }
 

@@ -13,9 +13,6 @@ struct Scenario {
   std::string_view name;
   // Throws SetUpFailed, also if the scenario's control fails: the same steps without the fault.
   Report (*run)(World& world);
-  // The product has a known fault here, and at least one seed must report a violation with this
-  // text. If it is empty, every seed must pass.
-  std::string_view expected_failure;
 };
 
 std::span<const Scenario> scenarios();

@@ -1,0 +1,52 @@
+// Scenarios in which users ask for far too much.
+#include "tests/sim/cluster/scenarios/support.h"
+
+namespace shoal::cluster_sim {
+namespace {
+
+// Returns whether a task that dies is replaced after the service was scaled up and back.
+bool survives_scale(Run& run, uint32_t replicas) {
+  const auto rest = [&run](Duration timeout) {
+    run.world.run_until(timeout, [&run] {
+      const uint64_t before = run.cluster.manager(0)->store().applied_index();
+      run.world.run_for(2s);
+      return run.cluster.manager(0)->store().applied_index() == before;
+    });
+  };
+  if (!run.user.wait(run.user.scale("web", replicas))) return true;  // A refusal is right too.
+  rest(90s);
+  run.user.must(run.user.scale("web", 1));
+  rest(40s);
+  kill_only_task(run, "web");
+  return serves_within(run, 5s, 0, kWebPort);
+}
+
+// A service is scaled far beyond what fits, and back. It must then work as before, and the leader
+// must be idle again. The control has 3,000 replicas. The waits are short, because a busy leader
+// is as expensive to simulate as to run.
+Report mistyped_scale_can_be_undone(World& world) {
+  Run run(world, {1, 1});
+  manager::ServiceSpec web = run.user.web_service("web", kWebPort, 1);
+  web.task.placement.most_per_node = 1;
+  web.task.restart.delay = 1s;
+  deploy(run, web);
+  require(survives_scale(run, 3000), "3,000 replicas cannot be undone");
+  expect(run, survives_scale(run, 62000), "after scaling back to 1, the dead task is not replaced");
+  const Cpu& cpu = run.cluster.machine(0).cpu;
+  const Duration before = cpu.used;
+  world.run_for(2s);
+  const Duration used = cpu.used - before;
+  expect(run, used < 100ms,
+         "the leader still uses " + std::to_string(used / 1ms) + " ms of CPU in 2 s");
+  return report_of(run);
+}
+
+}  // namespace
+
+std::vector<Scenario> bounds_scenarios() {
+  return {
+      {"mistyped-scale-can-be-undone", mistyped_scale_can_be_undone},
+  };
+}
+
+}  // namespace shoal::cluster_sim
