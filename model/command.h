@@ -114,6 +114,8 @@ inline constexpr uint32_t kStableSlotsVersion = 10;
 inline constexpr uint32_t kServiceUpdatesVersion = kStableSlotsVersion;
 // The same version, for the commands that reserve or assign generic resources.
 inline constexpr uint32_t kGenericResourcesVersion = kStableSlotsVersion;
+// This command version brought evictions that can be undone, and the setting of the eviction hold.
+inline constexpr uint32_t kEvictionVersion = 11;
 
 struct PlacedTask {
   TaskId id;
@@ -142,6 +144,11 @@ struct ChangeTasks {
   std::vector<TaskId> adopt;  // become tasks of `revision`, which differs only in its placement
 
   std::vector<SlotRecord> slots{};  // as in RecordSlots
+  // These tasks are stopped with Task::revocable set. A later `stop` or `remove` makes that final.
+  std::vector<TaskId> evict{};
+  // These revocable tasks are to run again. The command is refused if one is not revocable, or if
+  // its successor has been told to start.
+  std::vector<TaskId> keep{};
 };
 
 struct TaskReport {

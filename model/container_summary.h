@@ -19,6 +19,7 @@ struct ContainerSummary {
   bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
   std::string network_mode;          // "host" or "none"; empty: the task has networks.
   bool has_bind_mounts = false;
+  bool has_writable_mount = false;  // A tmpfs does not count, because no other task can share it.
   // Expands the templates in one of `local_volumes`. It may be null if no name has any.
   std::string (*expand_volume)(const std::string& volume, const Service& service, uint32_t slot,
                                const Node& node) = nullptr;

@@ -13,6 +13,9 @@ inline constexpr char kCutOffMessage[] = "no session with the managers, although
 inline constexpr char kNoRuntimeMessage[] = "containerd is unreachable";
 // The code of the health warning from which the leader derives kNoRuntimeMessage.
 inline constexpr char kNoRuntimeCode[] = "containerd-unreachable";
+// The codes of the warnings of a node whose probe of containerd or of its disk gets no answer.
+inline constexpr char kRuntimeHungCode[] = "containerd-hung";
+inline constexpr char kDiskStalledCode[] = "disk-stalled";
 inline constexpr char kShuttingDownMessage[] = "the host is shutting down";
 // The code of the health warning from which the leader derives kShuttingDownMessage.
 inline constexpr char kShuttingDownCode[] = "host-shutting-down";
@@ -25,6 +28,8 @@ struct Impairment {
 // If a node has several, its status names the first.
 inline constexpr Impairment kImpairments[] = {
     {kNoRuntimeCode, kNoRuntimeMessage},
+    {kDiskStalledCode, "a disk does not answer"},
+    {kRuntimeHungCode, "containerd does not answer"},
     {"disk-full", "a disk is full or read-only"},
     {"conntrack-table-full", "the conntrack table is nearly full"},
     {"neighbor-table-full", "the neighbor table is too small"},
@@ -37,9 +42,24 @@ inline constexpr char kDaemonDownPrefix[] = "shoald is down, and its workloads a
 // The code of the health warning that the leader derives from that message.
 inline constexpr char kDaemonDownCode[] = "daemon-down";
 
-inline std::string daemon_down_message(WallTime until) {
+// A time follows this text too. A 0.3.0 leader reads the message as plain Down.
+inline constexpr char kHeldPrefix[] =
+    "most nodes fell silent together, so its tasks are held until ";
+// The code of the health warning that the leader derives from that message.
+inline constexpr char kEvictionHeldCode[] = "eviction-held";
+
+inline std::string message_with_time(const char* prefix, WallTime until) {
   const std::string time = to_rfc3339(until);
-  return kDaemonDownPrefix + time.substr(0, time.find('.')) + "Z";
+  return prefix + time.substr(0, time.find('.')) + "Z";
+}
+
+inline std::string daemon_down_message(WallTime until) {
+  return message_with_time(kDaemonDownPrefix, until);
+}
+
+// Nobody hears the node, but the leader suspects that the fault is its own.
+inline bool is_held(const Node& node) {
+  return node.status.state == NodeState::kDown && node.status.message.starts_with(kHeldPrefix);
 }
 
 // The node's data plane process still forwards and answers from its last tables.
@@ -48,9 +68,9 @@ inline bool is_daemon_down(const Node& node) {
          node.status.message.starts_with(kDaemonDownPrefix);
 }
 
-// The node cannot be told anything, but its running tasks still serve.
+// The node cannot be told anything, but its running tasks are known or assumed to serve.
 inline bool is_cut_off(const Node& node) {
-  return is_daemon_down(node) ||
+  return is_daemon_down(node) || is_held(node) ||
          (node.status.state == NodeState::kDown && node.status.message == kCutOffMessage);
 }
 

@@ -334,11 +334,16 @@ struct ClusterSettings {
   uint64_t force_rotate = 0;                  // Docker's clients change it to rotate the root CA.
   WallTime updated_at;
   Unknown unknown;
+  // How long the tasks of nodes that fell silent together are held. It needs kEvictionVersion. A
+  // command without it leaves it unchanged, because Docker's clients do not know it.
+  std::optional<Duration> eviction_hold{};
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };
 
 inline constexpr uint32_t kDefaultTaskHistory = 5;
+inline constexpr Duration kDefaultEvictionHold = std::chrono::minutes(5);
+inline constexpr Duration kMaxEvictionHold = std::chrono::hours(12);
 
 struct Cluster {
   ClusterId id;

@@ -253,6 +253,9 @@ struct Task {
   NodeId move_to;
   WallTime move_requested_at;
   GenericResources generic_resources;  // that the task was given on its node
+  // The task was told to stop only because its node is down, and nothing has replaced it yet. The
+  // node is not told of such a stop, so that ChangeTasks::keep can still undo it.
+  bool revocable = false;
 
   bool is_over() const { return status.state > TaskState::kRunning; }
 

@@ -20,6 +20,15 @@ inline bool is_serving(const TaskStatus& status) {
   return status.state == TaskState::kRunning && !is_stopping(status);
 }
 
+// A node whose disk or containerd hangs rejects the tasks that have not started with this prefix.
+// The cause follows it. The text is compared, so it must never change.
+inline constexpr char kGivenUpMessage[] = "the node gave up the task";
+
+// The task never ran and never will, through no fault of its own.
+inline bool is_given_up(const TaskStatus& status) {
+  return status.state == TaskState::kRejected && status.message.starts_with(kGivenUpMessage);
+}
+
 // The managers have not told the task to stop. It may have ended by itself.
 inline bool is_wanted(const Task& task) { return task.desired <= TaskState::kRunning; }
 

@@ -88,6 +88,14 @@ bool records_slots(const Operation& operation) {
   return std::holds_alternative<RecordSlots>(operation);
 }
 
+bool concerns_eviction(const Operation& operation) {
+  if (const auto* change = std::get_if<ChangeTasks>(&operation)) {
+    return !change->evict.empty() || !change->keep.empty();
+  }
+  const auto* set = std::get_if<SetClusterSettings>(&operation);
+  return set != nullptr && set->settings.eviction_hold.has_value();
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -106,9 +114,10 @@ bool records_slots(const Operation& operation) {
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 // It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
 // labels, and VNIs outside Swarm's range.
-// Version 11 brought slot records.
+// Version 11 brought slot records, evictions that can be undone, and the eviction hold.
 uint32_t version_of(const Operation& operation) {
   if (records_slots(operation)) return kSlotRecordsVersion;
+  if (concerns_eviction(operation)) return kEvictionVersion;
   if (needs_policy_version(operation)) return kPolicyVersion;
   if (has_generic_resources(operation)) return kGenericResourcesVersion;
   const auto* file = std::get_if<CreateFile>(&operation);

@@ -134,6 +134,8 @@ void put(store::Command& out, const ChangeTasks& op) {
   for (const TaskId& id : op.forget) message->add_forget(id.str());
   for (const TaskId& id : op.start) message->add_start(id.str());
   for (const TaskId& id : op.adopt) message->add_adopt(id.str());
+  for (const TaskId& id : op.evict) message->add_evict(id.str());
+  for (const TaskId& id : op.keep) message->add_keep(id.str());
   *message->mutable_slots() = to_wire(op.slots);
   if (op.update) *message->mutable_update() = to_wire(*op.update);
 }
@@ -372,6 +374,8 @@ Result<Operation> read(const store::ChangeTasks& message) {
   op.forget = SHOAL_TRY(task_ids(message.forget()));
   op.start = SHOAL_TRY(task_ids(message.start()));
   op.adopt = SHOAL_TRY(task_ids(message.adopt()));
+  op.evict = SHOAL_TRY(task_ids(message.evict()));
+  op.keep = SHOAL_TRY(task_ids(message.keep()));
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   if (message.has_update()) op.update = SHOAL_TRY(from_wire(message.update()));
   return Operation(std::move(op));

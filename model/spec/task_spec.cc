@@ -198,6 +198,7 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;
+    if (mount.type() != "tmpfs" && !mount.read_only()) out.has_writable_mount = true;
   }
   out.expand_volume = expand_volume;
   return out;

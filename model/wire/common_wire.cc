@@ -195,6 +195,7 @@ common::ClusterSettings to_wire(const ClusterSettings& settings) {
   if (settings.task_history) out.set_task_history(*settings.task_history);
   if (settings.snapshot_interval) out.set_snapshot_interval(*settings.snapshot_interval);
   if (settings.kept_log_entries) out.set_kept_log_entries(*settings.kept_log_entries);
+  if (settings.eviction_hold) out.set_eviction_hold(settings.eviction_hold->count());
   out.set_force_rotate(settings.force_rotate);
   out.set_updated_at(settings.updated_at.nanoseconds);
   put_unknown(settings.unknown, out);
@@ -207,6 +208,7 @@ Result<ClusterSettings> from_wire(const common::ClusterSettings& settings) {
   if (settings.has_task_history()) out.task_history = settings.task_history();
   if (settings.has_snapshot_interval()) out.snapshot_interval = settings.snapshot_interval();
   if (settings.has_kept_log_entries()) out.kept_log_entries = settings.kept_log_entries();
+  if (settings.has_eviction_hold()) out.eviction_hold = Duration(settings.eviction_hold());
   out.force_rotate = settings.force_rotate();
   out.updated_at = {settings.updated_at()};
   out.unknown = SHOAL_TRY(unknown_of(settings));
