@@ -3,6 +3,7 @@
 import base64
 import json
 import tempfile
+import time
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -119,8 +120,10 @@ class FileUpdates(FilesApp, DockerTest):
         self.assertEqual(shown["DataVersion"], 2)
         self.assertEqual(shown["Spec"], {"Name": "vault", "Labels": {}})
         self.assertNotEqual(shown["UpdatedAt"], shown["CreatedAt"])
-        actions = self.docker("events", "--since", "0", "--until", "0s", "--filter", "type=secret",
-                              "--filter", "secret=vault", "--format", "{{.Action}}").stdout
+        # Docker's client rounds a relative time such as "0s" down to a whole second.
+        actions = self.docker("events", "--since", "0", "--until", f"{time.time():.6f}",
+                              "--filter", "type=secret", "--filter", "secret=vault",
+                              "--format", "{{.Action}}").stdout
         self.assertEqual(actions.split(), ["create", "update"])
 
         self.lab("stop", "h1")
