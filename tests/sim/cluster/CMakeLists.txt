@@ -24,7 +24,7 @@ foreach(group IN LISTS groups)
   file(READ ${group} text)
   string(REGEX REPLACE ".*_scenarios\\(\\) {" "" text "${text}")
   string(REGEX MATCHALL "{\"[a-z0-9-]+" names "${text}")
-  list(TRANSFORM names REPLACE "^.." "")
+  list(TRANSFORM names REPLACE "[{\"]" "")
   set(seeds 10)
   if(group MATCHES "bounds.cc$")
     set(seeds 1)  # A busy leader is as expensive to simulate as to run.
