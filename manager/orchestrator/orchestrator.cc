@@ -253,12 +253,14 @@ Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes&
            std::ranges::all_of(wanted, [node](const Constraint& one) { return one.allows(*node); });
   };
   around.upgraded = store_.check_version(kServiceUpdatesVersion).ok();
+  around.tries_stable_slots = store_.check_version(kSlotRecordsVersion).ok();
   around.room = std::bind_front(&Rooms::for_successor, &rooms);
   around.room_at_target = std::bind_front(&Rooms::at_target, &rooms);
   around.lacks_node = std::bind_front(&Rooms::lacks_node, &rooms);
   for (const Node* node : store_.nodes()) {
     const Availability availability = node->spec.availability;
     if (is_cut_off(*node)) around.cut_off.insert(node->id);
+    if (is_hung(*node)) around.hung.insert(node->id);
     const bool serves = node->status.state != NodeState::kDown || is_cut_off(*node);
     if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.

@@ -158,7 +158,7 @@ TEST_F(OrchestratorTest, ANewConstraintIsAnUpdateLikeAnyOther) {
   next.task.placement.constraints = {"node.hostname==mistyped"};
   update(next);
   pass(20);
-  EXPECT_EQ(running().size(), 2U) << "one waits for a node, the others for that one";
+  EXPECT_EQ(running().size(), 3U) << "no task stops before its successor has a node";
   next.task.placement.constraints = {"node.hostname==h2"};
   update(next);
   pass(20);
@@ -260,7 +260,9 @@ TEST_F(OrchestratorTest, AGlobalServiceSaysWhichNodeCannotHaveItAndWhy) {
   agent.task.image = "web:2";
   update(agent);
   pass(10);
-  EXPECT_EQ(running().size(), 2U);
+  EXPECT_EQ(running().size(), 3U) << "the old task stays on h2";
+  EXPECT_THAT(store_.service(id_of<ServiceId>("web"))->update.message,
+              HasSubstr("node h2 cannot run the task"));
   apply(RemoveService{id_of<ServiceId>("web")});
   pass(2);
   EXPECT_EQ(store_.task_count(), 0U);

@@ -1,19 +1,43 @@
 #include "manager/orchestrator/placer.h"
 
 #include <algorithm>
+#include <array>
+#include <string_view>
 #include <utility>
 
 #include "manager/orchestrator/service_warnings.h"
 
 namespace shoal::manager {
 
+namespace {
+
+// Both texts are compared with the messages of stored tasks. The second is AddressSpace's.
+constexpr std::string_view kOlderDaemon = " runs an older shoald";
+constexpr std::string_view kNoAddress = "\" has no free IP";
+
+// The scheduler compares each candidate with every avoided node.
+constexpr size_t kMaxAvoidedNodes = 8;
+
+}  // namespace
+
+bool cannot_be_prepared(const Task& pending) {
+  const std::string& message = pending.status.message;
+  return is_pending(pending) &&
+         (message.ends_with(kOlderDaemon) || message.find(kNoAddress) != std::string::npos);
+}
+
 Placer::Placer(Context context) : context_(std::move(context)), service_(*context_.service) {
   for (const Task* task : context_.store.tasks_of(service_.id)) {
     if (is_pending(*task)) continue;
     Earlier& earlier = earlier_[key_of(service_, *task)];
     if (!task->is_over()) earlier.alive.push_back(task->id);
+    if (context_.loads.is_to_run(task->id)) earlier.old = task;
+    if (!task->is_over() && task->desired == TaskState::kReady) earlier.has_ready = true;
     if (task->desired == TaskState::kRemove) continue;
     if (earlier.newest == nullptr || is_older(*earlier.newest, *task)) earlier.newest = task;
+    const TaskState state = task->status.state;
+    const bool failed = state == TaskState::kFailed || state == TaskState::kRejected;
+    if (failed && task->revision == service_.revision) earlier.failed.push_back(task);
   }
 }
 
@@ -47,10 +71,20 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
                      homes.node_name(home) + " (" + reason + ")";
       return;
     }
+    // A hang usually passes, and a task that left would start with an empty volume.
+    const Node* node = context_.store.node(home.node);
+    const auto only_hangs = [&] { return obstacle_on(home.node) == node->status.message; };
+    if (!homes.stable() && node != nullptr && is_hung(*node) &&
+        context_.loads.without(earlier.alive, only_hangs)) {
+      task.message = "waiting for node " + homes.node_name(home) + " (" + node->status.message +
+                     "), which has the slot's data: to start without the data, drain the node";
+      return;
+    }
     const Node* same_host = homes.rejoined(home);
     if ((same_host != nullptr && take(same_host->id, task)) || homes.stable()) return;
-    // The node may be usable again by the time that the task is to start.
-    if (task.ready) {
+    // The node may be usable again by the time that the task is to start. The successor of a
+    // running task cannot wait, because that task stops only when the successor is prepared.
+    if (task.ready && earlier.old == nullptr) {
       task.message = "the task is placed when it is due to start, because its data is on node " +
                      homes.node_name(home) + " (" + reason + ")";
       return;
@@ -68,14 +102,37 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
     task.message = "node " + context_.store.node_name(task.node) + " cannot run the task " + reason;
     return;
   }
-  const bool moves = earlier.newest != nullptr && !earlier.newest->move_to.empty();
-  if (!moves || !take(earlier.newest->move_to, task)) choose_home(earlier, task);
+  // The newest task may be the failed successor of an earlier move.
+  const Task* moved = earlier.old != nullptr ? earlier.old : earlier.newest;
+  const bool moves = moved != nullptr && !moved->move_to.empty();
+  if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);
+}
+
+Scheduler::Avoided Placer::avoided_by(const Earlier& earlier) const {
+  std::vector<const Task*> failed = earlier.failed;
+  // A single failure after a long run says nothing about the node, and a move would spoil the
+  // spread for good. A slot with limited attempts cannot afford to find out.
+  if (failed.size() == 1 && service_.spec.task.restart.most_attempts == 0) {
+    const TaskStatus& status = failed.front()->status;
+    const bool ran = status.running_at != WallTime();
+    if (ran && status.at - status.running_at >= Scheduler::kFailuresWithin) return {};
+  }
+  std::erase_if(failed, [&](const Task* task) {
+    return task != earlier.newest && task->status.at + Scheduler::kFailuresWithin < context_.now;
+  });
+  std::ranges::sort(failed, [](const Task* a, const Task* b) { return is_older(*a, *b); });
+  Scheduler::Avoided nodes;
+  for (const Task* task : std::span(failed).last(std::min(failed.size(), kMaxAvoidedNodes))) {
+    nodes.push_back(task->node_id);
+  }
+  return nodes;
 }
 
 // The tasks do not count on the nodes yet.
-Scheduler::Placed Placer::schedule(size_t count) {
+Scheduler::Placed Placer::schedule(std::span<const Scheduler::Avoided> tasks) {
   Scheduler& scheduler = context_.scheduler;
-  Scheduler::Placed placed = scheduler.place(service_, service_.spec.task, count, context_.now);
+  Scheduler::Placed placed =
+      scheduler.place(service_, service_.spec.task, tasks.size(), context_.now, tasks);
   for (const NodeId& node : placed.nodes) scheduler.remove_task(node, service_, service_.spec.task);
   return placed;
 }
@@ -103,7 +160,7 @@ void Placer::settle(PlacedTask task) {
   if (task.ready && task.message.empty() && node != nullptr &&
       node->description.state_version < kServiceUpdatesVersion) {
     task.message = "the task is placed when it is due to start, because node " +
-                   context_.store.node_name(task.node) + " runs an older shoald";
+                   context_.store.node_name(task.node) + std::string(kOlderDaemon);
   }
   if (task.message.empty()) assign_resources(task);
   if (task.message.empty()) {
@@ -120,8 +177,27 @@ void Placer::settle(PlacedTask task) {
 }
 
 std::vector<PlacedTask> Placer::place(std::vector<PlacedTask> tasks) {
+  for (const PlacedTask& task : tasks) {
+    if (task.ready) earlier_[{task.slot, task.node}].has_ready = true;
+  }
+  // The spread must not count the tasks that stop once their successors are prepared.
+  const auto count_old_tasks_as = [this](TaskState desired) {
+    for (const auto& [key, earlier] : earlier_) {
+      if (earlier.old != nullptr && earlier.has_ready) {
+        context_.loads.set_desired(earlier.old->id, desired);
+      }
+    }
+  };
+  count_old_tasks_as(TaskState::kShutdown);
+  std::vector<PlacedTask> placed = place_all(std::move(tasks));
+  count_old_tasks_as(TaskState::kRunning);
+  return placed;
+}
+
+std::vector<PlacedTask> Placer::place_all(std::vector<PlacedTask> tasks) {
   // Tasks that have their own node come first, so that the others do not take their room.
   std::vector<PlacedTask> anywhere;
+  std::vector<Scheduler::Avoided> avoided;
   for (PlacedTask& task : tasks) {
     const SlotKey key(task.slot, task.node);
     const Earlier& earlier = earlier_[key];
@@ -136,17 +212,18 @@ std::vector<PlacedTask> Placer::place(std::vector<PlacedTask> tasks) {
       choose_own_node(earlier, task);
       if (!task.node.empty() || !task.message.empty()) return true;
       if (!in_the_way) return false;
-      task.node = schedule(1).nodes.at(0);
+      task.node = schedule(std::array{avoided_by(earlier)}).nodes.at(0);
       return true;
     });
     if (decided) {
       settle(std::move(task));
     } else {
       anywhere.push_back(std::move(task));
+      avoided.push_back(avoided_by(earlier));
     }
   }
   if (anywhere.empty()) return std::move(changed_);
-  const Scheduler::Placed placed = schedule(anywhere.size());
+  const Scheduler::Placed placed = schedule(avoided);
   for (size_t i = 0; i < anywhere.size(); ++i) {
     if (i < placed.nodes.size()) {
       anywhere[i].node = placed.nodes[i];

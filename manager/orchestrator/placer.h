@@ -1,7 +1,8 @@
 // Placer chooses the nodes for the new and the pending tasks of one service, and counts them there.
 // In order of precedence, a task goes to the node of its global slot, to the target of a rebalance,
-// to a node that holds its slot's data, or to the scheduler's choice. A ready task may take the
-// room of the tasks that it succeeds. An object serves one plan.
+// to a node that holds its slot's data, or to the scheduler's choice. That choice avoids the nodes
+// on which the slot's stored tasks have failed, so a new leader avoids them too. A ready task may
+// take the room of the tasks that it succeeds. An object serves one plan.
 #pragma once
 
 #include <map>
@@ -15,6 +16,10 @@
 #include "model/command.h"
 
 namespace shoal::manager {
+
+// Returns true if a pending ready task has a suitable node, but cannot be prepared while the old
+// task runs. Either that node's shoald is too old, or a network has no address left.
+bool cannot_be_prepared(const Task& pending);
 
 class Placer {
  public:
@@ -43,6 +48,9 @@ class Placer {
   struct Earlier {
     const Task* newest = nullptr;
     std::vector<TaskId> alive;
+    std::vector<const Task*> failed;
+    const Task* old = nullptr;  // It is to run, also after this plan.
+    bool has_ready = false;
   };
 
   std::string obstacle_on(const NodeId& node) const;
@@ -50,7 +58,9 @@ class Placer {
   // Sets the task's node, or the message with which it waits, or neither if any node will do.
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
   void choose_home(const Earlier& earlier, PlacedTask& task);
-  Scheduler::Placed schedule(size_t count);
+  Scheduler::Avoided avoided_by(const Earlier& earlier) const;
+  Scheduler::Placed schedule(std::span<const Scheduler::Avoided> tasks);
+  std::vector<PlacedTask> place_all(std::vector<PlacedTask> tasks);
   // Sets the task's generic resources on its node, or the message with which it waits.
   void assign_resources(PlacedTask& task);
   void settle(PlacedTask task);

@@ -123,9 +123,14 @@ bool plan_rebalance(const Service& service, const Surroundings& around, const Sl
   }
   const size_t limit = how.parallelism == 0 ? slots.size() : how.parallelism;
   std::vector<TaskId> impossible;
+  // A successor that is being prepared keeps its turn, and already has its room.
+  const auto has_begun = [](const Slot* slot) {
+    return slot->ready != nullptr && !is_pending(*slot->ready);
+  };
+  std::ranges::stable_partition(due, has_begun);
   for (const Slot* slot : due) {
     if (busy >= limit) break;
-    const Room::Kind room = around.room_at_target(*slot->old);
+    const Room::Kind room = has_begun(slot) ? Room::Kind::kFree : around.room_at_target(*slot->old);
     if (room == Room::Kind::kFree) {
       replacer.replace(*slot, slot->old->attempt);
       ++busy;

@@ -70,6 +70,9 @@ struct Surroundings {
   std::function<bool(const Task&)> lacks_node = [](const Task&) { return true; };
   // Whether the task's node still offers the generic resources that the task was given.
   std::function<bool(const Task&)> supplies = [](const Task&) { return true; };
+  std::set<NodeId> hung = {};  // These nodes answer, but can neither start nor stop a task.
+  // Whether every manager knows that the ready task of a stable slot is only a trial (replacer.h).
+  bool tries_stable_slots = false;
 
   bool may_stay(const Task& task) const {
     return keeps(task.node_id, task.revision) && supplies(task);

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/restart_policy.h"
 
 namespace shoal::manager {
@@ -73,7 +74,8 @@ const Task* direct_successor(const Service& service, const Slot& slot) {
   const WallTime end = replaced->status.at;
   const auto took_over = [&](const Task* task) {
     return task != nullptr && is_of_update(service, *task) && is_wanted(*task) &&
-           task->created_at <= end && (!task->is_over() || task->status.at > end);
+           !is_given_up(task->status) && task->created_at <= end &&
+           (!task->is_over() || task->status.at > end);
   };
   const auto found = std::ranges::find_if(slot.tasks, took_over);
   if (found != slot.tasks.end()) return *found;
@@ -113,7 +115,8 @@ class Updater {
         replacer_(replacer),
         plan_(plan),
         how_(config_of(service)),
-        back_(is_rolling_back(service)) {}
+        back_(is_rolling_back(service)),
+        stops_first_(stops_first(service)) {}
 
   void run() {
     size_t failures = 0;
@@ -233,6 +236,17 @@ class Updater {
     if (slot.draining || is_ahead(plan_, next->at, now_)) {
       waits_ = true;
       if (slot.draining) wait_for(slot, " to leave its drained node");
+      return;
+    }
+    const Task* ready = stops_first_ ? slot.ready : nullptr;
+    const bool pending = ready != nullptr && is_pending(*ready) && !cannot_be_prepared(*ready);
+    if (pending) wait_for(slot, ": " + ready->status.message);
+    if (stops_first_ && around_.hung.contains(slot.old->node_id)) {
+      wait_for(slot, ": the disk or containerd of its node does not answer");
+      waits_ = true;
+    } else if (pending && around_.room(*slot.old, ready).kind == Room::Kind::kNone) {
+      ++stalled_;
+      replacer_.prepare(slot, next->attempt);
     } else {
       due_.push_back(&slot);
     }
@@ -249,7 +263,8 @@ class Updater {
     const WallTime since =
         std::max(service_.update.started_at, newest == nullptr ? now_ : newest->created_at);
     if (is_ahead(plan_, since + kSlowStep, now_)) return;
-    wait_for(slot, stopping ? " to stop" : " to start");
+    const bool pulls = slot.ready != nullptr && slot.ready->status.state == TaskState::kPreparing;
+    wait_for(slot, stopping ? " to stop" : pulls ? " to get its image" : " to start");
   }
 
   void take_turns() {
@@ -274,7 +289,7 @@ class Updater {
           (!overtakes || around_.room(*slot->old, slot->ready).kind != Room::Kind::kNone)) {
         // The room that was found is taken now, so the next plan must look again.
         if (replacer_.replace(*slot, attempt)) busy_ = overtakes ? limit : busy_ + 1;
-        if (slot->ready != nullptr) note_slow(*slot, false);
+        if (slot->ready != nullptr) note_slow(*slot, slot->leaves);
       } else if (slot->fresh == nullptr && (announce || slot->ready != nullptr)) {
         replacer_.prepare(*slot, attempt);
       }
@@ -290,6 +305,7 @@ class Updater {
   ServicePlan& plan_;
   const UpdateConfig& how_;
   const bool back_;
+  const bool stops_first_;
 
   std::vector<const Slot*> due_;    // whose old task may be replaced now
   size_t busy_ = 0;                 // slots that count against the parallelism

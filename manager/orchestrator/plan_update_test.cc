@@ -140,7 +140,7 @@ TEST_F(PlanUpdateTest, AResumedUpdateDoesNotCountTheFailuresBeforeIt) {
   pass();
   web_.update.order = UpdateOrder::kStopFirst;
   change();
-  pass(2);
+  pass(3);
   EXPECT_EQ(count("r2 running/running"), 1U);
   EXPECT_EQ(status().state, UpdateState::kUpdating) << "the new task is still being monitored";
 }

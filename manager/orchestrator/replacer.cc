@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "manager/orchestrator/placer.h"
+#include "model/settings/service_labels.h"
+
 namespace shoal::manager {
 
 Replacer::Replacer(const Service& service, const Surroundings& around, const Slots& slots,
@@ -11,7 +14,8 @@ Replacer::Replacer(const Service& service, const Surroundings& around, const Slo
       around_(around),
       slots_(slots),
       plan_(plan),
-      stops_first_(stops_first(service)) {
+      stops_first_(stops_first(service)),
+      stable_(parse_slot_labels(service.spec).stable) {
   const auto is_placed = [](const Task* task) { return task != nullptr && !is_pending(*task); };
   for (const auto& [key, slot] : slots) {
     const bool doubled = is_placed(slot.fresh) && slot.old != nullptr;
@@ -26,6 +30,7 @@ void Replacer::start(const Slot& slot, uint32_t attempt) {
     plan_.create.push_back({slot.key.first, slot.key.second, attempt});
     return;
   }
+  if (stable_) return;  // The trial must end first.
   needed_.insert(slot.ready);
   // The ready task may have been given the room of a task that is still stopping.
   if (!slot.leaves) plan_.start.push_back(slot.ready->id);
@@ -39,10 +44,26 @@ void Replacer::prepare(const Slot& slot, uint32_t attempt, std::string note) {
   }
 }
 
+void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
+  if (!(stable_ ? around_.tries_stable_slots : slot.prepares)) {
+    return plan_.stop.push_back(slot.old->id);
+  }
+  const Task* ready = slot.ready;
+  if (ready == nullptr) {
+    return plan_.create.push_back({slot.key.first, slot.key.second, attempt, true});
+  }
+  const bool prepared = ready->status.state == TaskState::kReady || cannot_be_prepared(*ready);
+  // The successor could not start before every other task of the slot has ended.
+  const bool blocked = slot.leaves || around_.hung.contains(slot.old->node_id) ||
+                       around_.hung.contains(ready->node_id);
+  const bool stops = prepared && !blocked;
+  if (stops) plan_.stop.push_back(slot.old->id);
+  if (!stops || !stable_) needed_.insert(ready);
+}
+
 bool Replacer::replace(const Slot& slot, uint32_t attempt) {
   if (stops_first_) {
-    plan_.stop.push_back(slot.old->id);
-    prepare(slot, attempt);
+    replace_stop_first(slot, attempt);
     return true;
   }
   const Room room = around_.room(*slot.old, slot.ready);

@@ -1,12 +1,13 @@
 // Replacer: the steps by which one task of a slot succeeds another. Restarts, updates, drains and
 // rebalances all use them. Private to this folder.
 //
-//   stop-first   Stop the old task, and create the successor as ready. The successor starts when
-//                the old task has ended.
+//   stop-first   Create the successor as ready. Stop the old task when the successor has its image
+//                and its container. The successor starts when the old task has ended.
+//   stable slot  As stop-first, but the ready task is only a trial with temporary addresses. It is
+//                removed with the old task, whose addresses then pass to a new task.
 //   start-first  Start the successor. Stop the old task when the successor serves.
 //   fallback     Start-first is impossible, because the old task holds the only port, place or
-//                reservation. Prepare the successor, and only then continue as for stop-first. A
-//                successor that cannot be prepared therefore causes no downtime.
+//                reservation. Continue as for stop-first.
 //
 // An object serves one plan. A ready task stays only as long as each plan asks for it again.
 #pragma once
@@ -38,11 +39,14 @@ class Replacer {
   const std::string& stop_first_reason() const { return stop_first_reason_; }
 
  private:
+  void replace_stop_first(const Slot& slot, uint32_t attempt);
+
   const Service& service_;
   const Surroundings& around_;
   const Slots& slots_;
   ServicePlan& plan_;
   const bool stops_first_;
+  const bool stable_;
   bool frees_room_ = false;  // A slot has a surplus task, whose room another slot can wait for.
   std::set<const Task*> needed_;
   std::string stop_first_reason_;

@@ -13,7 +13,7 @@ TEST_F(ReplacerTest, ASuccessorIsReadyWhileTheOldTaskStops) {
   start();
   slow_to_stop_ = true;
   release();
-  EXPECT_EQ(history(), (Lines{"r1 running/shutdown", "r2 assigned/ready"}));
+  EXPECT_EQ(history(), (Lines{"r1 running/running", "r2 assigned/ready"}));
   pass(40);
   EXPECT_EQ(history(), (Lines{"r1 running/shutdown", "r2 ready/ready"}));
   EXPECT_EQ(status().message, "update in progress; waiting for task web.1 to stop");

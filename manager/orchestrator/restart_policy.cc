@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 
 #include "base/types/backoff.h"
 
@@ -28,6 +29,34 @@ Duration restart_delay(const Restart& policy, const Slot& slot, const Task& last
   }
   const Task& before = *slot.over[count - 2];
   return std::max(policy.delay, kRejectionBackoff.after(last.created_at - before.status.at));
+}
+
+// A task that never ran was started no later than it ended.
+WallTime earliest_restart(const Task& ended) {
+  const TaskStatus& status = ended.status;
+  const bool ran = status.running_at != WallTime();
+  return (ran ? std::max(status.running_at, ended.created_at) : status.at) + kMinRestartInterval;
+}
+
+// Returns when the successor of a task that its node gave up may start.
+WallTime after_giving_up(const Restart& policy, const Slot& slot, const Task& last) {
+  WallTime at = last.created_at + kMinRestartInterval;
+  const auto own = std::ranges::find(slot.over.rbegin(), slot.over.rend(), &last);
+  for (auto each = std::next(own); each != slot.over.rend(); ++each) {
+    const Task& before = **each;
+    if (!is_given_up(before.status)) {
+      // A ready task was waiting for the delay after this task's exit, and its successor does too.
+      const bool delayed = last.desired == TaskState::kReady && is_wanted(before) &&
+                           before.revision == last.revision;
+      return delayed ? std::max(at, before.status.at + policy.delay) : at;
+    }
+    // The node keeps giving up tasks, although its status does not say that it hangs.
+    if (each == std::next(own) && before.node_id == last.node_id) {
+      at = std::max(at,
+                    last.status.at + kRejectionBackoff.after(last.created_at - before.status.at));
+    }
+  }
+  return at;
 }
 
 // Returns the task whose end left the slot empty. That is the newest task, unless an older task
@@ -101,11 +130,17 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   }
   const Restart& policy = service.spec.task.restart;
   const bool exited = is_wanted(*last) && last->is_over();
-  const WallTime at = exited ? last->status.at + policy.delay : WallTime();
+  if (exited && is_given_up(last->status)) {
+    if (last->revision != service.revision) return NextStart();
+    return NextStart{after_giving_up(policy, slot, *last), last->attempt};
+  }
+  const auto after = [&](Duration delay) {
+    return exited ? std::max(last->status.at + delay, earliest_restart(*last)) : WallTime();
+  };
   if (last->revision != service.revision || was_stopped_by_update(service, slot, *last)) {
     // An update may be the fix, so it does not wait for the restart delay.
     const bool updates = is_under_way(service.update) || last->status.at <= service.updated_at;
-    return NextStart{updates ? WallTime() : at, 0};
+    return NextStart{updates ? WallTime() : after(policy.delay), 0};
   }
   if (policy.condition == RestartCondition::kNone) return std::nullopt;
   const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
@@ -116,7 +151,7 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   }
   // A global service that returns to a node uses up no attempt.
   const bool counts = exited || !service.is_global();
-  return NextStart{exited ? last->status.at + restart_delay(policy, slot, *last) : at,
+  return NextStart{after(restart_delay(policy, slot, *last)),
                    counts ? last->attempt + 1 : last->attempt};
 }
 

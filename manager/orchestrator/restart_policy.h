@@ -3,7 +3,8 @@
 // decisions. Private to this folder.
 //
 // The policy covers tasks that exited and tasks that were evicted, because their node was drained,
-// went down or stopped matching a constraint. The policy does not cover tasks that an update stops.
+// went down or stopped matching a constraint. The policy does not cover tasks that an update stops,
+// nor tasks that a hung node gave up.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +13,10 @@
 #include "manager/orchestrator/slots.h"
 
 namespace shoal::manager {
+
+// Whatever the restart delay, this much time lies between two starts in one slot. The leader dates
+// every report, so the clocks of the workers do not matter.
+inline constexpr Duration kMinRestartInterval = std::chrono::milliseconds(500);
 
 struct NextStart {
   WallTime at;           // the earliest time; 0: immediately

@@ -12,6 +12,15 @@ namespace {
 // A task's message and a warning's remedy have at most 1,024 bytes.
 constexpr size_t kMaxReleasesInCommand = 40;
 
+// The trial of an update (replacer.h) never runs, and has other addresses than the older task.
+bool is_trial_beside(const Store& store, const Task& task, const Task& older) {
+  if (task.desired == TaskState::kRunning || task.status.running_at != WallTime()) return false;
+  const auto own = store.endpoints_of_task(task.id);
+  return std::ranges::any_of(store.endpoints_of_task(older.id), [&own](const Endpoint* other) {
+    return std::ranges::count(own, other->network_id, &Endpoint::network_id) != 0;
+  });
+}
+
 }  // namespace
 
 SlotHomes::SlotHomes(const Store& store, const Service& service,
@@ -32,8 +41,10 @@ SlotHomes::SlotHomes(const Store& store, const Service& service,
 void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) {
   for (const Task* task : newest_first) {
     if (store_.endpoints_of_task(task->id).empty()) continue;
-    if (address_holders_.try_emplace(key_of(service_, *task), task).second) retained_.insert(task);
+    const Task*& holder = address_holders_[key_of(service_, *task)];
+    if (holder == nullptr || is_trial_beside(store_, *holder, *task)) holder = task;
   }
+  for (const auto& [key, holder] : address_holders_) retained_.insert(holder);
 }
 
 void SlotHomes::find_homes(std::span<const Task* const> newest_first,

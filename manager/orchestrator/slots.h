@@ -68,7 +68,7 @@ inline bool is_under_way(const UpdateStatus& update) {
 // Returns true if the task ended by itself before it had run for the monitoring period.
 inline bool ended_early(const Task& task, const UpdateConfig& how) {
   const TaskStatus& status = task.status;
-  return task.is_over() && is_wanted(task) &&
+  return task.is_over() && is_wanted(task) && !is_given_up(status) &&
          (status.running_at == WallTime() || status.at - status.running_at < how.monitor);
 }
 

@@ -129,7 +129,8 @@ INSTANTIATE_TEST_SUITE_P(Seeds, StopFirstTest,
                                           testing::Range(1, 9)));
 
 TEST_P(StopFirstTest, ASlotNeverStartsASecondTask) {
-  for (int step = 0; step < 1000 && !HasFailure(); ++step) {
+  // In some seeds, the stable slots wait for their nodes most of the time.
+  for (int step = 0; step < (starts_ > 10 ? 1000 : 5000) && !HasFailure(); ++step) {
     now_ = now_ + std::chrono::milliseconds(1 + dice_.below(2000));
     disturb();
     propose();

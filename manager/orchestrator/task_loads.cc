@@ -15,6 +15,12 @@ const NodeId* TaskLoads::node_of(const TaskId& id) const {
   return found == keys_.end() ? nullptr : &std::get<NodeId>(found->second);
 }
 
+bool TaskLoads::is_to_run(const TaskId& id) const {
+  const auto key = keys_.find(id);
+  if (key == keys_.end()) return false;
+  return std::ranges::find(groups_.at(key->second), id, &Load::id)->desired == TaskState::kRunning;
+}
+
 void TaskLoads::add(Load load) {
   remove(load.id);
   const Key key(load.node, load.service->id, load.slot);

@@ -34,6 +34,8 @@ class TaskLoads {
   void clear();
   // Returns the node on which the task counts, or null.
   const NodeId* node_of(const TaskId& id) const;
+  // Returns true if the task counts, and its desired state is running.
+  bool is_to_run(const TaskId& id) const;
   void add(Load load);
   // These two ignore a task that does not count.
   void remove(const TaskId& id);

@@ -32,27 +32,49 @@ std::string processors(int64_t nano) {
 
 }  // namespace
 
+bool is_hung(const Node& node) {
+  return std::ranges::any_of(kImpairments, [&node](const Impairment& each) {
+    const std::string_view code = each.code;
+    return node.status.message == each.message &&
+           (code == kRuntimeHungCode || code == kDiskStalledCode);
+  });
+}
+
 // Nodes with one value of a label, or all that are left under the innermost.
 struct Scheduler::Branch {
-  using Place = std::tuple<bool, size_t, size_t, NodeId, Load*>;  // the least is taken first
+  // The least is taken first. The flag is set if the node is not sound.
+  using Place = std::tuple<bool, size_t, size_t, NodeId, Load*>;
+  struct Choice {
+    std::pair<bool, size_t> penalty;  // the place's flag, and how recently the slot failed there
+    Branch* leaf = nullptr;           // null: no node is suitable
+    std::set<Place>::iterator place;
+  };
 
+  Branch* parent = nullptr;
   size_t tasks = 0;  // of the service
   std::map<std::string, Branch> values;
   std::set<Place> places;
 
-  bool empty() const { return values.empty() && places.empty(); }
-
-  // Removes the label values that have no suitable node.
-  void prune() {
-    for (auto& [value, branch] : values) branch.prune();
-    std::erase_if(values, [](const auto& value) { return value.second.empty(); });
-  }
-
-  Branch* lightest() {
-    const auto found = std::min_element(
-        values.begin(), values.end(),
-        [](const auto& a, const auto& b) { return a.second.tasks < b.second.tasks; });
-    return found == values.end() ? nullptr : &found->second;
+  // Returns the place with the least penalty. Among equal ones, the spread decides.
+  Choice choose(std::span<const NodeId> avoided) {
+    Choice best;
+    for (auto place = places.begin(); place != places.end(); ++place) {
+      const auto newer = std::ranges::find(avoided.rbegin(), avoided.rend(), std::get<3>(*place));
+      const std::pair penalty(std::get<bool>(*place), static_cast<size_t>(avoided.rend() - newer));
+      if (best.leaf == nullptr || penalty < best.penalty) best = {penalty, this, place};
+      if (penalty.second == 0) break;
+    }
+    size_t fewest = 0;
+    for (auto& [value, branch] : values) {
+      const Choice choice = branch.choose(avoided);
+      if (choice.leaf == nullptr) continue;
+      if (best.leaf == nullptr ||
+          std::tie(choice.penalty, branch.tasks) < std::tie(best.penalty, fewest)) {
+        best = choice;
+        fewest = branch.tasks;
+      }
+    }
+    return best;
   }
 };
 
@@ -221,6 +243,8 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
                       "publish another port or add a node"};
     }
   }
+  // This comes last, so that it means that the task fits once the node has recovered.
+  if (is_hung(node)) return Obstacle{node.status.message, "see `shoal status` on the node"};
   return std::nullopt;
 }
 
@@ -258,19 +282,7 @@ std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
 }
 
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
-                                   WallTime now) {
-  std::vector<NodeId> on_sound;
-  if (std::ranges::any_of(loads_, [](const auto& each) { return is_impaired(each.second.node); })) {
-    on_sound = spread(service, spec, count, now, true).nodes;
-  }
-  Placed placed = spread(service, spec, count - on_sound.size(), now, false);
-  placed.nodes.insert(placed.nodes.begin(), on_sound.begin(), on_sound.end());
-  return placed;
-}
-
-// A node is sound unless it is impaired, or the service keeps failing there.
-Scheduler::Placed Scheduler::spread(const Service& service, const TaskSpec& spec, size_t count,
-                                    WallTime now, bool only_sound) {
+                                   WallTime now, std::span<const Avoided> avoided) {
   std::vector<NodeLabel> labels;
   for (const std::string& text : spec.placement.spread) {
     if (auto label = spread_label(text)) labels.push_back(*std::move(label));
@@ -290,34 +302,33 @@ Scheduler::Placed Scheduler::spread(const Service& service, const TaskSpec& spec
     const Branch::Place place = place_of(load);
     Branch* branch = &root;
     for (const NodeLabel& label : labels) {
-      branch = &branch->values[label.group_of(load.node)];
-      branch->tasks += std::get<1>(place);
+      Branch& inner = branch->values[label.group_of(load.node)];
+      inner.parent = branch;
+      inner.tasks += std::get<1>(place);
+      branch = &inner;
     }
     if (const auto obstacle = why_not(load, service, spec)) {
       ++obstacles[*obstacle];
-    } else if (!only_sound || !std::get<bool>(place)) {
+    } else {
       branch->places.insert(place);
     }
   }
-  root.prune();
 
   Placed placed;
-  while (placed.nodes.size() < count && !root.empty()) {
-    std::vector<Branch*> way = {&root};
-    while (Branch* next = way.back()->lightest()) way.push_back(next);
-    std::set<Branch::Place>& places = way.back()->places;
-    Load& load = *std::get<Load*>(*places.begin());
-    places.erase(places.begin());
+  for (size_t i = 0; i < count; ++i) {
+    const Branch::Choice choice =
+        root.choose(avoided.empty() ? std::span<const NodeId>() : std::span(avoided[i]));
+    if (choice.leaf == nullptr) break;
+    std::set<Branch::Place>& places = choice.leaf->places;
+    Load& load = *std::get<Load*>(*choice.place);
+    places.erase(choice.place);
     put(load, service, spec);
     placed.nodes.push_back(load.node.id);
-    for (Branch* branch : way) ++branch->tasks;
+    for (Branch* branch = choice.leaf; branch != nullptr; branch = branch->parent) ++branch->tasks;
     if (const auto obstacle = why_not(load, service, spec)) {
       ++obstacles[*obstacle];
     } else {
       places.insert(place_of(load));
-    }
-    for (size_t i = way.size(); i-- > 1 && way[i]->empty();) {
-      std::erase_if(way[i - 1]->values, [&](const auto& value) { return &value.second == way[i]; });
     }
   }
   if (placed.nodes.size() < count) placed.refusal = explain(obstacles);

@@ -2,19 +2,23 @@
 // that changes; place() chooses for many tasks of one kind at once, O(log nodes) each.
 //
 // A node is suitable when it is ready and active, supports the image's platform, satisfies all
-// constraints, has memory, CPUs, generic resources, ports and replicas left, and has SCTP if the
-// service publishes an SCTP port.
+// constraints, has memory, CPUs, generic resources, ports and replicas left, has SCTP if the
+// service publishes an SCTP port, and is not hung.
 //
 // Tasks are spread over the values of the preferred labels, outermost first. The count of a label
 // value includes the tasks on its unsuitable nodes, and excludes tasks that are stopping. Within a
 // value, the node with the fewest tasks of the service wins, then the node with the fewest tasks
-// overall. A node where the service keeps failing comes last. An impaired node, such as one with a
-// full disk, gets a task only if no sound node is suitable, whatever the labels prefer. Pure.
+// overall.
+//
+// Two things come before the spread. A node that is impaired, for example by a full disk, or on
+// which the service keeps failing, gets a task only if no sound node is suitable. Among equally
+// sound nodes, a retry avoids the nodes on which its slot has failed. Pure.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -26,6 +30,10 @@ namespace shoal::manager {
 
 // In NodeDescription::features: programs there can use SCTP.
 inline constexpr char kSctpFeature[] = "sctp";
+
+// Returns true while the node's disk or containerd does not answer. Such a node can neither start
+// nor stop a task.
+bool is_hung(const Node& node);
 
 class Scheduler {
  public:
@@ -54,8 +62,12 @@ class Scheduler {
     // When these are fewer than asked for: why, and what to do.
     std::string refusal;
   };
-  // `spec`: a revision of the service that was checked (constraints can be read).
-  Placed place(const Service& service, const TaskSpec& spec, size_t count, WallTime now);
+  // The nodes on which the earlier tasks of a slot have failed. The last one is avoided most.
+  using Avoided = std::vector<NodeId>;
+  // `spec`: a revision of the service that was checked (constraints can be read). `avoided` is
+  // empty, or has an entry for each task.
+  Placed place(const Service& service, const TaskSpec& spec, size_t count, WallTime now,
+               std::span<const Avoided> avoided = {});
   // Returns "" if a global service can have a task on the node, or else "(REASON): REMEDY".
   std::string refuses(const NodeId& node, const Service& service, const TaskSpec& spec) const;
   // Returns "" if the node is suitable, or else only the reason.
@@ -88,8 +100,6 @@ class Scheduler {
     friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
   };
 
-  Placed spread(const Service& service, const TaskSpec& spec, size_t count, WallTime now,
-                bool only_sound);
   std::optional<Obstacle> why_not(const Load& load, const Service& service,
                                   const TaskSpec& spec) const;
   static std::optional<Obstacle> lacks_resources(const Load& load, const Resources& wanted);

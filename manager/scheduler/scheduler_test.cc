@@ -73,7 +73,7 @@ TEST_F(SchedulerTest, AnImpairedNodeGetsOnlyWhatNoSoundNodeCanTake) {
   add_node("a", "east");
   add_node("b", "west");
   const auto impair = [this](const std::string& name) {
-    nodes_[name].status.message = kImpairments[1].message;
+    nodes_[name].status.message = kNoRuntimeMessage;
     scheduler_.set_node(nodes_[name], {});
   };
   impair("a");
@@ -258,6 +258,25 @@ TEST_F(SchedulerTest, WhereItKeepsFailingIsTakenLast) {
   EXPECT_EQ(place(service("api"), 1), "a1") << "others may run there";
   const WallTime later = kNow + Scheduler::kFailuresWithin + std::chrono::seconds(1);
   EXPECT_EQ(scheduler_.place(web, web.spec.task, 1, later).nodes, std::vector{id("a")});
+}
+
+TEST_F(SchedulerTest, FailuresComeBeforeTheSpread) {
+  add_node("a", "east");
+  add_node("b", "west");
+  add_node("c", "west");
+  Service web = service("web");
+  web.spec.task.placement.spread = {"node.labels.zone"};
+  const auto retry = [&](const Scheduler::Avoided& avoided) {
+    return scheduler_.place(web, web.spec.task, 1, kNow, {&avoided, 1}).nodes.at(0);
+  };
+  EXPECT_EQ(retry({id("a")}), id("b"));
+  EXPECT_EQ(retry({id("c"), id("a")}), id("b"));
+  EXPECT_EQ(retry({id("b"), id("c"), id("b"), id("a")}), id("c")) << "the oldest failure";
+  for (size_t i = 0; i < Scheduler::kMostFailures; ++i) {
+    scheduler_.note_failure(id("a"), web.id, kNow);
+  }
+  EXPECT_EQ(place(web, 1), "c1");
+  EXPECT_EQ(retry({id("b"), id("c")}), id("b")) << "the service keeps failing on a";
 }
 
 }  // namespace

@@ -155,6 +155,13 @@ UPDATES = [
                 edit=in_slots("new v1 rejected, desired ready|v1 rejected is now rejected, .*")),
            Rule(task("DesiredState"), r'\["ready", "shutdown"\]', r'\["shutdown"\]',
                 scenario="missing-image")]),
+    Entry("A stop-first update stops the old task even if its replacement has no image.",
+          "The old task runs until its replacement has its image and its container.",
+          "A mistyped image causes no downtime.",
+          [Rule(one_of(TASKS, PACE), scenario="missing-image", step="update .*", when={
+              "live tasks": '{"v1 running": 1}', UPDATE_STATE: "paused"}),
+           Rule(one_of(TASKS, PACE, STATUS), scenario="missing-image", step="rollback", when={
+               "slots": '{"v1 running stays": 1}', UPDATE_STATE: "rollback_completed"})]),
 ]
 
 NODES = [

@@ -16,6 +16,9 @@ bool is_given_up(const ServiceRecord& service, const TaskRecords& history) {
   for (const TaskRecord* record : history) {
     // A withdrawn task does not count, and a task on a down node has not reported its end.
     if (record->task.desired == TaskState::kRemove || record->assigned_at == WallTime()) continue;
+    // The old task has outlived a successor that failed.
+    const bool outlived = last != nullptr && last->exited && record->exited;
+    if (outlived && record->task.status.at < last->task.status.at) continue;
     const bool later =
         last != nullptr && last->task.is_over() && record->task.status.at >= last->task.status.at;
     if (last == nullptr || later || ended(record) || !ended(last)) {

@@ -69,7 +69,8 @@ void StartJudge::judge_standby(const std::string& slot) const {
     judge_successor(*kept, uncounted);
     const bool free =
         !service.service.is_global() && service.home_of(slot).empty() && !kept->marked();
-    if (kept->serving() && free && timeline.fits_anywhere(service, *kept)) {
+    if (service.starts_first() && kept->serving() && free &&
+        timeline.fits_anywhere(service, *kept)) {
       fail("start-first falls back although another node has room", kept->name);
     }
   }

@@ -90,6 +90,15 @@ void StopJudge::judge_stop(const TaskRecord& record) {
   }
   (cause == Cause::kUpdate ? decision_.opened : decision_.moved).insert(record.slot);
   if (service.starts_first()) return judge_fallback(record, cause);
+  // A node with the previous release cannot prepare a task, which then stays pending.
+  const bool prepared = slot_has(record.slot, &record, [](const TaskRecord& other) {
+    const TaskStatus& status = other.task.status;
+    return other.standby() &&
+           (status.state == TaskState::kReady || status.message.ends_with("older shoald"));
+  });
+  if (!prepared && service.waits_for_image(timeline.store())) {
+    fail("stop-first stops a task before its successor has its image", record.name);
+  }
   saw(cause == Cause::kUpdate ? "an update stops first" : "a move stops first");
 }
 

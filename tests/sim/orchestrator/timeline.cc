@@ -38,6 +38,10 @@ bool ServiceRecord::paused() const {
 
 bool ServiceRecord::stable() const { return spec().labels.contains(kStableLabel); }
 
+bool ServiceRecord::waits_for_image(const Store& store) const {
+  return store.check_version(stable() ? kSlotRecordsVersion : kServiceUpdatesVersion).ok();
+}
+
 bool ServiceRecord::is_past(const TaskRecord& record) const {
   const Task& task = record.task;
   const bool earlier_run = service.is_job() && task.revision != service.revision && task.is_over();

@@ -79,6 +79,8 @@ struct ServiceRecord {
   // Returns the rollback settings during a rollback, and otherwise the update settings.
   const UpdateConfig& config() const;
   bool starts_first() const { return config().order == UpdateOrder::kStartFirst; }
+  // Returns true if the managers are new enough to prepare a successor under stop-first.
+  bool waits_for_image(const Store& store) const;
   std::string slot_name(const Store& store, uint32_t slot, const NodeId& node) const;
   const TaskRecords& history_of(const std::string& slot) const;
 };

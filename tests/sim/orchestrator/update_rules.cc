@@ -151,8 +151,8 @@ void check_failure(const Timeline& timeline, const ServiceRecord& service, bool 
     return record->wanted() && timeline.outdated(service, *record) &&
            service.history_of(record->slot).back()->exited;
   });
-  // The same holds if a global update has prepared the successor ahead of the slot's turn.
-  const bool keeps_old = service.starts_first() || service.service.is_global();
+  // The same holds under stop-first if the successors fail while they are prepared.
+  const bool keeps_old = service.starts_first() || service.waits_for_image(timeline.store());
   if (keeps_old && limited && stranded && !rolls_back) return;
   // The ratio refers at least to the slots that the update has opened, and that still exist.
   size_t slots = service.opened.size();
@@ -196,13 +196,15 @@ void check_completion(const Timeline& timeline, const ServiceRecord& service,
 void check_unfinished(const Timeline& timeline, const ServiceRecord& service) {
   if (!service.updating()) return;
   const std::string& message = service.service.update.message;
-  // Start-first keeps an old task for as long as its successors fail.
-  bool real = service.starts_first() && std::ranges::any_of(service.tasks, [&](const auto* old) {
-                const auto failed = [&](const TaskRecord* record) {
-                  return record->exited && record->generation == service.generation;
-                };
-                return old->wanted() && timeline.outdated(service, *old) &&
-                       std::ranges::any_of(service.history_of(old->slot), failed);
+  // An old task stays for as long as its successors fail.
+  const bool keeps_old = service.starts_first() || service.waits_for_image(timeline.store());
+  const auto successor_failed = [&](const TaskRecord* old) {
+    return std::ranges::any_of(service.history_of(old->slot), [&](const TaskRecord* record) {
+      return record->exited && record->generation == service.generation;
+    });
+  };
+  bool real = keeps_old && std::ranges::any_of(service.tasks, [&](const auto* old) {
+                return old->wanted() && timeline.outdated(service, *old) && successor_failed(old);
               });
   // A task that keeps failing frees its room again and again, but only for a moment.
   const bool churns = std::ranges::any_of(service.tasks, [&](const TaskRecord* record) {
@@ -223,6 +225,7 @@ void check_unfinished(const Timeline& timeline, const ServiceRecord& service) {
   // Slots that were pending before the update must not keep it from the slots that run.
   const bool untouched = service.opened.empty() && !service.starts_first();
   for (const TaskRecord* record : service.tasks) {
+    if (keeps_old && successor_failed(record)) continue;
     if (untouched && record->serving() && timeline.outdated(service, *record) &&
         timeline.fits(record->task.node_id, service, record->slot)) {
       timeline.fail(service, "a pending replica blocks an update", record->name);
