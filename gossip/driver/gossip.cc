@@ -4,6 +4,7 @@
 #include "base/runtime/log.h"
 #include "gossip/driver/datagrams.h"
 #include "gossip/driver/rate_limit.h"
+#include "gossip/driver/relays.h"
 #include "gossip/driver/sockets.h"
 #include "gossip/node/core.h"
 #include "gossip/wire/guard.h"
@@ -356,7 +357,7 @@ Counters Driver::counters() const {
   return all;
 }
 
-class Handle final : public Gossip {
+class Handle final : public Gossip, public Relays {
  public:
   explicit Handle(std::shared_ptr<Driver> driver) : driver_(std::move(driver)) {}
   ~Handle() override { driver_->stop(); }
@@ -422,6 +423,19 @@ class Handle final : public Gossip {
   Counters counters() const override { return driver_->counters(); }
   HostPort bound() const override { return driver_->bound(); }
   HostPort advertised() const override { return driver_->advertised(); }
+
+  void search(std::vector<NodeId> urgent, std::vector<NodeId> routine,
+              std::vector<NodeId> relays) override {
+    driver_->core().search_relays(std::move(urgent), std::move(routine), std::move(relays),
+                                  driver_->now());
+    driver_->wake_soon();
+  }
+  std::optional<RelayAnswer> answer_about(const NodeId& target) const override {
+    return driver_->core().relay_search().answer_about(target);
+  }
+  void beacon_received(const NodeId& node, WallTime kept_until) override {
+    driver_->core().beacon_received(node, kept_until, driver_->now());
+  }
 
  private:
   std::shared_ptr<Driver> driver_;

@@ -12,6 +12,9 @@ constexpr Duration kRecentJoin = std::chrono::seconds(5);
 // nobody else need do anything about it.
 constexpr Duration kStartGrace = std::chrono::seconds(1);
 constexpr Duration kOverflowDigests = std::chrono::seconds(1);
+// This allows for one lost beacon. It is shorter than a node keeps the sender of beacons, so a
+// relay does not report a dead host after the leader has missed its beacons.
+constexpr Duration kFreshBeacon = std::chrono::milliseconds(1250);
 
 // Messages in a packet any path takes, about.
 constexpr size_t kPacketRoom = kSafeDatagram - kSealOverhead - 64;
@@ -107,6 +110,35 @@ void Core::check_address(const NodeId& node, const HostPort& address) {
   for (Bytes& plain : packer.take()) effects_.datagrams.push_back({address, {}, std::move(plain)});
 }
 
+void Core::search_relays(std::vector<NodeId> urgent, std::vector<NodeId> routine,
+                         std::vector<NodeId> relays, Instant now) {
+  const auto unknown = [this](const NodeId& node) { return !swim_.address_of(node); };
+  std::erase_if(urgent, unknown);
+  std::erase_if(routine, unknown);
+  std::erase_if(relays, [this](const NodeId& node) { return !swim_.is_live(node); });
+  const auto take_number = [this] { return swim_.take_ping_number(); };
+  relay_search_.start(urgent, routine, std::move(relays), take_number, now);
+}
+
+void Core::ask_relays(Instant now) {
+  for (const RelaySearch::Request& request : relay_search_.tick(now)) {
+    const std::optional<HostPort> relay = swim_.address_of(request.relay);
+    const std::optional<HostPort> target = swim_.address_of(request.target);
+    if (relay && target) send(*relay, {PingRequest{request.number, request.target, *target}});
+  }
+}
+
+void Core::beacon_received(const NodeId& node, WallTime kept_until, Instant now) {
+  if (swim_.is_known(node)) beacons_[node] = {now, kept_until};
+}
+
+void Core::report_beacons(const NodeId& asker, const HostPort& from, const PingRequest& request) {
+  const auto beacon = beacons_.find(request.target);
+  if (beacon == beacons_.end() || now_ - beacon->second.when > kFreshBeacon) return;
+  const BeaconNote note{request.number, beacon->second.kept_until};
+  send(from, {Note{config_.self, asker, encode_beacon_note(note)}});
+}
+
 bool Core::is_self(const Peer& peer) const {
   return peer.id == config_.self && (peer.epoch == epoch() || peer.epoch == config_.epoch);
 }
@@ -120,8 +152,10 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
     if (ping->target == config_.self && ping->number != 0) ++probes_received_;
   } else if (const auto* request = std::get_if<PingRequest>(&message)) {
     swim_.receive_ping_request(*request, from, now);
+    report_beacons(head.sender, from, *request);
   } else if (const auto* ack = std::get_if<Ack>(&message)) {
     path_.acked(ack->number, now);
+    relay_search_.answered(head.sender, ack->number);
     address_checks_.acked(head.sender, ack->number, now);
     swim_.measure_ack(head.sender, *ack, now);
     swim_.receive_ack(head.sender, *ack);
@@ -241,6 +275,8 @@ void Core::remove(const NetworkId& network, const std::string& key) {
 void Core::forget(const NodeId& node, Instant now) {
   swim_.forget(node);
   address_checks_.forget(node);
+  relay_search_.forget(node);
+  beacons_.erase(node);
   settle(now);
   tables_.forget(node);
   pending_.erase(node);
@@ -270,6 +306,7 @@ void Core::tick(Instant now) {
   repeat_syncs(now);
   start_exchanges(now);
   probe_path(now);
+  ask_relays(now);
   if (swim_.left(now) && !left_told_) {
     left_told_ = true;
     effects_.left = true;
@@ -373,6 +410,7 @@ Effects Core::take_effects(Instant now) {
 Instant Core::next_deadline() const {
   Instant next = std::min({swim_.next_deadline(), next_digests_, started_.next()});
   next = std::min({next, path_.next_deadline(), spread_.next_deadline()});
+  next = std::min(next, relay_search_.next_deadline());
   if (swim_.live_count() > 0) next = std::min(next, unsynced_.next());
   for (const auto& [peer, syncing] : syncing_) next = std::min(next, syncing.again);
   // Waiting for a slot ends with what is in flight or reconciled.

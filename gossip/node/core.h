@@ -24,6 +24,7 @@
 #include "gossip/node/address_checks.h"
 #include "gossip/node/counters.h"
 #include "gossip/node/path_probe.h"
+#include "gossip/node/relay_search.h"
 #include "gossip/node/spread.h"
 #include "gossip/swim/swim.h"
 #include "gossip/table/tables.h"
@@ -130,6 +131,11 @@ class Core : private Spread::Audience {
   void ping(const std::vector<NodeId>& nodes) {
     for (const NodeId& node : nodes) swim_.ping(node);
   }
+  // See Relays for these three.
+  void search_relays(std::vector<NodeId> urgent, std::vector<NodeId> routine,
+                     std::vector<NodeId> relays, Instant now);
+  const RelaySearch& relay_search() const { return relay_search_; }
+  void beacon_received(const NodeId& node, WallTime kept_until, Instant now);
   // See Gossip::send_note().
   void send_note(const NodeId& to, Bytes body, bool every_route);
   void leave(Instant now);
@@ -184,10 +190,17 @@ class Core : private Spread::Audience {
     Instant again = Instant::max();
   };
 
+  struct LastBeacon {
+    Instant when;
+    WallTime kept_until;
+  };
+
   // Packets (core.cc).
   void receive_message(const Head& head, const HostPort& from, const Message& message, Instant now);
   void receive_entry(const EntryEvent& event, bool broadcast, Instant now);
   void receive_note(const NodeId& sender, const Note& note);  // notes.cc
+  void report_beacons(const NodeId& asker, const HostPort& from, const PingRequest& request);
+  void ask_relays(Instant now);
   void settle(Instant now);
   void restored();
   void tell(const EntryEvent& event, Spread::News news);
@@ -279,6 +292,8 @@ class Core : private Spread::Audience {
   bool left_told_ = false;
   uint64_t probes_received_ = 0;
   AddressChecks address_checks_;
+  RelaySearch relay_search_{rng_};
+  std::map<NodeId, LastBeacon> beacons_;
   Effects effects_;
   Counters counters_;
 };

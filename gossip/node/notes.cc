@@ -32,7 +32,11 @@ void Core::send_note(const NodeId& to, Bytes body, bool every_route) {
 
 void Core::receive_note(const NodeId& sender, const Note& note) {
   if (note.target == config_.self) {
-    if (swim_.is_live(note.origin)) effects_.notes.push_back(note);
+    if (const std::optional<BeaconNote> beacons = decode_beacon_note(note.body)) {
+      relay_search_.answered(note.origin, beacons->number, beacons->kept_until);
+    } else if (swim_.is_live(note.origin)) {
+      effects_.notes.push_back(note);
+    }
     return;
   }
   // A note is relayed only once, so it cannot loop.
