@@ -1,12 +1,13 @@
 // What this node's gossip hears, for its manager. On the strand.
 #pragma once
 
+#include "gossip/driver/relays.h"
 #include "manager/dispatcher/life_signs.h"
 #include "worker/overlay/worker.h"
 
 namespace shoal::node {
 
-class GossipSigns final : public manager::LifeSigns {
+class GossipSigns : public manager::LifeSigns {
  public:
   // Null when there is none (any more).
   void set_worker(worker::Worker* worker) { worker_ = worker; }
@@ -20,6 +21,17 @@ class GossipSigns final : public manager::LifeSigns {
   void ask(const std::vector<NodeId>& nodes) override {
     if (worker_ != nullptr) worker_->ping(nodes);
   }
+  void inquire(const manager::Inquiry& inquiry) override {
+    if (gossip::Relays* const all = relays()) {
+      all->search(inquiry.urgent, inquiry.routine, inquiry.witnesses);
+    }
+  }
+  std::optional<manager::WitnessReport> witnessed(const NodeId& node) const override {
+    const gossip::Relays* const all = relays();
+    const auto answer = all != nullptr ? all->answer_about(node) : std::nullopt;
+    if (!answer) return std::nullopt;
+    return manager::WitnessReport{answer->asked, answer->kept_until};
+  }
   void check_address(const NodeId& node, const HostPort& address) override {
     if (worker_ != nullptr) worker_->check_address(node, address);
   }
@@ -28,6 +40,10 @@ class GossipSigns final : public manager::LifeSigns {
   }
 
  private:
+  gossip::Relays* relays() const {
+    return worker_ != nullptr ? gossip::relays_of(worker_->membership().running()) : nullptr;
+  }
+
   worker::Worker* worker_ = nullptr;
 };
 

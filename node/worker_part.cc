@@ -8,6 +8,7 @@
 #include "diagnose/observe/host.h"
 #include "gossip/swim/pace.h"
 #include "model/ingress.h"
+#include "node/beacon_options.h"
 #include "node/identity/host_record.h"
 #include "node/identity/tunnel_key.h"
 #include "vxlan/crypt/noise.h"
@@ -293,11 +294,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
 void WorkerPart::start_beacons(const NodeId& self, const crypto::SecretKey& tunnel_secret,
                                const Paths& paths, const Config& config, HostPart& host,
                                const Clock& clock) {
-  worker::dataplane::BeaconExchange::Options options{self, tunnel_secret};
-  if (config.detection_time) {
-    options.timeout =
-        std::max<Duration>(options.timeout, std::chrono::seconds(*config.detection_time));
-  }
+  const std::chrono::seconds detection_time(config.detection_time.value_or(0));
+  auto options = beacon_options(self, tunnel_secret, detection_time, *worker_);
   options.wants_keeping = [this, shutdown = worker::HostShutdown(paths.run_dir)] {
     const auto is_workload = [](const auto& item) { return !item.second.record.is_gate(); };
     // The holder of a floating IP needs the other nodes to keep its ingress endpoint.
@@ -307,9 +305,9 @@ void WorkerPart::start_beacons(const NodeId& self, const crypto::SecretKey& tunn
     return has_workloads && session_->identity_guard().standing().may_gossip &&
            !shutdown.is_under_way();
   };
-  options.on_kept = [this](const auto& change) { worker_->set_kept(change.node, change.until); };
   beacons_ = std::make_unique<worker::dataplane::BeaconExchange>(
-      std::move(options), worker_->catalogue().nodes(), host.process(), strand_, clock);
+      std::move(options), worker_->catalogue().nodes(),
+      worker::dataplane::presence_of(host.process()), strand_, clock);
   beacons_->review(true);
 }
 

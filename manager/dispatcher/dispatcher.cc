@@ -341,6 +341,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   effects.close = std::exchange(closes_, {});
   effects.clones = std::exchange(new_clones_, {});
   effects.ask = liveness_.take_pings(now);
+  effects.inquiry = liveness_.take_inquiry();
   effects.checks = std::exchange(address_checks_, {});
   effects.released = std::exchange(released_, {});
   return effects;

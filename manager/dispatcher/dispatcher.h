@@ -108,13 +108,14 @@ class Dispatcher {
     std::vector<Send> send;
     std::vector<Close> close;
     std::vector<NodeId> ask;  // for a sign of life
+    Inquiry inquiry;
     std::vector<Operation> commands;
     std::vector<RefusedClone> clones;  // to be logged; each comes with a `close`
     std::vector<AddressCheck> checks;  // to be pinged there
     std::vector<EndpointId> released;  // See hold_endpoint().
     bool empty() const {
       return send.empty() && close.empty() && ask.empty() && commands.empty() && checks.empty() &&
-             released.empty();
+             released.empty() && inquiry.empty();
     }
   };
 

@@ -20,7 +20,7 @@ HealthWarning no_session_warning() {
 
 HealthWarning daemon_down_warning(const Node& node) {
   return {kDaemonDownCode, node.status.message + "; the node gets no new tasks",
-          "run `systemctl start shoald` on the node, or drain the node to replace its tasks"};
+          "run `systemctl restart shoald` on the node, or drain the node to replace its tasks"};
 }
 
 std::string codes_of(const std::vector<HealthWarning>& warnings) {

@@ -11,6 +11,7 @@
 #include "base/types/id.h"
 #include "base/types/ip.h"
 #include "base/types/time.h"
+#include "manager/liveness/inquiry.h"
 
 namespace shoal::manager {
 
@@ -19,10 +20,13 @@ class LifeSigns {
   virtual ~LifeSigns() = default;
   // When this node lived last, as far as is known here.
   virtual std::optional<Instant> heard(const NodeId& node) const = 0;
-  // While the node's daemon is down and its data plane sends beacons: the end of its hold time.
+  // Returns the end of the hold time while the node's data plane sends beacons.
   virtual std::optional<WallTime> kept_until(const NodeId& /*node*/) const { return std::nullopt; }
   // Makes those who live be heard, soon.
   virtual void ask(const std::vector<NodeId>& nodes) = 0;
+  // Asks other nodes about silent ones. The second method returns the latest positive answer.
+  virtual void inquire(const Inquiry& inquiry) = 0;
+  virtual std::optional<WitnessReport> witnessed(const NodeId& node) const = 0;
   // Pings a node at an address. The second method returns when the node last answered there.
   virtual void check_address(const NodeId& node, const HostPort& address) = 0;
   virtual std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const = 0;

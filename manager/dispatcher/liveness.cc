@@ -26,6 +26,7 @@ void Dispatcher::collect_evidence(
   for (const auto& [node, registration] : registrations_) {
     if (const auto when = signs->heard(node)) gossiped(node, *when);
     if (const auto until = signs->kept_until(node)) kept(node, *until, now);
+    if (const auto report = signs->witnessed(node)) liveness_.witness_reported(node, *report);
   }
 }
 

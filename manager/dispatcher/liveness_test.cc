@@ -129,6 +129,8 @@ struct FakeLifeSigns final : LifeSigns {
     return heard_at;
   }
   void ask(const std::vector<NodeId>&) override {}
+  void inquire(const Inquiry&) override {}
+  std::optional<WitnessReport> witnessed(const NodeId&) const override { return {}; }
   void check_address(const NodeId&, const HostPort&) override {}
   std::optional<Instant> answered_at(const NodeId&, const HostPort&) const override { return {}; }
 

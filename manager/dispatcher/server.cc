@@ -402,6 +402,7 @@ void DispatcherServer::pump() {
     }
     for (const EndpointId& id : effects.released) finish_held(id, ok_status());
     if (life_signs_ != nullptr && !effects.ask.empty()) life_signs_->ask(effects.ask);
+    if (life_signs_ != nullptr && !effects.inquiry.empty()) life_signs_->inquire(effects.inquiry);
     for (const AddressCheck& check : effects.checks) {
       life_signs_->check_address(check.node, check.address);
     }

@@ -40,6 +40,8 @@ void Liveness::clear() {
   deadlines_.clear();
   sessions_ = 0;
   to_ping_.clear();
+  last_round_ = kNever;
+  inquiry_ = {};
 }
 
 // The nodes need time to learn of a new period, as they do to find a new leader.
@@ -110,6 +112,11 @@ void Liveness::beacon_received(const NodeId& node, WallTime kept_until, Instant 
   record->kept_until = kept_until;
 }
 
+void Liveness::witness_reported(const NodeId& node, const WitnessReport& report) {
+  Record* record = find(node);
+  if (record != nullptr && report.when > record->witness.when) record->witness = report;
+}
+
 bool Liveness::health_reported(const NodeId& node, const std::vector<HealthWarning>& warnings) {
   Record* record = find(node);
   if (record == nullptr) return false;
@@ -139,6 +146,7 @@ void Liveness::run_round(Instant now, Effects& effects) {
   next_round_ = now + period();
   next_ping_ = now;
   to_ping_.clear();
+  inquiry_ = {};
   for (auto& [node, record] : nodes_) {
     to_ping_.push_back(node);
     if (overslept) forgive_silence(node, record);
@@ -147,7 +155,21 @@ void Liveness::run_round(Instant now, Effects& effects) {
     } else if (record.down && update_cut_off(node, record, now)) {
       effects.changed.push_back(node);
     }
+    add_to_inquiry(node, record, now);
   }
+  last_round_ = now;
+}
+
+void Liveness::add_to_inquiry(const NodeId& node, const Record& record, Instant now) {
+  if (node == self_ || last_round_ == kNever) return;
+  if (record.last_gossip >= last_round_) return inquiry_.witnesses.push_back(node);
+  if (record.last_beacon >= now) return;
+  // A session that outlasts all gossip shows that only the node's gossip port is blocked.
+  const Instant last_heard = std::max(record.last_gossip, record.witness.when);
+  const bool gossip_blocked =
+      record.has_session && record.last_message > last_heard + period() * kMissedHeartbeats;
+  const bool given_up = record.down && !record.cut_off;
+  (gossip_blocked || given_up ? inquiry_.routine : inquiry_.urgent).push_back(node);
 }
 
 // A leader that did not run did not listen either, so the node's answers may still be unread.
@@ -186,17 +208,24 @@ bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) c
   // One round without beacons is tolerated. The tasks of a host that dies now therefore move no
   // later than those of any other.
   const bool beacons = record.last_beacon > now - period() * 3 / 2;
+  // A report is one round old when it is collected, and one round without a report is tolerated.
+  const bool witnessed = record.witness.when > now - period() * 5 / 2;
   std::string message = record.cut_off_message;
   if (gossips) {
     record.cut_off_until = record.last_gossip + period() * kMissedHeartbeats;
     message = kCutOffMessage;
   } else if (beacons) {
     record.cut_off_until = now;
+  } else if (witnessed) {
+    record.cut_off_until = record.last_gossip + period() * kMissedHeartbeats;
+    const std::optional<WallTime>& kept_until = record.witness.kept_until;
+    message = kept_until ? daemon_down_message(*kept_until) : kCutOffMessage;
   }
   if (beacons && (!gossips || record.last_beacon > record.last_gossip)) {
     message = daemon_down_message(record.kept_until);
   }
-  const bool cut_off = gossips || beacons || (record.cut_off && now < record.cut_off_until);
+  const bool heard = gossips || beacons || witnessed;
+  const bool cut_off = heard || (record.cut_off && now < record.cut_off_until);
   if (record.cut_off == cut_off && record.cut_off_message == message) return false;
   record.cut_off = cut_off;
   record.cut_off_message = std::move(message);

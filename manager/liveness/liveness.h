@@ -9,7 +9,8 @@
 // Gossip proves that a host is alive, but not that its stream works. A stream that was sent a task,
 // or that has been quiet for long, must therefore answer too. A down node that still gossips, or
 // whose data plane sends beacons, is marked as cut off (model/node_conditions.h), and keeps its
-// running tasks.
+// running tasks. The same holds if only another node hears it: each round asks the nodes that
+// answered the previous ping about those that did not. Nothing ever waits for their answers.
 //
 // A new leader writes nothing. It reports the ready nodes as unknown, and gives them a longer
 // deadline, because they have to find it first.
@@ -22,9 +23,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/types/health_warning.h"
+#include "manager/liveness/inquiry.h"
 #include "manager/store/store.h"
 
 namespace shoal::manager {
@@ -70,6 +73,7 @@ class Liveness {
   void gossip_received(const NodeId& node, Instant when);
   // The node's data plane is sending beacons, and holds its tables until `kept_until`.
   void beacon_received(const NodeId& node, WallTime kept_until, Instant now);
+  void witness_reported(const NodeId& node, const WitnessReport& report);
   // Replaces the node's warnings. Returns true if its status may have changed.
   bool health_reported(const NodeId& node, const std::vector<HealthWarning>& warnings);
 
@@ -77,6 +81,7 @@ class Liveness {
   // Adds a node to the next batch of gossip pings.
   void ping(const NodeId& node) { to_ping_.push_back(node); }
   std::vector<NodeId> take_pings(Instant now);
+  Inquiry take_inquiry() { return std::exchange(inquiry_, {}); }
   // Returns when tick() next judges the evidence.
   Instant next_check() const;
   Instant next_deadline() const;
@@ -104,6 +109,7 @@ class Liveness {
     Instant last_gossip = kNever;
     Instant last_beacon = kNever;
     WallTime kept_until;
+    WitnessReport witness{kNever};
     // The status message while the node is ready. It is absent until the node reports its health.
     std::optional<std::string> condition;
 
@@ -123,6 +129,7 @@ class Liveness {
   void run_round(Instant now, Effects& effects);
   void forgive_silence(const NodeId& node, Record& record);
   void check_stream(const NodeId& node, Record& record, Instant now, Effects& effects);
+  void add_to_inquiry(const NodeId& node, const Record& record, Instant now);
   void mark_down(const NodeId& node, Record& record, Instant now, Effects& effects);
   bool update_cut_off(const NodeId& node, Record& record, Instant now) const;
 
@@ -135,6 +142,8 @@ class Liveness {
   Instant next_round_;       // Rounds run only while there is a session.
   std::vector<NodeId> to_ping_;
   Instant next_ping_;
+  Instant last_round_ = kNever;
+  Inquiry inquiry_;
 };
 
 }  // namespace shoal::manager

@@ -136,6 +136,77 @@ TEST_F(LivenessCoreTest, WitnessesKeepANodeWithoutASessionCutOff) {
   EXPECT_EQ(status(), kDead);
 }
 
+// Node b answers every ping, and answers the inquiries about a while `b_hears_a_` is set.
+class LivenessWitnessTest : public LivenessCoreTest {
+ protected:
+  int until_change(const std::function<void()>& evidence = [] {}) {
+    return seconds_until_change([&] {
+      core.gossip_received(b_, now);
+      if (const Inquiry inquiry = core.take_inquiry(); !inquiry.empty()) {
+        inquiries_.push_back(inquiry);
+        if (b_hears_a_) core.witness_reported(a_, {now, kept_until_});
+      }
+      evidence();
+    });
+  }
+
+  bool b_hears_a_ = true;
+  std::optional<WallTime> kept_until_;
+  std::vector<Inquiry> inquiries_;
+};
+
+TEST_F(LivenessWitnessTest, AWitnessKeepsANodeUntilThreePeriodsAfterItsLastReport) {
+  EXPECT_EQ(until_change(), 15);
+  EXPECT_EQ(status(), kCutOff);
+  EXPECT_EQ(until_change(), -1);
+  EXPECT_THAT(inquiries_.back().urgent, ElementsAre(a_));
+  EXPECT_THAT(inquiries_.back().witnesses, ElementsAre(b_));
+  core.witness_reported(a_, {now});
+  b_hears_a_ = false;
+  EXPECT_EQ(until_change(), 15);
+  EXPECT_EQ(status(), kDead);
+}
+
+TEST_F(LivenessWitnessTest, ADeadHostIsGivenUpAsQuicklyAsWithoutWitnesses) {
+  core.gossip_received(a_, now);
+  b_hears_a_ = false;
+  EXPECT_EQ(until_change(), 15);
+  EXPECT_EQ(status(), kDead);
+  EXPECT_THAT(inquiries_.front().urgent, ElementsAre(a_));
+  EXPECT_EQ(until_change(), -1);
+  EXPECT_THAT(inquiries_.back().routine, ElementsAre(a_));
+  b_hears_a_ = true;
+  EXPECT_EQ(until_change(), 5);
+  EXPECT_EQ(status(), kCutOff);
+}
+
+TEST_F(LivenessWitnessTest, AWitnessMayHearOnlyTheDataPlane) {
+  kept_until_ = kKeptUntil;
+  EXPECT_EQ(until_change(), 15);
+  EXPECT_EQ(status().message, daemon_down_message(kKeptUntil));
+}
+
+TEST_F(LivenessWitnessTest, ANewLeaderAsksTheWitnessesInTime) {
+  ASSERT_EQ(until_change(), 15);
+  elect();
+  open(b_);
+  EXPECT_EQ(until_change(), -1);
+}
+
+TEST_F(LivenessWitnessTest, NobodyIsAskedAboutANodeThatTheLeaderHears) {
+  core.session_closed(a_);
+  until_change(gossip_);
+  until_change([this] { core.beacon_received(a_, kKeptUntil, now + seconds(1)); });
+  until_change([this] { core.beacon_received(a_, kKeptUntil, now + seconds(1)); });
+  EXPECT_THAT(inquiries_, IsEmpty());
+}
+
+TEST_F(LivenessWitnessTest, ABlockedGossipPortCausesOnlyRoutineInquiries) {
+  b_hears_a_ = false;
+  EXPECT_EQ(until_change([this] { core.message_received(a_, now); }), -1);
+  EXPECT_THAT(inquiries_.back().routine, ElementsAre(a_));
+}
+
 TEST_F(LivenessCoreTest, ANewLeaderWaitsSixPeriods) {
   elect();
   open(b_);

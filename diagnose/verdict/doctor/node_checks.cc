@@ -49,19 +49,19 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
                           removal,
       .evidence = {reaction_of(survey, index), "It does not answer gossip"},
       .nodes = {node.name}};
-  // Only the leader knows that the node's data plane sends beacons.
-  if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
-    text.summary = "On " + node.name + ", " + node.stored.status().message();
-    text.remedy = "Run `systemctl start shoald` on " + node.name +
-                  ". To replace its tasks now, run `shoal node drain " + node.reference +
-                  "` on a manager";
-    text.evidence.back() = "Its data plane process still sends beacons";
-    return diagnose::error_finding("daemon-down", as_sentences(std::move(text)));
-  }
-  if (left) text.evidence = {"It announced by gossip that it leaves"};
   const Flow* connection = survey.find(survey.self, index, agent::GOSSIP_TCP);
   if (!left && connection != nullptr && connection->passed)
     text.evidence.back() += ", so shoald may hang";
+  // Only the leader knows that the node's data plane sends beacons.
+  if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
+    text.summary = "On " + node.name + ", " + node.stored.status().message();
+    text.remedy = "Run `systemctl restart shoald` on " + node.name +
+                  ". To replace its tasks now, run `shoal node drain " + node.reference +
+                  "` on a manager";
+    text.evidence.emplace_back("Its data plane process still sends beacons");
+    return diagnose::error_finding("daemon-down", as_sentences(std::move(text)));
+  }
+  if (left) text.evidence = {"It announced by gossip that it leaves"};
   if (node.access == SurveyNode::Access::kSilent) {
     text.evidence.push_back("A call through the leader failed: " + node.error);
   }

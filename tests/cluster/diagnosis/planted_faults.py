@@ -310,7 +310,7 @@ class PlantedFaults:
         yield Fault("a full conntrack table", (self.full_conntrack_table("h3"),),
                     (doctor("conntrack-table-full", "h3"),))
         yield Fault("a daemon that hangs", (self.hanging("h3"),),
-                    (doctor("node-down", "h3", "may hang"),), CUT_OFF)
+                    (doctor("daemon-down", "h3", "may hang"),), CUT_OFF)
         yield Fault("a killed daemon", (self.killed("h3"),), (doctor("node-down", "h3"),), CUT_OFF)
         yield Fault("a duplicate host address", (self.paths.duplicate_address("h3"),),
                     (doctor("address-conflict", "h3", host="h3"),

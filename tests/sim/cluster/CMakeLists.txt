@@ -1,7 +1,7 @@
 shoal_library(cluster_sim_fakes SHELL FOLDERS engine fakes
   DEPS gossip_sim_world manager_server worker_runtime)
 shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.cc
-  DEPS cluster_sim_fakes)
+  DEPS cluster_sim_fakes worker_dataplane_process)
 
 # Every mangled name in link_hooks.cc is redirected to that file.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS link_hooks.cc)
@@ -55,6 +55,9 @@ foreach(patch IN LISTS patches)
   # The test passes only if the simulator reports the violation that the patch names.
   file(STRINGS ${patch} expected REGEX "^Violation: " LIMIT_COUNT 1)
   string(REPLACE "Violation: " "" expected "${expected}")
-  add_test(NAME ${program} COMMAND ${program} --seeds 30)
+  # A patch may name a scenario that shows the bug. Otherwise the random runs have to.
+  file(STRINGS ${patch} scenario REGEX "^Scenario: " LIMIT_COUNT 1)
+  string(REPLACE "Scenario: " "--scenario;" scenario "${scenario}")
+  add_test(NAME ${program} COMMAND ${program} ${scenario} --seeds 30)
   set_tests_properties(${program} PROPERTIES LABELS mutants PASS_REGULAR_EXPRESSION "${expected}")
 endforeach()

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "tests/sim/cluster/worker_daemon.h"
+#include "vxlan/crypt/noise.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -19,7 +20,8 @@ manager::Node describe_host(HostIndex host, bool is_manager, Rng& rng) {
   node.description.state_version = manager::state_version();
   node.description.features = {"netns", "bridge",   "veth",
                                "vxlan", "nftables", manager::kTunnelFeature};
-  node.description.tunnel_key = (node.id.str() + node.id.str()).substr(0, manager::kTunnelKeySize);
+  node.description.tunnel_key =
+      as_text(vxlan::KeyPair::from_secret(tunnel_secret_of(node.id)).public_key);
   node.addresses.gossip = HostPort{address_of(host), kGossipPort};
   node.addresses.data_path = address_of(host);
   if (is_manager) node.addresses.control = HostPort{address_of(host), kClusterPort};
@@ -42,7 +44,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape)
     : world_(world), network_(world, shape.hosts) {
   const auto cluster = random_id<ClusterId>(world.rng());
   for (HostIndex host = 0; host < shape.hosts; ++host) {
-    Machine& machine = hosts_.emplace_back(world).machine;
+    Machine& machine = hosts_.emplace_back(network_, host).machine;
     machine.index = host;
     machine.cluster = cluster;
     machine.node = describe_host(host, host < shape.managers, world.rng());
@@ -68,7 +70,7 @@ void Cluster::start_daemon(HostIndex host) {
   network_.host(host).powered = true;
   network_.host(host).process = own.process;
   own.process->post([this, &own] {
-    own.worker = start_worker_daemon(own.machine, network_, *own.process);
+    own.worker = start_worker_daemon(own.machine, network_, *own.process, own.data_plane);
     own.machine.daemon_ran_since_boot = true;
     if (!own.machine.is_manager()) return;
     own.manager = std::make_unique<ManagerDaemon>(own.machine, network_, *own.process, *own.worker,
@@ -88,6 +90,7 @@ void Cluster::end_daemon(HostIndex host, bool power_failure) {
 
 void Cluster::power_off(HostIndex host) {
   end_daemon(host, true);
+  kill_data_plane(host);
   network_.host(host).powered = false;
   Machine& off = machine(host);
   ++off.boots;

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/cluster/data_plane.h"
 #include "tests/sim/cluster/manager_daemon.h"
 
 namespace shoal::cluster_sim {
@@ -36,8 +37,9 @@ class Cluster {
 
   // Powers the host on if it is off. Does nothing if its daemon runs.
   void start_daemon(HostIndex host);
-  // The host's containers and kernel tables stay.
+  // The host's containers, kernel tables and data plane process stay.
   void kill_daemon(HostIndex host) { end_daemon(host, false); }
+  void kill_data_plane(HostIndex host) { hosts_.at(host).data_plane.kill(); }
   void power_off(HostIndex host);
   // Ends every fault, and starts every daemon.
   void repair();
@@ -53,9 +55,11 @@ class Cluster {
 
  private:
   struct Host {
-    explicit Host(World& world) : machine(world) {}
+    Host(Network& network, HostIndex index)
+        : machine(network.world()), data_plane(network, index) {}
 
     Machine machine;
+    DataPlane data_plane;
     std::shared_ptr<Process> process;
     std::unique_ptr<manager::LifeSigns> worker;
     std::unique_ptr<ManagerDaemon> manager;

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/beacon_options.h"
+#include "node/life_signs.h"
 #include "tests/sim/cluster/fakes/gossip_transport.h"
 #include "tests/sim/cluster/fakes/manager_channel.h"
 #include "worker/overlay/worker.h"
@@ -18,11 +20,11 @@ namespace {
 constexpr size_t kLinkMtu = 1500;
 constexpr char kMesh[] = "routing-mesh";
 
-class WorkerDaemon final : public manager::LifeSigns,
+class WorkerDaemon final : public node::GossipSigns,
                            private worker::SessionObserver,
                            private worker::IngressPorts {
  public:
-  WorkerDaemon(Machine& machine, Network& network, Process& process)
+  WorkerDaemon(Machine& machine, Network& network, Process& process, DataPlane& data_plane)
       : machine_(machine),
         network_(network),
         process_(process),
@@ -34,7 +36,13 @@ class WorkerDaemon final : public manager::LifeSigns,
         worker_({machine.node.id, address_of(machine.index)},
                 {session_, kernel_, sandboxes_, kernel_, kernel_, disk_, world_, world_.rng(),
                  poster(), timers(), std::bind_front(&WorkerDaemon::start_gossip, this),
-                 [this] { review_soon(); }}),
+                 [this] {
+                   review_soon();
+                   beacons_.review(false);
+                 },
+                 nullptr, [this](ByteView datagram) { beacons_.receive(datagram); }}),
+        beacons_(beacon_options(), worker_.catalogue().nodes(),
+                 std::bind_front(&DataPlane::connect, &data_plane), process.strand(), world_),
         tasks_({machine.node.id, process.name(), "linux", "x86_64"},
                make_fake_runtime(machine.containerd, process, sandboxes_), worker_.catalogue(),
                process.strand(), world_,
@@ -42,9 +50,14 @@ class WorkerDaemon final : public manager::LifeSigns,
         ingress_(machine.node.id, *this, world_, process.make_timer(), [this](uint64_t round) {
           worker_.assignments().acknowledge_through(worker::RoundKind::kServices, kMesh, round);
         }) {
+    set_worker(&worker_);
     const WorkerFiles& files = machine.worker_files;
     worker_.membership().allow(session_.identity_guard().standing().may_gossip);
     worker_.start(files.records, files.cluster, files.cache);
+    beacons_.review(true);
+    worker_.assignments().subscribe(
+        worker::AssignmentStage::kBeacons, "beacons",
+        [this](const worker::AssignmentChange& change) { beacons_.review(change.nodes); });
     worker_.assignments().subscribe(
         worker::AssignmentStage::kTasks, "tasks",
         [this](const worker::AssignmentChange& change) { tasks_.on_assignments(change.update); });
@@ -61,16 +74,6 @@ class WorkerDaemon final : public manager::LifeSigns,
   }
   WorkerDaemon(const WorkerDaemon&) = delete;
   WorkerDaemon& operator=(const WorkerDaemon&) = delete;
-
-  // LifeSigns
-  std::optional<Instant> heard(const NodeId& node) const override { return worker_.heard(node); }
-  void ask(const std::vector<NodeId>& nodes) override { worker_.ping(nodes); }
-  void check_address(const NodeId& node, const HostPort& address) override {
-    worker_.check_address(node, address);
-  }
-  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const override {
-    return worker_.answered_at(node, address);
-  }
 
  private:
   std::function<void(Job)> poster() {
@@ -95,6 +98,15 @@ class WorkerDaemon final : public manager::LifeSigns,
       return address;
     };
     return config;
+  }
+
+  worker::dataplane::BeaconExchange::Options beacon_options() {
+    const NodeId& self = machine_.node.id;
+    auto options = node::beacon_options(self, tunnel_secret_of(self), {}, worker_);
+    options.wants_keeping = [this] {
+      return !worker_.catalogue().tasks().empty() && worker_.membership().allowed();
+    };
+    return options;
   }
 
   Result<std::unique_ptr<gossip::Gossip>> start_gossip(gossip::KeyRing keys, uint64_t epoch,
@@ -178,6 +190,7 @@ class WorkerDaemon final : public manager::LifeSigns,
   worker::Sandboxes sandboxes_;
   worker::SessionClient session_;
   worker::Worker worker_;
+  worker::dataplane::BeaconExchange beacons_;
   worker::TaskRunner tasks_;
   worker::Ingress ingress_;
 };
@@ -185,8 +198,8 @@ class WorkerDaemon final : public manager::LifeSigns,
 }  // namespace
 
 std::unique_ptr<manager::LifeSigns> start_worker_daemon(Machine& machine, Network& network,
-                                                        Process& process) {
-  return std::make_unique<WorkerDaemon>(machine, network, process);
+                                                        Process& process, DataPlane& data_plane) {
+  return std::make_unique<WorkerDaemon>(machine, network, process, data_plane);
 }
 
 }  // namespace shoal::cluster_sim

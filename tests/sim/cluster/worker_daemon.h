@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "manager/dispatcher/life_signs.h"
+#include "tests/sim/cluster/data_plane.h"
 #include "tests/sim/cluster/fakes/network.h"
 #include "tests/sim/cluster/machine.h"
 
@@ -12,6 +13,6 @@ namespace shoal::cluster_sim {
 
 // Its gossip is also the evidence that the host's manager has of the other nodes.
 std::unique_ptr<manager::LifeSigns> start_worker_daemon(Machine& machine, Network& network,
-                                                        Process& process);
+                                                        Process& process, DataPlane& data_plane);
 
 }  // namespace shoal::cluster_sim

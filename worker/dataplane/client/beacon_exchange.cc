@@ -18,19 +18,41 @@ std::optional<HostPort> beacon_address(const manager::Node& from, const manager:
   return address;
 }
 
+class SupervisedPresence final : public PresenceLink {
+ public:
+  explicit SupervisedPresence(std::unique_ptr<PartClient> part) : part_(std::move(part)) {}
+
+  Sync sync() override { return part_->sync(); }
+  // If the process is lost, the next review() sends the targets again.
+  void post(const PresenceRequest& request) override {
+    part_->post({encode(request)}, [](const Result<Payload>&) {});
+  }
+
+ private:
+  std::unique_ptr<PartClient> part_;
+};
+
 }  // namespace
 
+ConnectPresence presence_of(Supervisor& supervisor) {
+  return [&supervisor](std::function<void()> on_lost) {
+    return std::make_unique<SupervisedPresence>(
+        supervisor.connect(PartId::kPresence, {std::move(on_lost)}));
+  };
+}
+
 BeaconExchange::BeaconExchange(Options options, const std::map<NodeId, manager::Node>& nodes,
-                               Supervisor& supervisor, Strand& strand, const Clock& clock)
+                               const ConnectPresence& connect, Strand& strand, const Clock& clock)
     : options_(std::move(options)),
       nodes_(nodes),
       clock_(clock),
       kept_(options_.timeout),
-      timer_(strand.make_timer()) {
+      timer_(strand.make_timer()),
+      pulse_timer_(strand.make_timer()) {
   const auto on_lost = [&strand, work = lifetime_.guard([this] { review(false); })] {
     strand.post(work);
   };
-  part_ = supervisor.connect(PartId::kPresence, {on_lost});
+  part_ = connect(on_lost);
 }
 
 BeaconExchange::~BeaconExchange() = default;
@@ -58,12 +80,17 @@ std::vector<BeaconTarget> BeaconExchange::targets() {
   std::vector<BeaconTarget> out;
   const auto self = nodes_.find(options_.self);
   if (!wanted_ || self == nodes_.end()) return out;
-  for (const auto& [id, node] : nodes_) {
+  // The witnesses are the next nodes by ID, so that each node is a witness for equally many.
+  auto next = self;
+  while (true) {
+    if (++next == nodes_.end()) next = nodes_.begin();
+    if (next == self) return out;
+    const manager::Node& node = next->second;
     const std::optional<HostPort> address = beacon_address(self->second, node);
     const PairKeys* const keys = keys_of(node);
-    if (address && keys != nullptr) out.push_back({*address, keys->send});
+    const bool early = out.size() < kEarlyWitnesses || node.spec.role == manager::Role::kManager;
+    if (address && keys != nullptr) out.push_back({*address, keys->send, early});
   }
-  return out;
 }
 
 void BeaconExchange::review(bool nodes_changed) {
@@ -74,8 +101,17 @@ void BeaconExchange::review(bool nodes_changed) {
   std::vector<BeaconTarget> now = targets();
   if (sync != Sync::kAdopted && now == sent_) return;
   sent_ = std::move(now);
-  // If the process is lost, this is sent again.
-  part_->post({encode(SetBeacons{options_.self, sent_})}, [](const Result<Payload>&) {});
+  part_->post(SetBeacons{options_.self, sent_});
+  pulse_later();
+}
+
+// A pulse without targets would keep an idle process alive.
+void BeaconExchange::pulse_later() {
+  if (sent_.empty()) return pulse_timer_->cancel();
+  pulse_timer_->wake_at(clock_.now() + kPulseInterval, [this] {
+    part_->post(Pulse());
+    pulse_later();
+  });
 }
 
 void BeaconExchange::receive(ByteView datagram) {
@@ -84,14 +120,17 @@ void BeaconExchange::receive(ByteView datagram) {
   const auto sender = nodes_.find(beacon->sender);
   const PairKeys* const keys = sender == nodes_.end() ? nullptr : keys_of(sender->second);
   if (keys == nullptr || !is_authentic_beacon(datagram, keys->receive)) return;
-  kept_.receive(*beacon, clock_.now(), clock_.wall());
+  if (const auto until = kept_.receive(*beacon, clock_.now(), clock_.wall())) {
+    options_.on_beacon(beacon->sender, *until);
+  }
   report_changes();
 }
 
 void BeaconExchange::report_changes() {
   for (const KeptNodes::Change& change : kept_.take_changes()) {
     if (change.until) {
-      log::info("worker", "keeping the workloads of a node whose daemon is down node={} until={}",
+      log::info("worker",
+                "keeping the workloads of a node whose daemon is down or stalled node={} until={}",
                 change.node.str(), to_rfc3339(*change.until));
     } else {
       log::info("worker", "the beacons of a node have ended node={}", change.node.str());
@@ -100,12 +139,12 @@ void BeaconExchange::report_changes() {
   }
   if (ticking_ || kept_.empty()) return;
   ticking_ = true;
-  // The tick judges as of its due time. If this daemon stalls, it thus reads the waiting beacons
-  // before it misses them.
   const Instant due = clock_.now() + kBeaconInterval;
   timer_->wake_at(due, [this, due] {
     ticking_ = false;
-    kept_.tick(due);
+    const Instant now = clock_.now();
+    kept_.resume(now - due, now);
+    kept_.tick(now);
     report_changes();
   });
 }
@@ -113,7 +152,7 @@ void BeaconExchange::report_changes() {
 void stop_beacons(Supervisor& supervisor) {
   const std::unique_ptr<PartClient> part = supervisor.connect(PartId::kPresence, {});
   // A process that does not answer is replaced, which ends the beacons too.
-  if (part->sync() != Sync::kFresh) (void)part->call({encode(SetBeacons())});
+  if (part->sync() != Sync::kFresh) (void)part->call({encode(PresenceRequest(SetBeacons()))});
 }
 
 }  // namespace shoal::worker::dataplane

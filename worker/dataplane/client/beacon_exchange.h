@@ -1,5 +1,6 @@
 // BeaconExchange: shoald's part in the beacons (wire/beacon.h). It tells the data plane process
-// where to send them once this daemon is gone, and it verifies the beacons of other nodes.
+// where to send them once this daemon is gone or stalled, it sends the pulses that show that the
+// strand runs, and it verifies the beacons of other nodes.
 //
 // The key of each pair of nodes is derived from their tunnel keys, which every node has. A removed
 // node therefore loses its keys, and the process learns no key that it could use for anything else.
@@ -22,8 +23,22 @@
 
 namespace shoal::worker::dataplane {
 
+// The connection to the presence part. See PartClient.
+class PresenceLink {
+ public:
+  virtual ~PresenceLink() = default;
+  virtual Sync sync() = 0;
+  virtual void post(const PresenceRequest& request) = 0;
+};
+// Any thread may call `on_lost`. See Supervisor::Callbacks.
+using ConnectPresence = std::function<std::unique_ptr<PresenceLink>(std::function<void()> on_lost)>;
+ConnectPresence presence_of(Supervisor& supervisor);
+
 class BeaconExchange {
  public:
+  // The early targets are the managers, and this many nodes that can be witnesses for them.
+  static constexpr size_t kEarlyWitnesses = 8;
+
   struct Options {
     NodeId self;
     crypto::SecretKey tunnel_secret;
@@ -31,11 +46,13 @@ class BeaconExchange {
     // Whether the other nodes should keep this one if its daemon ended now.
     std::function<bool()> wants_keeping;
     std::function<void(const KeptNodes::Change&)> on_kept;
+    // It is called for each authentic beacon, with the end of the hold time.
+    std::function<void(const NodeId&, WallTime)> on_beacon;
   };
 
   // `nodes` are the members of the cluster, and outlive this object.
   BeaconExchange(Options options, const std::map<NodeId, manager::Node>& nodes,
-                 Supervisor& supervisor, Strand& strand, const Clock& clock);
+                 const ConnectPresence& connect, Strand& strand, const Clock& clock);
   // The process starts to send beacons.
   ~BeaconExchange();
   BeaconExchange(const BeaconExchange&) = delete;
@@ -56,18 +73,20 @@ class BeaconExchange {
   // Returns null if the node has no usable tunnel key.
   const PairKeys* keys_of(const manager::Node& node);
   std::vector<BeaconTarget> targets();
+  void pulse_later();
   void report_changes();
 
   Options options_;
   const std::map<NodeId, manager::Node>& nodes_;
   const Clock& clock_;
   Lifetime lifetime_;
-  std::unique_ptr<PartClient> part_;
+  std::unique_ptr<PresenceLink> part_;
   std::map<NodeId, PairKeys> keys_;
   bool wanted_ = false;
   std::vector<BeaconTarget> sent_;  // The process has these.
   KeptNodes kept_;
   std::unique_ptr<Timer> timer_;
+  std::unique_ptr<Timer> pulse_timer_;
   bool ticking_ = false;
 };
 

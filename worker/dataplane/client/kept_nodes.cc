@@ -10,18 +10,25 @@ constexpr Duration kUntilTolerance = std::chrono::seconds(10);
 
 }  // namespace
 
-void KeptNodes::receive(const Beacon& beacon, Instant now, WallTime wall) {
+std::optional<WallTime> KeptNodes::receive(const Beacon& beacon, Instant now, WallTime wall) {
   uint64_t& last = stamps_[beacon.sender];
-  if (beacon.stamp <= last) return;
+  if (beacon.stamp <= last) return std::nullopt;
   last = beacon.stamp;
   const WallTime until = wall + beacon.left;
   const auto [at, added] = kept_.try_emplace(beacon.sender);
   Kept& kept = at->second;
   // Beacons end with the hold time, which `left` gives in whole seconds.
   kept.deadline = now + std::min<Duration>(timeout_, beacon.left + std::chrono::seconds(1));
-  if (!added && std::chrono::abs(until - kept.until) <= kUntilTolerance) return;
+  if (!added && std::chrono::abs(until - kept.until) <= kUntilTolerance) return kept.until;
   kept.until = until;
   changes_.push_back({beacon.sender, until});
+  return until;
+}
+
+void KeptNodes::resume(Duration lateness, Instant now) {
+  for (auto& [node, kept] : kept_) {
+    kept.deadline = std::min(kept.deadline + lateness, now + timeout_);
+  }
 }
 
 void KeptNodes::tick(Instant now) {

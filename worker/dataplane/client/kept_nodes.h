@@ -1,5 +1,6 @@
-// KeptNodes decides from authentic beacons which nodes are kept: their daemons are down, but their
-// data planes still work. A node is kept from its first beacon until the beacons stop.
+// KeptNodes decides from authentic beacons which nodes are kept: their daemons are down or
+// stalled, but their data planes still work. A node is kept from its first beacon until the beacons
+// stop.
 //
 // Pure.
 #pragma once
@@ -27,7 +28,10 @@ class KeptNodes {
 
   explicit KeptNodes(Duration timeout) : timeout_(timeout) {}
 
-  void receive(const Beacon& beacon, Instant now, WallTime wall);
+  // Returns the end of the sender's hold time, or nothing if the beacon is a replay.
+  std::optional<WallTime> receive(const Beacon& beacon, Instant now, WallTime wall);
+  // This daemon did not run for that long, so it may have missed beacons.
+  void resume(Duration lateness, Instant now);
   void tick(Instant now);
   std::vector<Change> take_changes() { return std::exchange(changes_, {}); }
   bool empty() const { return kept_.empty(); }

@@ -1,6 +1,5 @@
-// PresencePart sends beacons (wire/beacon.h) to the other nodes while shoald is down. They start
-// when shoald releases the part, and end soon after the next daemon's first request, or with the
-// hold time.
+// PresencePart sends beacons (wire/beacon.h) to the other nodes while shoald is down or stalled.
+// It gives BeaconSender a thread, a timer and sockets.
 #pragma once
 
 #include <array>
@@ -8,8 +7,8 @@
 
 #include "base/runtime/strand.h"
 #include "base/runtime/system_ports.h"
+#include "worker/dataplane/process/beacon_sender.h"
 #include "worker/dataplane/process/part.h"
-#include "worker/dataplane/wire/beacon.h"
 
 namespace shoal::worker::dataplane {
 
@@ -27,20 +26,14 @@ class PresencePart final : public Part {
   void expire() override;
 
  private:
-  void set(SetBeacons beacons);
   void send_beacons();
 
   Strand strand_;
   SystemClock clock_;
   SystemRng rng_;
   // These belong to the strand.
-  SetBeacons beacons_;
-  Instant until_;                    // The beacons end then.
-  Instant latest_until_;             // from renew()
+  BeaconSender sender_{rng_};
   std::array<UniqueFd, 2> sockets_;  // for IPv4 and IPv6
-  bool released_ = false;            // No daemon has sent a request since the last one ended.
-  Instant overlap_until_;
-  uint64_t stamp_ = 0;
   std::unique_ptr<Timer> timer_;
 };
 

@@ -1,5 +1,5 @@
-// A beacon tells a node that the sender's daemon is down, but that its data plane still works
-// (docs/protocol/dataplane.md#beacons). It is one datagram to the node's gossip port:
+// A beacon tells a node that the sender's daemon is down or stalled, but that its data plane still
+// works (docs/protocol/dataplane.md#beacons). It is one datagram to the node's gossip port:
 //
 //   | port probe marker 8 | "beac" | sender's node ID 25 | stamp 8 | seconds left 4 | tag 16 |
 //
@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <optional>
+#include <variant>
 #include <vector>
 
 #include "base/codec/bytes.h"
@@ -20,6 +21,7 @@
 namespace shoal::worker::dataplane {
 
 inline constexpr Duration kBeaconInterval = std::chrono::milliseconds(500);
+inline constexpr Duration kPulseInterval = std::chrono::seconds(1);
 
 struct Beacon {
   NodeId sender;
@@ -35,16 +37,20 @@ Bytes encode_beacon(const Beacon& beacon, const crypto::Key& key);
 std::optional<Beacon> parse_beacon(ByteView datagram);
 bool is_authentic_beacon(ByteView datagram, const crypto::Key& key);
 
-// shoald's only request to the presence part. Without targets, the part sends nothing.
 struct BeaconTarget {
   HostPort address;
   crypto::Key key{};
+  bool early = false;  // The target gets beacons from the start of a stall.
 
   friend bool operator==(const BeaconTarget&, const BeaconTarget&) = default;
 };
+// Without targets, the presence part sends nothing.
 struct SetBeacons {
   NodeId self;
   std::vector<BeaconTarget> targets;
 };
+// shoald's strand sends a pulse every kPulseInterval while the presence part has targets.
+struct Pulse {};
+using PresenceRequest = std::variant<SetBeacons, Pulse>;
 
 }  // namespace shoal::worker::dataplane

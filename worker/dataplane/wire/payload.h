@@ -11,7 +11,7 @@
 namespace shoal::worker::dataplane {
 
 // Raise this whenever a message of any part changes after a release.
-inline constexpr uint32_t kProtocolVersion = 1;
+inline constexpr uint32_t kProtocolVersion = 2;
 
 // To add a part, name it here and construct it in process/main.cc.
 enum class PartId : uint8_t { kTunnel, kResolver, kPresence, kFloatingIp };

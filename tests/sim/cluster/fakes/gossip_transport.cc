@@ -60,19 +60,23 @@ std::span<const gossip::Transport::Received> FakeGossipTransport::receive() {
 }
 
 void FakeGossipTransport::add(const HostPort& to, size_t size) {
-  Process::charge(Work::kPacket);
-  Process::charge(Work::kByte, size);
   ++sent_.packets;
   sent_.bytes += size;
-  const HostIndex from = process_.host();
-  const std::optional<HostIndex> host = network_.host_at(to.ip);
-  const auto delay = host ? network_.transit(from, *host, kGossipPort, size) : std::nullopt;
+  send(network_, process_.host(), to, Bytes(outgoing_.data(), outgoing_.data() + size));
+}
+
+void FakeGossipTransport::send(Network& network, HostIndex from, const HostPort& to, Bytes bytes) {
+  Process::charge(Work::kPacket);
+  Process::charge(Work::kByte, bytes.size());
+  const std::optional<HostIndex> host = network.host_at(to.ip);
+  const auto delay = host ? network.transit(from, *host, kGossipPort, bytes.size()) : std::nullopt;
   if (!host || !delay) return;
-  Datagram datagram{from, Bytes(outgoing_.data(), outgoing_.data() + size)};
-  process_.world().after(
-      *delay, [&sockets = network_.host(*host), datagram = std::move(datagram)]() mutable {
-        if (sockets.gossip != nullptr) sockets.gossip->arrive(std::move(datagram));
-      });
+  Datagram datagram{from, std::move(bytes)};
+  network.world().after(*delay,
+                        [&sockets = network.host(*host), datagram = std::move(datagram)]() mutable {
+                          if (sockets.gossip != nullptr)
+                            sockets.gossip->arrive(std::move(datagram));
+                        });
 }
 
 void FakeGossipTransport::ask(const HostPort& to, Bytes sealed, Finish finish) {

@@ -15,6 +15,9 @@ class FakeGossipTransport final : public gossip::Transport {
   FakeGossipTransport(Network& network, Process& process) : network_(network), process_(process) {}
   ~FakeGossipTransport() override { close(); }
 
+  // Sends a datagram to a gossip port from any process of the host.
+  static void send(Network& network, HostIndex from, const HostPort& to, Bytes bytes);
+
   void start(Hooks hooks) override;
   uint16_t port() const override { return kGossipPort; }
   Status rebind(const HostPort& at) override {

@@ -1,0 +1,46 @@
+// DataPlane is the shoal-dataplane of a simulated host, with the production BeaconSender as its
+// only part. It is a process of its own, so the daemon's CPU faults and crashes do not affect it.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "tests/sim/cluster/fakes/network.h"
+#include "worker/dataplane/client/beacon_exchange.h"
+#include "worker/dataplane/process/beacon_sender.h"
+
+namespace shoal::cluster_sim {
+
+// Returns the secret half of the node's tunnel key.
+crypto::SecretKey tunnel_secret_of(const NodeId& node);
+
+class DataPlane {
+ public:
+  DataPlane(Network& network, HostIndex host) : network_(network), host_(host) {}
+  ~DataPlane() { kill(); }
+  DataPlane(const DataPlane&) = delete;
+  DataPlane& operator=(const DataPlane&) = delete;
+
+  // The link stands for the daemon's supervisor. Its first request starts the process.
+  std::unique_ptr<worker::dataplane::PresenceLink> connect(Job on_lost);
+  // A daemon that is connected starts a new process.
+  void kill();
+
+ private:
+  class Link;
+
+  void handle(worker::dataplane::PresenceRequest request);
+  void release();
+  void send_beacons();
+
+  Network& network_;
+  const HostIndex host_;
+  Cpu cpu_;
+  Link* link_ = nullptr;
+  // These three exist while the process runs.
+  std::shared_ptr<Process> process_;
+  std::unique_ptr<Timer> timer_;
+  std::optional<worker::dataplane::BeaconSender> sender_;
+};
+
+}  // namespace shoal::cluster_sim
