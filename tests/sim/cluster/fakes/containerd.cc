@@ -41,9 +41,12 @@ class FakeRuntime final : public worker::TaskRuntime {
     });
   }
 
-  // Every host has every image.
-  void fetch(worker::TaskImage /*image*/, Done done) override {
-    containerd_.device.submit(process_, kCallLatency, [done] { done(std::string()); });
+  void fetch(worker::TaskImage image, Done done) override {
+    containerd_.device.submit(process_, kCallLatency, [this, name = image.reference, done] {
+      if (containerd_.missing_images.contains(name))
+        return done(not_found("No such image: " + name));
+      done(std::string());
+    });
   }
   void find(worker::TaskImage image, Done done) override {
     fetch(std::move(image), std::move(done));
@@ -135,6 +138,7 @@ class FakeRuntime final : public worker::TaskRuntime {
     container.serves_from = process_.world().now() + containerd_.warm_up;
     container.record.container.mutable_status()->set_state(State::RUNNING);
     report(container);
+    if (containerd_.processes_fail) containerd_.exit(container, 1);
     done(std::string());
   }
 

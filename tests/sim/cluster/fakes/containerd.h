@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,7 +37,9 @@ struct Containerd {
   void exit(Container& container, int code);
 
   Device device;
-  Duration warm_up{};  // A container's process listens this long after its start.
+  Duration warm_up{};                    // A container's process listens this long after its start.
+  std::set<std::string> missing_images;  // The host can get every other image.
+  bool processes_fail = false;           // A container's process exits right after its start.
   Observer observer;
   std::map<std::string, Container> containers;  // by ID
   uint64_t changes = 0;
