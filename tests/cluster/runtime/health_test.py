@@ -1,5 +1,9 @@
 """Health checks and detached execs can write output, and inspect shows what a check wrote."""
 import json
+import signal
+import time
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
@@ -50,6 +54,27 @@ class Health(ContainerdTest):
     def test_a_timeout_is_named(self):
         self.assertEqual(self.verdict("echo slow; exec sleep 100", "--health-timeout", "1s"),
                          ("unhealthy", -1, "Health check exceeded timeout (1s): slow\n"))
+
+    def test_a_check_that_ends_while_containerd_hangs_does_not_time_out(self):
+        check = "touch /tmp/began; until test -e /tmp/end; do sleep 0.1; done"
+        container = self.start("--health-cmd", check, "--health-interval", "1s",
+                               "--health-timeout", "5s", "--health-retries", "1000")
+        pid = self.lab.json("h1", "inspect", container)[0]["State"]["Pid"]
+        files = Path(f"/proc/{pid}/root/tmp")
+        wait_until((files / "began").exists, "a check runs")
+        self.lab.shoal("h1", "exec", container, "true")  # By now the check's start has returned.
+        self.containerd.process.send_signal(signal.SIGSTOP)
+        try:
+            ended = datetime.now(timezone.utc)
+            (files / "end").touch()
+            time.sleep(6)  # longer than the timeout
+        finally:
+            self.containerd.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: self.health(container)["Status"] == "healthy", "a check passes")
+        # On a slow machine, an earlier check may really have timed out.
+        late = ended + timedelta(seconds=6)
+        self.assertEqual([each for each in self.health(container)["Log"] if each["ExitCode"] != 0
+                          and datetime.fromisoformat(each["End"]) > late], [])
 
     def test_the_log_keeps_the_last_five_checks(self):
         container = self.start("--health-cmd", "echo >>/tmp/n; wc -l </tmp/n",

@@ -6,12 +6,15 @@
 
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/exec/health_output.h"
+#include "worker/runtime/lifecycle/rules.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr int32_t kNoExitCode = -1;  // Docker's value for a check that timed out or did not run
+constexpr int32_t kKilledExitCode = 128 + lifecycle::kSigKill;
 constexpr std::chrono::milliseconds kDrainInterval{50};
 
 // One run of a health check command.
@@ -53,6 +56,16 @@ void keep_draining(Crew& crew, const std::weak_ptr<HealthCheck>& weak) {
   });
 }
 
+// A signal is lost while containerd does not answer, and the check would then never end.
+void kill_until_exited(ExecProcesses& processes, Crew& crew, const ContainerPtr& of,
+                       const std::string& exec, Duration waited = {}) {
+  if (processes.has_exited(of, exec)) return;
+  processes.kill(of, exec);
+  retry_later(crew, waited, [&processes, &crew, of, exec](Duration delay) {
+    kill_until_exited(processes, crew, of, exec, delay);
+  });
+}
+
 }  // namespace
 
 void HealthProbes::run(const ContainerPtr& of, const Done& done) {
@@ -69,8 +82,8 @@ void HealthProbes::run(const ContainerPtr& of, const Done& done) {
   }
   request.set_container(of->id());
   const auto check = std::make_shared<HealthCheck>();
-  const auto not_run = [&](const Error& error) {
-    if (error.code == ErrorClass::kUnavailable) return done(std::nullopt);
+  const auto not_run = [done, check](const Error& error) {
+    if (lifecycle::is_transient(error)) return done(std::nullopt);
     done(check->finish(kNoExitCode, error.message));
   };
   containers::ExecResponse response;
@@ -85,16 +98,19 @@ void HealthProbes::run(const ContainerPtr& of, const Done& done) {
   }
   if (const auto runs = table_.running(of->id()); !runs) return abandon(runs.error());
   keep_draining(crew_, check);
-  processes_.detach(of, *exec, [done, check, timeout](const Result<int32_t>& code) {
-    if (!code) return done(check->finish(kNoExitCode, code.error().message));
-    done(check->finish(*code, check->timed_out ? timeout_message(timeout) : ""));
+  processes_.detach(of, *exec, [done, check, timeout, not_run](const Result<int32_t>& code) {
+    if (!code) return not_run(code.error());
+    if (!check->timed_out) return done(check->finish(*code, ""));
+    // A command that exited by itself may have done so in time, while containerd did not answer.
+    if (*code != kKilledExitCode) return done(std::nullopt);
+    done(check->finish(*code, timeout_message(timeout)));
   });
   if (const Status started = processes_.start(of, *exec); !started) return not_run(started.error());
   // A check that takes too long is killed, and fails when its exit is reported.
   crew_.after(timeout, [this, of, exec = *exec, weak = std::weak_ptr(check)] {
     if (processes_.has_exited(of, exec)) return;
     if (const auto late = weak.lock()) late->timed_out = true;
-    processes_.kill(of, exec);
+    kill_until_exited(processes_, crew_, of, exec);
   });
 }
 

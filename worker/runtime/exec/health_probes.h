@@ -13,7 +13,7 @@ namespace shoal::worker {
 
 class HealthProbes {
  public:
-  // There is no result if containerd was unavailable, which says nothing about the container.
+  // There is no result if containerd did not answer, which says nothing about the container.
   using Done = std::function<void(std::optional<containers::HealthCheckResult>)>;
 
   HealthProbes(ContainerTable& table, ExecProcesses& processes, Crew& crew)
