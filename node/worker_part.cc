@@ -257,7 +257,6 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
                                                          *part->worker_, strand, clock, rng);
     part->session_->set_health_source(part->hooks_.health);
     part->worker_->membership().allow(part->session_->identity_guard().standing().may_gossip);
-    part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
     // The start may create gateway endpoints, which need their policies.
     part->local_networks_ = &host.networks();
     follow_policies(*part->worker_, host.networks());
@@ -266,11 +265,10 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->start_floating_ips(identity, paths, host, clock);
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
-        place, worker::make_task_runtime(containers), part->worker_->catalogue(), strand, clock,
-        [raw](const std::vector<manager::TaskReport>& reports) {
-          raw->session_->tell_tasks(reports);
-          raw->runtime_->on_reports(reports);
-        });
+        place, worker::make_task_runtime(containers),
+        worker::make_host_probes(paths.containerd, {paths.state_dir, paths.containers_dir}),
+        part->worker_->catalogue(), strand, clock,
+        [raw](const auto& reports) { raw->session_->tell_tasks(reports); });
     part->shutdown_ = std::make_unique<ShutdownWatch>(paths.run_dir, *part->tasks_, strand, clock);
     part->logs_ = std::make_unique<worker::TaskLogs>(
         containers, strand,
@@ -352,7 +350,6 @@ WorkerPart::~WorkerPart() {
     logs_.reset();
     shutdown_.reset();
     tasks_.reset();
-    runtime_.reset();
     if (ingress_) ingress_->stop();
     if (session_) session_->stop();
     if (worker_) worker_->stop();
@@ -432,6 +429,7 @@ void WorkerPart::on_generation(const worker::GenerationFence::Record& record) {
 
 void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
   worker_->on_cluster(cluster);
+  if (tasks_) tasks_->on_node_status(cluster.node.status);
   hooks_.on_cluster(cluster);
   if (cluster.checking_nat) return;
   {

@@ -18,7 +18,6 @@
 #include "node/identity/identity.h"
 #include "node/ingress_part.h"
 #include "node/paths.h"
-#include "node/runtime_watch.h"
 #include "worker/dataplane/client/beacon_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/adapters.h"
@@ -111,7 +110,6 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
   std::unique_ptr<worker::dataplane::FloatingIpClient> floating_ips_;
   bool leaving_ = false;
   std::unique_ptr<worker::PathMonitor> paths_;
-  std::unique_ptr<RuntimeWatch> runtime_;
   std::unique_ptr<worker::TaskRunner> tasks_;
   std::unique_ptr<ShutdownWatch> shutdown_;
   std::unique_ptr<worker::TaskLogs> logs_;

@@ -43,7 +43,8 @@ shoal_library(worker_runtime_core PURE
           runtime/containerd/systemd_slice.cc runtime/images/image_config.cc
           runtime/images/image_limits.cc
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
-          tasks/pull_backoff.cc tasks/task_core.cc
+          tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
+          tasks/task_messages.cc
   FOLDERS runtime/lifecycle
   DEPS base_crypto worker_network_core)
 shoal_library(worker_log_line PURE HOT SOURCES runtime/logs/log_line.cc runtime/logs/log_messages.cc

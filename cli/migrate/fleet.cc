@@ -18,9 +18,9 @@ constexpr std::chrono::seconds kWarningDelay(3);
 
 // With one of these, a service that has moved would not start or not be reachable.
 std::vector<std::string> problems_of(const common::Node& node) {
-  static const std::set<std::string> kCodes = {"containerd-unreachable", "disk-full",
-                                               "firewall-drops-traffic", "forwarding-disabled",
-                                               "overlay-network"};
+  static const std::set<std::string> kCodes = {
+      "containerd-hung",        "containerd-unreachable", "disk-full",      "disk-stalled",
+      "firewall-drops-traffic", "forwarding-disabled",    "overlay-network"};
   std::vector<std::string> problems;
   for (const common::HealthWarning& warning : node.health()) {
     if (!kCodes.contains(warning.code())) continue;

@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 
 #include "base/ports/ports.h"
-#include "manager/liveness/runtime_check.h"
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
@@ -365,38 +364,6 @@ TEST(LivenessSeeds, HealthyNodesStayReadyAndEveryStatusBecomesTrue) {
     for (int i = 0; i < 4 * 15; ++i) cluster.step();
     cluster.expect_true_statuses();
   }
-}
-
-TEST(RuntimeCheckTest, ProbesAfterAFailedTaskAndUntilContainerdIsBack) {
-  int probes = 0;
-  bool listening = false;
-  RuntimeCheck check("/run/c.sock", [&] {
-    ++probes;
-    return listening;
-  });
-  const auto report = [&check](TaskState state) {
-    return check.on_reports({{.status = {.state = state}}}, Instant{});
-  };
-  EXPECT_FALSE(report(TaskState::kRunning));
-  check.tick(Instant{} + seconds(60));
-  EXPECT_EQ(probes, 0);
-  EXPECT_THAT(check.warnings(), IsEmpty());
-
-  EXPECT_TRUE(report(TaskState::kRejected));
-  ASSERT_EQ(check.warnings().size(), 1U);
-  EXPECT_EQ(check.warnings()[0].code, kNoRuntimeCode);
-  EXPECT_THAT(check.warnings()[0].cause, testing::HasSubstr("/run/c.sock"));
-  check.tick(Instant{} + seconds(1));
-  EXPECT_EQ(probes, 1);
-  check.tick(Instant{} + seconds(2));
-  EXPECT_EQ(check.next_deadline(), Instant{} + seconds(4));
-
-  listening = true;
-  check.tick(check.next_deadline());
-  EXPECT_TRUE(report(TaskState::kFailed));
-  EXPECT_EQ(probes, 4);
-  EXPECT_THAT(check.warnings(), IsEmpty());
-  EXPECT_EQ(check.next_deadline(), Instant::max());
 }
 
 }  // namespace

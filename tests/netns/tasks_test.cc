@@ -113,7 +113,8 @@ class TasksTest : public ::testing::Test {
     containers_->start();
     strand_.call([this] {
       runner_ = std::make_unique<TaskRunner>(
-          TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_), catalogue_, strand_, clock_,
+          TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_),
+          make_host_probes(containerd_->socket, {directory_}), catalogue_, strand_, clock_,
           [this](const auto& reports) { hear(reports); });
     });
   }

@@ -137,14 +137,17 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
 }
 
 Result<containers::StartResponse> Containers::start(const containers::StartRequest& request,
-                                                    const std::vector<GivenFile>& files) {
+                                                    const std::vector<GivenFile>& files,
+                                                    const std::function<Status()>& may_run) {
   const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
   std::unique_lock lock(table_.mutex());
   const lifecycle::Start command{static_cast<size_t>(of->spec().files_size()) != files.size()};
   if (request.attached()) of->awaited = true;
   lock.unlock();
-  const Status started =
-      driver_.call(of, command, [&](uint32_t pid) { return give_files(pid, files); });
+  const Status started = driver_.call(of, command, [&](uint32_t pid) -> Status {
+    SHOAL_TRY(give_files(pid, files));
+    return may_run ? may_run() : ok_status();
+  });
   if (request.attached()) logs_.await_reader(of, started.ok());
   if (!started) return started.error();
   return containers::StartResponse();

@@ -79,9 +79,11 @@ class Containers {
 
   Result<containers::CreateResponse> create(const containers::CreateRequest& request);
   // `files`: one for each of its spec's, in their order. Else it is not started: tasks alone have
-  // them.
+  // them. `may_run` is called before containerd is asked to run the program, and its error undoes
+  // the start.
   Result<containers::StartResponse> start(const containers::StartRequest& request,
-                                          const std::vector<GivenFile>& files = {});
+                                          const std::vector<GivenFile>& files = {},
+                                          const std::function<Status()>& may_run = {});
   Result<containers::StopResponse> stop(const containers::StopRequest& request);
   Result<containers::KillResponse> kill(const containers::KillRequest& request);
   Result<containers::RemoveResponse> remove(const containers::RemoveRequest& request);

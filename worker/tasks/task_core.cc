@@ -5,6 +5,7 @@
 #include "model/registry.h"
 #include "model/task_conditions.h"
 #include "worker/runtime/lifecycle/rules.h"
+#include "worker/tasks/task_messages.h"
 
 namespace shoal::worker {
 namespace {
@@ -15,32 +16,9 @@ using Kind = TaskStep::Kind;
 using State = TaskContainer::State;
 using Health = TaskContainer::Health;
 
+constexpr char kHeldByHang[] = "waiting for the node's disk or containerd: see `shoal node ls`";
+
 bool is_over(const TaskStatus& status) { return status.state > TaskState::kRunning; }
-
-// Programs and registries say what they like, and a report is one line of text.
-std::string told(std::string_view text) {
-  std::string out(text.substr(0, TaskCore::kMostMessage));
-  std::replace_if(
-      out.begin(), out.end(), [](char c) { return c == '\n' || c == '\t'; }, ' ');
-  std::replace_if(
-      out.begin(), out.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
-  return out;
-}
-
-std::string why_failed(const TaskId& id, const TaskContainer& container) {
-  const std::string code = "exit code " + std::to_string(container.exit_code) + ": ";
-  if (container.oom_killed) {
-    return code + "out of memory (OOMKilled): raise --limit-memory, or free memory on the node";
-  }
-  return code + "see `shoal service logs " + id.str() + "`";
-}
-
-// Whether the managers know all that there is to say.
-bool is_known(const TaskStatus& status, const TaskStatus& by_managers) {
-  if (is_over(by_managers) || by_managers.state > status.state) return true;
-  return by_managers.state == status.state && by_managers.message == status.message &&
-         by_managers.exit_code == status.exit_code && by_managers.container == status.container;
-}
 
 }  // namespace
 
@@ -69,18 +47,14 @@ void TaskCore::assign(const Assignments& news, Moment at) {
 
 void TaskCore::evict(Moment at) {
   assigned_ = evicted_ = true;
-  std::vector<TaskId> all;
-  for (auto& [id, held] : held_) {
-    held.assigned = false;
-    all.push_back(id);
-  }
+  for (auto& [id, held] : held_) held.assigned = false;
   if (!looked_) look();
-  for (const TaskId& id : all) advance(id, at);
+  advance_all(at);
 }
 
 void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   const TaskId& id = task.task.id;
-  Held& held = held_[id];
+  Held& held = held_.try_emplace(id, Held{.inherited = complete && !looked_}).first->second;
   held.assigned = true;
   held.disposal = task.task.desired == TaskState::kRemove ? Kind::kRemove : Kind::kKeepVolumes;
   held.wanted = task.task.desired <= TaskState::kRunning;
@@ -127,24 +101,23 @@ void TaskCore::look() {
 
 void TaskCore::looked(const Result<Found>& found, Moment at) {
   looking_ = false;
-  std::vector<TaskId> all;
   if (found) {
     looked_ = true;
     for (const auto& [id, container] : *found) {
       Held& held = held_[id];
       held.interrupted = container.stopped;
+      held.may_run = true;
       if (!held.container || held.container->number < container.number) held.container = container;
     }
   } else {
     look_at_ = at.now + look_backoff_.next();
     // Those that may have a container wait for the answer.
     for (auto& [id, held] : held_) {
-      const bool is_new = held.assigned && held.status.container.empty();
+      const bool is_new = held.assigned && held.status.container.empty() && !hang_.gives_up();
       if (is_new) become(id, held, TaskState::kRejected, found.error().message, at);
     }
   }
-  for (const auto& [id, held] : held_) all.push_back(id);
-  for (const TaskId& id : all) advance(id, at);
+  advance_all(at);
 }
 
 void TaskCore::changed(const TaskId& task, TaskContainer container, Moment at) {
@@ -166,6 +139,8 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   if (found == held_.end()) return;
   Held& held = found->second;
   held.busy = false;
+  held.may_run = held.may_run || step.kind == Kind::kStart;
+  hang_.returned(step.task);
   if (result) held.step_backoff.reset();
   const bool begins = step.kind == Kind::kMake || step.kind == Kind::kStart;
   const bool is_gone = !result && result.error().code == ErrorClass::kNotFound;
@@ -173,7 +148,7 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
     if (step.kind == Kind::kStart && !is_over(held.status)) {
       held.status.exit_code = lifecycle::exit_code_of_failure(result.error());
     }
-    become(step.task, held, TaskState::kRejected, result.error().message, at);
+    reject(step.task, held, result.error(), at);
   } else if (step.kind == Kind::kMake) {
     held.container = TaskContainer{.id = *result};
   } else if (!begins && (is_gone || (result && step.kind != Kind::kStop))) {
@@ -262,13 +237,14 @@ void TaskCore::fetched(const std::string& image, const Status& result, Moment at
       backoff_.failed(key, result.error().message, at.now);
     }
     found->second.has_image = result.ok();
-    if (!result) become(id, found->second, TaskState::kRejected, result.error().message, at);
+    if (!result) reject(id, found->second, result.error(), at);
     advance(id, at);
   }
 }
 
 void TaskCore::tick(Moment at) {
   if (at.now >= look_at_) look();
+  if (hang_.tick(at.now)) advance_all(at);
   start_delayed_fetches(at);
   for (const TaskId& id : std::exchange(blocked_, {})) advance(id, at);
   std::vector<TaskId> due;
@@ -292,12 +268,42 @@ void TaskCore::tick(Moment at) {
 
 void TaskCore::set_host_stopping(bool stopping, Moment at) {
   host_stopping_ = stopping;
-  std::vector<TaskId> all;
-  for (auto& [id, held] : held_) {
-    held.drained = false;
-    all.push_back(id);
-  }
-  for (const TaskId& id : all) advance(id, at);
+  for (auto& [id, held] : held_) held.drained = false;
+  advance_all(at);
+}
+
+void TaskCore::set_hang(const Hang& hang, Moment at) {
+  if (hang == hang_.hang()) return;
+  hang_.set(hang, at.now);
+  advance_all(at);
+}
+
+std::vector<TaskId> TaskCore::take_stuck(Moment at) {
+  std::vector<TaskId> due = hang_.take_due(at.now);
+  std::erase_if(
+      due, [this](const TaskId& id) { return !held_.contains(id) || !is_stuck(held_.at(id)); });
+  return due;
+}
+
+bool TaskCore::is_stuck(const Held& held) const {
+  if (!held.assigned || held.status.state >= TaskState::kRunning) return false;
+  if (held.may_run || (held.inherited && !looked_)) return false;
+  if (!held.container) return true;
+  return held.has(State::kMade) && (held.busy || (!held.held_back && blocker_of(held) == nullptr));
+}
+
+void TaskCore::give_up(const TaskId& id, Moment at) {
+  Held& held = held_.at(id);
+  if (held.busy) hang_.abandoned(id);
+  if (fetching_.contains(held.image)) fetching_.at(held.image).waiting.erase(id);
+  if (!held.wanted) return become(id, held, TaskState::kShutdown, "", at);
+  become(id, held, TaskState::kRejected, manager::kGivenUpMessage + (": " + hang_.hang().cause),
+         at);
+}
+
+void TaskCore::reject(const TaskId& id, Held& held, const Error& error, Moment at) {
+  if (hang_.gives_up() && lifecycle::is_transient(error) && is_stuck(held)) return give_up(id, at);
+  become(id, held, TaskState::kRejected, error.message, at);
 }
 
 bool TaskCore::is_drained() const {
@@ -308,12 +314,17 @@ bool TaskCore::is_drained() const {
          });
 }
 
+void TaskCore::advance_all(Moment at) {
+  for (auto each = held_.begin(); each != held_.end();) advance(TaskId((each++)->first), at);
+}
+
 // The next step about a task, if there is one and none is under way.
 void TaskCore::advance(const TaskId& id, Moment at) {
   const auto found = held_.find(id);
   if (found == held_.end()) return;
   Held& held = found->second;
   if (!held.assigned) untold_.erase(id);  // nobody wants to know
+  if (held.assigned && held.status.state < TaskState::kRunning) hang_.watch(id, at.now);
   if (held.busy) return;
   const bool has_container = held.container && !held.has(State::kGone);
   if (!held.assigned && !has_container) {
@@ -346,6 +357,7 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
                   at);
   }
   if (host_stopping_) return;
+  if (hang_.holds(held.inherited)) return become(id, held, TaskState::kPreparing, kHeldByHang, at);
   if (held.has_image) {
     become(id, held, TaskState::kPreparing, "", at);
     return step(id, held, Kind::kMake);
@@ -380,6 +392,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
       return become(id, held, TaskState::kReady, "waiting for task " + blocker->str() + " to stop",
                     at);
     }
+    if (hang_.holds(held.inherited)) return become(id, held, TaskState::kReady, kHeldByHang, at);
     become(id, held, TaskState::kStarting, "", at);
     return step(id, held, Kind::kStart);
   }
@@ -425,7 +438,7 @@ void TaskCore::become(const TaskId& id, Held& held, TaskState state, std::string
                       Moment at) {
   TaskStatus& status = held.status;
   if (is_over(status) || state < status.state) return;
-  std::string said = told(message);
+  std::string said = task_message_of(message);
   if (state == status.state && said == status.message) return;
   if (state != status.state) status.at = at.wall;
   if (state != status.state && state == TaskState::kRunning) status.running_at = at.wall;
@@ -463,7 +476,7 @@ std::vector<manager::TaskReport> TaskCore::take_reports(Moment at) {
 }
 
 Instant TaskCore::next_deadline() const {
-  Instant out = look_at_;
+  Instant out = std::min(look_at_, hang_.next_deadline());
   for (const auto& [image, fetch] : fetching_) {
     out = std::min({out, fetch.look_at, fetch.start_at});
   }

@@ -29,6 +29,8 @@
 //     check that does not pass.
 //   - While the host shuts down, no task is started or stopped here: `shoald --stop-containers`
 //     sends the signals. A task is reported as shut down only after its container has exited.
+//   - While the disk or containerd hangs, running tasks stay. A task is given up only if no request
+//     to run its program can have reached containerd, and none follows (hang_policy.h).
 #pragma once
 
 #include <map>
@@ -40,6 +42,7 @@
 #include "base/types/backoff.h"
 #include "base/types/result.h"
 #include "worker/session/messages.h"
+#include "worker/tasks/hang_policy.h"
 #include "worker/tasks/pull_backoff.h"
 
 namespace shoal::worker {
@@ -120,6 +123,11 @@ class TaskCore {
   bool is_host_stopping() const { return host_stopping_; }
   // Whether the leader has confirmed that no node sends new connections to any task of this node.
   bool is_drained() const;
+  void set_hang(const Hang& hang, Moment at);
+  // Returns the tasks that a hang has kept from starting for too long. The caller gives each one up
+  // immediately, unless it is too late to keep a step kStart from running the program.
+  std::vector<TaskId> take_stuck(Moment at);
+  void give_up(const TaskId& id, Moment at);
 
   std::vector<TaskStep> take_steps();
   std::vector<manager::TaskReport> take_reports(Moment at);
@@ -134,6 +142,8 @@ class TaskCore {
     bool may_stop = false;
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.
+    bool inherited = false;    // An earlier daemon may have had it.
+    bool may_run = false;      // A start has ended, or an earlier daemon may have begun one.
     bool has_image = false;
     bool finding = false;  // a step kFind is under way
     bool busy = false;     // a step about its container is under way
@@ -158,7 +168,11 @@ class TaskCore {
 
   void take(const AssignedTask& task, bool complete, Moment at);
   void look();
+  void advance_all(Moment at);
   void advance(const TaskId& id, Moment at);
+  // Returns whether the task waits only for this host, and no earlier start may have run it.
+  bool is_stuck(const Held& held) const;
+  void reject(const TaskId& id, Held& held, const Error& error, Moment at);
   void begin(const TaskId& id, Held& held, Moment at);
   void go_on(const TaskId& id, Held& held, Moment at);
   void stop_unhealthy(const TaskId& id, Held& held, Moment at);
@@ -181,6 +195,7 @@ class TaskCore {
   std::map<TaskId, Instant> retries_;      // what failed, or has not shown yet
   std::set<TaskId> blocked_;               // tasks that wait for their blocker_of()
   PullBackoff backoff_;
+  HangPolicy hang_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;
   bool evicted_ = false;  // until the next assignments

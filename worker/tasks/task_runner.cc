@@ -21,13 +21,15 @@ std::string service_name_of(const Catalogue& catalogue, const TaskId& id) {
 }  // namespace
 
 TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
-                       const Catalogue& catalogue, Strand& strand, Clock& clock, Tell tell)
+                       std::unique_ptr<HostProbes> probes, const Catalogue& catalogue,
+                       Strand& strand, Clock& clock, Tell tell)
     : place_(std::move(place)),
       runtime_(std::move(runtime)),
       catalogue_(catalogue),
       strand_(strand),
       clock_(clock),
       tell_(std::move(tell)),
+      host_(std::move(probes), strand, clock, [this](const Hang& hang) { set_hang(hang); }),
       starts_{std::clamp<size_t>(2 * runtime_->cpus(), 4, 32), 0, {}},
       timer_(strand.make_timer()) {}
 
@@ -49,6 +51,19 @@ void TaskRunner::set_host_stopping(bool stopping) {
   turn_soon();
 }
 
+void TaskRunner::set_hang(const Hang& hang) {
+  core_.set_hang(hang, now());
+  turn_soon();
+}
+
+// The core's steps must have been carried out, so that each start has its permit.
+void TaskRunner::give_up_stuck_tasks() {
+  for (const TaskId& id : core_.take_stuck(now())) {
+    const auto permit = permits_.find(id);
+    if (permit == permits_.end() || permit->second->revoke()) core_.give_up(id, now());
+  }
+}
+
 // Much may come at once, and is told together.
 void TaskRunner::turn_soon() {
   if (std::exchange(turn_pending_, true)) return;
@@ -59,8 +74,14 @@ void TaskRunner::turn() {
   turn_pending_ = false;
   core_.tick(now());
   for (const TaskStep& step : core_.take_steps()) carry_out(step);
+  give_up_stuck_tasks();
+  host_.set_busy(fetches_.under_way + starts_.under_way + ends_.under_way > 0);
   std::vector<manager::TaskReport> reports = core_.take_reports(now());
   for (const manager::TaskReport& report : reports) {
+    if (report.status.state == manager::TaskState::kRejected ||
+        report.status.state == manager::TaskState::kFailed) {
+      host_.task_failed();
+    }
     const std::string service(service_name_of(catalogue_, report.id));
     const auto state = manager::name_of(report.status.state);
     if (report.status.message.empty()) {
@@ -112,6 +133,9 @@ void TaskRunner::run_step(Lane& lane, const TaskStep& step, std::function<void(D
       log::info(kLog, "task operation failed id={} service={} error={}", step.task.str(),
                 service_name_of(catalogue_, step.task), result.error().message);
     }
+    const bool starts = step.kind == TaskStep::Kind::kStart;
+    if (starts) permits_.erase(step.task);
+    if (result && (starts || step.kind == TaskStep::Kind::kMake)) host_.runtime_progressed();
     core_.done(step, result, now());
   });
 }
@@ -197,8 +221,13 @@ void TaskRunner::start(const TaskStep& step) {
     if (!files) return files.error();
     return expand_files(task, place, *files);
   };
+  const auto permit = permits_[step.task] = std::make_shared<StartPermit>();
+  const TaskRuntime::MayRun may_run = [permit]() -> Status {
+    if (permit->use()) return ok_status();
+    return conflict("the node gave up the task while its disk or containerd did not answer");
+  };
   run_step(starts_, step,
-           std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject, expand));
+           std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject, expand, may_run));
 }
 
 void remove_tasks(Containers& containers) {

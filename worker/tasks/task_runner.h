@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -14,6 +15,8 @@
 #include "base/types/lifetime.h"
 #include "worker/runtime/containers.h"
 #include "worker/session/catalogue.h"
+#include "worker/tasks/host_watch.h"
+#include "worker/tasks/start_permit.h"
 #include "worker/tasks/task_container.h"
 #include "worker/tasks/task_core.h"
 #include "worker/tasks/task_runtime.h"
@@ -26,12 +29,15 @@ class TaskRunner {
   static constexpr size_t kMostReports = 1000;
   using Tell = std::function<void(const std::vector<manager::TaskReport>&)>;
 
-  TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime, const Catalogue& catalogue,
-             Strand& strand, Clock& clock, Tell tell);
+  TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
+             std::unique_ptr<HostProbes> probes, const Catalogue& catalogue, Strand& strand,
+             Clock& clock, Tell tell);
   ~TaskRunner();
 
   // After the catalogue has them.
   void on_assignments(const Assignments& news);
+  // Takes this node's status in the store, which must precede a session's assignments.
+  void on_node_status(const manager::NodeStatus& status) { set_hang(host_.set_status(status)); }
   // For a node that was removed from the cluster; see TaskCore.
   void evict();
   // Applies to the templates of tasks that are created from now on.
@@ -52,6 +58,8 @@ class TaskRunner {
   TaskCore::Moment now() const { return {clock_.now(), clock_.wall()}; }
   void turn();
   void turn_soon();
+  void set_hang(const Hang& hang);
+  void give_up_stuck_tasks();
   void carry_out(const TaskStep& step);
   void look();
   void make(const TaskStep& step);
@@ -70,6 +78,8 @@ class TaskRunner {
   Clock& clock_;
   const Tell tell_;
   TaskCore core_;
+  HostWatch host_;
+  std::map<TaskId, std::shared_ptr<StartPermit>> permits_;  // of the starts in progress
   // Fetching may take minutes. Starts take processors: more at once make each slower, until
   // containerd's calls take too long. Who is told to stop may take its time. Together they leave
   // the crew threads for users' calls.

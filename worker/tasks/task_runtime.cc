@@ -44,12 +44,12 @@ class ContainerTaskRuntime final : public TaskRuntime {
     run(std::move(done),
         [spec = std::move(spec)](Containers& all) { return make_container(all, spec); });
   }
-  void start(std::string id, ExpandFiles files, Done done) override {
-    run(std::move(done), [id, files = std::move(files)](Containers& all) -> Result<std::string> {
+  void start(std::string id, ExpandFiles files, MayRun may_run, Done done) override {
+    run(std::move(done), [id, files, may_run](Containers& all) -> Result<std::string> {
       containers::StartRequest request;
       request.set_container(id);
       const std::vector<GivenFile> expanded = SHOAL_TRY(files());
-      SHOAL_TRY(all.start(request, expanded));
+      SHOAL_TRY(all.start(request, expanded, may_run));
       return std::string();
     });
   }

@@ -25,6 +25,9 @@ class TaskRuntime {
   using Listed = std::function<void(Result<std::vector<ContainerNews>>)>;
   // It may take a fraction of a second, so it must not be called on the strand.
   using ExpandFiles = std::function<Result<std::vector<GivenFile>>()>;
+  // It is called on any thread, as the last thing before the program is run. An error undoes the
+  // start.
+  using MayRun = std::function<Status()>;
 
   virtual ~TaskRuntime() = default;
   virtual size_t cpus() const = 0;
@@ -34,7 +37,7 @@ class TaskRuntime {
   virtual void fetch(TaskImage image, Done done) = 0;
   virtual void find(TaskImage image, Done done) = 0;
   virtual void create(containers::ContainerSpec spec, Done done) = 0;
-  virtual void start(std::string id, ExpandFiles files, Done done) = 0;
+  virtual void start(std::string id, ExpandFiles files, MayRun may_run, Done done) = 0;
   virtual void stop(std::string id, Done done) = 0;
   // Removes the container together with its anonymous volumes.
   virtual void remove(std::string id, Done done) = 0;

@@ -207,11 +207,11 @@ Outcome incomplete(const std::string& host, const std::string& check, const std:
 std::string check_of_warning(const std::string& code) {
   if (code == "kernel-feature-missing") return "kernel";
   if (code.ends_with("-table-full") || code.ends_with("-limit")) return "limits";
-  if (code == "containerd-unreachable") return "containerd";
+  if (code.starts_with("containerd-")) return "containerd";
   if (code.starts_with("firewall-")) return "firewall";
   if (code == "forwarding-restricted") return "forwarding";
   if (code == "clock-skew") return "clock";
-  if (code == "manager-disk" || code == "disk-full") return "disk";
+  if (code == "manager-disk" || code.starts_with("disk-")) return "disk";
   if (code.starts_with("certificate-") || code == "root-ca-expired") return "certificate";
   return "health";
 }
@@ -224,7 +224,9 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
       is_one_of(warning.code, {"address-missing",
                                "clock-skew",
                                "clone-refused",
+                               "containerd-hung",
                                "containerd-unreachable",
+                               "disk-stalled",
                                "firewall-drops-traffic",
                                "kernel-feature-missing",
                                "local-network",
@@ -249,9 +251,12 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
 }
 
 bool repeats(const HealthWarning& warning, const diagnose::Finding& fresh) {
-  return warning.code == fresh.code() && fresh.severity() != diagnose::Finding::NOTE &&
-         is_one_of(warning.code, {"certificate-expired", "clock-skew", "containerd-unreachable",
-                                  "disk-full", "firewall-drops-traffic", "root-ca-expired"});
+  // The check of containerd has one code for a hang and for an absence.
+  const std::string code =
+      warning.code == "containerd-hung" ? "containerd-unreachable" : warning.code;
+  return code == fresh.code() && fresh.severity() != diagnose::Finding::NOTE &&
+         is_one_of(code, {"certificate-expired", "clock-skew", "containerd-unreachable",
+                          "disk-full", "firewall-drops-traffic", "root-ca-expired"});
 }
 
 Outcome judge_kernel(const std::string& host, const std::string& release,

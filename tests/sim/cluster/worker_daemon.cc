@@ -44,7 +44,8 @@ class WorkerDaemon final : public node::GossipSigns,
         beacons_(beacon_options(), worker_.catalogue().nodes(),
                  std::bind_front(&DataPlane::connect, &data_plane), process.strand(), world_),
         tasks_({machine.node.id, process.name(), "linux", "x86_64"},
-               make_fake_runtime(machine.containerd, process, sandboxes_), worker_.catalogue(),
+               make_fake_runtime(machine.containerd, machine.disk, process, sandboxes_),
+               make_fake_probes(machine.containerd, machine.disk, process), worker_.catalogue(),
                process.strand(), world_,
                [this](const auto& reports) { session_.tell_tasks(reports); }),
         ingress_(machine.node.id, *this, world_, process.make_timer(), [this](uint64_t round) {
@@ -135,7 +136,10 @@ class WorkerDaemon final : public node::GossipSigns,
   void on_standing(const worker::Standing& standing) override {
     worker_.membership().allow(standing.may_gossip);
   }
-  void on_cluster(worker::ClusterInfo cluster) override { worker_.on_cluster(std::move(cluster)); }
+  void on_cluster(worker::ClusterInfo cluster) override {
+    tasks_.on_node_status(cluster.node.status);
+    worker_.on_cluster(std::move(cluster));
+  }
   void on_assignments(const worker::Assignments& assignments, Instant opened) override {
     worker_.on_assignments(assignments, opened);
   }

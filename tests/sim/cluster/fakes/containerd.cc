@@ -12,12 +12,13 @@ using State = containers::ContainerStatus;
 constexpr Duration kCallLatency = 2ms;
 constexpr Duration kStepLatency = 60ms;
 constexpr Duration kStopLatency = 500ms;  // The process takes its time to exit.
+constexpr Duration kWriteLatency = 1ms;
 constexpr size_t kCpus = 2;
 
 class FakeRuntime final : public worker::TaskRuntime {
  public:
-  FakeRuntime(Containerd& containerd, Process& process, worker::Sandboxes& sandboxes)
-      : containerd_(containerd), process_(process), sandboxes_(sandboxes) {
+  FakeRuntime(Containerd& containerd, Device& disk, Process& process, worker::Sandboxes& sandboxes)
+      : containerd_(containerd), disk_(disk), process_(process), sandboxes_(sandboxes) {
     containerd_.on_exit = [this](const std::string& id) {
       process_.post([this, id] { clean_up(id, [] {}); });
     };
@@ -53,7 +54,7 @@ class FakeRuntime final : public worker::TaskRuntime {
   }
 
   void create(containers::ContainerSpec spec, Done done) override {
-    step(kStepLatency, [this, spec = std::move(spec), done] {
+    const Job make = [this, spec = std::move(spec), done] {
       const std::string id = process_.name() + "c" + std::to_string(++containerd_.changes);
       Container& container = containerd_.containers[id];
       container.record.container.set_id(id);
@@ -63,12 +64,13 @@ class FakeRuntime final : public worker::TaskRuntime {
       container.service = spec.name().substr(0, spec.name().find('.'));
       report(container);
       done(id);
-    });
+    };
+    disk_.submit(process_, kWriteLatency, [this, make] { step(kStepLatency, make); });
   }
 
-  void start(std::string id, ExpandFiles files, Done done) override {
+  void start(std::string id, ExpandFiles files, MayRun may_run, Done done) override {
     if (const auto expanded = files(); !expanded) return done(expanded.error());
-    step(kStepLatency, [this, id, done] { attach(id, 0, {}, done); });
+    step(kStepLatency, [this, id, may_run, done] { attach(id, 0, {}, may_run, done); });
   }
 
   void stop(std::string id, Done done) override {
@@ -108,28 +110,42 @@ class FakeRuntime final : public worker::TaskRuntime {
   }
 
   // Attaches the container's networks from the one at `next` on, and then runs its process.
-  void attach(const std::string& id, int next, const std::vector<Ip>& addresses, const Done& done) {
+  void attach(const std::string& id, int next, const std::vector<Ip>& addresses,
+              const MayRun& may_run, const Done& done) {
     Container* const container = container_of(id);
     if (container == nullptr) return done(not_found("no such container: " + id));
     if (container->runs()) return done(std::string());
     const auto& networks = container->record.container.spec().networks();
-    if (next == networks.size()) return run(*container, addresses, done);
+    if (next == networks.size()) return launch(id, addresses, may_run, done);
     worker::AttachRequest request;
     request.network = networks[next].network();
     request.endpoint_id = EndpointId(networks[next].endpoint_id());
     request.space = {
         .path = "/run/netns/" + id, .device = 1, .inode = std::hash<std::string>()(id)};
-    sandboxes_.attach(worker::Scope::kOverlay, std::move(request),
-                      [this, id, next, addresses, done](const Result<worker::Attached>& attached) {
-                        if (!process_.alive()) return;
-                        if (!attached) {
-                          return clean_up(id, [done, error = attached.error()] { done(error); });
-                        }
-                        std::vector<Ip> more = addresses;
-                        for (const Prefix& each : attached->endpoint.addresses)
-                          more.push_back(each.ip);
-                        attach(id, next + 1, more, done);
-                      });
+    sandboxes_.attach(
+        worker::Scope::kOverlay, std::move(request),
+        [this, id, next, addresses, may_run, done](const Result<worker::Attached>& attached) {
+          if (!process_.alive()) return;
+          if (!attached) {
+            return clean_up(id, [done, error = attached.error()] { done(error); });
+          }
+          std::vector<Ip> more = addresses;
+          for (const Prefix& each : attached->endpoint.addresses) more.push_back(each.ip);
+          attach(id, next + 1, more, may_run, done);
+        });
+  }
+
+  // Once the request is with containerd, the process runs whenever containerd gets to it.
+  void launch(const std::string& id, const std::vector<Ip>& addresses, const MayRun& may_run,
+              const Done& done) {
+    if (const Status allowed = may_run(); !allowed) {
+      return clean_up(id, [done, allowed] { done(allowed.error()); });
+    }
+    containerd_.device.submit(process_, kCallLatency, [this, id, addresses, done] {
+      Container* const container = container_of(id);
+      if (container == nullptr) return done(not_found("no such container: " + id));
+      run(*container, addresses, done);
+    });
   }
 
   void run(Container& container, const std::vector<Ip>& addresses, const Done& done) {
@@ -177,9 +193,35 @@ class FakeRuntime final : public worker::TaskRuntime {
   }
 
   Containerd& containerd_;
+  Device& disk_;
   Process& process_;
   worker::Sandboxes& sandboxes_;
   worker::ContainerTable::Listener listener_;
+};
+
+class FakeProbes final : public worker::HostProbes {
+ public:
+  FakeProbes(Device& containerd, Device& disk, Process& process)
+      : containerd_(containerd), disk_(disk), process_(process) {}
+
+  void probe_runtime(Done done) override { probe(containerd_, kCallLatency, done); }
+  void probe_disk(Done done) override { probe(disk_, kWriteLatency, done); }
+  void echo(std::function<void()> done) override {
+    process_.post(Process::Thread::kPool, std::move(done));
+  }
+  std::string socket() const override { return "/run/containerd/containerd.sock"; }
+  std::string directory() const override { return "/var/lib/shoal"; }
+
+ private:
+  void probe(Device& device, Duration latency, const Done& done) {
+    process_.work(Work::kSync, [&device, &process = process_, latency, done] {
+      device.submit(process, latency, [done] { done(worker::ProbeAnswer::kAnswered); });
+    });
+  }
+
+  Device& containerd_;
+  Device& disk_;
+  Process& process_;
 };
 
 }  // namespace
@@ -193,9 +235,15 @@ void Containerd::exit(Container& container, int code) {
   if (on_exit) on_exit(container.record.container.id());
 }
 
-std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Process& process,
+std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Device& disk,
+                                                       Process& process,
                                                        worker::Sandboxes& sandboxes) {
-  return std::make_unique<FakeRuntime>(containerd, process, sandboxes);
+  return std::make_unique<FakeRuntime>(containerd, disk, process, sandboxes);
+}
+
+std::unique_ptr<worker::HostProbes> make_fake_probes(Containerd& containerd, Device& disk,
+                                                     Process& process) {
+  return std::make_unique<FakeProbes>(containerd.device, disk, process);
 }
 
 }  // namespace shoal::cluster_sim

@@ -10,6 +10,7 @@
 
 #include "tests/sim/cluster/fakes/device.h"
 #include "worker/sandbox/sandboxes.h"
+#include "worker/tasks/host_probes.h"
 #include "worker/tasks/task_runtime.h"
 
 namespace shoal::cluster_sim {
@@ -47,8 +48,11 @@ struct Containerd {
   std::function<void(const std::string& id)> on_exit;
 };
 
-// The tasks' endpoints are attached through `sandboxes`.
-std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Process& process,
+// The tasks' endpoints are attached through `sandboxes`. A new container's files need `disk`.
+std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Device& disk,
+                                                       Process& process,
                                                        worker::Sandboxes& sandboxes);
+std::unique_ptr<worker::HostProbes> make_fake_probes(Containerd& containerd, Device& disk,
+                                                     Process& process);
 
 }  // namespace shoal::cluster_sim

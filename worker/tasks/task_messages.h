@@ -1,0 +1,21 @@
+// Pure functions about the statuses that a node reports for its tasks.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "worker/tasks/task_core.h"
+
+namespace shoal::worker {
+
+// Programs and registries may print anything, but a message is one short line of ASCII text.
+std::string task_message_of(std::string_view text);
+
+// Explains the exit of a container with a code other than 0.
+std::string why_failed(const TaskId& id, const TaskContainer& container);
+
+// Returns whether a report of `status` would tell the managers nothing new.
+bool is_known(const manager::TaskStatus& status, const manager::TaskStatus& by_managers);
+
+}  // namespace shoal::worker
