@@ -16,6 +16,9 @@ Result<std::unique_ptr<IngressPart>> IngressPart::start(const Paths& paths, Stra
       if (raw->ingress_) raw->ingress_->on_problems(std::move(problems));
     });
   };
+  options.on_faults = [raw, &strand](worker::MeshFaults faults) {
+    strand.post([raw, faults = std::move(faults)] { raw->faults_ = faults; });
+  };
   part->plane_ = SHOAL_TRY(worker::IngressPlane::start(std::move(options)));
   return part;
 }
@@ -58,6 +61,11 @@ void IngressPart::review_soon() {
 
 std::vector<std::string> IngressPart::problems() const {
   return ingress_ ? ingress_->problems() : std::vector<std::string>();
+}
+
+worker::MeshCondition IngressPart::condition() const {
+  const worker::NetworkPtr network = ingress_ ? ingress_->network() : nullptr;
+  return {.network = network ? network->id : NetworkId(), .faults = faults_};
 }
 
 const worker::Attachment* IngressPart::attachment(const std::string& name) const {

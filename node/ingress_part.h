@@ -14,6 +14,7 @@
 #include "base/runtime/strand.h"
 #include "node/paths.h"
 #include "worker/overlay/worker.h"
+#include "worker/service/floating_ip/obstacles.h"
 #include "worker/service/ingress/ingress.h"
 #include "worker/service/ingress/ingress_plane.h"
 
@@ -32,6 +33,8 @@ class IngressPart final : private worker::IngressPorts {
   // over.
   void review_soon();
   std::vector<std::string> problems() const;
+  // Fills in the network and the faults.
+  worker::MeshCondition condition() const;
 
  private:
   explicit IngressPart(Strand& strand) : strand_(strand) {}
@@ -47,6 +50,7 @@ class IngressPart final : private worker::IngressPorts {
   }
   bool knows_peers() const override { return worker_->knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_->missing(); }
+  const worker::PeerReach& reach() const override { return worker_->reach(); }
   std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
     return worker_->remote_endpoints().view(network);
   }
@@ -62,6 +66,7 @@ class IngressPart final : private worker::IngressPorts {
   worker::Worker* worker_ = nullptr;
   std::unique_ptr<worker::Ingress> ingress_;
   bool due_ = false;
+  worker::MeshFaults faults_;
   std::unique_ptr<worker::IngressPlane> plane_;  // last: its thread posts to the strand
 };
 

@@ -245,6 +245,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
                       [&strand] { return strand.make_timer(); }, start_gossip,
                       [raw] {
                         raw->ingress_->review_soon();
+                        if (raw->paths_) raw->paths_->review_soon();
                         if (raw->beacons_) raw->beacons_->review(false);
                       },
                       [raw](const NodeId& from, const Bytes& body) {
@@ -253,8 +254,6 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
                       [raw](ByteView datagram) {
                         if (raw->beacons_) raw->beacons_->receive(datagram);
                       }});
-    part->paths_ = std::make_unique<worker::PathMonitor>(identity.node, probe_sockets,
-                                                         *part->worker_, strand, clock, rng);
     part->session_->set_health_source(part->hooks_.health);
     part->worker_->membership().allow(part->session_->identity_guard().standing().may_gossip);
     // The start may create gateway endpoints, which need their policies.
@@ -262,6 +261,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     follow_policies(*part->worker_, host.networks());
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
     follow_policies(*part->worker_, host.networks());
+    part->paths_ = std::make_unique<worker::PathMonitor>(identity.node, probe_sockets,
+                                                         *part->worker_, strand, clock, rng);
     part->start_floating_ips(identity, paths, host, clock);
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
@@ -328,8 +329,9 @@ void WorkerPart::start_floating_ips(const Identity& identity, const Paths& paths
     return node;
   };
   floating_ips_ = std::make_unique<worker::dataplane::FloatingIpClient>(
-      worker::dataplane::FloatingIpClient::Options{identity.cluster, identity.node, describe},
-      worker_->catalogue(), worker_->missing(), host.process(), strand_, clock);
+      worker::dataplane::FloatingIpClient::Options{identity.cluster, identity.node, describe,
+                                                   [this] { return ingress_->condition(); }},
+      worker_->catalogue(), worker_->liveness(), worker_->reach(), host.process(), strand_, clock);
   floating_ips_->review();
 }
 

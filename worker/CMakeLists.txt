@@ -9,13 +9,14 @@ shoal_library(worker_network_core PURE
           policy/identity_index.cc policy/inbound_rules.cc policy/policy_resolver.cc
           sandbox/naming/name_files.cc sandbox/naming/space_names.cc
           service/balance/departed_backends.cc service/balance/service_map.cc
-          service/backends.cc service/floating_ip/candidacy.cc service/peer_liveness.cc
+          service/backends.cc service/floating_ip/candidacy.cc service/floating_ip/obstacles.cc
+          service/floating_ip/stale_holders.cc service/peer_liveness.cc service/peer_reach.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
           session/identity_guard.cc session/record.cc session/session.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile
           sandbox/state
   EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc
-         overlay/paths/path_monitor.cc overlay/paths/probe_sockets.cc
+         overlay/paths/path_monitor.cc overlay/paths/probe_sockets.cc overlay/paths/reach_tracker.cc
   DEPS model vxlan_plan worker_dns)
 shoal_library(worker_floating_ip PURE SOURCES service/floating_ip/election.cc DEPS base_types)
 shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire

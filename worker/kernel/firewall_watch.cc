@@ -54,6 +54,47 @@ void expect_routing_mesh(vxlan::FirewallNeeds& needs) {
   if (std::ranges::count(needs.links, mesh) == 0) needs.links.push_back(mesh);
 }
 
+// Adds the first packet of a connection, and the reply to it.
+void add_flow_queries(const PublishedFlow& flow, const std::string& link,
+                      std::vector<vxlan::FirewallQuery>& out) {
+  constexpr uint8_t kSyn = 0x02;
+  constexpr uint8_t kSynAck = 0x12;
+  vxlan::FirewallQuery first;
+  first.path = vxlan::FirewallQuery::Path::kForward;
+  first.packet.family = flow.address.family();
+  first.packet.in = link;
+  first.packet.out = first.link = std::string(vxlan::kIngressLink);
+  first.packet.port = flow.target;
+  first.packet.protocol = flow.protocol;
+  first.packet.dnat = true;
+  vxlan::FirewallQuery reply = first;
+  std::swap(reply.packet.in, reply.packet.out);
+  std::swap(reply.packet.port, reply.packet.source_port);
+  reply.packet.state = vxlan::SamplePacket::State::kEstablished;
+  first.original_destination = flow.address;
+  first.original_port = flow.published;
+  if (flow.protocol == vxlan::kSampleTcp) {
+    first.packet.tcp_flags = kSyn;
+    reply.packet.tcp_flags = kSynAck;
+  }
+  out.push_back(std::move(first));
+  out.push_back(std::move(reply));
+}
+
+Result<std::set<PublishedFlow>> find_dropped_flows(const FirewallWatch::Flows& flows) {
+  std::vector<vxlan::FirewallQuery> queries;
+  for (const auto& [flow, link] : flows) add_flow_queries(flow, link, queries);
+  const auto drops = SHOAL_TRY(vxlan::find_firewall_drops(queries));
+  std::set<PublishedFlow> out;
+  auto answer = drops.begin();
+  for (const auto& [flow, link] : flows) {
+    const auto is_certain = [](const auto& drop) { return drop && drop->certain; };
+    if (std::any_of(answer, answer + 2, is_certain)) out.insert(flow);
+    answer += 2;
+  }
+  return out;
+}
+
 }  // namespace
 
 std::shared_ptr<FirewallWatch> FirewallWatch::of(const vxlan::NamespaceFd& host) {
@@ -112,6 +153,17 @@ vxlan::FirewallNeeds FirewallWatch::needs() {
   return needs_;
 }
 
+void FirewallWatch::watch_flows(Flows flows) {
+  const std::lock_guard lock(mutex_);
+  changed_ = changed_ || flows != flows_;
+  flows_ = std::move(flows);
+}
+
+std::set<PublishedFlow> FirewallWatch::dropped_flows() {
+  const std::lock_guard lock(mutex_);
+  return dropped_flows_;
+}
+
 void FirewallWatch::run(UniqueFd fd) {
   health::Source warning;
   const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::adopt(std::move(fd), "the host");
@@ -138,6 +190,7 @@ void FirewallWatch::run(UniqueFd fd) {
     const bool has_network = docker_has_network_;
     const SwarmCheck has_swarm = has_swarm_;
     std::vector<std::string> exempt = future_links_;
+    const Flows flows = flows_;
     lock.unlock();
     const bool swarm = has_swarm && has_swarm(needs.cluster.gossip_port);
     if (swarm && needs.cluster.gossip_port != 0 && !run_dir.empty()) {
@@ -164,7 +217,10 @@ void FirewallWatch::run(UniqueFd fd) {
       const std::optional<HealthWarning>& drop = *found;
       warning.set(drop ? std::vector{*drop} : std::vector<HealthWarning>());
     }
+    // After a failure, the last answer stands until the next check.
+    Result<std::set<PublishedFlow>> dropped = find_dropped_flows(flows);
     lock.lock();
+    if (dropped) dropped_flows_ = *std::move(dropped);
   }
 }
 

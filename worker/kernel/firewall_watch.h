@@ -8,19 +8,25 @@
 
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <string>
 #include <thread>
 #include <vector>
 
 #include "vxlan/filter/foreign_advice.h"
 #include "vxlan/netlink/namespace.h"
+#include "worker/kernel/published_flow.h"
 
 namespace shoal::worker {
 
 class FirewallWatch {
  public:
   using SwarmCheck = std::function<bool(uint16_t own_gossip_port)>;
+  // The values name the interface at which the clients arrive.
+  using Flows = std::map<PublishedFlow, std::string>;
 
   // The watch and its warning end with the last owner.
   static std::shared_ptr<FirewallWatch> of(const vxlan::NamespaceFd& host);
@@ -38,6 +44,9 @@ class FirewallWatch {
   // set_docker().
   void watch_swarm(SwarmCheck has_swarm, std::vector<std::string> future_links);
   vxlan::FirewallNeeds needs();
+  // Each check also finds those of these flows that a firewall drops for every client.
+  void watch_flows(Flows flows);
+  std::set<PublishedFlow> dropped_flows();
 
  private:
   explicit FirewallWatch(const vxlan::NamespaceFd& host);
@@ -46,6 +55,8 @@ class FirewallWatch {
   std::mutex mutex_;  // Guards the members up to thread_.
   std::condition_variable stop_;
   vxlan::FirewallNeeds needs_;
+  Flows flows_;
+  std::set<PublishedFlow> dropped_flows_;
   std::string run_dir_;
   bool docker_has_network_ = false;
   SwarmCheck has_swarm_;

@@ -104,6 +104,12 @@ class Worker final {
   std::optional<WallTime> kept_until(const NodeId& node) const;
   const std::set<NodeId>& missing() const { return liveness_.missing(); }
   bool knows_peers() const { return tracker_.knows_peers(); }
+  // The path checks call this. Until they do, every node counts as reachable.
+  void set_reach(PeerReach reach) {
+    services_.set_reach(std::move(reach));
+    context_.notify_change();
+  }
+  const PeerReach& reach() const { return services_.reach(); }
 
   // The rest serves `status`, the metrics and the diagnosis. `drops` counts the packets that
   // encrypted overlays dropped, by reason.

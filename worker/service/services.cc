@@ -40,6 +40,11 @@ void Services::set_missing(const NodeId& node, bool missing) {
   apply({});
 }
 
+void Services::set_reach(PeerReach reach) {
+  map_.set_reach(std::move(reach));
+  apply({});
+}
+
 void Services::lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks) {
   const std::string key = space_key(space);
   const auto [at, is_new] = spaces_.try_emplace(key);

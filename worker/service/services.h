@@ -32,6 +32,8 @@ class Services {
   void follow(const Assignments& news, std::function<void()> done);
   // Gossip misses that node, or not any more.
   void set_missing(const NodeId& node, bool missing);
+  void set_reach(PeerReach reach);
+  const PeerReach& reach() const { return map_.reach(); }
   // That namespace is on these networks, by their names, and no others.
   void lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks);
   // Called at once, or when services are reached from there as was asked last; else why not.

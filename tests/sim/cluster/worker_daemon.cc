@@ -172,6 +172,7 @@ class WorkerDaemon final : public node::GossipSigns,
   }
   bool knows_peers() const override { return worker_.knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_.missing(); }
+  const worker::PeerReach& reach() const override { return worker_.reach(); }
   std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
     return worker_.remote_endpoints().view(network);
   }

@@ -10,7 +10,7 @@
 namespace shoal::worker::dataplane {
 namespace {
 
-// Gossip, the session and a shutdown of the host are polled.
+// Gossip, the session, the routing mesh and a shutdown of the host are polled.
 constexpr Duration kFloatingIpReview = std::chrono::milliseconds(250);
 
 HealthWarning in_use_warning(const FloatingIpReport& report) {
@@ -31,13 +31,15 @@ HealthWarning failed_warning(const std::string& what, const std::string& error) 
 }  // namespace
 
 FloatingIpClient::FloatingIpClient(Options options, const Catalogue& catalogue,
-                                   const std::set<NodeId>& missing, Supervisor& supervisor,
-                                   Strand& strand, const Clock& clock)
+                                   const PeerLiveness& liveness, const PeerReach& reach,
+                                   Supervisor& supervisor, Strand& strand, const Clock& clock)
     : options_(std::move(options)),
       catalogue_(catalogue),
-      missing_(missing),
+      liveness_(liveness),
+      reach_(reach),
       strand_(strand),
       clock_(clock),
+      checks_(options_.self),
       timer_(strand.make_timer()) {
   const auto on_lost = [&strand, work = lifetime_.guard([this] { review(); })] {
     strand.post(work);
@@ -64,7 +66,11 @@ void FloatingIpClient::review() {
     if (!service->floating.empty()) services.push_back(service.get());
   }
   if (services.empty() && wishes_.empty() && synced_) return;
-  wishes_ = floating_ip_wishes(services, options_.node(), missing_);
+  const FloatingIpObstacles& obstacles =
+      checks_.run(services, statuses_, options_.mesh(), liveness_.missing(), reach_, clock_.now());
+  FloatingIpNode node = options_.node();
+  node.stale_holders = stale_holders_.update(services, statuses_, liveness_);
+  wishes_ = floating_ip_wishes(services, node, liveness_.missing(), obstacles);
   const Status sent = send();
   error_ = sent ? "" : sent.error().message;
   if (wishes_.size() > kMaxFloatingIps) {

@@ -14,8 +14,10 @@
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
+#include "worker/dataplane/client/floating_ip_checks.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/service/floating_ip/candidacy.h"
+#include "worker/service/floating_ip/stale_holders.h"
 #include "worker/service/floating_ip/status.h"
 #include "worker/session/catalogue.h"
 
@@ -27,11 +29,13 @@ class FloatingIpClient {
     ClusterId cluster;
     NodeId self;
     std::function<FloatingIpNode()> node;
+    std::function<MeshCondition()> mesh;
   };
 
-  // `catalogue` and `missing` outlive this object.
-  FloatingIpClient(Options options, const Catalogue& catalogue, const std::set<NodeId>& missing,
-                   Supervisor& supervisor, Strand& strand, const Clock& clock);
+  // `catalogue`, `liveness` and `reach` outlive this object.
+  FloatingIpClient(Options options, const Catalogue& catalogue, const PeerLiveness& liveness,
+                   const PeerReach& reach, Supervisor& supervisor, Strand& strand,
+                   const Clock& clock);
   // The process goes on alone for the hold time.
   ~FloatingIpClient();
   FloatingIpClient(const FloatingIpClient&) = delete;
@@ -48,10 +52,13 @@ class FloatingIpClient {
 
   Options options_;
   const Catalogue& catalogue_;
-  const std::set<NodeId>& missing_;
+  const PeerLiveness& liveness_;
+  const PeerReach& reach_;
   Strand& strand_;
   const Clock& clock_;
   Lifetime lifetime_;
+  FloatingIpChecks checks_;
+  StaleHolders stale_holders_;
   std::unique_ptr<PartClient> part_;
   std::map<Ip, FloatingIpWish> wishes_;
   std::map<Ip, FloatingIpCandidacy> sent_;  // The process has these, and their sockets.

@@ -4,6 +4,9 @@
 #include <net/if.h>
 //
 #include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+
+#include <cstring>
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/apply.h"
@@ -32,13 +35,29 @@ Result<int> ensure_probe_link(vxlan::NetlinkSocket& socket, int bridge, const Ma
   return found->index;
 }
 
+std::string uplink_of(PathTransport transport) {
+  return std::string(transport == PathTransport::kTunnel ? vxlan::kTunnelName : vxlan::kVxlanName);
+}
+
+Result<uint64_t> read_sent_packets(vxlan::NetlinkSocket& socket, const std::string& link) {
+  vxlan::Message message(RTM_GETLINK, 0, ifinfomsg{});
+  message.put_string(IFLA_IFNAME, link);
+  rtnl_link_stats64 stats{};
+  SHOAL_TRY(socket.get(message, "read the counters of " + link, [&](const nlmsghdr* part) {
+    if (part->nlmsg_type != RTM_NEWLINK) return;
+    const nlattr* const found = vxlan::Attributes::of<ifinfomsg>(part).find(IFLA_STATS64);
+    if (found == nullptr) return;
+    std::memcpy(&stats, nla_data(found),
+                std::min(sizeof stats, static_cast<size_t>(nla_len(found))));
+  }));
+  return uint64_t{stats.tx_packets};
+}
+
 }  // namespace
 
 Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const {
-  const bool tunnel = target.transport == PathTransport::kTunnel;
-  const std::string uplink(tunnel ? vxlan::kTunnelName : vxlan::kVxlanName);
   ProbeSockets::Links links;
-  links.send = SHOAL_TRY(vxlan::get_link(overlay.socket, uplink)).index;
+  links.send = SHOAL_TRY(vxlan::get_link(overlay.socket, uplink_of(target.transport))).index;
   links.receive = SHOAL_TRY(vxlan::get_link(overlay.socket, std::string(vxlan::kBridgeName))).index;
   SHOAL_TRY(vxlan::put_own_mac(overlay.socket, links.receive, mac));
   if (target.ingress) {
@@ -51,6 +70,12 @@ void ProbePorts::ensure(const NodeId& self, std::vector<ProbeTarget> targets,
                         std::map<NetworkId, OverlayHandle>& overlays,
                         const std::function<bool(const NetworkId&)>& changed) {
   if (!options_.probe_sockets) return;
+  options_.probe_sockets->sample_traffic(
+      [&](const NetworkId& network, PathTransport transport) -> Result<uint64_t> {
+        const auto overlay = overlays.find(network);
+        if (overlay == overlays.end()) return not_found("the overlay does not exist yet");
+        return read_sent_packets(overlay->second.socket, uplink_of(transport));
+      });
   const Mac mac = probe_mac(self);
   std::set<NetworkId> used;
   for (const ProbeTarget& target : targets) {

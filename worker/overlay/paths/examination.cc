@@ -15,6 +15,7 @@ constexpr int kReportsNeeded = 3;
 constexpr int kReportsNeededWithoutKeys = 5;
 // With a long round trip only two reports fit, so the probes get a second instead.
 constexpr int kReportsNeededOnDemand = 2;
+constexpr int kReportsNeededToEject = 2;
 constexpr int kMinStepsOnDemand = 5;
 constexpr int kControlsNeeded = 3;
 constexpr int kMaxMisses = 2;
@@ -54,6 +55,12 @@ KindSet Examination::wanted() const {
   return purpose_ == Purpose::kIntroduction ? kTcpBit : kTcpBit | kFullBit;
 }
 
+bool Examination::looks_broken() const {
+  const Evidence& seen = evidence_;
+  return seen.reports >= kReportsNeededToEject && !seen.second_phase && !seen.complete &&
+         !seen.keyless && peer_handshake_.has_keys && (seen.out == 0 || seen.in == 0);
+}
+
 // Returns the kinds that the verdict would be about.
 KindSet Examination::disputed() const {
   if (!evidence_.second_phase) return kSmallBit | kFullBit | kTcpBit;
@@ -85,7 +92,7 @@ Examination::Step Examination::begin_step(bool introduced) {
     step.echoes = kSmallBit;
   }
   // A healthy path needs no query.
-  step.query = !hopeful && (steps_ > 0 || !introduced);
+  step.query = !hopeful && (steps_ > 0 || !introduced || urgent_);
   const bool hurried = introduced || purpose_ == Purpose::kOnDemand;
   every_route_ = every_route_ || unanswered_ >= (hurried ? 1 : 2);
   step.every_route = every_route_;

@@ -77,6 +77,11 @@ class Examination {
 
   // Every wanted kind has passed in both directions, so only the meter has work left.
   bool proven_healthy() const { return evidence_.complete; }
+  // No probe has returned, although the peer has confirmed twice that it is ready. This is enough
+  // to prefer other backends, but does not yet name a fault.
+  bool looks_broken() const;
+  // Requests may be failing, so the first step already sends a query.
+  void hurry() { urgent_ = true; }
   KindSet wanted() const;
   // Most introductions need no measurement, and a recheck must stay cheap.
   bool needs_meter() const {
@@ -130,6 +135,7 @@ class Examination {
   int steps_ = 0;
   int unanswered_ = 0;   // queries since the last report
   int unconfirmed_ = 0;  // steps since the last report of a peer that was ready
+  bool urgent_ = false;
   bool introduced_ = false;
   bool peer_unready_ = false;
   bool every_route_ = false;

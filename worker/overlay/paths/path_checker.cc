@@ -64,10 +64,12 @@ void PathChecker::set_targets(const std::vector<ProbeTarget>& targets, Instant n
       continue;
     }
     abandon(it->second, "the nodes no longer share a network", now);
+    set_evidence(it->second, PathEvidence::kNone);
     forget_sender(it->second.target);
     it = paths_.erase(it);
   }
   for (Path* path : added) path->retry_at = now + first_check_delay(*path);
+  hurry_introductions(now);
 }
 
 // Another path may have taken the entry over.
@@ -81,6 +83,7 @@ void PathChecker::forget_sender(const ProbeTarget& target) {
 void PathChecker::reconfigure(Path& path, Instant now) {
   path.configured = path.retry_at = now;
   path.backoff = {};
+  path.lost_heartbeats = 0;
   for (Routine& routine : path.routine) routine.awaited.reset();
   if (path.continuous) path.continuous->restart(path.newest);
   if (path.on_demand) path.on_demand->restart(path.newest);
@@ -133,6 +136,7 @@ void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& fram
     routine.own_turn = true;
     send(path, ProbeFrame::Role::kReply, frame.kind, frame.number);
   } else if (frame.role == ProbeFrame::Role::kReply) {
+    if (frame.kind == ProbeKind::kTcp) path.lost_heartbeats = 0;
     if (routine.awaited == frame.number) routine.awaited.reset();
     if (frame.number == path.newest) path.round_trip = now - path.newest_sent;
   }
@@ -157,6 +161,7 @@ void PathChecker::receive_note(const NodeId& from, const PathNote& note, Instant
   for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
     if (slot->has_value()) (*slot)->on_report(report, dropped(path), path.newest);
   }
+  if (path.continuous && path.continuous->looks_broken()) set_evidence(path, PathEvidence::kFails);
   finish_if_healthy(path, now);
 }
 
@@ -186,6 +191,7 @@ void PathChecker::answer(const NodeId& from, const PathQuery& query, Instant now
   if (report.ready && query.suspects && found->second.verdict.state == PathState::kHealthy) {
     start_examinations(now);
   }
+  if (report.ready) hurry_introductions(now);
 }
 
 void PathChecker::check(uint64_t id, const std::function<bool(const ProbeTarget&)>& selected,
@@ -213,7 +219,9 @@ void PathChecker::check(uint64_t id, const std::function<bool(const ProbeTarget&
 
 void PathChecker::start(Path& path, Purpose purpose, Instant now) {
   auto& slot = purpose == Purpose::kOnDemand ? path.on_demand : path.continuous;
-  begin_step(path, slot.emplace(purpose, path.newest), now);
+  Examination& examination = slot.emplace(purpose, path.newest);
+  if (purpose == Purpose::kSuspicion && attention_.busy.contains(key_of(path))) examination.hurry();
+  begin_step(path, examination, now);
 }
 
 void PathChecker::begin_step(Path& path, Examination& examination, Instant now) {
@@ -270,6 +278,7 @@ void PathChecker::count_losses(const Examination& examination) {
 void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now) {
   const std::optional<Examination> ended = std::exchange(path.continuous, std::nullopt);
   path.suspected = path.disputed = false;
+  path.lost_heartbeats = 0;
   if (ended) count_losses(*ended);
   if (ended && ended->meter) {
     const bool lossy = path.verdict.state == PathState::kLossy;
@@ -287,6 +296,7 @@ void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now
     path.backoff =
         path.peer_token == 0 ? longest : std::clamp(path.backoff * 2, kFirstRetry, longest);
     path.retry_at = now + std::max(path.backoff, first_check_delay(path));
+    if (path.peer_token == 0) set_evidence(path, PathEvidence::kSilent);
   } else if (verdict.state == PathState::kHealthy && path.verdict.state != verdict.state) {
     path.backoff = {};
     // Paths that appear together must not all be due together. One end picks the first moment.
@@ -349,11 +359,22 @@ void PathChecker::abandon(Path& path, std::string_view why, Instant now) {
 }
 
 void PathChecker::set_verdict(Path& path, const PathVerdict& verdict, Instant now) {
+  if (verdict.state != PathState::kUnknown) {
+    const bool fails =
+        verdict.state == PathState::kBroken || verdict.state == PathState::kTcpCorrupted;
+    set_evidence(path, fails ? PathEvidence::kFails : PathEvidence::kPasses);
+  }
   const PathVerdict before = std::exchange(path.verdict, verdict);
   if (before.state != verdict.state) path.since = now;
   if (before == verdict || (!is_faulty(before.state) && !is_faulty(verdict.state))) return;
   if (!is_faulty(before.state)) ++totals_.breaks;
   effects_.changes.push_back({before.state, status_of(path, verdict, path.since)});
+}
+
+void PathChecker::set_evidence(Path& path, PathEvidence evidence) {
+  if (evidence == PathEvidence::kSilent && path.evidence != PathEvidence::kNone) return;
+  if (std::exchange(path.evidence, evidence) == evidence) return;
+  effects_.evidence.emplace_back(key_of(path), evidence);
 }
 
 PathStatus PathChecker::status_of(const Path& path, const PathVerdict& verdict, Instant since) {

@@ -6,6 +6,9 @@
 // with the number of paths of the busier node, which keeps every node within kBytesPerSecond. A
 // lost probe starts an Examination, and only an examination can declare a fault. A lossy path
 // is examined again every few intervals.
+//
+// A busy path also gets heartbeats, which are ordinary probes beyond that budget. They find a break
+// within about two seconds.
 #pragma once
 
 #include <functional>
@@ -29,6 +32,8 @@ struct PathCheck {
 
 class PathChecker {
  public:
+  using Key = std::pair<NodeId, PathTransport>;
+
   // What a node with healthy paths sends, replies and underlay headers included.
   static constexpr size_t kBytesPerSecond = 950;
 
@@ -38,6 +43,11 @@ class PathChecker {
     std::function<Handshake(const ProbeTarget&)> handshake;
     // Counts the VXLAN packets from that peer that Shoal's source filter has dropped.
     std::function<uint32_t(const ProbeTarget&)> dropped;
+  };
+  // These paths matter to the load balancers.
+  struct Attention {
+    std::set<Key> awaited;  // New backends wait for the first check.
+    std::set<Key> busy;
   };
   struct Effects {
     struct Frame {
@@ -58,12 +68,14 @@ class PathChecker {
     std::vector<Note> notes;
     std::vector<Change> changes;  // of paths that are or were faulty
     std::vector<std::pair<uint64_t, std::vector<PathCheck>>> checks;
+    std::vector<std::pair<Key, PathEvidence>> evidence;  // changes
   };
 
   // `token` is this process's secret, and is not 0.
   PathChecker(const NodeId& self, uint64_t token, Facts facts, Rng& rng);
 
   void set_targets(const std::vector<ProbeTarget>& targets, Instant now);
+  void set_attention(Attention attention, Instant now);
   void receive_frame(const NetworkId& network, const ProbeFrame& frame, Instant now);
   void receive_note(const NodeId& from, const PathNote& note, Instant now);
   // Examines the paths that `selected` accepts. Their results appear in the effects under `id`
@@ -79,7 +91,6 @@ class PathChecker {
   const PathTotals& totals() const { return totals_; }
 
  private:
-  using Key = std::pair<NodeId, PathTransport>;
   using Purpose = Examination::Purpose;
 
   struct Routine {
@@ -91,6 +102,7 @@ class PathChecker {
     ProbeTarget target;
     uint64_t generation = 0;  // of the last set_targets() that named it
     PathVerdict verdict;
+    PathEvidence evidence = PathEvidence::kNone;
     Instant since;
     Instant configured;  // when the target or the peer's process last changed
     Duration round_trip{};
@@ -102,6 +114,8 @@ class PathChecker {
     PerKind<Routine> routine{};
     PerKind<std::optional<uint32_t>> received{};
     std::optional<uint32_t> last_query;  // A query may arrive by several routes.
+    Instant heartbeat_sent;
+    int lost_heartbeats = 0;  // They were sent since the last reply.
     bool suspected = false;
     bool disputed = false;  // A recheck saw another fault than the known one.
     Instant retry_at;       // of a path whose state is unknown
@@ -129,6 +143,8 @@ class PathChecker {
   void measure(Path& path, Examination& examination, Instant now);
   void notice_losses(Path& path, Instant now);
   void start_examinations(Instant now);
+  void hurry_introductions(Instant now);
+  void send_heartbeats(Instant now);
   void send_routine(ProbeKind kind, size_t max_probes, Instant now);
 
   void send(Path& path, ProbeFrame::Role role, ProbeKind kind, uint32_t number);
@@ -145,6 +161,7 @@ class PathChecker {
   void finish_on_demand(Path& path, PathVerdict verdict, Instant now);
   void abandon(Path& path, std::string_view why, Instant now);
   void set_verdict(Path& path, const PathVerdict& verdict, Instant now);
+  void set_evidence(Path& path, PathEvidence evidence);
   void count_losses(const Examination& examination);
 
   const Mac mac_;
@@ -156,7 +173,9 @@ class PathChecker {
   uint64_t generation_ = 0;
   std::map<uint64_t, Check> checks_;
   size_t checked_paths_ = 0;  // by the last check on demand
+  Attention attention_;
   Instant next_round_;
+  Instant next_heartbeat_ = Instant::max();
   Instant next_step_ = Instant::max();  // No examination has an earlier one.
   PathTotals totals_;
   Effects effects_;

@@ -1,57 +1,48 @@
 #include "worker/overlay/paths/path_monitor.h"
 
 #include <algorithm>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/posix/stream_descriptor.hpp>
 
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
 #include "worker/overlay/paths/path_warnings.h"
-#include "worker/overlay/paths/probe_sockets.h"
+#include "worker/overlay/paths/probe_transport.h"
+#include "worker/overlay/paths/reach_tracker.h"
 #include "worker/overlay/worker.h"
 
 namespace shoal::worker {
 
-struct PathMonitor::Readable {
-  boost::asio::posix::stream_descriptor descriptor;
-  ~Readable() { descriptor.release(); }  // ProbeSockets owns it.
-};
-
-PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeSockets> sockets, Worker& worker,
-                         Strand& strand, Clock& clock, Rng& rng)
+PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeTransport> transport,
+                         Worker& worker, Strand& strand, Clock& clock, Rng& rng)
     : self_(self),
-      sockets_(std::move(sockets)),
+      transport_(std::move(transport)),
       worker_(worker),
       clock_(clock),
-      core_(self, sockets_->token(),
-            {[this](const NodeId& node) {
-               return worker_.liveness().state(node) != PeerState::kAlive;
-             },
-             [this](const ProbeTarget& target) { return sockets_->handshake(target.key); },
-             [this](const ProbeTarget& target) { return sockets_->dropped_from(target.address); }},
-            rng),
-      readable_(new Readable{{strand.context(), sockets_->fd()}}),
+      core_(
+          self, transport_->token(),
+          {[this](const NodeId& node) {
+             return worker_.liveness().state(node) != PeerState::kAlive;
+           },
+           [this](const ProbeTarget& target) { return transport_->handshake(target); },
+           [this](const ProbeTarget& target) { return transport_->dropped_from(target.address); }},
+          rng),
       timer_(strand.make_timer()) {
-  wait_for_frames();
+  reach_ =
+      std::make_unique<ReachTracker>(self, worker, *transport_, clock, strand.make_timer(), [this] {
+        core_.set_attention(reach_->attention(), clock_.now());
+        carry_out();
+      });
+  listener_ = transport_->listen(strand, [this] {
+    receive_frames();
+    carry_out();
+  });
 }
 
 PathMonitor::~PathMonitor() {
   for (const auto& [id, done] : checks_) done({}, unavailable("the node's worker is stopping"));
 }
 
-void PathMonitor::wait_for_frames() {
-  readable_->descriptor.async_wait(
-      boost::asio::posix::stream_descriptor::wait_read,
-      [this, watch = lifetime_.watch()](const boost::system::error_code& error) {
-        if (error || watch.ended()) return;
-        receive_frames();
-        carry_out();
-        wait_for_frames();
-      });
-}
-
 void PathMonitor::receive_frames() {
-  for (const auto& [network, frame] : sockets_->receive()) {
+  for (const auto& [network, frame] : transport_->receive()) {
     core_.receive_frame(network, frame, clock_.now());
   }
 }
@@ -60,6 +51,8 @@ void PathMonitor::set_targets(const std::vector<ProbeTarget>& targets) {
   core_.set_targets(targets, clock_.now());
   carry_out();
 }
+
+void PathMonitor::review_soon() { reach_->scan_soon(); }
 
 void PathMonitor::on_note(const NodeId& from, ByteView bytes) {
   const std::optional<PathNote> note = decode_path_note(bytes);
@@ -80,11 +73,12 @@ void PathMonitor::check(const std::function<bool(const ProbeTarget&)>& selected,
 
 void PathMonitor::carry_out() {
   PathChecker::Effects effects = core_.take_effects();
-  for (const auto& frame : effects.frames) sockets_->send(frame.network, frame.bytes, frame.tcp);
+  for (const auto& frame : effects.frames) transport_->send(frame.network, frame.bytes, frame.tcp);
   for (auto& note : effects.notes) {
     gossip::Gossip* const gossip = worker_.membership().running();
     if (gossip != nullptr) gossip->send_note(note.to, std::move(note.bytes), note.every_route);
   }
+  for (const auto& [path, evidence] : effects.evidence) reach_->on_evidence(path, evidence);
   if (!effects.changes.empty()) {
     const PathSnapshot now = snapshot();
     health_.set(path_warnings(now.hostname, now.paths));

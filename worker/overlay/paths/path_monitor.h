@@ -1,5 +1,6 @@
 // PathMonitor is the shell around the PathChecker. It moves frames and gossip notes, and turns the
-// paths' states into health warnings, events and log lines.
+// paths' states into health warnings, events and log lines. Its ReachTracker passes them
+// on to the load balancers.
 //
 // Thread rule: strand.
 #pragma once
@@ -12,34 +13,33 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
-#include "base/types/lifetime.h"
 #include "worker/overlay/paths/path_checker.h"
 
 namespace shoal::worker {
 
-class ProbeSockets;
+class ProbeTransport;
+class ReachTracker;
 class Worker;
 
 class PathMonitor {
  public:
   using Checked = std::function<void(const std::string& hostname, Result<std::vector<PathCheck>>)>;
 
-  // `worker` outlives this.
-  PathMonitor(const NodeId& self, std::shared_ptr<ProbeSockets> sockets, Worker& worker,
+  // `worker` has started, and outlives this.
+  PathMonitor(const NodeId& self, std::shared_ptr<ProbeTransport> transport, Worker& worker,
               Strand& strand, Clock& clock, Rng& rng);
   // Checks in progress fail.
   ~PathMonitor();
 
   void set_targets(const std::vector<ProbeTarget>& targets);
+  // The node's endpoints may have changed.
+  void review_soon();
   void on_note(const NodeId& from, ByteView bytes);
   // See PathChecker::check(). `done` gets this node's hostname too.
   void check(const std::function<bool(const ProbeTarget&)>& selected, Checked done);
   PathSnapshot snapshot() const;
 
  private:
-  struct Readable;
-
-  void wait_for_frames();
   void receive_frames();
   void carry_out();
   void announce(PathChecker::Effects::Change& change) const;
@@ -48,17 +48,17 @@ class PathMonitor {
   void add_names(PathStatus& path) const;
 
   const NodeId self_;
-  const std::shared_ptr<ProbeSockets> sockets_;
+  const std::shared_ptr<ProbeTransport> transport_;
   Worker& worker_;
   Clock& clock_;
   PathChecker core_;
-  std::unique_ptr<Readable> readable_;
+  std::unique_ptr<ReachTracker> reach_;
+  std::shared_ptr<void> listener_;
   std::unique_ptr<Timer> timer_;
   Instant wake_at_ = Instant::max();
   std::map<uint64_t, Checked> checks_;
   uint64_t last_check_ = 0;
   health::Source health_;
-  Lifetime lifetime_;
 };
 
 }  // namespace shoal::worker

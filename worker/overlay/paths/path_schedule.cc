@@ -1,5 +1,6 @@
 // PathChecker: the budget, and which paths are probed or examined in a round.
 #include <algorithm>
+#include <tuple>
 
 #include "worker/overlay/paths/path_checker.h"
 
@@ -22,6 +23,12 @@ constexpr size_t kMaxSuspicions = 16;
 constexpr size_t kMaxIntroductions = 4;
 // With up to this many paths, a new one is checked immediately.
 constexpr size_t kFewPaths = 32;
+constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(300);
+// One lost heartbeat is common on a saturated link.
+constexpr int kMaxLostHeartbeats = 2;
+// A node sends at most 54 heartbeats a second, and receives at most 200.
+constexpr size_t kMaxHeartbeatsPerInterval = 16;
+constexpr Duration kHeartbeatIntervalPerPeerPath = 5ms;
 // A healthy path gets 20 rounds, and another up to 100.
 constexpr LossMeter::Pace kPaceOnDemand{5ms, 100ms, 900ms, 300ms};
 // This limits a check of many paths to 1,000 rounds a second.
@@ -53,7 +60,7 @@ Duration PathChecker::interval(const Path& path, ProbeKind kind) const {
 // When many nodes enter a network, the checks must not compete with its setup, and a peer that is
 // not ready costs several messages. A new path then waits at most as long as a healthy one.
 Duration PathChecker::first_check_delay(const Path& path) {
-  if (paths_.size() <= kFewPaths) return {};
+  if (paths_.size() <= kFewPaths || attention_.awaited.contains(key_of(path))) return {};
   const Duration longest = interval(path, ProbeKind::kTcp);
   return longest - Duration(rng_.below(static_cast<uint64_t>(longest.count() * 3 / 4)));
 }
@@ -109,6 +116,7 @@ void PathChecker::tick(Instant now) {
     }
     finish_if_healthy(path, now);
   }
+  if (now >= next_heartbeat_) send_heartbeats(now);
   if (!round) return;
   next_round_ = now + kRound;
   start_examinations(now);
@@ -117,12 +125,13 @@ void PathChecker::tick(Instant now) {
 }
 
 Instant PathChecker::next_deadline() const {
-  return paths_.empty() ? Instant::max() : std::min(next_round_, next_step_);
+  return paths_.empty() ? Instant::max() : std::min({next_round_, next_step_, next_heartbeat_});
 }
 
 void PathChecker::notice_losses(Path& path, Instant now) {
   if (facts_.is_down(path.target.peer)) {
     abandon(path, "the peer is down", now);
+    set_evidence(path, PathEvidence::kSilent);
     path.retry_at = now + kRound;
     return;
   }
@@ -155,13 +164,67 @@ void PathChecker::start_examinations(Instant now) {
       unknown.push_back(&path);
     }
   }
-  // Peers that have introduced themselves go before those that may never answer.
-  std::ranges::sort(unknown, {}, [](const Path* path) {
-    return std::pair(path->peer_token == 0, path->retry_at);
+  // Awaited paths go first. Peers that have introduced themselves go before those that may never
+  // answer.
+  std::ranges::sort(unknown, {}, [this](const Path* path) {
+    const bool awaited = attention_.awaited.contains(key_of(*path));
+    return std::tuple(!awaited, path->peer_token == 0, path->retry_at);
   });
   for (Path* path : unknown) {
     if (introductions++ < kMaxIntroductions) start(*path, Purpose::kIntroduction, now);
   }
+}
+
+void PathChecker::set_attention(Attention attention, Instant now) {
+  for (const Key& key : attention.awaited) {
+    const auto found = paths_.find(key);
+    if (found == paths_.end() || attention_.awaited.contains(key)) continue;
+    found->second.retry_at = std::min(found->second.retry_at, now);
+  }
+  attention_ = std::move(attention);
+  next_heartbeat_ = attention_.busy.empty() ? Instant::max()
+                                            : std::min(next_heartbeat_, now + kHeartbeatInterval);
+  hurry_introductions(now);
+}
+
+// With many paths, only the rounds start introductions, which bounds their rate.
+void PathChecker::hurry_introductions(Instant now) {
+  const auto is_due = [&](const auto& item) {
+    const Path& path = item.second;
+    return attention_.awaited.contains(item.first) && !path.continuous && now >= path.retry_at;
+  };
+  if (paths_.size() <= kFewPaths && std::ranges::any_of(paths_, is_due)) start_examinations(now);
+}
+
+void PathChecker::send_heartbeats(Instant now) {
+  next_heartbeat_ = now + kHeartbeatInterval;
+  std::vector<Path*> due;
+  bool suspected = false;
+  for (const Key& key : attention_.busy) {
+    const auto found = paths_.find(key);
+    if (found == paths_.end()) continue;
+    Path& path = found->second;
+    const bool examined = path.suspected || path.continuous || path.on_demand;
+    if (path.verdict.state != PathState::kHealthy || examined) continue;
+    const int64_t in_flight = path.round_trip / kHeartbeatInterval;
+    if (path.lost_heartbeats >= kMaxLostHeartbeats + in_flight) {
+      totals_.probes_lost += static_cast<uint64_t>(std::exchange(path.lost_heartbeats, 0));
+      suspected = path.suspected = true;
+    } else if (path.lost_heartbeats > 0 ||
+               now >= path.heartbeat_sent + kHeartbeatIntervalPerPeerPath * path.peer_paths) {
+      due.push_back(&path);
+    }
+  }
+  std::ranges::stable_sort(due, {}, [](const Path* path) {
+    return std::pair(path->lost_heartbeats == 0, path->heartbeat_sent);
+  });
+  due.resize(std::min(due.size(), kMaxHeartbeatsPerInterval));
+  for (Path* path : due) {
+    ++path->lost_heartbeats;
+    path->heartbeat_sent = path->newest_sent = path->routine.of(ProbeKind::kTcp).last = now;
+    send(*path, ProbeFrame::Role::kProbe, ProbeKind::kTcp, ++path->newest);
+  }
+  if (suspected) start_examinations(now);
 }
 
 void PathChecker::send_routine(ProbeKind kind, size_t max_probes, Instant now) {

@@ -8,10 +8,14 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/posix/stream_descriptor.hpp>
 #include <cerrno>
 #include <cstring>
 
+#include "base/runtime/strand.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/lifetime.h"
 #include "vxlan/crypt/headers.h"
 #include "vxlan/filter/source_table.h"
 #include "vxlan/netlink/errno_error.h"
@@ -59,6 +63,32 @@ Result<UniqueFd> open_probe_socket_here(int link, uint64_t token) {
   return fd;
 }
 
+class ProbeListener {
+ public:
+  ProbeListener(Strand& strand, int fd, std::function<void()> readable)
+      : descriptor_(strand.context(), fd), readable_(std::move(readable)) {
+    wait();
+  }
+  ~ProbeListener() { descriptor_.release(); }  // ProbeSockets owns it.
+  ProbeListener(const ProbeListener&) = delete;
+  ProbeListener& operator=(const ProbeListener&) = delete;
+
+ private:
+  void wait() {
+    descriptor_.async_wait(
+        boost::asio::posix::stream_descriptor::wait_read,
+        [this, watch = lifetime_.watch()](const boost::system::error_code& error) {
+          if (error || watch.ended()) return;
+          readable_();
+          wait();
+        });
+  }
+
+  boost::asio::posix::stream_descriptor descriptor_;
+  std::function<void()> readable_;
+  Lifetime lifetime_;
+};
+
 }  // namespace
 
 Result<std::shared_ptr<ProbeSockets>> ProbeSockets::create() {
@@ -102,6 +132,10 @@ void ProbeSockets::close(const NetworkId& network) {
   sockets_.erase(found);
 }
 
+std::shared_ptr<void> ProbeSockets::listen(Strand& strand, std::function<void()> readable) {
+  return std::make_shared<ProbeListener>(strand, epoll_.get(), std::move(readable));
+}
+
 void ProbeSockets::send(const NetworkId& network, ByteView frame, bool tcp) {
   vxlan::VnetHeader header;
   if (tcp) {
@@ -121,6 +155,7 @@ void ProbeSockets::send(const NetworkId& network, ByteView frame, bool tcp) {
   message.msg_iov = parts;
   message.msg_iovlen = std::size(parts);
   (void)sendmsg(found->second.fd.get(), &message, 0);
+  traffic_.count_probe(network);
 }
 
 std::vector<std::pair<NetworkId, ProbeFrame>> ProbeSockets::receive() {
@@ -144,6 +179,28 @@ std::vector<std::pair<NetworkId, ProbeFrame>> ProbeSockets::receive() {
     }
   }
   return frames;
+}
+
+void ProbeSockets::watch_traffic(const TrafficMeter::Overlays& overlays) {
+  const std::lock_guard lock(mutex_);
+  traffic_.watch(overlays);
+}
+
+void ProbeSockets::sample_traffic(
+    const std::function<Result<uint64_t>(const NetworkId&, PathTransport)>& read) {
+  std::unique_lock lock(mutex_);
+  for (const auto& [network, transport] : traffic_.take_due(SystemClock().now())) {
+    // The request may wait for the kernel's rtnl lock, and the strand must not wait with it.
+    lock.unlock();
+    const Result<uint64_t> packets = read(network, transport);
+    lock.lock();
+    if (packets) traffic_.record(network, *packets, SystemClock().now());
+  }
+}
+
+std::set<NetworkId> ProbeSockets::busy_overlays() const {
+  const std::lock_guard lock(mutex_);
+  return traffic_.busy(SystemClock().now());
 }
 
 void ProbeSockets::note_keys(const PeerKey& peer, bool has_keys) {
@@ -185,9 +242,9 @@ uint32_t ProbeSockets::dropped_from(const Ip& source) {
   return count ? static_cast<uint32_t>(*count) : 0;
 }
 
-Handshake ProbeSockets::handshake(const PeerKey& peer) const {
+Handshake ProbeSockets::handshake(const ProbeTarget& target) const {
   const std::lock_guard lock(mutex_);
-  const auto found = keys_.find(peer);
+  const auto found = keys_.find(target.key);
   if (found == keys_.end()) return {false, false};
   const std::optional<Instant>& heard = found->second.heard;
   return {found->second.in_use, heard && SystemClock().now() - *heard < kHandshakeMemory};

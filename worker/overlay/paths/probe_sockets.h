@@ -1,5 +1,5 @@
 // ProbeSockets joins the data plane to the path checks. It holds a packet socket in each overlay
-// that carries probes, and the state of the tunnel's handshakes.
+// that carries probes, the state of the tunnel's handshakes, and the overlays' traffic.
 //
 // A socket keeps its namespace alive, and closing one blocks for some milliseconds. The data
 // plane's thread therefore opens and closes them, while the strand sends and receives. A kernel
@@ -19,11 +19,11 @@
 
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/namespace.h"
-#include "worker/overlay/paths/probe_wire.h"
+#include "worker/overlay/paths/probe_transport.h"
 
 namespace shoal::worker {
 
-class ProbeSockets {
+class ProbeSockets final : public ProbeTransport {
  public:
   using PeerKey = std::array<uint8_t, 32>;
   // Interface indices in the overlay's namespace.
@@ -36,25 +36,25 @@ class ProbeSockets {
 
   static Result<std::shared_ptr<ProbeSockets>> create();
 
-  uint64_t token() const { return token_; }
-  // Is readable while a socket is.
-  int fd() const { return epoll_.get(); }
-
   // Does nothing if the network's socket already uses these links.
   Status open(const NetworkId& network, const vxlan::NamespaceFd& space, const Links& links);
   void close(const NetworkId& network);
-  // A frame that cannot be sent counts as lost.
-  void send(const NetworkId& network, ByteView frame, bool tcp);
-  // Returns the intact frames that are waiting, up to a limit.
-  std::vector<std::pair<NetworkId, ProbeFrame>> receive();
+  // `read` returns the number of packets that an overlay's uplink has sent. See TrafficMeter.
+  void sample_traffic(const std::function<Result<uint64_t>(const NetworkId&, PathTransport)>& read);
 
   void note_keys(const PeerKey& peer, bool has_keys);
   void note_handshake_message(const PeerKey& peer);
   void forget_handshakes();
-  Handshake handshake(const PeerKey& peer) const;
-  // Returns how many packets the host's source filter has dropped as spoofed, or 0 if no recent one
-  // had this source.
-  uint32_t dropped_from(const Ip& source);
+
+  // ProbeTransport
+  uint64_t token() const override { return token_; }
+  std::shared_ptr<void> listen(Strand& strand, std::function<void()> readable) override;
+  void send(const NetworkId& network, ByteView frame, bool tcp) override;
+  std::vector<std::pair<NetworkId, ProbeFrame>> receive() override;
+  Handshake handshake(const ProbeTarget& target) const override;
+  uint32_t dropped_from(const Ip& source) override;
+  void watch_traffic(const TrafficMeter::Overlays& overlays) override;
+  std::set<NetworkId> busy_overlays() const override;
 
  private:
   struct Socket {
@@ -74,6 +74,7 @@ class ProbeSockets {
   std::map<NetworkId, Socket> sockets_;
   std::map<int, NetworkId> networks_;  // by descriptor
   Bytes buffer_;
+  TrafficMeter traffic_;
   std::map<PeerKey, Keys> keys_;
   std::optional<vxlan::NetfilterSocket> netfilter_;
 };

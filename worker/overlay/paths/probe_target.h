@@ -29,6 +29,14 @@ struct ProbeTarget {
   friend bool operator==(const ProbeTarget&, const ProbeTarget&) = default;
 };
 
+// What the checks of a path mean for load balancing.
+enum class PathEvidence : uint8_t {
+  kNone,    // The path is not checked, or has no result yet.
+  kSilent,  // The peer has never answered, because its daemon is old or down.
+  kPasses,  // TCP passes, even if some packets or all large ones are lost.
+  kFails,   // The peer's daemon answers by gossip, but TCP does not pass.
+};
+
 // Returns the MAC address at which a node receives probes: fe, and 40 bits of the FNV-1a hash of
 // its ID.
 inline Mac probe_mac(const NodeId& node) {

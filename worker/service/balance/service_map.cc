@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "model/container/project.h"
-#include "worker/service/backends.h"
 
 namespace shoal::worker {
 namespace {
@@ -102,6 +101,14 @@ void ServiceMap::set_missing(const NodeId& node, bool missing) {
   }
 }
 
+void ServiceMap::set_reach(PeerReach reach) {
+  const ReachChange change(reach_, reach);
+  reach_ = std::move(reach);
+  for (auto& [id, known] : services_) {
+    if (!known.on.empty() && change.affects(*known.view)) refresh(known);
+  }
+}
+
 void ServiceMap::join(const NetworkId& network, const std::string& name) {
   const auto [joined, is_new] = joined_.try_emplace(network, name);
   if (!is_new && joined->second == name) return;
@@ -138,10 +145,21 @@ void ServiceMap::refresh(Known& service) {
   }
 }
 
+BackendAddresses ServiceMap::select(const ServiceView& view, const ServiceView::Network& network,
+                                    const OnNetwork& was) const {
+  const bool by_dns = network.vips.empty();
+  std::vector<Ip> in_use;
+  if (by_dns && !was.names.empty()) in_use = was.names.front().ips;
+  for (const auto& [vip, backends] : was.vips) {
+    in_use.insert(in_use.end(), backends->begin(), backends->end());
+  }
+  return select_backends(view, network.id, missing_, reach_, in_use, by_dns);
+}
+
 void ServiceMap::put(const ServiceView::Network& network, Known& service) {
   const ServiceView& view = *service.view;
-  const BackendAddresses tasks = select_backends(view, network.id, missing_);
   OnNetwork& was = service.on[network.id];
+  const BackendAddresses tasks = select(view, network, was);
   OnNetwork now;
   now.client_affinity = view.client_affinity;
   // Among the aliases, or an address of a task would be called so too.
@@ -149,7 +167,7 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
                           .network_name = joined_.at(network.id),
                           .key = tasks_key(view.id),
                           .aliases = with_tasks(network.aliases),
-                          .ips = tasks.usable};
+                          .ips = select_backends(view, network.id, missing_).usable};
   of_tasks.project = tagged_project(network.aliases);
   of_tasks.service = view.name;
   of_tasks.aliases.push_back(kTasks + view.name);
@@ -158,6 +176,7 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
   own.aliases = network.aliases;
   if (network.vips.empty()) {
     own.aliases.push_back(view.name);
+    own.ips = tasks.usable;
   } else {
     own.name = view.name;
     own.ips = network.vips;

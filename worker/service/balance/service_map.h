@@ -6,7 +6,8 @@
 //   without (dnsrr)       NAME and its aliases       the tasks' addresses
 //   either                tasks.NAME, tasks.ALIAS    the tasks' addresses
 //
-// The tasks are those that worker/service/backends.h selects.
+// The tasks are those that worker/service/backends.h selects. tasks.NAME serves to discover peers,
+// so it also lists the tasks that this node cannot reach.
 //
 // With shoal.traffic=local, a VIP has only the tasks on this host, as long as there are any.
 //
@@ -21,6 +22,7 @@
 #include <vector>
 
 #include "worker/dns/names/name_table.h"
+#include "worker/service/backends.h"
 #include "worker/session/catalogue.h"
 
 namespace shoal::worker {
@@ -33,7 +35,7 @@ struct VipChange {
   NetworkId network;
   Ip vip;
   Backends backends;             // null: nobody's VIP any more
-  std::vector<Ip> missing;       // tasks that are left out as their nodes are missed
+  std::vector<Ip> missing;       // See BackendAddresses.
   bool client_affinity = false;  // each namespace has one of the backends
 };
 
@@ -51,6 +53,8 @@ class ServiceMap {
   void follow(const Catalogue& catalogue, const Assignments& news);
   void set_missing(const NodeId& node, bool missing);
   const std::set<NodeId>& missing() const { return missing_; }
+  void set_reach(PeerReach reach);
+  const PeerReach& reach() const { return reach_; }
   // A network that this host is on, by its name now; one that it left.
   void join(const NetworkId& network, const std::string& name);
   void leave(const NetworkId& network);
@@ -71,6 +75,8 @@ class ServiceMap {
 
   void refresh(Known& service);
   void put(const ServiceView::Network& network, Known& service);
+  BackendAddresses select(const ServiceView& view, const ServiceView::Network& network,
+                          const OnNetwork& was) const;
   void drop(const NetworkId& network, const OnNetwork& was);
 
   NodeId self_;
@@ -78,6 +84,7 @@ class ServiceMap {
   std::map<NetworkId, std::string> joined_;
   std::map<NetworkId, size_t> vips_;  // how many
   std::set<NodeId> missing_;
+  PeerReach reach_;
   ServiceChanges changes_;
 };
 

@@ -177,6 +177,49 @@ TEST_F(Services, ATaskOfAMissedNodeIsLeftOutAndComesBack) {
   EXPECT_EQ(led("10.0.1.2").size(), 2U);
 }
 
+PeerReach reach_of(const std::map<std::string, Reachability>& nodes) {
+  PeerReach out{NodeId(id_text("self")), {{kFront, PathTransport::kVxlan}}};
+  for (const auto& [node, state] : nodes) {
+    out.paths[{NodeId(id_text(node)), PathTransport::kVxlan}] = state;
+  }
+  return out;
+}
+
+TEST_F(Services, AnUnreachableTaskLeavesTheVipButStaysInTheListOfTasks) {
+  using enum Reachability;
+  map_.join(kFront, "front");
+  map_.set_reach(reach_of({{"a", kReachable}}));
+  say({web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6"})})});
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.5"})) << "b was never reached";
+  EXPECT_EQ(resolve("tasks.web"), ips({"10.0.1.5", "10.0.1.6"}));
+  map_.set_reach(reach_of({{"a", kUnreachable}, {"b", kReachable}}));
+  take();
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.6"}));
+  EXPECT_EQ(changes_.vips.at(0).missing, ips({"10.0.1.5"}));
+  EXPECT_EQ(resolve("tasks.web"), ips({"10.0.1.5", "10.0.1.6"}));
+}
+
+TEST_F(Services, TheFirstProofOfAPathDoesNotMoveTheClientsOfOtherTasks) {
+  map_.join(kFront, "front");
+  map_.set_reach(reach_of({}));
+  say({web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6"})})});
+  map_.set_reach(reach_of({{"a", Reachability::kReachable}}));
+  take();
+  EXPECT_EQ(led("10.0.1.2").size(), 2U);
+}
+
+TEST_F(Services, ARoundRobinNameLeavesOutOnlyTasksWhosePathsHaveFailed) {
+  using enum Reachability;
+  map_.join(kFront, "front");
+  map_.set_reach(reach_of({{"a", kReachable}, {"c", kUnreachable}}));
+  ServiceView service =
+      web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6"}), task("c", {"10.0.1.7"})});
+  service.networks.front().vips.clear();
+  say({service});
+  EXPECT_EQ(resolve("web"), ips({"10.0.1.5", "10.0.1.6"}));
+  EXPECT_EQ(resolve("tasks.web").size(), 3U);
+}
+
 TEST_F(Services, ThatEachClientHasOneTaskIsAChangeOfTheVipsAlone) {
   map_.join(kFront, "front");
   ServiceView service = web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6"})});

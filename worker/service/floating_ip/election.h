@@ -29,7 +29,7 @@ namespace shoal::worker {
 // How well a node can serve an address. The members are in the order of their importance.
 struct FloatingIpFitness {
   uint16_t services = 0;     // The services of the address for which the node reaches a task.
-  bool in_majority = false;  // Its gossip reaches more than half of the nodes.
+  bool in_majority = false;  // It serves some port, and its gossip reaches over half the nodes.
   uint16_t local = 0;        // The services that prefer local tasks, and have one on the node.
 
   friend auto operator<=>(const FloatingIpFitness&, const FloatingIpFitness&) = default;  // NOLINT

@@ -251,6 +251,12 @@ void Ingress::follow_services(const NetworkId& network, std::set<NodeId> ipv4_on
   if (published_on_ != network || missing_ != ports_.missing() || ipv4_only_ != ipv4_only) {
     for (auto& [id, told] : told_) told = nullptr;
   }
+  if (const ReachChange change(reach_, ports_.reach()); !change.empty()) {
+    reach_ = ports_.reach();
+    for (auto& [id, told] : told_) {
+      if (told && !told->ports.empty() && change.affects(*told)) told = nullptr;
+    }
+  }
   published_on_ = network;
   missing_ = ports_.missing();
   ipv4_only_ = std::move(ipv4_only);
@@ -272,7 +278,9 @@ void Ingress::follow_services(const NetworkId& network, std::set<NodeId> ipv4_on
 
 void Ingress::publish(const ServiceView& told, const NetworkId& network) {
   if (told.ports.empty()) return published_.erase(told.id.view());
-  BackendAddresses tasks = select_backends(told, network, missing_);
+  const PublishedServices::Ptr before = published_.find(told.id.view());
+  const auto in_use = before ? std::span<const Ip>(before->backends) : std::span<const Ip>();
+  BackendAddresses tasks = select_backends(told, network, missing_, reach_, in_use);
   PublishedService made;
   made.id = told.id.str();
   made.name = told.name;

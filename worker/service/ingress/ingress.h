@@ -23,6 +23,7 @@
 #include "worker/sandbox/state/attachments.h"
 #include "worker/service/balance/departed_backends.h"
 #include "worker/service/ingress/ingress_state.h"
+#include "worker/service/peer_reach.h"
 #include "worker/session/catalogue.h"
 #include "worker/session/record.h"
 
@@ -48,6 +49,7 @@ class IngressPorts {
   virtual bool knows_peers() const = 0;
   // Nodes that gossip misses.
   virtual const std::set<NodeId>& missing() const = 0;
+  virtual const PeerReach& reach() const = 0;
   // Endpoints of other nodes on that network.
   virtual std::vector<const EndpointRecord*> peers(const NetworkId& network) const = 0;
   virtual void attach(AttachRequest request, std::function<void(Result<Attached>)> done) = 0;
@@ -77,9 +79,10 @@ class Ingress {
   void on_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
   // Sentences for `status`.
   std::vector<std::string> problems() const;
+  // Returns the ingress network, or null.
+  NetworkPtr network() const;
 
  private:
-  NetworkPtr network() const;
   bool is_published() const;
   void keep_gate(const manager::Network* wanted);
   void attach_gate(const NetworkId& network);
@@ -110,6 +113,7 @@ class Ingress {
   std::map<ServiceId, ServicePtr> told_;
   NetworkId published_on_;
   std::set<NodeId> missing_;
+  PeerReach reach_;
   std::set<NodeId> ipv4_only_;         // nodes whose kernels have no IPv6
   std::optional<IngressState> state_;  // as set last
   NetworkPtr state_network_;  // state_ has the endpoints of this network, as of state_revision_.

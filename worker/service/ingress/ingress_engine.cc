@@ -32,6 +32,7 @@ Result<std::unique_ptr<IngressEngine>> IngressEngine::open(const IngressPlaneOpt
   WatchSet watches = SHOAL_TRY(WatchSet::make());
   std::unique_ptr<IngressEngine> engine(
       new IngressEngine(options.run_dir, std::move(host), std::move(watches), probe_egress_hook()));
+  engine->on_faults_ = options.on_faults;
   const auto table = std::bit_cast<std::array<char, sizeof(uint32_t)>>(kIngressTableNumber);
   SHOAL_TRY(engine->watch({RTNLGRP_IPV4_RULE, RTNLGRP_IPV6_RULE}, ""));
   SHOAL_TRY(engine->watch({RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE}, {table.begin(), table.end()}));
@@ -86,7 +87,8 @@ IngressPass IngressEngine::pass(Look look, bool) {
     const Result<size_t> removed = passage_.remove(host_, true);
     if (!removed.ok()) result.errors.push_back(removed.error());
   }
-  pass_host(everywhere, result);
+  const MeshFaults faults = pass_host(everywhere, result);
+  if (std::exchange(faults_, faults) != faults && on_faults_) on_faults_(faults);
   time_port_probes();
   returns_.apply(*state_, everywhere, result);
   if (families_changed) result.ops = 0;  // following the MTU is not a repair
@@ -94,7 +96,7 @@ IngressPass IngressEngine::pass(Look look, bool) {
   return result;
 }
 
-void IngressEngine::pass_host(bool look, IngressPass& result) {
+MeshFaults IngressEngine::pass_host(bool look, IngressPass& result) {
   const Result<bool> repaired = policy_.filter().extend(host_, look);
   if (!repaired) result.errors.push_back(repaired.error());
   if (repaired && *repaired) ++result.ops;
@@ -102,11 +104,16 @@ void IngressEngine::pass_host(bool look, IngressPass& result) {
   const size_t errors = result.errors.size();
   pass_ports(look, result);
   for (Error& problem : policy_.problems()) result.problems.push_back(std::move(problem));
+  MeshFaults faults{.unconfigured = result.errors.size() > errors,
+                    .unfiltered = !repaired.ok(),
+                    .ipv4_only = fallback_.applies(),
+                    .taken = ports_.taken()};
   // A port that could not be removed keeps its limit.
-  if (result.errors.size() > errors) return;
+  if (faults.unconfigured) return faults;
   if (const Status pruned = policy_.filter().prune(); !pruned) {
     result.errors.push_back(pruned.error());
   }
+  return faults;
 }
 
 void IngressEngine::pass_ports(bool look, IngressPass& result) {

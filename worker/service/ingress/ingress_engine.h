@@ -59,7 +59,7 @@ class IngressEngine {
   // Notifications that contain `text` cause a pass.
   Status watch(const std::vector<int>& groups, std::string text);
   void time_port_probes();
-  void pass_host(bool look, IngressPass& result);
+  MeshFaults pass_host(bool look, IngressPass& result);
   void pass_ports(bool look, IngressPass& result);
 
   struct Watch {
@@ -72,6 +72,8 @@ class IngressEngine {
   std::map<uint64_t, Watch> monitors_;  // by token
   std::optional<IngressState> state_;
   bool first_ = true;
+  std::function<void(MeshFaults)> on_faults_;
+  MeshFaults faults_;
   UniqueFd probe_timer_;  // It runs while another program holds a published port.
   uint64_t probe_token_ = 0;
   bool probing_ = false;

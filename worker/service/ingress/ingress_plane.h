@@ -21,6 +21,7 @@
 
 #include "base/types/result.h"
 #include "worker/service/ingress/ingress_state.h"
+#include "worker/service/ingress/mesh_faults.h"
 
 namespace shoal::worker {
 
@@ -31,6 +32,8 @@ struct IngressPlaneOptions {
   std::chrono::milliseconds full_pass_interval{5000};
   // What a repair found that cannot be put right; when that changes.
   std::function<void(std::vector<std::string>)> on_problems;
+  // It is called after each pass that changes them.
+  std::function<void(MeshFaults)> on_faults = nullptr;
 };
 
 class IngressPlane {

@@ -37,7 +37,7 @@ struct PublishedService {
   std::string name;
   std::vector<IngressPort> ports;
   std::vector<Ip> backends;  // of both families, on the ingress network; once for each share
-  std::vector<Ip> missing;   // those that are left out, as their nodes are missed
+  std::vector<Ip> missing;   // those that are left out, as their nodes cannot be reached
   std::vector<Ip> local;     // those of this host; said only when a port prefers them
   bool client_affinity = false;
   std::optional<std::string> allowed{};  // the label shoal.allow.published

@@ -61,6 +61,7 @@ struct World final : IngressPorts {
   }
   bool knows_peers() const override { return knowing; }
   const std::set<NodeId>& missing() const override { return missed; }
+  const PeerReach& reach() const override { return reached; }
   std::vector<const EndpointRecord*> peers(const NetworkId&) const override {
     std::vector<const EndpointRecord*> out;
     out.reserve(records.size());
@@ -80,6 +81,7 @@ struct World final : IngressPorts {
   std::vector<Attachment> attached;
   bool knowing = true;
   std::set<NodeId> missed;
+  PeerReach reached;
   std::vector<EndpointRecord> records;
   mutable std::pair<std::vector<Attachment>, std::vector<EndpointRecord>> seen;  // by revision()
   mutable uint64_t changes = 0;
@@ -167,6 +169,43 @@ TEST_F(IngressTest, TheGateIsAttachedAndTheRoundToldWhenItLeads) {
   EXPECT_EQ(world_.states.back().services.find("web")->backends, std::vector<Ip>{ip("10.0.0.9")});
   world_.passed({});
   EXPECT_THAT(followed_, ElementsAre(7));
+}
+
+TEST_F(IngressTest, TheMeshFollowsThePathsAndNeverKeepsADepartedTask) {
+  const auto run_on = [&](uint64_t round, const std::string& nodes) {
+    ServiceView service = *world_.known.services().at(ServiceId("web"));
+    service.backends.clear();
+    for (const char node : nodes) {
+      const std::string name(1, node);
+      service.backends.push_back(
+          {TaskId(name), NodeId(name), {{kNetwork, {ip("10.0.0." + name)}}}});
+    }
+    Assignments update;
+    update.services = {service};
+    update.services_round = round;
+    world_.known.apply(update);
+    ingress_.review();
+  };
+  const auto set_path = [&](const char* node, Reachability state) {
+    world_.reached.paths[{NodeId(node), PathTransport::kVxlan}] = state;
+    ingress_.review();
+  };
+  const auto web = [&] { return *world_.states.back().services.find("web"); };
+  world_.reached = {kSelf, {{kNetwork, PathTransport::kVxlan}}};
+  tell(1, "web", {});
+  attach_gate();
+  set_path("7", Reachability::kReachable);
+  run_on(2, "78");
+  EXPECT_THAT(web().backends, ElementsAre(ip("10.0.0.7")));
+  run_on(3, "8");
+  EXPECT_THAT(web().backends, ElementsAre(ip("10.0.0.8"))) << "the old task may stop now";
+  run_on(4, "78");
+  EXPECT_EQ(web().backends.size(), 2U);
+  set_path("8", Reachability::kUnreachable);
+  EXPECT_THAT(web().backends, ElementsAre(ip("10.0.0.7")));
+  EXPECT_THAT(web().missing, ElementsAre(ip("10.0.0.8")));
+  set_path("8", Reachability::kReachable);
+  EXPECT_EQ(web().backends.size(), 2U);
 }
 
 TEST_F(IngressTest, ADepartedTaskIsLostWithItsEndpointOrItsNode) {

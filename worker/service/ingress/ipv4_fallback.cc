@@ -32,9 +32,11 @@ IngressState Ipv4Fallback::filter(IngressState state) {
   return filtered();
 }
 
+bool Ipv4Fallback::applies() const { return too_narrow_ || !vxlan::kernel_has_ipv6(); }
+
 IngressState Ipv4Fallback::filtered() {
   IngressState out = state_;
-  if (!too_narrow_ && vxlan::kernel_has_ipv6()) return out;
+  if (!applies()) return out;
   std::erase_if(out.subnets, is_ipv6_subnet);
   std::erase_if(out.neighbours, [](const auto& neighbor) { return neighbor.first.is_v6(); });
   for (IngressTask& task : out.tasks) task.tables.v6.reset();

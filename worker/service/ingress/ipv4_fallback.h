@@ -24,6 +24,8 @@ class Ipv4Fallback {
   // filtered() has changed.
   bool review(bool look);
   IngressState filtered();
+  // Whether the mesh refuses IPv6 clients.
+  bool applies() const;
   // True if the last review() saw the MTU cross IPv6's minimum. The kernel has then discarded the
   // IPv6 settings and neighbors of the host's ingress interface.
   bool crossed() const { return crossed_; }

@@ -447,6 +447,16 @@ bool PortLeads::has_freed_port(const vxlan::NamespaceFd& host) {
   return (vxlan::is_in_namespace(host) ? probe() : vxlan::run_in_namespace(host, probe)) && freed;
 }
 
+std::set<MeshFaults::Port> PortLeads::taken() const {
+  std::set<MeshFaults::Port> out;
+  for (const Key& key : taken_) {
+    const Port& port = ports_.at(key);
+    if (port.taken4) out.emplace(Family::kV4, key.first, key.second);
+    if (port.taken6) out.emplace(Family::kV6, key.first, key.second);
+  }
+  return out;
+}
+
 std::vector<Error> PortLeads::conflicts() const {
   std::vector<Error> out;
   for (const Key& key : taken_) {

@@ -27,6 +27,7 @@
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
 #include "worker/service/ingress/ingress_state.h"
+#include "worker/service/ingress/mesh_faults.h"
 
 namespace shoal::worker {
 
@@ -43,6 +44,7 @@ class PortLeads {
   Result<size_t> remove(const vxlan::NamespaceFd& host, bool look);
   // Ports that others have, a sentence each.
   std::vector<Error> conflicts() const;
+  std::set<MeshFaults::Port> taken() const;
   bool has_conflicts() const { return !taken_.empty(); }
   // Returns whether another program has released one of the first few ports in conflict.
   bool has_freed_port(const vxlan::NamespaceFd& host);

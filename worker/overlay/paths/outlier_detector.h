@@ -1,0 +1,59 @@
+// OutlierDetector turns the evidence of the path checks into each path's Reachability. It follows
+// Envoy's outlier detection, with paths in the place of hosts.
+//
+//     unproven      A new path stays here until a probe passes. If there is no evidence after
+//                   kProbation, or the peer cannot answer path checks, it counts as reachable.
+//     reachable     Only evidence of a failure ends this state. Silence never does.
+//     unreachable   It lasts until probes pass again, even if the peer's daemon falls silent.
+//     recovering    Probes must pass for a time that doubles with each recent ejection.
+//
+// Pure.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "worker/overlay/paths/probe_target.h"
+#include "worker/service/peer_reach.h"
+
+namespace shoal::worker {
+
+class OutlierDetector {
+ public:
+  // The slowest verdict, on a handshake that does not complete, takes about six seconds.
+  static constexpr Duration kProbation = std::chrono::seconds(8);
+  static constexpr Duration kBaseRecovery = std::chrono::seconds(5);
+  static constexpr Duration kMaxRecovery = std::chrono::minutes(5);
+  // A path that was reachable for this long has no recent ejections.
+  static constexpr Duration kMemory = std::chrono::minutes(5);
+
+  // An earlier process has used these paths, so they need no proof.
+  void adopt(const std::set<PathKey>& paths, Instant now);
+  // These paths lead to backends. A path's probation begins when it is needed.
+  void set_needed(const std::set<PathKey>& needed, Instant now);
+  void on_evidence(const PathKey& key, PathEvidence evidence, Instant now);
+  void tick(Instant now);
+  Instant next_deadline() const;
+
+  // Leaves out the unproven paths, as PeerReach does.
+  std::map<PathKey, Reachability> paths() const;
+  std::set<PathKey> needed_in(Reachability state) const;
+
+ private:
+  struct Path {
+    Reachability state = Reachability::kUnproven;
+    bool needed = false;
+    bool checked = false;  // The path checks have evidence about it.
+    int ejections = 0;
+    Instant reachable_since;
+    Instant admit_at = Instant::max();
+  };
+
+  static void admit(Path& path, Instant now);
+  static void eject(Path& path, Instant now);
+  static void recover(Path& path, Instant now);
+
+  std::map<PathKey, Path> paths_;  // Each one is needed or checked.
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,48 @@
+// PeerReach tells the load balancers how well this node's overlay traffic reaches each other node.
+// The path checks produce it (worker/overlay/paths/outlier_detector.h). Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "worker/overlay/paths/path_status.h"
+#include "worker/session/messages.h"
+
+namespace shoal::worker {
+
+// The order is that of preference.
+enum class Reachability : uint8_t {
+  kReachable,   // Probes pass, or the peer cannot be checked.
+  kUnproven,    // No probe has passed yet.
+  kRecovering,  // Probes pass again, but the path has failed recently.
+  kUnreachable,
+};
+
+using PathKey = std::pair<NodeId, PathTransport>;
+
+// With the default value, every node is reachable.
+struct PeerReach {
+  NodeId self{};
+  std::map<NetworkId, PathTransport> overlays{};  // Other networks have no path checks.
+  std::map<PathKey, Reachability> paths{};        // Other paths are unproven.
+
+  Reachability of(const NodeId& node, const NetworkId& network) const;
+
+  friend bool operator==(const PeerReach&, const PeerReach&) = default;
+};
+
+// The difference between two values of PeerReach.
+class ReachChange {
+ public:
+  ReachChange(const PeerReach& before, const PeerReach& after);
+
+  bool empty() const { return nodes_.empty() && networks_.empty(); }
+  bool affects(const ServiceView& service) const;
+
+ private:
+  std::set<NodeId> nodes_;
+  std::set<NetworkId> networks_;
+};
+
+}  // namespace shoal::worker
