@@ -6,6 +6,8 @@
 namespace shoal::cluster_sim {
 namespace {
 
+constexpr uint64_t kPacketsPerRequest = 5;
+
 // Returns the host that the kernel of `from` sends a remote address to.
 std::optional<HostIndex> next_hop(Cluster& cluster, HostIndex from, const Ip& address) {
   const auto& remote = cluster.machine(from).kernel.remote;
@@ -26,7 +28,7 @@ bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
 }  // namespace
 
 std::string send_request(Cluster& cluster, HostIndex host, uint16_t port) {
-  const KernelTables& kernel = cluster.machine(host).kernel;
+  KernelTables& kernel = cluster.machine(host).kernel;
   const auto published = kernel.backends.find(port);
   if (published == kernel.backends.end() || !kernel.ingress_address) return "the port is closed";
   const std::vector<Ip>& backends = published->second;
@@ -35,6 +37,7 @@ std::string send_request(Cluster& cluster, HostIndex host, uint16_t port) {
   if (serves(cluster, host, backend)) return "";
   const std::optional<HostIndex> target = next_hop(cluster, host, backend);
   if (!target) return "no route to " + backend.str();
+  kernel.sent_packets += kPacketsPerRequest;
   const Network& network = cluster.network();
   if (!network.passes(host, *target, kDataPort) || !network.passes(*target, host, kDataPort)) {
     return host_name(*target) + " is unreachable";

@@ -47,6 +47,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape)
     Machine& machine = hosts_.emplace_back(network_, host).machine;
     machine.index = host;
     machine.cluster = cluster;
+    machine.checks_paths = shape.path_checks;
     machine.node = describe_host(host, host < shape.managers, world.rng());
     machine.containerd.warm_up = shape.warm_up;
     for (HostIndex other = 0; other < shape.managers; ++other) {

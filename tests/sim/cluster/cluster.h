@@ -18,6 +18,7 @@ struct ClusterShape {
   size_t hosts = 0;
   size_t managers = 1;  // These are the first hosts.
   Duration warm_up{};   // See Containerd::warm_up.
+  bool path_checks = false;
 };
 
 class Cluster {

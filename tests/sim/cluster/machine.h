@@ -16,6 +16,7 @@ struct Machine {
   manager::Node node;              // as the host describes itself
   std::vector<HostPort> managers;  // The host was told of these when it joined.
   ClusterId cluster;
+  bool checks_paths = false;  // Its daemons read this when they start.
   uint64_t boots = 0;
   bool daemon_ran_since_boot = false;
 

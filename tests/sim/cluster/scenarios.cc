@@ -12,6 +12,7 @@ std::span<const Scenario> scenarios() {
     for (const auto& group : {
              bounds_scenarios(),
              eviction_scenarios(),
+             paths_scenarios(),
              runtime_scenarios(),
              stalls_scenarios(),
              placement_scenarios(),

@@ -8,6 +8,8 @@
 #include "node/life_signs.h"
 #include "tests/sim/cluster/fakes/gossip_transport.h"
 #include "tests/sim/cluster/fakes/manager_channel.h"
+#include "tests/sim/cluster/fakes/probe_transport.h"
+#include "worker/overlay/paths/path_monitor.h"
 #include "worker/overlay/worker.h"
 #include "worker/overlay/worker_fakes.h"
 #include "worker/service/ingress/ingress.h"
@@ -39,8 +41,12 @@ class WorkerDaemon final : public node::GossipSigns,
                  [this] {
                    review_soon();
                    beacons_.review(false);
+                   if (paths_) paths_->review_soon();
                  },
-                 nullptr, [this](ByteView datagram) { beacons_.receive(datagram); }}),
+                 [this](const NodeId& from, const Bytes& note) {
+                   if (paths_) paths_->on_note(from, note);
+                 },
+                 [this](ByteView datagram) { beacons_.receive(datagram); }}),
         beacons_(beacon_options(), worker_.catalogue().nodes(),
                  std::bind_front(&DataPlane::connect, &data_plane), process.strand(), world_),
         tasks_({machine.node.id, process.name(), "linux", "x86_64"},
@@ -55,6 +61,7 @@ class WorkerDaemon final : public node::GossipSigns,
     const WorkerFiles& files = machine.worker_files;
     worker_.membership().allow(session_.identity_guard().standing().may_gossip);
     worker_.start(files.records, files.cluster, files.cache);
+    if (machine.checks_paths) start_path_checks();
     beacons_.review(true);
     worker_.assignments().subscribe(
         worker::AssignmentStage::kBeacons, "beacons",
@@ -70,6 +77,7 @@ class WorkerDaemon final : public node::GossipSigns,
     session_.start();
   }
   ~WorkerDaemon() override {
+    paths_.reset();
     session_.stop();
     worker_.stop();
   }
@@ -119,6 +127,13 @@ class WorkerDaemon final : public node::GossipSigns,
           return std::unique_ptr<gossip::Transport>(
               std::make_unique<FakeGossipTransport>(network_, process_));
         });
+  }
+
+  void start_path_checks() {
+    paths_ = std::make_unique<worker::PathMonitor>(
+        machine_.node.id, std::make_shared<FakeProbeTransport>(network_, process_, machine_.kernel),
+        worker_, process_.strand(), world_, world_.rng());
+    kernel_.watch([this](const auto& state) { paths_->set_targets(probe_targets(state)); });
   }
 
   void review_soon() {
@@ -189,6 +204,7 @@ class WorkerDaemon final : public node::GossipSigns,
   Process& process_;
   World& world_;
   bool review_due_ = false;
+  std::unique_ptr<worker::PathMonitor> paths_;
   FakeKernel kernel_;
   WorkerDisk disk_;
   worker::fakes::FakeResolvers resolvers_;

@@ -17,6 +17,7 @@ void FakeKernel::set_state(worker::WorkerState state,
   if (awaiting_state_.size() > 1) return;
   pass([this] {
     const worker::PassResult result = apply(state_);
+    if (applied_) applied_(state_);
     for (const auto& each : std::exchange(awaiting_state_, {})) {
       if (each) each(result);
     }

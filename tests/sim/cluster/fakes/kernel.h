@@ -16,6 +16,7 @@ struct KernelTables {
   std::map<Ip, NodeId> remote;                   // the node that each remote address is sent to
   std::optional<Ip> ingress_address;             // this node's own on the ingress network
   std::map<uint16_t, std::vector<Ip>> backends;  // IPv4, by published port
+  uint64_t sent_packets = 0;                     // The clients have sent these to other hosts.
 };
 
 class FakeKernel final : public worker::Kernel, public worker::Balance, public worker::WaysOut {
@@ -25,6 +26,10 @@ class FakeKernel final : public worker::Kernel, public worker::Balance, public w
 
   FakeKernel(KernelTables& tables, Process& process) : tables_(tables), process_(process) {}
 
+  // `applied` sees each state after its pass.
+  void watch(std::function<void(const worker::WorkerState&)> applied) {
+    applied_ = std::move(applied);
+  }
   void set_ingress(worker::IngressState state, std::function<void(worker::IngressPass)> done);
 
   // Kernel. States that arrive during a pass share the next one.
@@ -57,6 +62,7 @@ class FakeKernel final : public worker::Kernel, public worker::Balance, public w
 
   KernelTables& tables_;
   Process& process_;
+  std::function<void(const worker::WorkerState&)> applied_;
   worker::WorkerState state_;
   std::vector<std::function<void(worker::PassResult)>> awaiting_state_;
   worker::IngressState ingress_;

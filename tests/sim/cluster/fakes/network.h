@@ -20,6 +20,7 @@ class DispatcherServer;
 namespace shoal::cluster_sim {
 
 class FakeGossipTransport;
+class FakeProbeTransport;
 class FakeRaftTransport;
 
 inline constexpr uint16_t kClusterPort = 2377;
@@ -36,6 +37,7 @@ class Network {
     manager::Caller certificate;
     std::shared_ptr<Process> process;
     FakeGossipTransport* gossip = nullptr;
+    FakeProbeTransport* probes = nullptr;
     FakeRaftTransport* raft = nullptr;
     manager::DispatcherServer* dispatcher = nullptr;
   };
