@@ -148,9 +148,10 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
           [this](const auto& context) { return guard_.identify(caller_of(context)); },
           [this](SSL& tls) { return guard_.identify(caller_of(tls)); },
           [this](const NodeId& node, raft::RaftId from) { return guard_.admit(node, from); }});
-  driver_ =
-      std::make_unique<raft::Driver>(driver_config(raft_id, std::move(peers)), *log_, *transport_,
-                                     *machine_, clock_, *raft_timer_, rng_, *this);
+  raft::DriverConfig config = driver_config(raft_id, std::move(peers));
+  config.tables_wait = [this] { return machine_->tables_wait(); };
+  driver_ = std::make_unique<raft::Driver>(std::move(config), *log_, *transport_, *machine_, clock_,
+                                           *raft_timer_, rng_, *this);
   proposer_ = std::make_unique<Proposer>(strand_, *this, *driver_,
                                          [this] { return machine_->last_answer(); });
   transport_->set_handlers(

@@ -112,8 +112,12 @@ void ManagerImpl::on_leader_change(raft::RaftId leader, raft::Term term, bool is
   } else if (!no_leader_since_) {
     no_leader_since_ = clock_.now();
   }
-  if (const std::string why = driver_->status().error; !why.empty()) {
-    log::error("manager", "this manager has stopped participating in raft error={}", why);
+  const raft::RaftStatus raft = driver_->status();
+  if (!raft.error.empty()) {
+    log::error("manager", "this manager has stopped participating in raft error={}", raft.error);
+  } else if (leader == 0 && (raft.log_stalled || raft.tables_stalled)) {
+    log::warn("manager", "a disk write is overdue, so another manager should lead write={}",
+              raft.log_stalled ? "log" : "tables");
   }
   // From inside the driver: what follows may call it again, so it comes after it.
   strand_.post([this, alive = lifetime_.watch()] {

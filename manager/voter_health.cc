@@ -29,6 +29,14 @@ std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
                          "manager restarted from an older copy of its files",
                          "to discard this node's copy, " + replacement_steps(name)};
   }
+  if (status.log_stalled || status.tables_stalled) {
+    return HealthWarning{"manager-stalled",
+                         "the disk of manager " + name + " has not completed a write of the " +
+                             (status.log_stalled ? "raft log" : "state tables") +
+                             " within 5 seconds",
+                         "repair the disk of " + name +
+                             ", or reduce its load; the manager then catches up without a restart"};
+  }
   if (!status.recovering) return std::nullopt;
   return HealthWarning{
       "manager-rolled-back",
@@ -40,12 +48,7 @@ std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
 
 std::optional<HealthWarning> member_warning(const raft::MemberStatus& member,
                                             const std::string& name, bool unexplained) {
-  if (member.health == raft::MemberHealth::kStalled && member.leader) {
-    return HealthWarning{"manager-stalled", "the leader " + name + " stores no new raft entries",
-                         "repair the disk of " + name +
-                             "; if the other managers have a quorum, stop shoald on " + name +
-                             " until then, so that one of them takes over"};
-  }
+  if (member.leader) return std::nullopt;  // own_raft_warning() covers it.
   if (member.health == raft::MemberHealth::kStalled) {
     return HealthWarning{"manager-stalled",
                          "manager " + name + " answers, but stores no new raft entries",

@@ -14,7 +14,7 @@ namespace shoal::manager {
 // A node that is really gone is marked down before this time has passed.
 inline constexpr Duration kSilenceWarningDelay = std::chrono::seconds(30);
 
-// Returns the warning about this manager's own raft member, unless its disk is the cause.
+// Returns the warning about this manager's own raft member, unless a disk error is the cause.
 // `name` identifies the node in commands.
 std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
                                               const std::string& name);

@@ -22,6 +22,17 @@ TEST(VoterHealth, AManagerWarnsAboutItsOwnMember) {
   EXPECT_EQ(code_of_warning(own_raft_warning(status, "h3")), "manager-halted");
 }
 
+TEST(VoterHealth, AManagerNamesItselfOnceWhenItsDiskStalls) {
+  for (const bool log : {true, false}) {
+    const auto warning = own_raft_warning({.log_stalled = log, .tables_stalled = !log}, "h3");
+    ASSERT_EQ(code_of_warning(warning), "manager-stalled");
+    EXPECT_NE(warning->cause.find("h3"), std::string::npos);
+    EXPECT_NE(warning->cause.find(log ? "raft log" : "tables"), std::string::npos);
+  }
+  const raft::MemberStatus self{.leader = true, .health = raft::MemberHealth::kStalled};
+  EXPECT_EQ(code_of_warning(member_warning(self, "h3", true)), "none");
+}
+
 TEST(VoterHealth, TheLeaderWarnsOnlyAboutLastingAndUnexplainedSilence) {
   raft::MemberStatus member;
   member.health = raft::MemberHealth::kSilent;

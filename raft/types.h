@@ -114,7 +114,7 @@ std::string_view to_string(MessageType type);
 //   kHeartbeat: commit (never above what the receiver is known to have), context = read round;
 //     index and log_term of the last entry that the receiver acknowledged (log_term 0: compacted);
 //     barrier = the receiver's latest one; recovering = the receiver does not count yet
-//   kHeartbeatResp: context and barrier echoed; reject asks for a new barrier
+//   kHeartbeatResp: context and barrier echoed; reject asks for a new barrier; force = slow tables
 //   kSnapshot: snapshot
 //   kReadIndex, kReadIndexResp: context = the asker's; index in the answer
 // A member that is recovering from a rollback sets `recovering` in all of its messages.

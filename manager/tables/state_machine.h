@@ -35,6 +35,7 @@ class StateMachine final : public raft::StateMachine {
   const Result<Answer>& last_answer() const { return last_answer_; }
   // Why the tables are behind the store; empty when they are not.
   std::string disk_error() const { return writer_->error(); }
+  std::chrono::nanoseconds tables_wait() const { return writer_->current_wait(); }
   // Waits for the tables.
   void drain() { writer_->drain(); }
 

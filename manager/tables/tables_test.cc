@@ -276,5 +276,22 @@ TEST_F(TablesTest, DamageAndNewerFormatsAreToldApart) {
   EXPECT_THAT(newer.error().message, HasSubstr("format \"3\""));
 }
 
+TEST_F(TablesTest, TheWriterReportsAWriteThatHangs) {
+  TablesWriter writer(std::move(*Tables::open(path_ + "/tables", kKey)));
+  std::promise<void> started;
+  std::promise<void> repaired;
+  const auto hang = [&](const Tables::Visit& /*visit*/) {
+    started.set_value();
+    repaired.get_future().wait();
+    return ok_status();
+  };
+  writer.replace(hang, 1, true);
+  started.get_future().wait();
+  EXPECT_GT(writer.current_wait().count(), 0);
+  repaired.set_value();
+  writer.drain();
+  EXPECT_EQ(writer.current_wait().count(), 0);
+}
+
 }  // namespace
 }  // namespace shoal::manager

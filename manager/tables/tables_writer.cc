@@ -94,6 +94,11 @@ std::string TablesWriter::error() const {
   return error_;
 }
 
+std::chrono::nanoseconds TablesWriter::current_wait() const {
+  const Moment since = busy_since_;
+  return since == Moment::max() ? std::chrono::nanoseconds{0} : Moment::clock::now() - since;
+}
+
 void TablesWriter::drain() {
   schedule(true);
   std::promise<void> drained;
@@ -125,8 +130,10 @@ bool TablesWriter::run_to_mark() {
   if (jobs.empty()) return false;
   const std::function<void(bool)> mark = std::move(jobs.back().mark);
   if (mark) jobs.pop_back();
+  busy_since_ = Moment::clock::now();
   const Status status = jobs.empty() ? ok_status() : perform(jobs);
   if (mark) mark(status.ok());
+  busy_since_ = Moment::max();
   const std::lock_guard lock(mutex_);
   if (status) {
     if (!behind_) error_.clear();
@@ -141,7 +148,14 @@ bool TablesWriter::run_to_mark() {
 Status TablesWriter::perform(std::span<Job> jobs) {
   const uint64_t applied_index = jobs.back().applied_index;
   if (const Job& first = jobs.front(); first.objects) {
-    SHOAL_TRY(tables_->replace(first.objects, first.applied_index, first.at_once));
+    // A large state takes long to write, which is no stall as long as it makes progress.
+    const auto objects = [&](const Tables::Visit& visit) {
+      return first.objects([&](Object object) {
+        visit(std::move(object));
+        busy_since_ = Moment::clock::now();
+      });
+    };
+    SHOAL_TRY(tables_->replace(objects, first.applied_index, first.at_once));
     if (jobs.size() == 1) return ok_status();
   }
   std::vector<Change> changes;

@@ -8,6 +8,7 @@
 // Thread rule: from any thread; one caller decides the order.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <functional>
@@ -50,6 +51,8 @@ class TablesWriter {
   bool behind() const;
   // Why the tables are behind; empty when they are not, and before replace() has succeeded.
   std::string error() const;
+  // Returns how long the current write has waited for the disk, or 0.
+  std::chrono::nanoseconds current_wait() const;
   // Waits until everything given so far is written or refused.
   void drain();
 
@@ -70,7 +73,10 @@ class TablesWriter {
   bool run_to_mark();
   Status perform(std::span<Job> jobs);
 
+  using Moment = std::chrono::steady_clock::time_point;
+
   const std::unique_ptr<Tables> tables_;
+  std::atomic<Moment> busy_since_ = Moment::max();
   mutable std::mutex mutex_;  // guards what follows
   std::vector<Job> jobs_;
   bool scheduled_ = false;  // run() comes

@@ -184,7 +184,8 @@ void Core::tick(Instant now) {
     tick_leader();
   } else if (now_ >= election_deadline_) {
     reset_election_deadline();
-    if (may_campaign()) {
+    // A vote counts only when it is durable, and it would wait behind the unfinished save.
+    if (may_campaign() && pending_.empty()) {
       start_campaign(config_.pre_vote ? Campaign::kPreElection : Campaign::kElection);
     } else {
       SHOAL_MARK("campaign: timed out and may not");
@@ -213,6 +214,7 @@ Effects Core::take_effects() {
     effects.hard_state = saved_ = hard;
     effects.persist_seq = ++persist_seq_;
     pending_.push_back({persist_seq_, term_, vote_, log_.last_index(), log_.last_term()});
+    disk_.on_save_started(log_.last_index(), now_);
   }
   effects.messages = std::exchange(messages_, {});
   if (log_.has_next_committed()) {
@@ -257,6 +259,7 @@ void Core::persisted(uint64_t seq, Instant now) {
     }
     own_vote = own_vote || (done.term == term_ && done.vote == config_.id);
     pending_.pop_front();
+    allow_for_slow_disks(disk_.on_save_finished(now_));
   }
   if (own_vote && role_ == Role::kCandidate) record_vote(config_.id, true);
   if (role_ == Role::kLeader) {

@@ -25,6 +25,7 @@
 #include "base/ports/ports.h"
 #include "base/types/result.h"
 #include "raft/core/configuration.h"
+#include "raft/core/disk_watch.h"
 #include "raft/core/progress.h"
 #include "raft/core/recovery.h"
 #include "raft/log/log.h"
@@ -48,6 +49,7 @@ struct CoreConfig {
   // A snapshot that nobody reported on: the follower may have died during the transfer.
   Duration snapshot_timeout = std::chrono::seconds(60);
   // A member that lacks entries and stores none for this long is stalled. A busy disk is faster.
+  // A stalled leader steps down if the others are doing better (disk_watch.h).
   Duration stall_timeout = std::chrono::seconds(5);
   // For so long news of a commit may wait for an append to go with; 0: it goes at once, alone.
   Duration commit_notice{0};
@@ -181,6 +183,8 @@ class Core {
   void report_snapshot(RaftId to, bool delivered, Instant now);
   // Messages to this member are lost: a leader feels its way instead of filling the pipe.
   void report_unreachable(RaftId to);
+  // Reports how long the state machine's current write has taken so far, or 0.
+  void report_tables_wait(Duration wait, Instant now) { disk_.on_tables_wait(wait, now); }
   // Entries up to `index` are covered by a durable snapshot.
   void compact(Index index) { log_.compact(index); }
 
@@ -188,6 +192,7 @@ class Core {
   Term term() const { return term_; }
   RaftId vote() const { return recovery_.stored_vote(vote_); }
   const Recovery& recovery() const { return recovery_; }
+  const DiskWatch& disk() const { return disk_; }
   RaftId leader() const { return leader_; }
   RaftId transferee() const { return transferee_; }
   const Log& log() const { return log_; }
@@ -230,9 +235,12 @@ class Core {
   bool refuse_vote(const Message& message);
   void handle_vote_response(const Message& message);
   void handle_timeout_now(const Message& message);
-  void reset_election_deadline();
+  void reset_election_deadline(int factor = 1);
+  void await_election();
+  void allow_for_slow_disks(Duration save_took);
   bool in_lease() const;
   void check_quorum();
+  bool others_have_better_disks() const;
   void tick_leader();
   void abort_transfer() { transferee_ = 0; }
   bool may_campaign() const;
@@ -307,6 +315,7 @@ class Core {
   Role role_ = Role::kFollower;
   Log log_;
   Recovery recovery_;
+  DiskWatch disk_{config_.stall_timeout};
   Configuration configuration_;
   // Was a voter and is none now. Such a member may still be needed (thesis 4.2.2): those who have
   // not heard that the change is committed wait for its vote, and its log may be the longest.
@@ -330,6 +339,7 @@ class Core {
   Instant election_start_;  // when the deadline was set
   Instant leader_heard_;
   std::map<RaftId, bool> votes_;
+  int fruitless_votes_ = 0;  // cast since this member last knew a leader
 
   // leader
   std::map<RaftId, Progress> progress_;  // of every member, itself too

@@ -5,12 +5,39 @@
 #include "raft/core/core.h"
 
 namespace shoal::raft {
+namespace {
 
-void Core::reset_election_deadline() {
+// One split vote is normal. If more elections fail, the votes probably take longer to store than
+// the timeout allows, so each further election gets twice the time.
+constexpr int kUndelayedVotes = 2;
+// With the usual timeouts, an election gets 16 s at most.
+constexpr int kMaxDoublings = 4;
+
+}  // namespace
+
+void Core::reset_election_deadline(int factor) {
   const int64_t spread = (config_.election_timeout_max - config_.election_timeout_min).count();
   const auto extra = spread > 0 ? rng_.below(static_cast<uint64_t>(spread)) : 0;
   election_start_ = now_;
-  election_deadline_ = now_ + config_.election_timeout_min + Duration(static_cast<int64_t>(extra));
+  election_deadline_ =
+      now_ + (config_.election_timeout_min + Duration(static_cast<int64_t>(extra))) * factor;
+  // A member with stalled tables lets the others go first. It can still win if none of them does.
+  if (disk_.tables_are_stalled()) {
+    election_deadline_ = election_deadline_ + config_.election_timeout_max * 2;
+  }
+}
+
+// This member has just voted, for itself or for another.
+void Core::await_election() {
+  fruitless_votes_ = std::min(fruitless_votes_ + 1, kUndelayedVotes + kMaxDoublings);
+  reset_election_deadline(1 << std::max(fruitless_votes_ - kUndelayedVotes, 0));
+}
+
+// The other voters' disks may be as slow as this one, so their votes may still come.
+void Core::allow_for_slow_disks(Duration save_took) {
+  if (leader_ != 0 || save_took < config_.election_timeout_min / 2) return;
+  const Duration longest = config_.election_timeout_max * (1 << kMaxDoublings);
+  election_deadline_ = std::max(election_deadline_, now_ + std::min(save_took * 2, longest));
 }
 
 // A leader that keeps its quorum, or a follower that heard its leader lately, does not vote it out.
@@ -54,8 +81,10 @@ void Core::start_campaign(Campaign kind) {
   leader_ = 0;
   votes_.clear();
   role_ = pre ? Role::kPreCandidate : Role::kCandidate;
-  reset_election_deadline();
-  if (!pre) {
+  if (pre) {
+    reset_election_deadline();
+  } else {
+    await_election();
     ++term_;
     vote_ = config_.id;
     ++counters_.elections_started;
@@ -124,7 +153,7 @@ void Core::handle_vote_request(const Message& message) {
   if (grant) answer.term = message.term;
   if (grant && !pre) {
     vote_ = message.from;
-    reset_election_deadline();
+    await_election();
   }
   send(std::move(answer));
 }
@@ -171,6 +200,7 @@ void Core::become_follower(Term term, RaftId leader) {
 void Core::become_leader() {
   role_ = Role::kLeader;
   leader_ = config_.id;
+  fruitless_votes_ = 0;
   transferee_ = 0;
   uncommitted_bytes_ = 0;
   pending_reads_.clear();
@@ -235,11 +265,24 @@ void Core::check_quorum() {
   }
 }
 
+// Whether this leader's disk is stalled, and the other voters can do without it.
+bool Core::others_have_better_disks() const {
+  const bool log_is_outrun = disk_.log_is_outrun(now_);
+  if (!log_is_outrun && !disk_.tables_are_stalled()) return false;
+  const auto better = [this, log_is_outrun](RaftId id) {
+    const bool healthy = id != config_.id && health(id, now_) == MemberHealth::kOk;
+    return Index{healthy && (log_is_outrun || !progress_.at(id).slow_tables) ? 1U : 0U};
+  };
+  return configuration_.voters().committed_index(better) != 0;
+}
+
 void Core::tick_leader() {
   if (now_ >= notice_deadline_) send_commit_notices();
   if (now_ < heartbeat_deadline_) return;
   if (config_.check_quorum) check_quorum();
   if (role_ != Role::kLeader) return;
+  disk_.on_commit(log_.committed(), now_);
+  if (others_have_better_disks()) return retire();
   if (transferee_ != 0 && now_ >= transfer_deadline_) {
     SHOAL_MARK("transfer: given up, too late");
     abort_transfer();

@@ -1,6 +1,7 @@
 // Membership: one change at a time, or a set of them through a joint configuration; proposed as an
 // entry, in effect when it is applied.
 #include <algorithm>
+#include <tuple>
 
 #include "base/types/mark.h"
 #include "raft/core/core.h"
@@ -173,12 +174,14 @@ void Core::members_changed() {
 // and its removal is confirmed: it tells the others, and lets the best of them go on at once.
 void Core::retire() {
   broadcast_append();
+  const auto rank = [this](RaftId id) {
+    const Progress& progress = progress_.at(id);
+    return std::tuple(recently_heard(id), !progress.slow_tables, progress.match);
+  };
   RaftId best = 0;
   for (const auto& [id, progress] : progress_) {
-    if (progress.recovering) continue;
-    if (configuration_.is_voter(id) && (best == 0 || progress.match > progress_.at(best).match)) {
-      best = id;
-    }
+    if (progress.recovering || id == config_.id) continue;
+    if (configuration_.is_voter(id) && (best == 0 || rank(id) > rank(best))) best = id;
   }
   if (best != 0) send_early(to_peer(MessageType::kTimeoutNow, best));
   become_follower(term_, 0);

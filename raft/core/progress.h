@@ -82,6 +82,8 @@ struct Progress {
   Instant stall_deadline;   // A follower that lacks entries must store one by then.
   size_t snapshots = 0;     // transfers begun since the follower last stored something
 
+  bool slow_tables = false;  // as its last heartbeat response said (disk_watch.h)
+
  private:
   void reset(ProgressState next_state);
 };

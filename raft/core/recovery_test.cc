@@ -313,7 +313,7 @@ TEST_F(RecoveryTest, ACopyThatLedAloneIsNeverTrusted) {
 }
 
 TEST_F(RecoveryTest, AStalledDiskIsNotOkOnAFollowerOrOnTheLeader) {
-  form_group(5);
+  form_group(4);  // The other two have no quorum, so the stalled leader stays.
   stalled_disks_ = {1, 3};
   run_steps(100);
   EXPECT_EQ(health(3), MemberHealth::kOk) << "it lacks nothing";

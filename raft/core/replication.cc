@@ -149,6 +149,7 @@ bool Core::maybe_commit() {
 void Core::hear_leader(const Message& message) {
   if (role_ != Role::kFollower || leader_ != message.from) become_follower(term_, message.from);
   leader_heard_ = now_;
+  fruitless_votes_ = 0;
   reset_election_deadline();
 }
 
@@ -279,6 +280,7 @@ void Core::handle_heartbeat(const Message& message) {
   answer.reject = needs_barrier;
   answer.barrier = message.barrier;
   answer.context = message.context;
+  answer.force = disk_.tables_were_slow(now_);
   // It says "alive, and I know no newer term", which needs no durability: a slow disk must not
   // look like a dead follower.
   send_early(std::move(answer));
@@ -289,6 +291,7 @@ void Core::handle_heartbeat_response(const Message& message) {
   if (role_ != Role::kLeader || found == progress_.end()) return;
   Progress& progress = found->second;
   progress.flow_paused = false;
+  progress.slow_tables = message.force;
   hear_follower(message, progress);
   if (progress.recovering && std::min(progress.match, log_.committed()) >= progress.barrier) {
     progress.recovering = false;

@@ -239,6 +239,7 @@ void Driver::told(const SoftState& soft) {
   const Term term = soft.leader == 0 ? 0 : soft.term;
   if (soft.leader == told_leader_ && self == told_self_ && term == told_term_) return;
   const bool left = told_self_ && !self && !configuration_.contains(config_.core.id);
+  const bool stalled_out = told_self_ && !self && log_is_stalled();
   told_leader_ = soft.leader;
   told_term_ = term;
   told_self_ = self;
@@ -259,6 +260,13 @@ void Driver::told(const SoftState& soft) {
           deadline_exceeded("this node was removed while it was the leader; the change may or may "
                             "not have happened"));
     }
+  }
+  // This member applies nothing until its disk answers, so its callers had better ask the next
+  // leader.
+  if (stalled_out) {
+    const std::string why = "the leader stepped down because its disk is stalled";
+    fail_all(deadline_exceeded(why + "; the change may or may not happen"),
+             unavailable(why + ": try again"));
   }
   forget_sendable();
   observer_.on_leader_change(soft.leader, soft.term, self);

@@ -6,6 +6,12 @@
 #include "base/types/mark.h"
 
 namespace shoal::raft {
+namespace {
+
+// While a save hangs, each heartbeat adds a response that waits for it. Raft tolerates their loss.
+constexpr size_t kMaxWaitingMessages = 1024;
+
+}  // namespace
 
 Driver::Driver(DriverConfig config, LogStore& store, Transport& transport, StateMachine& machine,
                Clock& clock, Timer& timer, Rng& rng, Observer& observer)
@@ -99,6 +105,9 @@ void Driver::stop() {
 
 void Driver::receive(Message message) {
   if (!core_) return;
+  if (message.type == MessageType::kHeartbeat) {
+    core_->report_tables_wait(config_.tables_wait(), clock_.now());
+  }
   core_->receive(std::move(message), clock_.now());
   pump();
 }
@@ -169,6 +178,9 @@ void Driver::persist(Effects& effects) {
       if (!effects.messages.empty()) SHOAL_MARK("save: messages wait for an earlier one");
       auto& waiting = saving_.back().messages;
       std::move(effects.messages.begin(), effects.messages.end(), std::back_inserter(waiting));
+      if (waiting.size() > kMaxWaitingMessages) {
+        waiting.erase(waiting.begin(), waiting.end() - kMaxWaitingMessages / 2);
+      }
       return;
     }
     for (Message& message : effects.messages) {
@@ -257,7 +269,10 @@ void Driver::wake() {
     SHOAL_MARK("storage: works again");
   }
   expire();
-  if (core_ && now >= core_->next_deadline()) core_->tick(now);
+  if (core_ && now >= core_->next_deadline()) {
+    core_->report_tables_wait(config_.tables_wait(), now);
+    core_->tick(now);
+  }
   pump();
 }
 
@@ -278,6 +293,10 @@ void Driver::arm() {
   timer_.wake_at(next, [this] { wake(); });
 }
 
+bool Driver::log_is_stalled() const {
+  return core_ && core_->disk().log_wait(clock_.now()) >= config_.core.stall_timeout;
+}
+
 RaftStatus Driver::status() const {
   RaftStatus out;
   out.id = config_.core.id;
@@ -285,6 +304,8 @@ RaftStatus Driver::status() const {
   out.halted = !stopped_ && !error_.empty() && retry_at_ == Instant::max();
   out.snapshot_index = snapshot_index_;
   out.pending_proposals = proposals_.size();
+  out.log_stalled = log_is_stalled();
+  out.tables_stalled = config_.tables_wait() >= config_.core.stall_timeout;
   if (core_) {
     const Log& log = core_->log();
     out.leader = core_->leader();

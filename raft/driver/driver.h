@@ -53,6 +53,8 @@ struct DriverConfig {
   // that takes longer may be lost.
   Duration read_patience = std::chrono::milliseconds(50);
   size_t max_pending_proposals = 4096;  // callbacks held
+  // Returns how long the state machine's current write has taken so far, or 0.
+  std::function<Duration()> tables_wait = [] { return Duration{0}; };
 };
 
 struct MemberStatus {
@@ -82,6 +84,8 @@ struct RaftStatus {
   bool halted = false;      // An entry cannot be applied, so the driver does not retry.
   bool recovering = false;  // See raft/core/recovery.h.
   bool diverged = false;
+  bool log_stalled = false;  // A save has waited for CoreConfig::stall_timeout.
+  bool tables_stalled = false;
   CoreCounters counters;
 };
 
@@ -178,6 +182,7 @@ class Driver {
   void wake();
   void arm();
   void set_peers(const std::vector<Member>& members);
+  bool log_is_stalled() const;
   bool refuse_when_down(const std::function<void(Error)>& done) const;
 
   // apply.cc
