@@ -117,6 +117,12 @@ class Package(Case):
         harmful = r"Private|Protect|Runtime|Root|Mount|Temporary|Dynamic|\w+Paths$"
         self.assertEqual([key for key in settings if re.match(harmful, key)], [])
 
+    def test_the_unit_protects_the_daemon_with_nothing_that_builds_inherit(self):
+        settings = dict(re.findall(r"^(\w+)=(.*)", self.unit.read_text(), re.M))
+        self.assertEqual(settings["Slice"], "-.slice")
+        self.assertLessEqual({"CPUWeight", "IOWeight", "MemoryLow"}, settings.keys())
+        self.assertEqual([key for key in settings if re.match("Nice|.*Scheduling", key)], [])
+
     def test_only_a_shutdown_stops_the_containers(self):
         text = self.unit.with_name("shoal-containers.service").read_text()
         self.assertRegex(self.unit.read_text(), r"(?m)^Wants=.*shoal-containers\.service")

@@ -5,9 +5,12 @@ import contextlib
 import gzip
 import json
 import os
+import re
 import shutil
+import signal
 import tarfile
 import tempfile
+import threading
 import time
 import unittest
 from pathlib import Path
@@ -91,6 +94,32 @@ class Builds(BuildTest):
         self.assertEqual(self.inspect("built:1")["RootFS"]["Layers"][:1],
                          self.inspect("busybox")["RootFS"]["Layers"])
         self.assert_nothing_is_left()
+
+    def test_a_build_leaves_the_cgroup_of_the_daemons_unit(self):
+        pid = self.lab.env("h1")["PID"]
+        root = Path("/sys/fs/cgroup")
+        unified = (root / "cgroup.controllers").exists()
+        line = "^0::" if unified else r"^\d+:(memory):"
+
+        def cgroup_of(process):
+            found = re.search(line + "/(.*)", Path(f"/proc/{process}/cgroup").read_text(), re.M)
+            return root.joinpath(*found.groups())
+        before = cgroup_of(pid)
+        top = (root if unified else before) / f"shoal-test-{pid}"
+        (top / "shoald.service").mkdir(parents=True)
+        remove = ["find", top, "-depth", "-type", "d", "-delete"]
+        self.addCleanup(wait_until, lambda: run(*remove, check=False).returncode == 0,
+                        "the daemon's helpers have left the cgroup")
+        self.addCleanup((before / "cgroup.procs").write_text, pid)
+        (top / "shoald.service/cgroup.procs").write_text(pid)
+
+        build = threading.Thread(target=self.build, args=[f"FROM busybox\nRUN {SLEEP}\n"])
+        build.start()
+        step = int(wait_until(lambda: run("pgrep", "-xf", SLEEP, check=False).stdout, "it runs"))
+        found = cgroup_of(step)
+        os.kill(step, signal.SIGKILL)
+        build.join()
+        self.assertIn(top / "shoal-builds", found.parents)
 
     def test_bad_requests_are_refused(self):
         good = tar_of([("Dockerfile", b"FROM busybox\n")])

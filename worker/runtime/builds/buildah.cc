@@ -7,6 +7,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/program.h"
+#include "worker/runtime/builds/build_cgroup.h"
 #include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::worker {
@@ -23,27 +24,20 @@ constexpr char kContainersConf[] =
 constexpr char kEnterNamespaces[] =
     R"({ test -z "$1" || { : >"$2" && mount --no-canonicalize --bind "$1" "$2"; }; } &&
        mount -t proc proc /proc && shift 2 && exec "$@")";
+// The arguments before "--" are cgroup.procs files, in which 0 stands for the writing process.
+constexpr char kJoinCgroups[] =
+    R"(while test "$1" != --; do echo 0 >"$1"; shift; done; shift; exec "$@")";
 
 Result<std::string> run_contained(const std::vector<std::string>& program,
                                   const Buildah::Call& call) {
+  const Result<std::string> own_cgroups = read_file("/proc/self/cgroup");
+  std::vector<std::string> command =
+      prepare_build_cgroups(own_cgroups ? *own_cgroups : "", "/sys/fs/cgroup");
+  command.insert(command.begin(), {"setpriv", "--pdeathsig=KILL", "sh", "-c", kJoinCgroups, "sh"});
   // choom drops the daemon's protection from the OOM killer.
-  std::vector<std::string> command = {"setpriv",
-                                      "--pdeathsig=KILL",
-                                      "choom",
-                                      "--adjust=0",
-                                      "--",
-                                      "unshare",
-                                      "--mount",
-                                      "--propagation=slave",
-                                      "--pid",
-                                      "--fork",
-                                      "--kill-child",
-                                      "sh",
-                                      "-c",
-                                      kEnterNamespaces,
-                                      "sh",
-                                      call.netns,
-                                      call.work + "/netns"};
+  command.insert(command.end(), {"--", "choom", "--adjust=0", "--", "unshare", "--mount",
+                                 "--propagation=slave", "--pid", "--fork", "--kill-child", "sh",
+                                 "-c", kEnterNamespaces, "sh", call.netns, call.work + "/netns"});
   command.insert(command.end(), program.begin(), program.end());
   ProgramOptions options;
   options.on_output = call.output;
