@@ -11,7 +11,6 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
-#include <exception>
 #include <filesystem>
 
 #include "api/backend/deferred_releases.h"
@@ -22,10 +21,11 @@
 #include "api/metrics/endpoint.h"
 #include "base/rpc/callback_threads.h"
 #include "base/runtime/allocation_cache.h"
+#include "base/runtime/daemon_log.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log_output.h"
+#include "base/runtime/stall_meter.h"
 #include "base/runtime/system_ports.h"
-#include "base/types/check_output.h"
 #include "base/version/version.h"
 #include "diagnose/observe/live_swarm.h"
 #include "node/config/load.h"
@@ -90,29 +90,16 @@ void silence_libraries() {
   google::protobuf::SetLogHandler(nullptr);
 }
 
-// Routes the lines that would go to stderr directly through the log, so that all lines are JSON.
-void use_json_logs() {
-  log::use_json();
+// Routes the lines that would go to stderr directly through the log, so that all lines have one
+// format and none of them blocks.
+void start_logging(const Options& options) {
+  log::set_level(options.log_level);
+  if (options.json_logs) log::use_json();
+  log::start_writer();
   // gRPC logs only if GRPC_VERBOSITY asks for it.
   gpr_set_log_function([](gpr_log_func_args* line) {
     log::write(line->severity == GPR_LOG_SEVERITY_ERROR ? log::Level::kError : log::Level::kInfo,
                "grpc", line->message);
-  });
-  set_check_output([](const char* expression, const char* file, int line, const char* message) {
-    log::error(kLog, "SHOAL_CHECK failed check={} expression={} file={} line={}", message,
-               expression, file, line);
-  });
-  std::set_terminate([] {
-    std::string error = "unknown";
-    try {
-      if (const auto thrown = std::current_exception()) std::rethrow_exception(thrown);
-    } catch (const std::exception& thrown) {
-      error = thrown.what();
-    } catch (...) {
-      error = "an exception of an unknown type";
-    }
-    log::error(kLog, "terminating error={}", error);
-    std::abort();
   });
 }
 
@@ -291,6 +278,7 @@ Status run(const Options& options) {
   log::info(kLog, "listening socket={} version=\"{}\"", options.paths.socket, version_and_commit());
   systemd.ready(node.summary());
   use_allocation_cache(false);
+  strand.post(meter_this_strand);  // Loading the state at the start is no stall.
 
   const int signal = serve(options, signals, node, systemd);
   systemd.stopping();
@@ -330,8 +318,7 @@ int main(int argc, char** argv) {
   const auto options = shoal::node::parse_options(argc, argv, exit_code);
   if (!options) return exit_code;
   shoal::node::export_proxies(options->config);
-  shoal::log::set_level(options->log_level);
-  if (options->json_logs) shoal::node::use_json_logs();
+  shoal::node::start_logging(*options);
   const shoal::Status ran = shoal::node::run(*options);
   if (ran) return 0;
   shoal::node::report_failure(ran.error(), options->json_logs);

@@ -1,7 +1,7 @@
 #include "base/runtime/log.h"
 
 #include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
@@ -11,6 +11,7 @@
 #include <mutex>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/daemon_log.h"
 #include "base/runtime/log_json.h"
 #include "base/runtime/log_output.h"
 #include "base/types/time.h"
@@ -59,6 +60,15 @@ class JournalPriority : public spdlog::custom_flag_formatter {
   }
 };
 
+class StderrSink final : public spdlog::sinks::base_sink<std::mutex> {
+  void sink_it_(const spdlog::details::log_msg& line) override {
+    spdlog::memory_buf_t text;
+    formatter_->format(line, text);
+    write_raw({text.data(), text.size()});
+  }
+  void flush_() override {}
+};
+
 void set_pattern(spdlog::logger& logger, const std::string& pattern) {
   auto formatter = std::make_unique<spdlog::pattern_formatter>();
   formatter->add_flag<JournalPriority>('*');
@@ -66,12 +76,12 @@ void set_pattern(spdlog::logger& logger, const std::string& pattern) {
   logger.set_formatter(std::move(formatter));
 }
 
+// It is never destroyed either.
 spdlog::logger& logger() {
-  static const std::shared_ptr<spdlog::logger> instance = [] {
-    auto made = spdlog::stderr_logger_mt("shoal");
+  static spdlog::logger* const instance = [] {
+    auto* const made = new spdlog::logger("shoal", std::make_shared<StderrSink>());
     set_pattern(*made, "%Y-%m-%dT%H:%M:%S.%e%z %l %v");
     made->set_level(spdlog::level::info);
-    made->flush_on(spdlog::level::info);
     return made;
   }();
   return *instance;

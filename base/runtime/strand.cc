@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -11,6 +12,8 @@
 
 #include "base/runtime/allocation_cache.h"
 #include "base/runtime/real_time.h"
+#include "base/runtime/stall_meter.h"
+#include "base/runtime/system_ports.h"
 #include "base/types/check.h"
 
 namespace shoal {
@@ -29,9 +32,11 @@ class AsioTimer final : public Timer {
         std::chrono::duration_cast<std::chrono::steady_clock::duration>(
             Duration(when.nanoseconds)));
     timer_.expires_at(point);
-    timer_.async_wait([wanted = std::weak_ptr(wanted_),
+    timer_.async_wait([wanted = std::weak_ptr(wanted_), due = std::max(when, SystemClock().now()),
                        callback = std::move(callback)](const boost::system::error_code& error) {
-      if (!error && !wanted.expired()) callback();
+      if (error || wanted.expired()) return;
+      callback();
+      note_finished_job(due);
     });
   }
   void cancel() override {
@@ -82,7 +87,12 @@ void Strand::stop() {
   thread_.join();
 }
 
-void Strand::post(std::function<void()> work) { boost::asio::post(*context_, std::move(work)); }
+void Strand::post(std::function<void()> work) {
+  boost::asio::post(*context_, [work = std::move(work), due = SystemClock().now()] {
+    work();
+    note_finished_job(due);
+  });
+}
 
 bool Strand::on_strand() const { return thread_.get_id() == std::this_thread::get_id(); }
 

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/daemon_log.h"
 #include "base/runtime/log_output.h"
 #include "base/version/version.h"
 #include "node/config/load.h"
@@ -59,8 +60,8 @@ log::Level log_level_of(const Config& config) { return level_of(config.log_level
 
 void report_failure(const Error& error, bool json_logs) {
   if (!json_logs) {
-    std::cerr << (log::is_stderr_the_journal() ? "<3>" : "")
-              << "shoald: " << escape_line(error.message) << "\n";
+    const std::string priority = log::is_stderr_the_journal() ? "<3>" : "";
+    log::write_raw(priority + "shoald: " + escape_line(error.message) + "\n");
     return;
   }
   log::use_json();

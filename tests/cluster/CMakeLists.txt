@@ -32,7 +32,7 @@ set(suites control_socket demotion dns_upstreams
     firewall vxlan_sources reachability cleanup clones cut_off daemon_down systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
-    limits standard_streams
+    limits standard_streams stalls
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates
     bugreport diagnosis doctor doctor_host flows metrics paths trace ui unhealthy why

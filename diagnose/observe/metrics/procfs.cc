@@ -7,8 +7,10 @@
 #include <algorithm>
 #include <ctime>
 
+#include "base/runtime/daemon_log.h"
 #include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
+#include "base/runtime/stall_meter.h"
 #include "worker/host/local/book.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/runtime/containerd/kernel_text.h"
@@ -100,6 +102,13 @@ void add_process_metrics(WallTime started, Families& out) {
   if (const auto threads = count_entries("/proc/self/task")) {
     out.gauge("process_threads", "Threads of the process.").add(*threads);
   }
+  out.counter("shoal_log_lines_dropped_total", "Log lines that could not be written in time.")
+      .add(log::dropped_lines());
+  const StallTotals stalls = strand_stalls();
+  out.counter("shoal_strand_stalls_total", "Stalls of the main strand of at least 500 ms.")
+      .add(stalls.stalls);
+  out.counter("shoal_strand_stall_seconds_total", "Duration of the main strand's stalls.")
+      .add(std::chrono::duration<double>(stalls.time).count());
 }
 
 }  // namespace shoal::diagnose::metrics

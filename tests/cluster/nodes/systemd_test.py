@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """shoald as a system service: its reports to a fake systemd, its group, and a host's shutdown."""
-import contextlib
-import ctypes
 import grp
 import json
 import os
@@ -17,11 +15,11 @@ import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
 from host_shutdown import ShutdownTest, saves_on
 from lab import SETTLE_SECONDS, run, slow, wait_until
+from suspension import suspended
 
 NOBODY = 65534
 GROUP = 61234  # A numeric group needs no entry in /etc/group.
 WATCHDOG_SECONDS = 1
-PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
 ABSTRACT_LISTENER = """
 import socket
 listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -65,33 +63,6 @@ class FakeSystemd:
 
     def count_keep_alives(self, seconds):
         return sum(report.get("WATCHDOG") == "1" for report in self.reports(seconds))
-
-
-def thread_name(task):
-    """Returns None for a thread that has ended since it was listed."""
-    try:
-        return (task / "comm").read_text().strip()
-    except (FileNotFoundError, ProcessLookupError):
-        return None
-
-
-@contextlib.contextmanager
-def suspended(pid, name):
-    """Suspends one thread of a process, as a debugger does."""
-    thread, = (int(task.name) for task in Path(f"/proc/{pid}/task").iterdir()
-               if thread_name(task) == name)
-    libc = ctypes.CDLL(None, use_errno=True)
-
-    def ptrace(request):
-        if libc.ptrace(request, thread, None, None) != 0:
-            raise OSError(ctypes.get_errno(), f"ptrace request {request}")
-    ptrace(PTRACE_SEIZE)
-    ptrace(PTRACE_INTERRUPT)
-    os.waitpid(thread, WAIT_ALL)
-    try:
-        yield
-    finally:
-        ptrace(PTRACE_DETACH)
 
 
 class Service(ContainerdTest):

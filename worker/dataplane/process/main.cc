@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/runtime/daemon_log.h"
 #include "base/runtime/log.h"
 #include "base/runtime/log_output.h"
 #include "worker/dataplane/process/floating_ip_part.h"
@@ -28,6 +29,7 @@ Status serve(const std::string& run_dir, bool net_admin) {
   RunFiles files = SHOAL_TRY(RunFiles::open(run_dir));
   if (chdir("/") != 0) return internal_error("cannot change to the root directory");
   SHOAL_TRY(drop_privileges(net_admin));
+  log::start_writer();
   Server server(std::move(files), net_admin);
   server.add(PartId::kTunnel, "shoal-tunnel",
              std::make_unique<TunnelPart>(server.events_of(PartId::kTunnel)));
@@ -38,6 +40,7 @@ Status serve(const std::string& run_dir, bool net_admin) {
              std::make_unique<FloatingIpPart>(server.events_of(PartId::kFloatingIp)));
   const char* const reason = server.run(UniqueFd(kFirstConnection));
   log::info(kMainLog, "exiting reason={}", reason);
+  log::flush();
   _exit(0);
 }
 
