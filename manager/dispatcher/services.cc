@@ -4,6 +4,7 @@
 
 #include "base/crypto/crypto.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/store/revocable.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
@@ -137,6 +138,11 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   AssignedTask out;
   out.task = task;
   out.stop = is_leaving(store_, task) && !gate_.holds(task.id) && !views_.leads_to(task);
+  if (is_revocable(task)) {
+    // A node never takes back a stop, so it hears of this one only when that is final.
+    out.task.desired = TaskState::kRunning;
+    out.stop = false;
+  }
   out.wait = start_gate_.holds(task.id);
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;

@@ -4,11 +4,12 @@
 #include <array>
 #include <functional>
 
+#include "manager/orchestrator/backlog.h"
+#include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
-#include "manager/scheduler/constraint.h"
-#include "manager/scheduler/platform.h"
+#include "manager/orchestrator/surroundings.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/swarm_scope.h"
@@ -21,14 +22,6 @@ namespace {
 bool is_same_ground(const Node& a, const Node& b) {
   return a.status == b.status && a.spec == b.spec && a.description == b.description &&
          a.addresses == b.addresses && a.raft_id == b.raft_id;
-}
-
-std::vector<Constraint> constraints_of(const TaskSpec& spec) {
-  std::vector<Constraint> out;
-  for (const std::string& text : spec.placement.constraints) {
-    if (auto constraint = Constraint::parse(text)) out.push_back(*std::move(constraint));
-  }
-  return out;
 }
 
 // A task of a former revision holds the host-mode ports that the service had then. A change of
@@ -65,6 +58,29 @@ size_t tasks_that_fit(const std::vector<PlacedTask>& tasks) {
   return std::min(count, kMaxTasksAtOnce);
 }
 
+// Returns true if the list was too long for one command.
+template <typename Item>
+bool truncate(std::vector<Item>& list) {
+  if (list.size() <= kMaxTasksAtOnce) return false;
+  list.resize(kMaxTasksAtOnce);
+  return true;
+}
+
+// The next plan finds whatever is left out here. A task may rely on the end of another one, so
+// nothing starts until all stops fit.
+void fit_into_one_command(ServicePlan& plan) {
+  const bool stops_left = truncate(plan.stop);
+  const bool removals_left = truncate(plan.remove);
+  const bool adoptions_left = truncate(plan.adopt);
+  truncate(plan.start);
+  truncate(plan.forget);
+  truncate(plan.cancel_moves);
+  if (!stops_left && !removals_left && !adoptions_left) return;
+  plan.interim = true;
+  plan.start.clear();
+  plan.update.reset();
+}
+
 UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
   UpdateService back;
   back.id = service.id;
@@ -84,7 +100,7 @@ void Orchestrator::become_leader() {
   step_down();
   leading_ = true;
   unknown_names_.load(store_);
-  for (const Node* node : store_.nodes()) note_node(*node, false);
+  for (const Node* node : store_.nodes()) note_node(*node, false, WallTime());
   for (const Service* service : store_.services()) note_service(*service);
   for (const Node* node : store_.nodes()) {
     for (const Task* task : store_.tasks_of_node(node->id)) recount(task->id);
@@ -96,7 +112,11 @@ void Orchestrator::step_down() {
   scheduler_ = Scheduler();
   loads_.clear();
   services_.clear();
-  down_.clear();
+  pace_.clear();
+  absences_ = {};
+  waiting_.clear();
+  in_flight_ = 0;
+  unfinished_ = false;
   dirty_.clear();
   proposed_.clear();
   later_.clear();
@@ -126,6 +146,7 @@ void Orchestrator::look_later(const ServiceId& service, WallTime time) {
 }
 
 std::optional<WallTime> Orchestrator::next_deadline() const {
+  if (unfinished_) return WallTime();
   if (later_.empty()) return std::nullopt;
   return later_.begin()->first;
 }
@@ -151,7 +172,7 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
     } else if (const auto* task = std::get_if<Task>(&change.object)) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
-      note_node(*node, change.removed);
+      note_node(*node, change.removed, now);
     } else if (const auto* record = std::get_if<SlotRecord>(&change.object)) {
       if (const Service* owner = store_.service_named(record->service)) dirty_.insert(owner->id);
     } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
@@ -161,13 +182,10 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
   }
 }
 
-void Orchestrator::note_node(const Node& node, bool removed) {
-  if (!removed && node.status.state == NodeState::kDown) {
-    down_.try_emplace(node.id);
-  } else {
-    down_.erase(node.id);
-  }
+void Orchestrator::note_node(const Node& node, bool removed, WallTime now) {
+  absences_.note(node, now);
   if (removed) {
+    absences_.forget(node.id);
     scheduler_.remove_node(node.id);
     return look_at_all();
   }
@@ -192,6 +210,7 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
 
 // Makes the scheduler's counts follow what the store says of a task.
 void Orchestrator::recount(const TaskId& id) {
+  pace_.recount(id);
   const Task* task = store_.task(id);
   const bool there = task != nullptr && task->status.state != TaskState::kPending &&
                      !task->node_id.empty() && !task->is_over();
@@ -217,87 +236,16 @@ void Orchestrator::recount(const TaskId& id) {
               task->desired});
 }
 
-Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes,
-                                        Rooms& rooms) const {
-  std::map<uint64_t, std::vector<Constraint>> former;
-  for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
-  Surroundings around;
-  around.task_history = store_.cluster()->settings.task_history.value_or(kDefaultTaskHistory);
-  around.retains = [&homes](const Task& task) { return homes.retains(task); };
-  around.keeps = [this, wanted = constraints_of(service.spec.task), former = std::move(former)](
-                     const NodeId& id, uint64_t revision) {
-    const Node* node = store_.node(id);
-    if (node == nullptr || (node->status.state == NodeState::kDown && !is_cut_off(*node)) ||
-        node->spec.availability == Availability::kDrain) {
-      return false;
-    }
-    const auto allows = [node](const Constraint& constraint) { return constraint.allows(*node); };
-    const auto own = former.find(revision);
-    return std::ranges::all_of(wanted, allows) ||
-           (own != former.end() && std::ranges::all_of(own->second, allows));
-  };
-  around.supplies = [this](const Task& task) {
-    if (task.generic_resources.empty()) return true;
-    const Node* node = store_.node(task.node_id);
-    return node != nullptr &&
-           offers_all(node->description.generic_resources, task.generic_resources);
-  };
-  around.answers = [this](const NodeId& id) {
-    const Node* node = store_.node(id);
-    return node != nullptr && node->status.state != NodeState::kDown;
-  };
-  around.suits = [this, &service, wanted = constraints_of(service.spec.task)](const NodeId& id) {
-    const Node* node = store_.node(id);
-    return node != nullptr &&
-           supports_platform(node->description, service.spec.task.placement.platforms) &&
-           std::ranges::all_of(wanted, [node](const Constraint& one) { return one.allows(*node); });
-  };
-  around.upgraded = store_.check_version(kServiceUpdatesVersion).ok();
-  around.tries_stable_slots = store_.check_version(kSlotRecordsVersion).ok();
-  around.room = std::bind_front(&Rooms::for_successor, &rooms);
-  around.room_at_target = std::bind_front(&Rooms::at_target, &rooms);
-  around.lacks_node = std::bind_front(&Rooms::lacks_node, &rooms);
-  for (const Node* node : store_.nodes()) {
-    const Availability availability = node->spec.availability;
-    if (is_cut_off(*node)) around.cut_off.insert(node->id);
-    if (is_hung(*node)) around.hung.insert(node->id);
-    const bool serves = node->status.state != NodeState::kDown || is_cut_off(*node);
-    if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
-    // An update must not stop a task whose replacement would have to wait for the same node.
-    if (homes.stable() && (availability == Availability::kPause || is_cut_off(*node))) {
-      around.paused.insert(node->id);
-    }
-  }
-  if (!service.is_global()) return around;
-  std::set<NodeId> inhabited;
-  for (const Task* task : store_.tasks_of(service.id)) {
-    if (task->is_over() || task->desired != TaskState::kRunning) continue;
-    if (!around.strands(*task)) inhabited.insert(task->node_id);
-  }
-  for (const Node* node : store_.nodes()) {
-    // Whether it has room is looked at when the task is placed there.
-    const bool open =
-        node->status.state == NodeState::kReady && node->spec.availability == Availability::kActive;
-    if ((open || inhabited.contains(node->id)) && around.keeps(node->id, service.revision)) {
-      around.eligible.push_back(node->id);
-      if (node->spec.availability == Availability::kPause || is_cut_off(*node)) {
-        around.paused.insert(node->id);
-      }
-    }
-  }
-  return around;
-}
-
-ReportTasks Orchestrator::orphans(const ServiceId& id, WallTime now) {
+ReportTasks Orchestrator::orphans(const ServiceId& id, std::span<const Task* const> tasks,
+                                  WallTime now) {
   ReportTasks out;
-  if (down_.empty()) return out;
-  for (const Task* task : store_.tasks_of(id)) {
-    const auto down = down_.find(task->node_id);
-    if (down == down_.end() || task->is_over() || task->status.state == TaskState::kPending)
-      continue;
-    if (!down->second) down->second = now;
-    if (const WallTime due = *down->second + kOrphanedAfter; due > now) {
-      look_later(id, due);
+  if (absences_.empty()) return out;
+  for (const Task* task : tasks) {
+    if (task->is_over() || is_pending(*task)) continue;
+    const std::optional<WallTime> due = absences_.orphaned_at(task->node_id, now);
+    if (!due) continue;
+    if (*due > now) {
+      look_later(id, *due);
     } else if (out.node.empty() || out.node == task->node_id) {
       out.node = task->node_id;
       out.reports.push_back(
@@ -339,13 +287,22 @@ void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes
   std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
 }
 
-void Orchestrator::place(const Service& service, const SlotHomes& homes,
-                         const std::vector<NewTask>& fresh, WallTime now, ChangeTasks& change) {
+// The more tasks wait, the more rarely they are tried, so that trying takes a bounded share of
+// time.
+void Orchestrator::retry_pending(const ServiceId& id, size_t tasks, WallTime now) {
+  waiting_.insert(id);
+  const size_t factor = std::max<size_t>(1, tasks * waiting_.size() / kRetriesPerSecond);
+  look_later(id, now + kPendingAgain * static_cast<int64_t>(factor));
+}
+
+void Orchestrator::place(const Planning& planning, const ServicePlan& plan, ChangeTasks& change) {
+  const auto& [service, planned, homes, around, now] = planning;
+  const std::vector<NewTask>& fresh = plan.create;
   std::set<TaskId> ending(change.stop.begin(), change.stop.end());
   ending.insert(change.remove.begin(), change.remove.end());
   const std::set<TaskId> starting(change.start.begin(), change.start.end());
   std::vector<PlacedTask> tasks;
-  for (const Task* task : store_.tasks_of(service.id)) {
+  for (const Task* task : planned) {
     if (!is_pending(*task) || !is_wanted(*task) || task->revision != service.revision ||
         ending.contains(task->id)) {
       continue;
@@ -364,7 +321,7 @@ void Orchestrator::place(const Service& service, const SlotHomes& homes,
   // A pending replica must not take the room that an old task leaves to its successor.
   std::ranges::stable_partition(tasks, &PlacedTask::ready);
   const auto former = last_homes_.find(service.spec.name);
-  Placer placer({store_, scheduler_, loads_, services_.at(service.id), homes,
+  Placer placer({store_, scheduler_, loads_, services_.at(service.id), planned, homes,
                  former == last_homes_.end() ? nullptr : &former->second, now});
   change.create = placer.place(std::move(tasks));
   for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
@@ -372,14 +329,23 @@ void Orchestrator::place(const Service& service, const SlotHomes& homes,
     loads_.remove(change.create.back().id);
     dirty_.insert(service.id);
   }
-  if (placer.leaves_pending()) look_later(service.id, now + kPendingAgain);
+  if (pace_.admit(plan, around.held, now, change.create)) {
+    look_later(service.id, now + (plan.extra_slots.empty() ? kPacedAgain : kPendingAgain));
+  }
+  if (placer.leaves_pending()) {
+    retry_pending(service.id, planned.size() + around.parked_count, now);
+  }
   for (const HealthWarning& warning : placer.warnings()) warnings_[service.id].push_back(warning);
 }
 
-std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
-  if (ReportTasks lost = orphans(id, now); !lost.reports.empty()) return Operation(std::move(lost));
+std::optional<Operation> Orchestrator::plan(const ServiceId& id, std::vector<const Task*> tasks,
+                                            WallTime now) {
+  if (ReportTasks lost = orphans(id, tasks, now); !lost.reports.empty()) {
+    return Operation(std::move(lost));
+  }
   const Service* service = store_.service(id);
   warnings_.erase(id);
+  waiting_.erase(id);
   if (service == nullptr) {
     ChangeTasks change = forget_left_over(id);
     if (change.forget.empty() && change.slots.empty()) return std::nullopt;
@@ -389,12 +355,23 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
     if (*due <= now) return Operation(file_update_of(*service));
     look_later(id, *due);
   }
-  const SlotHomes homes(store_, *service, summarize_);
+  Backlog backlog = split_backlog(*service, std::move(tasks), rng_);
+  if (!backlog.surplus.empty()) {
+    return Operation(ChangeTasks{.service = id, .remove = std::move(backlog.surplus)});
+  }
+  const SlotHomes homes(store_, *service, backlog.tasks, summarize_);
   remember_homes(*service, homes);
   Rooms rooms(store_, scheduler_, loads_, *service, homes);
-  ServicePlan plan =
-      plan_tasks(*service, store_.tasks_of(id), surroundings(*service, homes, rooms), now);
-  auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task));
+  const ContainerSummary container = summarize_(service->spec.task);
+  Surroundings around = surroundings_of(store_, *service, homes, rooms);
+  around.reports_by = std::bind_front(&Absences::reports_by, &absences_);
+  around.doubted = absences_.doubted(now);
+  around.allows_extras = service->spec.mode == ServiceMode::kReplicated && !homes.stable() &&
+                         !container.has_writable_mount;
+  around.parked = std::move(backlog.parked);
+  around.parked_count = backlog.parked_count;
+  ServicePlan plan = plan_tasks(*service, backlog.tasks, around, now);
+  auto warnings = service_warnings(store_, *service, homes, container);
   if (const GenericResources ignored = unreserved_(service->spec.docker_form); !ignored.empty()) {
     warnings.push_back(unreserved_warning(*service, ignored));
   }
@@ -407,14 +384,25 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   if (!warnings.empty()) warnings_[id] = std::move(warnings);
   if (plan.look_again) look_later(id, *plan.look_again);
   if (!plan.roll_back.empty()) return Operation(rollback_of(store_, *service, plan.roll_back));
-  if (plan.cancel_moves.empty()) return carry_out(*service, homes, std::move(plan), now);
+  const std::vector<TaskId>& released = homes.released_tasks();
+  plan.forget.insert(plan.forget.end(), released.begin(), released.end());
+  // A node that is removed takes its slot along.
+  for (const Task* task : backlog.tasks) {
+    if (service->is_global() && store_.node(task->node_id) == nullptr) {
+      plan.forget.push_back(task->id);
+    }
+  }
+  fit_into_one_command(plan);
+  if (plan.cancel_moves.empty()) {
+    return carry_out({*service, backlog.tasks, homes, around, now}, std::move(plan));
+  }
   MoveTasks cancel;
   for (const TaskId& task : plan.cancel_moves) cancel.moves.push_back({task, NodeId()});
   return Operation(std::move(cancel));
 }
 
-std::optional<Operation> Orchestrator::carry_out(const Service& service, const SlotHomes& homes,
-                                                 ServicePlan plan, WallTime now) {
+std::optional<Operation> Orchestrator::carry_out(const Planning& planning, ServicePlan plan) {
+  const auto& [service, tasks, homes, around, now] = planning;
   ChangeTasks change;
   change.service = service.id;
   change.revision = service.revision;
@@ -423,24 +411,20 @@ std::optional<Operation> Orchestrator::carry_out(const Service& service, const S
   change.stop = std::move(plan.stop);
   change.remove = std::move(plan.remove);
   change.forget = std::move(plan.forget);
-  const std::vector<TaskId>& released = homes.released_tasks();
-  change.forget.insert(change.forget.end(), released.begin(), released.end());
-  // A node that is removed takes its slot along.
-  for (const Task* task : store_.tasks_of(service.id)) {
-    if (service.is_global() && store_.node(task->node_id) == nullptr)
-      change.forget.push_back(task->id);
-  }
+  change.keep = std::move(plan.keep);
   change.update = std::move(plan.update);
   change.slots = records_that_fit(homes.changed_records());
   for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
   for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
   for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
-  place(service, homes, plan.create, now, change);
+  if (!plan.interim) place(planning, plan, change);
+  change.evict = take_revocable(service, tasks, around, change.stop);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
                        change.forget.empty() && change.start.empty() && change.adopt.empty() &&
-                       !change.update && change.slots.empty();
+                       !change.update && change.slots.empty() && change.evict.empty() &&
+                       change.keep.empty();
   if (!nothing) return Operation(std::move(change));
-  const Endpoint* unused = homes.unused_endpoint();
+  const Endpoint* unused = homes.unused_endpoint(tasks);
   if (unused == nullptr) return std::nullopt;
   look_later(service.id, now + kRefusedAgain);  // There may be more.
   return Operation(DetachEndpoint{unused->id, unused->node_id});
@@ -454,21 +438,34 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
     later_by_service_.erase(later_.begin()->second);
     later_.erase(later_.begin());
   }
+  absences_.expire(now);
+  // The services take turns, so a large one delays each of the others by at most one plan.
   std::vector<ServiceId> due;
   for (const ServiceId& id : dirty_) {
     if (!proposed_.contains(id)) due.push_back(id);
   }
+  std::ranges::rotate(due, std::ranges::upper_bound(due, last_planned_));
+  unfinished_ = false;
+  const size_t nodes = due.empty() ? 0 : store_.nodes().size();
+  size_t work = 0;
   for (const ServiceId& id : due) {
+    if (in_flight_ >= kMaxTasksAtOnce) break;  // answered() makes room.
+    unfinished_ = work >= kWorkPerSlice;
+    if (unfinished_) break;
+    std::vector<const Task*> tasks = store_.tasks_of(id);
+    work += tasks.size() + nodes + kWorkPerPlan;
+    last_planned_ = id;
     dirty_.erase(id);
-    auto operation = plan(id, now);
+    auto operation = plan(id, std::move(tasks), now);
     if (!operation) continue;
-    std::vector<TaskId>& placed = proposed_[id];
+    std::vector<TaskId>& changed = proposed_[id];
     if (const auto* change = std::get_if<ChangeTasks>(&*operation)) {
-      for (const PlacedTask& task : change->create) placed.push_back(task.id);
-      placed.insert(placed.end(), change->start.begin(), change->start.end());
-      placed.insert(placed.end(), change->stop.begin(), change->stop.end());
-      placed.insert(placed.end(), change->remove.begin(), change->remove.end());
+      for (const PlacedTask& task : change->create) changed.push_back(task.id);
+      for (const auto* list : {&change->start, &change->stop, &change->remove, &change->evict}) {
+        changed.insert(changed.end(), list->begin(), list->end());
+      }
     }
+    in_flight_ += changed.size();
     proposals.push_back({id, *std::move(operation)});
   }
   return proposals;
@@ -478,12 +475,14 @@ void Orchestrator::answered(const ServiceId& service, bool accepted, WallTime no
   const auto found = proposed_.find(service);
   if (found == proposed_.end()) return;  // of an earlier term
   // What it did is known by now; what it did not is not counted any more.
+  bool waits = false;
   for (const TaskId& id : found->second) {
     recount(id);
     const Task* task = store_.task(id);  // pending: there was no address for it
-    const bool waits = task != nullptr && task->status.state == TaskState::kPending;
-    if (waits) look_later(service, now + kPendingAgain);
+    waits = waits || (task != nullptr && is_pending(*task));
   }
+  if (waits && !waiting_.contains(service)) retry_pending(service, found->second.size(), now);
+  in_flight_ -= found->second.size();
   proposed_.erase(found);
   if (!accepted) look_later(service, now + kRefusedAgain);
 }

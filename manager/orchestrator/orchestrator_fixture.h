@@ -5,6 +5,7 @@
 #include <string>
 
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/store/revocable.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/store_fixture.h"
 
@@ -80,6 +81,7 @@ class OrchestratorTest : public StoreTest {
         if (node->status.state != NodeState::kReady) continue;
         ReportTasks news{node->id, {}};
         for (const Task* task : store_.tasks_of_node(node->id)) {
+          if (is_revocable(*task)) continue;  // The node is not told of that stop.
           if (task->is_over() || (slow_to_stop_ && !is_wanted(*task))) continue;
           TaskStatus status;
           status.at = now_;
@@ -108,6 +110,7 @@ class OrchestratorTest : public StoreTest {
   static ContainerSummary summarize(const TaskSpec& task) {
     ContainerSummary out;
     if (!task.container.empty()) out.local_volumes = {task.container};
+    out.has_writable_mount = !task.container.empty();
     return out;
   }
 

@@ -27,7 +27,7 @@ bool cannot_be_prepared(const Task& pending) {
 }
 
 Placer::Placer(Context context) : context_(std::move(context)), service_(*context_.service) {
-  for (const Task* task : context_.store.tasks_of(service_.id)) {
+  for (const Task* task : context_.tasks) {
     if (is_pending(*task)) continue;
     Earlier& earlier = earlier_[key_of(service_, *task)];
     if (!task->is_over()) earlier.alive.push_back(task->id);

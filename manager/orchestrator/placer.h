@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,7 @@ class Placer {
     Scheduler& scheduler;
     TaskLoads& loads;
     std::shared_ptr<const Service> service;
+    std::span<const Task* const> tasks;  // of the service; pending ones may be missing
     const SlotHomes& homes;
     // The nodes of the slots of an earlier service with the same name. May be null.
     const std::map<uint32_t, NodeId>* former_homes = nullptr;

@@ -6,6 +6,8 @@
 #include <tuple>
 
 #include "manager/orchestrator/adoption.h"
+#include "manager/orchestrator/evictions.h"
+#include "manager/orchestrator/extra_tasks.h"
 #include "manager/orchestrator/plan_moves.h"
 #include "manager/orchestrator/plan_update.h"
 #include "manager/orchestrator/replacer.h"
@@ -32,7 +34,7 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
 }
 
 // Takes away what is one too many: first what does not run, then where the service has most.
-void shrink(const Service& service, const Surroundings& around, Slots& slots, ServicePlan& plan) {
+void shrink(size_t replicas, const Surroundings& around, Slots& slots, ServicePlan& plan) {
   // Whether it has a task, whether that runs, and its number backwards: the least goes first.
   using Worth = std::tuple<bool, bool, int64_t>;
   std::map<NodeId, std::set<Worth>> homes;
@@ -51,7 +53,7 @@ void shrink(const Service& service, const Surroundings& around, Slots& slots, Se
     candidates.emplace(has_task, runs, -static_cast<int64_t>(home.size()), number, node);
   };
   for (const auto& [node, home] : homes) stand(node, home);
-  while (slots.size() > service.spec.replicas) {
+  while (slots.size() > replicas) {
     const Candidate first = candidates.extract(candidates.begin()).value();
     std::set<Worth>& home = homes[std::get<NodeId>(first)];
     home.erase(home.begin());
@@ -76,34 +78,37 @@ void choose_slots(const Service& service, const Surroundings& around,
     for (const NodeId& node : wanted) slots.try_emplace({0, node});
     return;
   }
+  const size_t replicas =
+      service.spec.replicas - std::min<size_t>(around.parked_count, service.spec.replicas);
+  const auto add = [&](uint32_t number) {
+    const bool parked = number < around.parked.size() && around.parked[number];
+    if (!parked) slots.try_emplace({number, NodeId()});
+  };
+  const size_t limit = std::min(replicas, slots.size() + kMaxNewSlots);
   if (parse_slot_labels(service.spec).stable) {
     // Stable slots differ by their data, so users must be able to predict which ones go.
-    while (slots.size() > service.spec.replicas) {
-      remove_slot(around, slots, std::prev(slots.end()), plan);
-    }
-  } else if (slots.size() > service.spec.replicas) {
-    shrink(service, around, slots, plan);
+    while (slots.size() > replicas) remove_slot(around, slots, std::prev(slots.end()), plan);
+  } else if (slots.size() > replicas) {
+    shrink(replicas, around, slots, plan);
   } else if (stops_first(service)) {
     // Under another number, a replica would start while the removed one is still stopping.
     for (const SlotKey& key : occupied) {
-      if (slots.size() < service.spec.replicas) slots.try_emplace(key);
+      if (slots.size() < limit) add(key.first);
     }
   }
-  for (uint32_t number = 1; slots.size() < service.spec.replicas; ++number) {
-    slots.try_emplace({number, NodeId()});
-  }
+  for (uint32_t number = 1; slots.size() < limit; ++number) add(number);
 }
 
 // Gives each empty slot its next task.
-void fill(const Service& service, const Slots& slots, WallTime now, Replacer& replacer,
-          ServicePlan& plan) {
+void fill(const Service& service, const Slots& slots, size_t parked, WallTime now,
+          Replacer& replacer, ServicePlan& plan) {
   // As in Swarm, a job's task that waits for its restart counts against the concurrency.
   const auto is_at_work = [&](const Slot& slot) {
     if (slot.is_inhabited() || slot.ready != nullptr) return true;
     return slot.last != nullptr && !is_done(service, slot) && next_start(service, slot, now);
   };
   const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
-  size_t at_work = 0;
+  size_t at_work = parked;
   for (const auto& [key, slot] : slots) at_work += limit != 0 && is_at_work(slot) ? 1 : 0;
   for (const auto& [key, slot] : slots) {
     if (slot.is_inhabited() || is_done(service, slot)) continue;
@@ -130,8 +135,12 @@ void fill(const Service& service, const Slots& slots, WallTime now, Replacer& re
 // Sorts the tasks of a service into slots. Tasks that must not stay are stopped along the way.
 class SlotFinder {
  public:
-  SlotFinder(const Service& service, const Surroundings& around, ServicePlan& plan)
-      : service_(service), around_(around), plan_(plan), drains_late_(drains_late(service)) {}
+  SlotFinder(const Service& service, const Surroundings& around, WallTime now, ServicePlan& plan)
+      : service_(service),
+        around_(around),
+        now_(now),
+        plan_(plan),
+        drains_late_(drains_late(service)) {}
 
   // Tasks must be added from the oldest to the newest.
   void add(const Task& task) {
@@ -165,6 +174,11 @@ class SlotFinder {
   bool is_evicted(const Task& task) const {
     return !task.node_id.empty() && (!around_.may_stay(task) || around_.strands(task));
   }
+  bool is_doubted(const Task& task) {
+    const auto found = around_.doubted.find(task.node_id);
+    return found != around_.doubted.end() && is_serving(task.status) &&
+           is_ahead(plan_, found->second, now_);
+  }
   void note_outgoing(const Task& task) {
     if (answers(task) && !task.is_over() && !is_pending(task)) {
       occupied.insert(key_of(service_, task));
@@ -192,8 +206,10 @@ class SlotFinder {
     } else {
       const bool stays = task.revision == service_.revision && !draining && task.move_to.empty();
       const Task*& place = stays ? slot.fresh : slot.old;
-      // Two leaders filled the slot, or the reason for a replacement has gone.
-      if (place != nullptr) {
+      if (place != nullptr && slot.held == nullptr && is_doubted(*place)) {
+        slot.held = place;
+      } else if (place != nullptr) {
+        // Two leaders filled the slot, or the reason for a replacement has gone.
         if (is_serving(place->status) || !is_serving(task.status)) return remove(task);
         remove(*place);
         std::erase(slot.tasks, place);
@@ -203,6 +219,7 @@ class SlotFinder {
     }
     slot.last = &task;
     slot.tasks.push_back(&task);
+    if (!is_pending(task)) slot.lost = !answers(task);
     slot.paused = around_.paused.contains(task.node_id);
     if (!is_wanted(task) && !around_.may_stay(task)) slot.evicted.insert(&task);
     if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
@@ -210,6 +227,7 @@ class SlotFinder {
 
   const Service& service_;
   const Surroundings& around_;
+  const WallTime now_;
   ServicePlan& plan_;
   const bool drains_late_;
 };
@@ -285,9 +303,9 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   std::vector<const Task*> ordered(tasks.begin(), tasks.end());
   std::ranges::sort(ordered, [](const Task* a, const Task* b) { return is_older(*a, *b); });
   ServicePlan plan = plan_adoption(service, ordered, around);
-  if (!plan.adopt.empty()) return plan;
+  if (!plan.adopt.empty() || plan_returns(service, ordered, around, now, plan)) return plan;
 
-  SlotFinder found(service, around, plan);
+  SlotFinder found(service, around, now, plan);
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
   choose_slots(service, around, found.occupied, slots, plan);
@@ -296,6 +314,7 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   for (auto& [key, slot] : slots) {
     slot.key = key;
     slot.prepares = prepares;
+    if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
     // A ready task may have been given the room of any task of its slot on the same node.
     if (slot.ready != nullptr && found.holders.contains({key, slot.ready->node_id})) {
       slot.leaves = true;
@@ -304,12 +323,13 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   if (stops_first(service)) hold_back(found.occupied, slots, plan);
 
   Replacer replacer(service, around, slots, found.occupied, plan);
-  fill(service, slots, now, replacer, plan);
+  fill(service, slots, around.parked_count, now, replacer, plan);
   bool rebalancing = false;
   if (!service.is_job()) {
     rebalancing = plan_rebalance(service, around, slots, now, replacer, plan);
     plan_update(service, around, slots, now, replacer, plan);
     plan_drain(service, around, slots, now, replacer, plan);
+    plan_extra_tasks(service, around, slots, now, plan);
   }
   replacer.finish();
   for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);

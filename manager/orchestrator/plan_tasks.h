@@ -11,6 +11,8 @@
 //   stop-first  no task starts while another of its slot is alive on a node that answers, whatever
 //               ended that one; a replacement that has not started when such a node returns is
 //               withdrawn, and created again later
+//   returned    an evicted task whose node comes back in time is kept (evictions.h)
+//   extra       a task on a held node may get a second one beside it (extra_tasks.h)
 //   adopted     a task outlasts a change of placement if its node still qualifies
 //   update      tasks of other revisions are replaced, so many at once; it pauses, or is rolled
 //               back, when too many of the new ones fail
@@ -18,6 +20,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -30,6 +33,8 @@ namespace shoal::manager {
 
 // Tasks of a slot that are shown, including the current one (Docker's --task-history-limit).
 inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
+// One plan adds at most this many slots. The next plan adds more.
+inline constexpr size_t kMaxNewSlots = 2000;
 
 // Whether the successor of a task can be placed.
 struct Room {
@@ -73,6 +78,17 @@ struct Surroundings {
   std::set<NodeId> hung = {};  // These nodes answer, but can neither start nor stop a task.
   // Whether every manager knows that the ready task of a stable slot is only a trial (replacer.h).
   bool tries_stable_slots = false;
+  // Whether the task could stay if its node were not down, and the managers can undo an eviction.
+  std::function<bool(const Task&)> may_return = [](const Task&) { return false; };
+  // Until then, a node that has just returned may still report that its tasks have ended.
+  std::function<WallTime(const NodeId&)> reports_by = [](const NodeId&) { return WallTime(); };
+  std::set<NodeId> held = {};  // by the eviction brake; these are among `cut_off`
+  // The nodes that are or were held, with the times until which their tasks keep their extra ones.
+  std::map<NodeId, WallTime> doubted = {};
+  bool allows_extras = false;  // The service's tasks can run twice without harm to their data.
+  // The slots that are left out of the plan, by number, and their count (backlog.h).
+  std::vector<bool> parked = {};
+  size_t parked_count = 0;
 
   bool may_stay(const Task& task) const {
     return keeps(task.node_id, task.revision) && supplies(task);
@@ -104,6 +120,10 @@ struct ServicePlan {
   std::vector<TaskId> cancel_moves;    // lose their Task::move_to
   std::vector<const Task*> undrained;  // keep running on a drained node, for want of a successor
   std::optional<WallTime> look_again;  // when time alone changes the answer
+  std::vector<TaskId> keep;            // Their eviction is undone.
+  std::set<uint32_t> lost_slots;       // Their next task replaces one on a down node.
+  std::set<uint32_t> extra_slots;      // Their next task is an extra one, which may be left out.
+  bool interim = false;                // No task may be placed until the next plan.
 };
 
 // `tasks`: all of the service, in any order.

@@ -23,7 +23,7 @@ bool is_trial_beside(const Store& store, const Task& task, const Task& older) {
 
 }  // namespace
 
-SlotHomes::SlotHomes(const Store& store, const Service& service,
+SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
                      const SummarizeContainer& summarize)
     : store_(store),
       service_(service),
@@ -32,7 +32,6 @@ SlotHomes::SlotHomes(const Store& store, const Service& service,
   if (replicated) container_ = summarize(service.spec.task);
   stable_ = parse_slot_labels(service.spec).stable;
   if (!stable_ && !has_volumes() && store.slot_records_of(service.spec.name).empty()) return;
-  std::vector<const Task*> tasks = store.tasks_of(service.id);
   std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
   if (has_stable_addresses(store, service.id)) find_address_holders(tasks);
   if (replicated) find_homes(tasks, summarize);
@@ -175,13 +174,13 @@ TaskId SlotHomes::predecessor(const SlotKey& slot) const {
   return ended ? holder->second->id : TaskId();
 }
 
-const Endpoint* SlotHomes::unused_endpoint() const {
+const Endpoint* SlotHomes::unused_endpoint(std::span<const Task* const> tasks) const {
   const auto is_used = [this](const NetworkId& id) {
     const Network* ingress = service_.has_ingress() ? store_.ingress() : nullptr;
     return (ingress != nullptr && ingress->id == id) ||
            std::ranges::count(service_.spec.task.networks, id, &NetworkUse::network) != 0;
   };
-  for (const Task* task : store_.tasks_of(service_.id)) {
+  for (const Task* task : tasks) {
     if (!task->is_over()) continue;
     for (const Endpoint* endpoint : store_.endpoints_of_task(task->id)) {
       const bool passed_on = predecessor(key_of(service_, *task)) == task->id;

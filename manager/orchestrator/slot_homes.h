@@ -34,7 +34,11 @@ struct Home {
 
 class SlotHomes {
  public:
-  SlotHomes(const Store& store, const Service& service, const SummarizeContainer& summarize);
+  SlotHomes(const Store& store, const Service& service, const SummarizeContainer& summarize)
+      : SlotHomes(store, service, store.tasks_of(service.id), summarize) {}
+  // `tasks` are those of the service. Pending tasks that are alone in their slots may be missing.
+  SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
+            const SummarizeContainer& summarize);
 
   bool stable() const { return stable_; }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
@@ -56,7 +60,7 @@ class SlotHomes {
   // Returns the ended task whose addresses the slot's next task takes over, or an empty ID.
   TaskId predecessor(const SlotKey& slot) const;
   // Returns an endpoint of an ended task that no later task will take over, or null.
-  const Endpoint* unused_endpoint() const;
+  const Endpoint* unused_endpoint(std::span<const Task* const> tasks) const;
 
   // Returns true if the task must not be forgotten.
   bool retains(const Task& task) const { return retained_.contains(&task); }

@@ -36,6 +36,8 @@ struct Slot {
   const Task* ready = nullptr;       // is prepared as the next one; the other fields omit it
   const Task* last = nullptr;        // the newest of all, whatever became of it
   const Task* unaccepted = nullptr;  // its node went down before it accepted the task
+  const Task* held = nullptr;        // is on a held node, while current() is its extra task
+  bool lost = false;                 // The newest task that has a node is on a down node.
   bool leaves = false;               // a task that was told to stop has not yet, and will say so
   bool paused = false;               // its node, so that no update can come by it
   bool prepares = false;             // A successor that must wait is created as ready.

@@ -8,6 +8,7 @@ namespace shoal::manager {
 void TaskLoads::clear() {
   keys_.clear();
   groups_.clear();
+  counts_.clear();
 }
 
 const NodeId* TaskLoads::node_of(const TaskId& id) const {
@@ -21,10 +22,16 @@ bool TaskLoads::is_to_run(const TaskId& id) const {
   return std::ranges::find(groups_.at(key->second), id, &Load::id)->desired == TaskState::kRunning;
 }
 
+size_t TaskLoads::count_on(const NodeId& node) const {
+  const auto found = counts_.find(node);
+  return found == counts_.end() ? 0 : found->second;
+}
+
 void TaskLoads::add(Load load) {
   remove(load.id);
   const Key key(load.node, load.service->id, load.slot);
   keys_.emplace(load.id, key);
+  ++counts_[load.node];
   Group& group = groups_[key];
   count(group, false);
   group.push_back(std::move(load));
@@ -44,6 +51,8 @@ void TaskLoads::edit(const TaskId& id, const Edit& change) {
 }
 
 void TaskLoads::remove(const TaskId& id) {
+  const NodeId* node = node_of(id);
+  if (node != nullptr && --counts_[*node] == 0) counts_.erase(*node);
   edit(id, [](Group& group, Group::iterator load) { group.erase(load); });
   keys_.erase(id);
 }

@@ -36,6 +36,7 @@ class TaskLoads {
   const NodeId* node_of(const TaskId& id) const;
   // Returns true if the task counts, and its desired state is running.
   bool is_to_run(const TaskId& id) const;
+  size_t count_on(const NodeId& node) const;
   void add(Load load);
   // These two ignore a task that does not count.
   void remove(const TaskId& id);
@@ -63,6 +64,7 @@ class TaskLoads {
   Scheduler& scheduler_;
   std::unordered_map<TaskId, Key> keys_;
   std::map<Key, Group> groups_;
+  std::map<NodeId, size_t> counts_;
 };
 
 }  // namespace shoal::manager

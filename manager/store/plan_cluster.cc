@@ -41,6 +41,10 @@ Status check_settings(const ClusterSettings& settings) {
     return invalid_argument("invalid task history limit: expected 0 to " +
                             std::to_string(kMaxTaskHistory));
   }
+  const Duration hold = settings.eviction_hold.value_or(kDefaultEvictionHold);
+  if (hold < Duration::zero() || hold > kMaxEvictionHold) {
+    return invalid_argument("invalid eviction hold: expected 0s to 12h");
+  }
   if (settings.snapshot_interval == uint64_t{0}) {
     return invalid_argument("the snapshot interval must be at least one raft entry");
   }
@@ -191,6 +195,7 @@ Result<Store::Plan> Store::plan(const SetClusterSettings& op, const Context& con
     after.node_certificate_validity = op.node_certificate_validity;
   }
   after.settings = op.settings;
+  if (!op.settings.eviction_hold) after.settings.eviction_hold = cluster_->settings.eviction_hold;
   after.settings.updated_at = context.now;
   after.version = context.index;
   return Plan{after, {{after, false}}};

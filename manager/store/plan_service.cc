@@ -282,6 +282,7 @@ Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context)
     }
     Task going = *task;
     going.desired = TaskState::kRemove;
+    going.revocable = false;
     going.version = context.index;
     result.changes.push_back({std::move(going), false});
   }

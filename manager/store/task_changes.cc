@@ -3,13 +3,42 @@
 #include <map>
 
 #include "base/types/error_reason.h"
+#include "manager/store/revocable.h"
 #include "manager/store/store.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
+namespace {
+
+// A proposal that seemed lost may have started a successor since the leader planned this command.
+Status check_keep(const Store& store, const ChangeTasks& op) {
+  if (op.keep.empty()) return ok_status();
+  const auto slot_of = [](const Task& task) {
+    return std::pair(task.slot, task.slot == 0 ? task.node_id : NodeId());
+  };
+  std::map<std::pair<uint32_t, NodeId>, const Task*> kept;
+  for (const TaskId& id : op.keep) {
+    const Task* task = store.task(id);
+    if (task == nullptr || task->service_id != op.service || !is_revocable(*task)) {
+      return conflict("task " + printable(id.str()) + " can no longer be kept");
+    }
+    kept.emplace(slot_of(*task), task);
+  }
+  for (const Task* other : store.tasks_of(op.service)) {
+    if (other->is_over() || !was_told_to_start(*other)) continue;
+    const auto found = kept.find(slot_of(*other));
+    if (found != kept.end() && other->created_at > found->second->created_at) {
+      return conflict("task " + found->second->id.str() + " has a successor by now");
+    }
+  }
+  return ok_status();
+}
+
+}  // namespace
 
 Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& context) const {
   Plan result = SHOAL_TRY(plan(RecordSlots{op.slots}, context));
+  SHOAL_TRY(check_keep(*this, op));
   const Service* found = service(op.service);
   if (op.create.empty() && op.start.empty() && op.adopt.empty() && !op.update) return result;
   if (found == nullptr)
@@ -63,6 +92,22 @@ void Store::carry_out(const ChangeTasks& op, const Context& context, std::vector
     made.push_back({std::move(after), false});
     take_made();
   };
+  for (const TaskId& id : op.evict) {
+    amend(id, [&](Task& lost) {
+      if (lost.desired != TaskState::kRunning) return;
+      lost.desired = TaskState::kShutdown;
+      lost.revocable = true;
+      lost.version = context.index;
+    });
+  }
+  for (const TaskId& id : op.keep) {
+    amend(id, [&](Task& kept) {
+      if (!is_revocable(kept)) return;
+      kept.desired = TaskState::kRunning;
+      kept.revocable = false;
+      kept.version = context.index;
+    });
+  }
   for (const TaskId& id : op.start) {
     amend(id, [&](Task& ready) {
       ready.desired = std::max(ready.desired, TaskState::kRunning);
@@ -93,10 +138,11 @@ void Store::carry_out(const ChangeTasks& op, const Context& context, std::vector
 void Store::end_task(const TaskId& id, TaskState desired, const Context& context,
                      std::vector<Change>& changes) const {
   const Task* found = task(id);
-  if (found == nullptr || found->desired >= desired) return;
+  if (found == nullptr || (found->desired >= desired && !found->revocable)) return;
   if (found->status.state == TaskState::kPending) return changes.push_back({*found, true});
   Task after = *found;
-  after.desired = desired;
+  after.desired = std::max(desired, found->desired);
+  after.revocable = false;
   after.version = context.index;
   changes.push_back({std::move(after), false});
 }

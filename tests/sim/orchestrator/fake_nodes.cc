@@ -5,6 +5,8 @@
 #include <chrono>
 #include <utility>
 
+#include "manager/store/revocable.h"
+
 namespace shoal::manager::service_sim {
 namespace {
 
@@ -45,7 +47,8 @@ TaskStatus status_of(const Task& task, TaskState state, WallTime now) {
 
 std::optional<FakeNodes::Step> FakeNodes::next_step(const TaskRecord& record) {
   const Task& task = record.task;
-  if (!timeline_.reachable(task.node_id)) return std::nullopt;
+  // A node is not told of a revocable stop.
+  if (!timeline_.reachable(task.node_id) || is_revocable(task)) return std::nullopt;
   const Image& image = *std::ranges::find(kImages, record.spec.image, &Image::name);
   const bool started = task.status.state >= TaskState::kStarting;
   // The previous release stops every task that is not to run.

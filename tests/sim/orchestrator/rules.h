@@ -23,7 +23,7 @@ struct Proposed {
   void saw(std::string_view situation) const { timeline.report().saw(situation); }
   bool ends(const TaskRecord& record) const {
     const auto has = [&](const auto& ids) { return std::ranges::count(ids, record.task.id) != 0; };
-    return has(change.stop) || has(change.remove) || has(change.forget);
+    return has(change.stop) || has(change.evict) || has(change.remove) || has(change.forget);
   }
   bool occupies(const TaskRecord& record) const {
     return record.live() && timeline.reachable(record.task.node_id);

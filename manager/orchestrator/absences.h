@@ -1,0 +1,46 @@
+// Absences is the orchestrator's memory of the nodes that are down or have just returned. A new
+// leader starts again from the store. This is a pure core with one owner.
+#pragma once
+
+#include <chrono>
+#include <map>
+#include <optional>
+
+#include "model/objects.h"
+
+namespace shoal::manager {
+
+// Tasks of a node that has been down for so long are orphaned, which frees their addresses.
+// Swarm's; as there, a new leader counts anew.
+inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
+// A node that returns has this long to report that tasks have ended, before they are kept.
+inline constexpr Duration kReturnReportTime = std::chrono::seconds(1);
+// Extra tasks stay this long after a held node's return. Its tasks may turn out to have ended, and
+// the other nodes must hear it again before they send it requests.
+inline constexpr Duration kExtraTaskOverlap = std::chrono::seconds(5);
+
+class Absences {
+ public:
+  void note(const Node& node, WallTime now);
+  void forget(const NodeId& node) { nodes_.erase(node); }
+
+  bool empty() const { return nodes_.empty(); }
+  // Forgets the returns that no longer matter.
+  void expire(WallTime now);
+  // Returns nothing unless the node is down. The time counts from the first call.
+  std::optional<WallTime> orphaned_at(const NodeId& node, WallTime now);
+  // These two are Surroundings::reports_by and doubted.
+  WallTime reports_by(const NodeId& node) const;
+  std::map<NodeId, WallTime> doubted(WallTime now) const;
+
+ private:
+  struct Absence {
+    std::optional<WallTime> since;
+    std::optional<WallTime> returned_at;
+    bool was_held = false;
+  };
+
+  std::map<NodeId, Absence> nodes_;
+};
+
+}  // namespace shoal::manager

@@ -1,0 +1,15 @@
+// Describes the cluster to plan_tasks(). It is pure.
+#pragma once
+
+#include "manager/orchestrator/plan_tasks.h"
+#include "manager/orchestrator/rooms.h"
+#include "manager/orchestrator/slot_homes.h"
+#include "manager/store/store.h"
+
+namespace shoal::manager {
+
+// The result refers to all four arguments. The caller adds what only the leader remembers.
+Surroundings surroundings_of(const Store& store, const Service& service, const SlotHomes& homes,
+                             Rooms& rooms);
+
+}  // namespace shoal::manager
