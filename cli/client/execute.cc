@@ -106,6 +106,12 @@ class Executor {
       grace.set_cert_grace_seconds(*command.cert_grace_seconds);
       SHOAL_TRY(client_.call(kUpdateCluster, grace));
     }
+    if (command.eviction_hold_seconds) {
+      control::UpdateClusterRequest hold;
+      hold.add_fields("eviction_hold");
+      hold.set_eviction_hold_seconds(*command.eviction_hold_seconds);
+      SHOAL_TRY(client_.call(kUpdateCluster, hold));
+    }
     if (!command.autolock) {
       out_ += "Cluster updated.\n";
       return ok_status();

@@ -49,9 +49,10 @@ std::optional<std::string> cross_check(const Invocation& invocation) {
     }
   }
   if (const auto* update = std::get_if<UpdateCommand>(&invocation.command)) {
-    if (!update->autolock && update->heartbeat_ms == 0 && !update->cert_grace_seconds) {
-      return "nothing to change: specify --autolock=true, --autolock=false, --cert-grace or "
-             "--dispatcher-heartbeat";
+    if (!update->autolock && update->heartbeat_ms == 0 && !update->cert_grace_seconds &&
+        !update->eviction_hold_seconds) {
+      return "nothing to change: specify --autolock=true, --autolock=false, --cert-grace, "
+             "--dispatcher-heartbeat or --eviction-hold";
     }
   }
   if (invocation.output.json && !invocation.output.format.empty()) {

@@ -55,6 +55,7 @@ struct InitCommand {
 struct UpdateCommand {
   std::optional<bool> autolock;
   std::optional<uint64_t> cert_grace_seconds;
+  std::optional<uint64_t> eviction_hold_seconds;
   uint32_t heartbeat_ms = 0;
 };
 struct UnlockCommand {};

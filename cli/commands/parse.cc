@@ -224,6 +224,10 @@ class Parser {
         *update, "--cert-grace",
         [command = update_command](uint64_t seconds) { command->cert_grace_seconds = seconds; },
         "How long a worker can still renew an expired certificate (default 8760h)");
+    add_seconds_option(
+        *update, "--eviction-hold",
+        [command = update_command](uint64_t seconds) { command->eviction_hold_seconds = seconds; },
+        "How long tasks stay on nodes that fell silent together; 0 turns this off (default 5m)");
     add_ca_command(app_, [this](CaCommand typed) { invocation_.command = typed; });
 
     leaf<UnlockCommand>(&app_, "unlock",

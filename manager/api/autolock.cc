@@ -17,6 +17,16 @@ Error not_locked() {
       "autolock is off, so there is no unlock key: turn it on with `shoal update --autolock=true`");
 }
 
+Result<Command> set_eviction_hold(Replica& replica, uint64_t seconds) {
+  const Cluster* cluster = replica.store().cluster();
+  if (cluster == nullptr) return unavailable("the cluster is being initialized: try again");
+  SetClusterSettings op{.expected_version = cluster->version, .settings = cluster->settings};
+  // The store refuses a value that is too large.
+  const auto too_large = static_cast<uint64_t>(kMaxEvictionHold / std::chrono::seconds(1)) + 1;
+  op.settings.eviction_hold = std::chrono::seconds(std::min(seconds, too_large));
+  return control::propose(replica.store(), std::move(op), {replica.wall(), replica.rng()});
+}
+
 }  // namespace
 
 void ClusterApi::get_unlock_key(const CallPtr& call, const std::string& request_id,
@@ -58,12 +68,21 @@ void ClusterApi::update_cluster(const CallPtr& call, const std::string& request_
       done(result ? ok_status() : Status(result.error()));
     });
   }
+  if (field == "eviction_hold") {
+    const auto set = [this, seconds = request.eviction_hold_seconds()] {
+      return set_eviction_hold(replica_, seconds);
+    };
+    return change(replica_, set, [done](const Result<Answer>& result) {
+      done(result ? ok_status() : Status(result.error()));
+    });
+  }
   if (field == "cert_grace") {
     return set_certificate_grace(replica_, request.cert_grace_seconds(), std::move(done));
   }
   if (field != "autolock") {
     return done(invalid_argument("unknown cluster setting \"" + field.substr(0, 64) +
-                                 "\": expected autolock, cert_grace or dispatcher_heartbeat"));
+                                 "\": expected autolock, cert_grace, dispatcher_heartbeat or "
+                                 "eviction_hold"));
   }
   const auto build = [this, call, request_id]() -> Result<Command> {
     const bool on =

@@ -102,7 +102,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
     note_node(*node, change.removed, now);
   } else if (std::holds_alternative<Cluster>(change.object)) {
     common_stale_ = true;
-    liveness_.settings_changed(now);
+    for (const NodeId& held : liveness_.settings_changed(now)) reconsider(held);
   } else if (const auto* network = std::get_if<Network>(&change.object)) {
     changed_.networks.insert(network->id);
   } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {

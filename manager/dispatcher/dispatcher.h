@@ -133,6 +133,8 @@ class Dispatcher {
         board_(store),
         nat_(store) {}
 
+  // The server calls it before become_leader() and before every tick().
+  void set_clock(Instant now, WallTime wall) { liveness_.set_clock(now, wall); }
   void become_leader(Instant now);
   // Closes every stream with `reason`.
   void step_down(const Error& reason);

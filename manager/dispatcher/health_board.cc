@@ -23,6 +23,12 @@ HealthWarning daemon_down_warning(const Node& node) {
           "run `systemctl restart shoald` on the node, or drain the node to replace its tasks"};
 }
 
+HealthWarning held_warning(std::string cause) {
+  return {kEvictionHeldCode, std::move(cause),
+          "check the managers' network and load; if a node is really gone, run `shoal node update "
+          "--availability drain NODE` to replace its tasks now"};
+}
+
 std::string codes_of(const std::vector<HealthWarning>& warnings) {
   std::set<std::string> codes;
   for (const HealthWarning& warning : warnings) codes.insert(warning.code);
@@ -92,7 +98,9 @@ HealthWarning HealthBoard::clone_warning(const NodeId& node, const Clone& clone)
 
 std::vector<HealthWarning> HealthBoard::of(const Node& node) const {
   std::vector<HealthWarning> out;
-  if (is_cut_off(node)) {
+  if (is_held(node)) {
+    out.push_back(held_warning(node.status.message));
+  } else if (is_cut_off(node)) {
     out.push_back(is_daemon_down(node) ? daemon_down_warning(node) : no_session_warning());
   }
   if (const auto clone = clones_.find(node.id); clone != clones_.end()) {
@@ -114,7 +122,9 @@ std::vector<HealthWarning> HealthBoard::for_status(const Node& node) const {
   if (!is_manager) return out;
   std::string named;
   size_t count = 0;
+  size_t held = 0;
   for (const Node* other : store_.nodes()) {
+    held += is_held(*other) ? 1 : 0;
     if (other->id == node.id || (!is_cut_off(*other) && !reports_.contains(other->id))) continue;
     if (++count > kMaxNodesInSummary) continue;
     named += (named.empty() ? "" : ", ") + store_.node_name(other->id) + " (" +
@@ -122,6 +132,12 @@ std::vector<HealthWarning> HealthBoard::for_status(const Node& node) const {
   }
   if (count > kMaxNodesInSummary) {
     named += " and " + std::to_string(count - kMaxNodesInSummary) + " more";
+  }
+  if (held != 0) {
+    out.push_back(
+        held_warning("most nodes fell silent together, so the leader suspects itself and "
+                     "holds the tasks of " +
+                     std::to_string(held) + " of them"));
   }
   if (count != 0) {
     out.push_back({"other-nodes", "other nodes have warnings: " + named, "see `shoal node ls`"});

@@ -303,6 +303,7 @@ void DispatcherServer::catch_up() {
   replica_.read([this, alive = lifetime_.watch()](const Status& status) {
     if (alive.ended() || stopped_ || !replica_.is_leader()) return;
     if (status) {
+      core_.set_clock(clock_.now(), replica_.wall());
       core_.become_leader(clock_.now());
       return pump();
     }
@@ -374,6 +375,7 @@ void DispatcherServer::pump() {
     const auto stream = streams_.find(id);
     return stream == streams_.end() ? std::nullopt : stream->second->take_heard();
   };
+  core_.set_clock(now, replica_.wall());
   core_.collect_evidence(take_heard, life_signs_, now);
   observe_addresses(now);
   core_.tick(now);

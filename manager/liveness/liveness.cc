@@ -6,6 +6,15 @@
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
+namespace {
+
+Duration hold_limit(const Store& store) {
+  const Cluster* cluster = store.cluster();
+  return cluster != nullptr ? cluster->settings.eviction_hold.value_or(kDefaultEvictionHold)
+                            : kDefaultEvictionHold;
+}
+
+}  // namespace
 
 Duration Liveness::period() const {
   const Cluster* cluster = store_.cluster();
@@ -25,6 +34,7 @@ void Liveness::watch(const Node& node, Instant now) {
     return set_deadline(node.id, record, now + new_leader_grace());
   }
   record.down = true;
+  if (is_held(node)) return brake_.resume(node.id, node.status.message, now);
   record.cut_off = is_cut_off(node);
   record.cut_off_message = node.status.message;
   record.cut_off_until = now + new_leader_grace();
@@ -32,25 +42,35 @@ void Liveness::watch(const Node& node, Instant now) {
 
 void Liveness::forget(const NodeId& node) {
   session_closed(node);
+  brake_.forget(node);
   if (const auto entry = nodes_.extract(node)) deadlines_.erase({entry.mapped().deadline, node});
 }
 
 void Liveness::clear() {
   nodes_.clear();
   deadlines_.clear();
+  brake_.clear();
   sessions_ = 0;
   to_ping_.clear();
   last_round_ = kNever;
   inquiry_ = {};
 }
 
+void Liveness::settings_loaded() {
+  known_period_ = period();
+  brake_.set_limit(hold_limit(store_));
+}
+
 // The nodes need time to learn of a new period, as they do to find a new leader.
-void Liveness::settings_changed(Instant now) {
-  if (std::exchange(known_period_, period()) == period()) return;
+std::set<NodeId> Liveness::settings_changed(Instant now) {
+  std::set<NodeId> held;
+  if (brake_.set_limit(hold_limit(store_))) held = brake_.missing();
+  if (std::exchange(known_period_, period()) == period()) return held;
   for (auto& [node, record] : nodes_) {
     if (!record.down) set_deadline(node, record, now + new_leader_grace());
   }
   next_round_ = std::min(next_round_, now + period());
+  return held;
 }
 
 void Liveness::set_deadline(const NodeId& node, Record& record, Instant deadline) {
@@ -73,6 +93,7 @@ void Liveness::session_opened(const NodeId& node, Instant now) {
   record->last_message = now;
   record->down = false;
   record->cut_off = false;
+  brake_.returned(node, now);
   set_deadline(node, *record, now + period() * kMissedHeartbeats);
 }
 
@@ -138,7 +159,58 @@ Liveness::Effects Liveness::tick(Instant now) {
     auto& [node, record] = *nodes_.find(deadlines_.begin()->second);
     mark_down(node, record, now, effects);
   }
+  consider_hold(now, effects);
+  for (const NodeId& node : brake_.release(now)) effects.changed.push_back(node);
   return effects;
+}
+
+// A witness's report is one round old when it is collected.
+Instant Liveness::last_sign(const Record& record) const {
+  return std::max({record.last_message, record.last_gossip, record.last_beacon,
+                   record.witness.when + period()});
+}
+
+// The node has missed a round. A host that announced its shutdown is no cause for suspicion.
+bool Liveness::is_silent(const NodeId& node, const Record& record, Instant now) const {
+  return node != self_ && record.condition != kShuttingDownMessage &&
+         now - last_sign(record) > period() * 3 / 2;
+}
+
+void Liveness::follow_hold(Instant now) {
+  if (brake_.missing().empty()) return;
+  size_t present = 0;
+  for (const auto& [node, record] : nodes_) {
+    if (is_silent(node, record, now) || (record.down && !record.cut_off)) continue;
+    brake_.returned(node, last_sign(record));
+    ++present;
+  }
+  brake_.count_present(present);
+}
+
+// Nodes that fall silent together reach their deadlines up to a period apart, so the count includes
+// those that are about to be lost, and those that just were.
+void Liveness::consider_hold(Instant now, const Effects& effects) {
+  std::vector<NodeId> lost;
+  for (const NodeId& node : effects.changed) {
+    const Record& record = nodes_.at(node);
+    if (record.down && !record.cut_off && !brake_.missing().contains(node)) lost.push_back(node);
+  }
+  if (lost.empty()) return;
+  for (const NodeId& node : lost) nodes_.at(node).lost_at = now;
+  size_t counted = 0;
+  size_t silent = 0;
+  std::vector<NodeId> to_hold;
+  for (const auto& [node, record] : nodes_) {
+    const bool gone = record.down && !record.cut_off && !brake_.missing().contains(node);
+    if (gone && now - record.lost_at > period() * kMissedHeartbeats) continue;
+    ++counted;
+    if (!is_silent(node, record, now)) continue;
+    ++silent;
+    if (!gone || record.lost_at == now) to_hold.push_back(node);
+  }
+  if (!EvictionBrake::is_needed(silent, counted)) return;
+  brake_.hold(to_hold, now);
+  for (const NodeId& node : brake_.missing()) nodes_.at(node).lost_at = kNever;
 }
 
 void Liveness::run_round(Instant now, Effects& effects) {
@@ -158,6 +230,7 @@ void Liveness::run_round(Instant now, Effects& effects) {
     add_to_inquiry(node, record, now);
   }
   last_round_ = now;
+  follow_hold(now);
 }
 
 void Liveness::add_to_inquiry(const NodeId& node, const Record& record, Instant now) {
@@ -242,7 +315,8 @@ std::vector<NodeId> Liveness::take_pings(Instant now) {
 }
 
 Instant Liveness::next_check() const {
-  const Instant next = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
+  Instant next = brake_.ends_at();
+  if (!deadlines_.empty()) next = std::min(next, deadlines_.begin()->first);
   return sessions_ == 0 ? next : std::min(next, next_round_);
 }
 
@@ -263,6 +337,12 @@ bool Liveness::is_down(const NodeId& node) const {
 
 std::optional<NodeStatus> Liveness::status_update(const Node& node) const {
   const Record& record = nodes_.at(node.id);
+  if (record.down && !record.cut_off && brake_.missing().contains(node.id) &&
+      node.spec.availability != Availability::kDrain) {
+    NodeStatus held{NodeState::kDown, brake_.message()};
+    if (is_held(node) && node.status.message == held.message) return std::nullopt;
+    return held;
+  }
   if (record.down) {
     const bool stored =
         record.cut_off ? node.status.message == record.cut_off_message : !is_cut_off(node);

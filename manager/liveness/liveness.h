@@ -12,6 +12,9 @@
 // running tasks. The same holds if only another node hears it: each round asks the nodes that
 // answered the previous ping about those that did not. Nothing ever waits for their answers.
 //
+// A node without any witness is lost, and its tasks are replaced, unless most nodes are silent at
+// that time. The brake then holds them all (eviction_brake.h).
+//
 // A new leader writes nothing. It reports the ready nodes as unknown, and gives them a longer
 // deadline, because they have to find it first.
 //
@@ -27,6 +30,7 @@
 #include <vector>
 
 #include "base/types/health_warning.h"
+#include "manager/liveness/eviction_brake.h"
 #include "manager/liveness/inquiry.h"
 #include "manager/store/store.h"
 
@@ -60,8 +64,11 @@ class Liveness {
   void forget(const NodeId& node);
   void clear();
   // Call these after the store was loaded, and after the cluster's settings have changed.
-  void settings_loaded() { known_period_ = period(); }
-  void settings_changed(Instant now);
+  void settings_loaded();
+  // It returns the nodes for which status_update() must be called again.
+  std::set<NodeId> settings_changed(Instant now);
+  // Call it before watch() and tick().
+  void set_clock(Instant now, WallTime wall) { brake_.set_clock(now, wall); }
 
   // Evidence. Pass in all of it before a tick() at or after next_check(). `when` may be in the
   // past.
@@ -119,6 +126,7 @@ class Liveness {
     bool cut_off = false;  // The node is down, but its host is known to be alive.
     Instant cut_off_until;
     std::string cut_off_message;
+    Instant lost_at = kNever;  // It lost its last witness then, and the brake did not hold it.
   };
 
   Duration period() const;
@@ -132,11 +140,16 @@ class Liveness {
   void add_to_inquiry(const NodeId& node, const Record& record, Instant now);
   void mark_down(const NodeId& node, Record& record, Instant now, Effects& effects);
   bool update_cut_off(const NodeId& node, Record& record, Instant now) const;
+  Instant last_sign(const Record& record) const;
+  bool is_silent(const NodeId& node, const Record& record, Instant now) const;
+  void follow_hold(Instant now);
+  void consider_hold(Instant now, const Effects& effects);
 
   const Store& store_;
   const NodeId self_;
   std::map<NodeId, Record> nodes_;
   std::set<std::pair<Instant, NodeId>> deadlines_;  // It holds the nodes that are not down.
+  EvictionBrake brake_;
   size_t sessions_ = 0;
   Duration known_period_{};  // The deadlines were computed from this period.
   Instant next_round_;       // Rounds run only while there is a session.

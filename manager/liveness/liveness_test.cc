@@ -321,10 +321,15 @@ class RandomCluster {
     }
   }
 
-  void expect_true_statuses() const {
+  void outlast_hold() {
+    for (const Instant end = leader_.now + kDefaultEvictionHold; leader_.now < end;) step();
+  }
+
+  void expect_true_statuses(bool may_hold) const {
     const NodeStatus daemon_down{NodeState::kDown, daemon_down_message(kKeptUntil)};
     const NodeStatus expected[kModeCount] = {kReady, kCutOff, kCutOff, daemon_down, kDead};
     for (const auto& [id, host] : hosts_) {
+      if (may_hold && host.mode == kHostDown && is_held(leader_.nodes.at(id))) continue;
       EXPECT_EQ(leader_.nodes.at(id).status, expected[host.mode]) << "mode " << host.mode;
     }
   }
@@ -362,7 +367,9 @@ TEST(LivenessSeeds, HealthyNodesStayReadyAndEveryStatusBecomesTrue) {
     }
     // A stuck stream takes longest: 7 quiet periods, and up to 6 for the answer.
     for (int i = 0; i < 4 * 15; ++i) cluster.step();
-    cluster.expect_true_statuses();
+    cluster.expect_true_statuses(true);
+    cluster.outlast_hold();
+    cluster.expect_true_statuses(false);
   }
 }
 

@@ -65,6 +65,7 @@ void add_cluster(const Cluster& cluster, std::vector<UserObject>& out) {
                      .duration(cluster.heartbeat_period)
                      .duration(cluster.node_certificate_validity)
                      .duration(cluster.certificate_grace.value_or(kDefaultCertificateGrace))
+                     .duration(settings.eviction_hold.value_or(kDefaultEvictionHold))
                      .labels(settings.labels)
                      .number(settings.task_history.value_or(kDefaultTaskHistory))
                      .number(settings.snapshot_interval.value_or(0))
