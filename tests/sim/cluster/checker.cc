@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/node_conditions.h"
 #include "tests/sim/cluster/clients.h"
 
 namespace shoal::cluster_sim {
 namespace {
 
-// A fault's effects may appear this long after its end: a deadline expires, or TCP still backs off.
-constexpr Duration kAftermath = 30s;
 // The cluster is at rest when nothing is wrong and nothing is written for this long.
 constexpr Duration kQuietTime = 20s;
 constexpr size_t kMaxViolations = 10;
@@ -69,11 +68,26 @@ void Checker::applied(raft::Index index, const std::vector<manager::Change>& cha
 
 void Checker::note(const manager::Task& task) {
   const Instant now = cluster_.world().now();
+  const SlotId slot(task.service_id, task.slot, task.slot == 0 ? task.node_id : NodeId());
   TaskFacts& facts =
-      tasks_.try_emplace(task.id, TaskFacts{task.service_id, task.revision, now}).first->second;
+      tasks_.try_emplace(task.id, TaskFacts{task.service_id, slot, {}, task.revision, now})
+          .first->second;
   if (task.desired > manager::TaskState::kRunning) {
     facts.told_to_stop = std::min(facts.told_to_stop, now);
+    return;
   }
+  if (std::exchange(facts.told_to_stop, Instant::max()) != Instant::max()) {
+    ++seen_["an eviction is undone"];
+  }
+  facts.reported = task.status.state == manager::TaskState::kRunning;
+  const bool starts = task.desired == manager::TaskState::kRunning &&
+                      task.status.state != manager::TaskState::kPending;
+  if (!starts || !facts.node.empty()) return;
+  facts.node = task.node_id;
+  facts.extra = std::ranges::any_of(started_[slot], [this](const TaskFacts* other) {
+    return other->told_to_stop == Instant::max() && nodes_.at(other->node).held == Instant::max();
+  });
+  started_[slot].push_back(&facts);
 }
 
 void Checker::note(const manager::Service& service, bool removed) {
@@ -92,6 +106,8 @@ void Checker::note(const manager::Node& node) {
                                         (down ? " is down: " + node.status.message : " is ready"));
     ++seen_[down ? "a node is declared down" : "a node returns"];
   }
+  if (is_held(node) && facts.held != Instant::max()) ++seen_["a node is held"];
+  track(facts.held, is_held(node), cluster_.world().now());
   track(facts.down, down, cluster_.world().now());
   track(facts.drained, node.spec.availability == manager::Availability::kDrain,
         cluster_.world().now());
@@ -125,7 +141,11 @@ void Checker::starting(HostIndex host, const Container& container) {
       const TaskFacts& old = tasks_.at(rival.task);
       const bool same_service = old.service == tasks_.at(container.task).service;
       if (!stop_first || !same_service || slot_of(rival) != slot_of(container)) continue;
-      if (nodes_.at(machine.node.id).down >= old.created) {
+      // A node that resumes may start a task before it learns that the task has moved.
+      const TaskFacts& own = tasks_.at(container.task);
+      const bool moved = own.told_to_stop != Instant::max() &&
+                         nodes_.at(cluster_.machine(host).node.id).down >= own.created;
+      if (moved || nodes_.at(machine.node.id).down >= old.created) {
         ++seen_["a slot also runs on a lost node"];
       } else {
         violation("a stop-first slot runs twice: " + both());
@@ -134,21 +154,27 @@ void Checker::starting(HostIndex host, const Container& container) {
   }
 }
 
+const char* Checker::reason_to_stop(HostIndex host, const TaskFacts& task) const {
+  const ServiceFacts& service = services_.at(task.service);
+  const NodeFacts& node = nodes_.at(cluster_.machine(host).node.id);
+  if (task.revision != service.current.revision) return "an update";
+  if (service.shrunk >= task.created) return "fewer replicas";
+  if (node.drained >= task.created) return "a drain";
+  if (task.extra) return "being extra";
+  if (task.told_to_stop == Instant::max()) return nullptr;
+  if (!task.reported && node.down >= task.created) return "a start that was never reported";
+  if (started_.at(task.slot).back() == &task) return nullptr;
+  if (node.held >= task.created && service.current.spec.replicas == 1) return "its extra task";
+  const bool unheard = faulty_until_.at(host) >= task.told_to_stop - kAftermath;
+  return unheard ? "a fault of its node" : nullptr;
+}
+
 void Checker::stopping(HostIndex host, const Container& container) {
   const TaskFacts& task = tasks_.at(container.task);
   // A task may still start after the managers have canceled it.
   if (!container.serves(std::min(task.told_to_stop, cluster_.world().now()))) return;
-  const ServiceFacts& service = services_.at(task.service);
-  const char* reason = nullptr;
-  if (task.revision != service.current.revision) {
-    reason = "an update";
-  } else if (service.shrunk >= task.created) {
-    reason = "fewer replicas";
-  } else if (nodes_.at(cluster_.machine(host).node.id).drained >= task.created) {
-    reason = "a drain";
-  } else if (faulty_until_.at(host) >= task.created - kAftermath) {
-    reason = "a fault of its node";
-  } else {
+  const char* const reason = reason_to_stop(host, task);
+  if (reason == nullptr) {
     return violation("a serving task is stopped without a reason: " + name_of(container) + " on " +
                      host_name(host));
   }

@@ -2,22 +2,22 @@
 
 #include <array>
 #include <memory>
+#include <span>
 
 namespace shoal::cluster_sim {
 namespace {
 
-// The hosts whose tasks a fault may cost.
-enum class Blame : uint8_t {
-  kNobody,
-  kHost,
-  // The fault affects the host's paths. If it is a manager, any node may lose the leader.
-  kPaths,
-  kEverybody,
+enum class Kind : uint8_t {
+  kLocal,  // The host stays alive and reachable, however badly its daemon, disk or containerd do.
+  kPower,
+  kPort,     // One of the host's ports is blocked.
+  kPaths,    // The host is cut off in one or both directions.
+  kNetwork,  // Any path may be affected.
 };
 
 struct Fault {
   const char* name;
-  Blame blame;
+  Kind kind;
   void (*inject)(Cluster& cluster, HostIndex host);
 };
 
@@ -50,44 +50,74 @@ void kill_task(Cluster& cluster, HostIndex host) {
 }
 
 constexpr std::array<Fault, 18> kFaults = {{
-    {"daemon crash", Blame::kHost, [](Cluster& all, HostIndex host) { all.kill_daemon(host); }},
-    {"power failure", Blame::kHost, [](Cluster& all, HostIndex host) { all.power_off(host); }},
-    {"task crash", Blame::kNobody, kill_task},
-    {"pause", Blame::kHost,
+    {"daemon crash", Kind::kLocal, [](Cluster& all, HostIndex host) { all.kill_daemon(host); }},
+    {"power failure", Kind::kPower, [](Cluster& all, HostIndex host) { all.power_off(host); }},
+    {"task crash", Kind::kLocal, kill_task},
+    {"pause", Kind::kLocal,
      [](Cluster& all, HostIndex host) { all.machine(host).cpu.paused = true; }},
-    {"slow CPU", Blame::kHost,
+    {"slow CPU", Kind::kLocal,
      [](Cluster& all, HostIndex host) { all.machine(host).cpu.slowdown = factor_up_to(all, 100); }},
-    {"CPU quota", Blame::kHost,
+    {"CPU quota", Kind::kLocal,
      [](Cluster& all, HostIndex host) {
        all.machine(host).cpu.quota = std::make_shared<Quota>(1ms * factor_up_to(all, 20), 1s);
      }},
-    {"slow disk", Blame::kNobody,
+    {"slow disk", Kind::kLocal,
      [](Cluster& all, HostIndex host) {
        all.machine(host).disk.set_slowdown(factor_up_to(all, 500));
      }},
-    {"hung disk", Blame::kNobody,
+    {"hung disk", Kind::kLocal,
      [](Cluster& all, HostIndex host) { all.machine(host).disk.set_hung(true); }},
-    {"slow containerd", Blame::kNobody,
+    {"slow containerd", Kind::kLocal,
      [](Cluster& all, HostIndex host) {
        all.machine(host).containerd.device.set_slowdown(factor_up_to(all, 30));
      }},
-    {"hung containerd", Blame::kNobody,
+    {"hung containerd", Kind::kLocal,
      [](Cluster& all, HostIndex host) { all.machine(host).containerd.device.set_hung(true); }},
-    {"packet loss", Blame::kEverybody,
+    {"packet loss", Kind::kNetwork,
      [](Cluster& all, HostIndex) { all.network().set_loss(0.01 * factor_up_to(all, 20)); }},
-    {"partition", Blame::kEverybody, split},
-    {"isolation", Blame::kPaths, [](Cluster& all, HostIndex host) { cut(all, host, true, true); }},
-    {"one-way partition, outbound", Blame::kPaths,
+    {"partition", Kind::kNetwork, split},
+    {"isolation", Kind::kPaths, [](Cluster& all, HostIndex host) { cut(all, host, true, true); }},
+    {"one-way partition, outbound", Kind::kPaths,
      [](Cluster& all, HostIndex host) { cut(all, host, true, false); }},
-    {"one-way partition, inbound", Blame::kPaths,
+    {"one-way partition, inbound", Kind::kPaths,
      [](Cluster& all, HostIndex host) { cut(all, host, false, true); }},
-    {"blocked cluster port", Blame::kPaths,
+    {"blocked cluster port", Kind::kPort,
      [](Cluster& all, HostIndex host) { all.network().block_port(host, kClusterPort); }},
-    {"blocked gossip port", Blame::kNobody,
+    {"blocked gossip port", Kind::kPort,
      [](Cluster& all, HostIndex host) { all.network().block_port(host, kGossipPort); }},
-    {"blocked data port", Blame::kNobody,
+    {"blocked data port", Kind::kPort,
      [](Cluster& all, HostIndex host) { all.network().block_port(host, kDataPort); }},
 }};
+
+void excuse_all(Run& run, Instant until) {
+  for (HostIndex host = 0; host < run.cluster.size(); ++host) run.checker.note_fault(host, until);
+}
+
+// A single fault may cost a host its tasks only if nobody can hear that host.
+void excuse(Run& run, Kind kind, HostIndex host, Instant until) {
+  if (kind == Kind::kPower || kind == Kind::kPaths) run.checker.note_fault(host, until);
+  // The only manager cannot tell its own isolation from the death of two workers.
+  const bool only_manager = host == 0 && !run.cluster.machine(1).is_manager();
+  const bool no_brake = run.cluster.size() <= manager::kMinSilentNodes;
+  if (kind == Kind::kNetwork || (kind == Kind::kPaths && only_manager && no_brake)) {
+    excuse_all(run, until);
+  }
+}
+
+// Two faults can silence a host although neither does alone, if one of them is in the network.
+void excuse_overlaps(Run& run, const std::vector<InjectedFault>& injected) {
+  const InjectedFault& newest = injected.back();
+  for (const InjectedFault& other : std::span(injected).first(injected.size() - 1)) {
+    if (other.until + Checker::kAftermath < run.world.now()) continue;
+    if (!other.in_network && !newest.in_network) continue;
+    for (const InjectedFault* each : {&other, &newest}) {
+      run.checker.note_fault(each->host, newest.until);
+      if (each->in_network && run.cluster.machine(each->host).is_manager()) {
+        excuse_all(run, newest.until);
+      }
+    }
+  }
+}
 
 }  // namespace
 
@@ -98,20 +128,16 @@ std::vector<std::string> fault_names() {
   return names;
 }
 
-std::string inject_fault(Run& run, Instant until) {
+std::string inject_fault(Run& run, Instant until, std::vector<InjectedFault>& injected) {
   Rng& rng = run.world.rng();
   const Fault& fault = kFaults.at(rng.below(kFaults.size()));
   auto host = static_cast<HostIndex>(rng.below(run.cluster.size()));
   const ManagerDaemon* const leader = run.cluster.leader();
   if (leader != nullptr && rng.below(4) == 0) host = leader->process().host();
   run.world.trace("fault", std::string(fault.name) + " on " + host_name(host));
-  const bool everybody = fault.blame == Blame::kEverybody ||
-                         (fault.blame == Blame::kPaths && run.cluster.machine(host).is_manager());
-  for (HostIndex each = 0; each < run.cluster.size(); ++each) {
-    if (everybody || (each == host && fault.blame != Blame::kNobody)) {
-      run.checker.note_fault(each, until);
-    }
-  }
+  excuse(run, fault.kind, host, until);
+  injected.push_back({host, fault.kind == Kind::kPort || fault.kind == Kind::kPaths, until});
+  excuse_overlaps(run, injected);
   fault.inject(run.cluster, host);
   return fault.name;
 }

@@ -2,6 +2,7 @@
 
 #include <deque>
 #include <string>
+#include <vector>
 
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/faults.h"
@@ -73,7 +74,8 @@ Report run_random(World& world, size_t max_hosts) {
   const size_t hosts = 3 + rng.below(max_hosts - 2);
   const size_t managers = rng.below(3) == 0 ? 1 : 3;
   world.trace("run", std::to_string(hosts) + " hosts, " + std::to_string(managers) + " managers");
-  Run run(world, {hosts, managers, 0s});
+  // Path checks are expensive to simulate.
+  Run run(world, {.hosts = hosts, .managers = managers, .path_checks = rng.below(4) == 0});
   std::deque<Load> loads;
   for (uint64_t number = 0; number < kServices - 1; ++number) run.user.must(deploy(run, number));
   world.run_for(5s);
@@ -87,12 +89,13 @@ Report run_random(World& world, size_t max_hosts) {
   }
 
   Report report;
+  std::vector<InjectedFault> injected;
   for (int round = 0; round < kRounds; ++round) {
     const Duration length = world.between(2s, 40s);
     const Instant until = world.now() + length;
     for (uint64_t faults = 1 + rng.below(2); faults > 0; --faults) {
       world.after(world.between(0s, length / 2),
-                  [&, until] { ++report.seen[inject_fault(run, until)]; });
+                  [&, until] { ++report.seen[inject_fault(run, until, injected)]; });
     }
     const Duration calm = world.between(0s, 15s);
     for (uint64_t changes = rng.below(4); changes > 0; --changes) {

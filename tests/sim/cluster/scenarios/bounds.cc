@@ -41,11 +41,33 @@ Report mistyped_scale_can_be_undone(World& world) {
   return report_of(run);
 }
 
+// 100,000 pending tasks come and go, and the leader stays the same.
+Report pending_tasks_cause_no_election(World& world) {
+  constexpr uint32_t kReplicas = 100'000;
+  Run run(world, {3, 3});
+  manager::ServiceSpec web = run.user.web_service("web", kWebPort, 3);
+  web.task.placement.most_per_node = 1;
+  deploy(run, web);
+  const ManagerDaemon& leader = *run.cluster.leader();
+  const raft::Term term = leader.raft_status().term;
+  const auto has_tasks = [&](size_t count) {
+    return world.run_until(60s, [&] { return leader.store().task_count() == count; });
+  };
+  run.user.must(run.user.scale("web", kReplicas));
+  expect(run, has_tasks(kReplicas), "the tasks are not created");
+  world.run_for(10s);
+  run.user.must(run.user.scale("web", 3));
+  expect(run, has_tasks(3), "the tasks are not removed");
+  expect(run, leader.raft_status().term == term, "the leader has changed");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> bounds_scenarios() {
   return {
       {"mistyped-scale-can-be-undone", mistyped_scale_can_be_undone},
+      {"pending-tasks-cause-no-election", pending_tasks_cause_no_election},
   };
 }
 
