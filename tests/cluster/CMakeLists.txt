@@ -9,11 +9,13 @@ shoal_executable(dataplane_next
 set_target_properties(dataplane_next PROPERTIES
   OUTPUT_NAME shoal-dataplane RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
 add_dependencies(shoald_next dataplane_next)
-# Shifts the wall clock of a daemon (fixtures/clocks.py).
-add_library(clock_shim MODULE programs/clock_shim.cc)
-target_compile_options(clock_shim PRIVATE -fno-sanitize=all)
-target_link_options(clock_shim PRIVATE -fno-sanitize=all)
-set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+# These shift the wall clock of a daemon (fixtures/clocks.py), and hang its disk (stress/hang_faults.py).
+foreach(shim IN ITEMS clock_shim stall_shim)
+  add_library(${shim} MODULE programs/${shim}.cc)
+  target_compile_options(${shim} PRIVATE -fno-sanitize=all)
+  target_link_options(${shim} PRIVATE -fno-sanitize=all)
+  set_target_properties(${shim} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+endforeach()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # file_of_NAME is the path of NAME_test.py, whichever folder holds it.
 file(GLOB files CONFIGURE_DEPENDS */*_test.py)
@@ -38,7 +40,7 @@ set(suites control_socket demotion dns_upstreams
     bugreport diagnosis doctor doctor_host flows metrics paths trace ui unhealthy why
     cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates task_features log_drivers labels beside_swarm migration_limits
-    ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
+    evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
     sites docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Services on five hosts, three of them managers, while daemons are killed, hosts cut off and
 drained, and services scaled and updated at random. Hosts also change their addresses, MTUs, clocks
-and firewall rules.
+and firewall rules. Daemons are paused or get a CPU quota, and their disks and containerd hang.
 
     python3 tests/cluster/stress/chaos.py --seconds 900 --seed 1
 
@@ -23,6 +23,7 @@ from pathlib import Path
 import search_path  # noqa: F401
 from clocks import Clocks
 from containers import Containerd, missing
+from hang_faults import HangFaults
 from host_faults import HostFaults
 from kernel import overlays, same
 from lab import SKIPPED, SOURCE, Lab, run, wait_until
@@ -32,6 +33,7 @@ MANAGERS = 3
 SERVICES = {"web": 6, "api": 4, "db": 1}
 MOST_REPLICAS = 12
 PAUSE = (0.2, 3.0)     # seconds from one act to the next
+HANG = (5, 40)         # seconds for which containerd hangs
 SETTLED = 180          # seconds until all is as wanted, on a busy machine
 NETWORK = "shop"
 PARTS = {"web": "frontend", "api": "api", "db": "db"}  # of deploy/shop
@@ -43,11 +45,12 @@ def say(text):
 
 
 class Chaos:
-    def __init__(self, lab, clocks, seconds, seed):
-        self.lab, self.clocks, self.seconds = lab, clocks, seconds
+    def __init__(self, lab, clocks, hangs, seconds, seed):
+        self.lab, self.clocks, self.hangs, self.seconds = lab, clocks, hangs, seconds
         self.faults = None
         self.random = random.Random(seed)
         self.replicas = dict(SERVICES)
+        self.unsure = set()  # The last request to scale these failed, but may have taken effect.
         self.away = {}     # host: what was done to it
         self.drained = set()
         self.acts = Counter()
@@ -111,6 +114,19 @@ class Chaos:
     def add_firewall(self, host):
         self.disturb(host, "firewall", self.faults.add_firewall)
 
+    def pause(self, host):
+        self.disturb(host, "pause", self.hangs.pause)
+
+    def starve(self, host):
+        self.disturb(host, "quota", self.hangs.starve)
+
+    def stall_disk(self, host):
+        self.disturb(host, "disk", self.hangs.stall_disk)
+
+    def hang_containerd(self, _):
+        say("containerd hangs")
+        self.hangs.hang_containerd(self.random.uniform(*HANG))
+
     def bring_back(self, host):
         how = self.away.pop(host, None)
         if how:
@@ -123,6 +139,8 @@ class Chaos:
             self.faults.correct_clock(host)
         elif how == "firewall":
             self.faults.remove_firewall(host)
+        elif how in ("pause", "quota", "disk"):
+            self.hangs.end(host)
         elif how == "kill":
             self.lab("start", host)
         elif how == "cut":
@@ -144,6 +162,9 @@ class Chaos:
         wanted = self.random.randint(0, MOST_REPLICAS)
         if self.shoal("service", "scale", "-d", f"{name}={wanted}", check=False).returncode == 0:
             self.replicas[name] = wanted
+            self.unsure.discard(name)
+        else:
+            self.unsure.add(name)
 
     def update(self, _):
         name = self.random.choice(tuple(SERVICES))
@@ -169,16 +190,21 @@ class Chaos:
                            (self.activate, drained)):
             self.do(deed, host)
         self.bring_back(cut)
-        for deed in (self.move, self.narrow, self.skew_clock, self.add_firewall):
+        for deed in (self.move, self.narrow, self.skew_clock, self.add_firewall, self.pause,
+                     self.starve, self.stall_disk):
             host = self.random.choice(HOSTS)
             self.do(deed, host)
             self.bring_back(host)
+        self.do(self.hang_containerd, None)
+        self.do(self.update, None)
 
     def act(self):
         deeds = (self.kill, self.cut, self.move, self.narrow, self.skew_clock, self.add_firewall,
-                 *[self.bring_back] * 9, self.drain, self.activate, self.activate,
-                 *[self.scale, self.update] * 2)
-        self.do(self.random.choice(deeds), self.random.choice(HOSTS))
+                 self.pause, self.starve, self.stall_disk, *[self.bring_back] * 12, self.drain,
+                 self.activate, self.activate, *[self.scale, self.update] * 3)
+        # A hang of containerd lasts for many acts, and stops all work on containers.
+        deed = self.hang_containerd if self.random.random() < 0.015 else self.random.choice(deeds)
+        self.do(deed, self.random.choice(HOSTS))
 
     # --- what is, and what should be ---
 
@@ -288,6 +314,11 @@ class Chaos:
         say("enough: " + ", ".join(f"{name} {count}" for name, count in self.acts.items()))
         for host in list(self.away):
             self.bring_back(host)
+        self.hangs.end_all()
+        for name in sorted(self.unsure):
+            wait_until(lambda name=name: self.shoal("service", "scale", "-d",
+                                                    f"{name}={self.replicas[name]}"),
+                       "a change is accepted", deadline=SETTLED)
         for host in HOSTS:
             self.activate(host)
         begun = time.monotonic()
@@ -316,13 +347,15 @@ def main():
     lab = Lab()
     lab.environment["SHOAL_LAB_CONTAINERD"] = str(containerd.socket)
     clocks = Clocks(lab, HOSTS)
+    hangs = HangFaults(lab, containerd, random.Random(arguments.seed))
     try:
-        Chaos(lab, clocks, arguments.seconds, arguments.seed).run()
+        Chaos(lab, clocks, hangs, arguments.seconds, arguments.seed).run()
     except AssertionError:
         for host in HOSTS:
             print(f"--- {host}\n{lab.log(host, 60)}", file=sys.stderr)
         raise
     finally:
+        hangs.close()
         lab.down()
         containerd.stop()
         clocks.close()
