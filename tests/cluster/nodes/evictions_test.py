@@ -44,7 +44,7 @@ class Evictions(ShopTest):
         wait_until(lambda: self.running("agent") == ["h1"], "the setting ends the hold")
 
         self.lab("heal")
-        wait_until(lambda: sorted(self.running("agent")) == ["h1", "h2", "h3"], "two tasks are kept")
+        wait_until(lambda: sorted(self.running("agent")) == ["h1", "h2", "h3"], "both are kept")
         wait_until(lambda: not self.containers("h4"), "the drained node stops its task")
         for host in ("h2", "h3"):
             self.assertEqual(self.containers(host), before[host])
