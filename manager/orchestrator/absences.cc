@@ -11,7 +11,9 @@ void Absences::note(const Node& node, WallTime now) {
     // A held node that is heard again stays in doubt until it has reported its tasks.
     absence.was_held = is_held(node) || (absence.was_held && is_cut_off(node));
   } else if (const auto found = nodes_.find(node.id); found != nodes_.end()) {
-    if (!found->second.returned_at) found->second.returned_at = now;
+    if (found->second.returned_at) return;
+    found->second.returned_at = now;
+    if (found->second.was_held) last_return_ = now;
   }
 }
 

@@ -32,6 +32,8 @@ class Absences {
   // These two are Surroundings::reports_by and doubted.
   WallTime reports_by(const NodeId& node) const;
   std::map<NodeId, WallTime> doubted(WallTime now) const;
+  // Returns when a held node last came back.
+  WallTime last_return() const { return last_return_; }
 
  private:
   struct Absence {
@@ -41,6 +43,7 @@ class Absences {
   };
 
   std::map<NodeId, Absence> nodes_;
+  WallTime last_return_;
 };
 
 }  // namespace shoal::manager

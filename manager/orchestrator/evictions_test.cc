@@ -171,6 +171,20 @@ TEST_F(EvictionTest, AnExtraTaskStaysIfTheOriginalDiedOrIsGivenUp) {
   EXPECT_EQ(tasks().size(), 5U);
 }
 
+TEST_F(EvictionTest, TheFirstNodeToReturnGetsNoExtraTasksForTwoHeartbeats) {
+  web_.replicas = 2;
+  web_.task.placement.constraints = {"node.hostname!=h1"};
+  start();
+  set_availability("h3", Availability::kPause);
+  hold("h2");
+  hold("h3");
+  bring_back("h2");
+  pass(9);
+  EXPECT_EQ(running(), (Nodes{{"h2", 1}, {"h3", 1}}));
+  pass(2);
+  EXPECT_EQ(running(), (Nodes{{"h2", 2}, {"h3", 1}}));
+}
+
 TEST_F(EvictionTest, ASingleReplicaDoesNotGoBack) {
   start({"h3"});
   const std::set<TaskId> before = serving();

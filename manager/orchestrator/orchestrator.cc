@@ -368,6 +368,13 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, std::vector<con
   around.doubted = absences_.doubted(now);
   around.allows_extras = service->spec.mode == ServiceMode::kReplicated && !homes.stable() &&
                          !container.has_writable_mount;
+  // When one held node returns, the others are usually heard within two rounds. Until then, their
+  // extra tasks would only burden it.
+  const WallTime settled = absences_.last_return() + store_.cluster()->heartbeat_period * 2;
+  if (around.allows_extras && !around.held.empty() && settled > now) {
+    around.allows_extras = false;
+    look_later(id, settled);
+  }
   around.parked = std::move(backlog.parked);
   around.parked_count = backlog.parked_count;
   ServicePlan plan = plan_tasks(*service, backlog.tasks, around, now);

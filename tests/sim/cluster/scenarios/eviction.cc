@@ -88,6 +88,7 @@ Report most_workers_die(World& world) {
 Report cold_start(World& world) {
   Run run(world, {5, 1});
   deploy(run, stateful(run, 5));
+  world.run_for(5s);
   excuse_all_hosts(run);
   for (HostIndex host = 0; host < 5; ++host) run.cluster.power_off(host);
   run.cluster.start_daemon(0);
