@@ -128,11 +128,11 @@ void BeaconExchange::receive(ByteView datagram) {
 
 void BeaconExchange::report_changes() {
   for (const KeptNodes::Change& change : kept_.take_changes()) {
-    if (change.until) {
+    if (change.until && !change.renewed) {
       log::info("worker",
                 "keeping the workloads of a node whose daemon is down or stalled node={} until={}",
                 change.node.str(), to_rfc3339(*change.until));
-    } else {
+    } else if (!change.until) {
       log::info("worker", "the beacons of a node have ended node={}", change.node.str());
     }
     options_.on_kept(change);

@@ -21,7 +21,7 @@ std::optional<WallTime> KeptNodes::receive(const Beacon& beacon, Instant now, Wa
   kept.deadline = now + std::min<Duration>(timeout_, beacon.left + std::chrono::seconds(1));
   if (!added && std::chrono::abs(until - kept.until) <= kUntilTolerance) return kept.until;
   kept.until = until;
-  changes_.push_back({beacon.sender, until});
+  changes_.push_back({beacon.sender, until, !added});
   return until;
 }
 

@@ -22,6 +22,7 @@ class KeptNodes {
   struct Change {
     NodeId node;
     std::optional<WallTime> until;  // It is absent if the node is no longer kept.
+    bool renewed = false;           // The node was kept already, and only `until` has changed.
 
     friend bool operator==(const Change&, const Change&) = default;
   };
