@@ -47,7 +47,7 @@ list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
-    broken_paths hangs policy_paths sites_long snapshot soak source transfer)
+    broken_paths hangs policy_paths sites_long snapshot soak source transfer witnesses)
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
 

@@ -48,5 +48,20 @@ TEST(Beacons, KeepANodeUntilTheyStop) {
   EXPECT_TRUE(kept.empty()) << "a duplicate does not revive the node";
 }
 
+TEST(Beacons, TimeInWhichTheReceiverDidNotRunDoesNotCount) {
+  KeptNodes kept(kBeaconTimeout);
+  Instant now;
+  EXPECT_TRUE(kept.receive(beacon_at(1), now, WallTime()));
+  EXPECT_FALSE(kept.receive(beacon_at(1), now, WallTime()));
+  const Duration lateness = std::chrono::seconds(10);
+  for (int tick = 0; tick < 5; ++tick) {
+    EXPECT_FALSE(kept.empty()) << tick;
+    now = now + kBeaconInterval + lateness;
+    kept.resume(lateness, now);
+    kept.tick(now);
+  }
+  EXPECT_TRUE(kept.empty());
+}
+
 }  // namespace
 }  // namespace shoal::worker::dataplane
