@@ -7,6 +7,7 @@ import threading
 from pathlib import Path
 
 from clocks import LIBRARY
+from lab import run
 
 CGROUPS = Path("/sys/fs/cgroup")
 PERIOD_US = 1_000_000
@@ -65,6 +66,8 @@ class HangFaults:
                         (home / "cgroup.procs").write_text(member)
             group.rmdir()
         self.undo[host] = release
+        # A quota does not apply to real-time threads, and cgroup v1 may refuse them.
+        run("chrt", "--all-tasks", "--other", "--pid", 0, pid)
         (group / "cgroup.procs").write_text(pid)
 
     def stall_disk(self, host):
