@@ -75,7 +75,8 @@ void StartJudge::judge_standby(const std::string& slot) const {
     }
   }
   const TaskRecords runs = runs_in(slot);
-  if (runs.size() < 2) return;
+  // A change of the spec may be the fix, so it gets one try without a delay.
+  if (runs.size() < 2 || runs.back()->task.created_at < service.changed_at) return;
   const TaskRecord& earlier = *runs[runs.size() - 2];
   const WallTime due = earlier.task.status.at + service.spec().task.restart.delay;
   if (earlier.exited && runs.back()->released_at == WallTime() && timeline.now() < due) {
