@@ -25,7 +25,7 @@ class EvictionTest : public HandoverTest {
   // Returns the tasks that served before h3 was lost for a while.
   std::set<TaskId> start_and_lose_h3() {
     start({"h3"});
-    const std::set<TaskId> before = serving();
+    std::set<TaskId> before = serving();
     EXPECT_FALSE(before.empty());
     lose("h3");
     pass(20);
