@@ -36,9 +36,11 @@ class Failures(SlotsTest):
         self.warning("slot-waiting")
         self.assertEqual(self.journal(), "h2-opens")
         self.lab("start", "h2")
-        self.wait_for_journal(RESTARTED)
+        states = ("service", "ps", "--format", "{{.DesiredState}}", "db")
+        wait_until(lambda: self.shoal(*states).split() == ["Running"], "h2 keeps its task")
         self.assertEqual(self.reachable_address(), address)
         self.wait_for_no_warning()
+        self.assertEqual(self.journal(), "h2-opens")
 
 
 class Prune(SlotsTest):
