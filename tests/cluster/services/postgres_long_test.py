@@ -46,6 +46,11 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
             return any("slot waits for node h3" in error for error in self.tasks("{{.Error}}"))
         self.wait(waits, "the slot waits for h3")
 
+    def wait_until_kept(self):
+        self.wait(lambda: "Running Running" in
+                  self.tasks('{{.DesiredState}} {{index (split .CurrentState " ") 0}}'),
+                  "h3 keeps its task")
+
     def promote_when_workers(self, manager, *hosts):
         for host in hosts:
             self.wait(lambda h=host: self.lab.shoal(
@@ -98,8 +103,9 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
         self.lab("kill", "h3")
         self.assert_slot_waits()
         self.lab("start", "h3")
-        self.assertEqual(self.wait_for_start(earlier), "start")
+        self.wait_until_kept()
         self.assert_safe()
+        self.assertEqual(self.witness.starts(), earlier)
 
     def test_node_marked_down_after_the_server_died_too(self):
         server = self.server_pid()
@@ -192,9 +198,10 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
         lost = self.recover_quorum("h1")
         self.assert_slot_waits()
         self.lab("start", *lost)
-        self.assertEqual(self.wait_for_start(earlier), "start")
+        self.wait_until_kept()
         self.promote_when_workers("h1", *lost)
         self.assert_safe()
+        self.assertEqual(self.witness.starts(), earlier)
 
     def state_files(self):
         """Returns the largest file of each kind on h3, by a pattern of its name."""
