@@ -10,8 +10,8 @@
 
 namespace shoal::manager {
 
-// Tasks of a node that has been down for so long are orphaned, which frees their addresses.
-// Swarm's; as there, a new leader counts anew.
+// Tasks of a node that has been down for this long are orphaned, which frees their addresses. The
+// time is the same as in Swarm, and starts again under a new leader.
 inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
 // A node that returns has this long to report that tasks have ended, before they are kept.
 inline constexpr Duration kReturnReportTime = std::chrono::seconds(1);
