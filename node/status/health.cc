@@ -66,8 +66,13 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
     add_protection_warnings(out, networks);
   }
   if (!roles.error().empty()) {
+    // The managers that this node remembers may be lost, or may have been demoted since.
+    const bool lacks_state = status && status->raft_id == 0 && self && self->is_manager();
     out.push_back({"role-change-failed", "this node cannot change its role (" + roles.error() + ")",
-                   kAutomaticRetry});
+                   std::string(kAutomaticRetry) +
+                       (lacks_state ? ". If no other manager has the cluster's state any more, run "
+                                      "`shoal restore FILE` on this node"
+                                    : "")});
   }
   const Error& error = c.worker->session_error();
   const worker::IdentityGuard& guard = c.worker->session().identity_guard();

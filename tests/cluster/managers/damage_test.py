@@ -6,7 +6,7 @@ from pathlib import Path
 
 import search_path  # noqa: F401
 from advice import follow, remedy, warnings
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 MANAGER = "run `shoal-state reset-manager "
@@ -229,6 +229,31 @@ class Damage(ClusterTest):
         self.assertIn("releasing the lease of an endpoint that this host does not have", said)
         web.attach("shop")
         web.wait_for_name("web", [web.ip4()])
+
+
+@slow
+class LastManager(ClusterTest):
+    MANAGERS = 2
+
+    def test_a_manager_that_remembers_lost_managers_is_restored_from_its_damaged_files(self):
+        self.network("kept")
+        wait_until(lambda: len(self.lab.json("h1", "status", "--json")["Managers"]) == 2,
+                   "h1 knows both managers")
+        self.lab("stop", "all")
+        state = Path(self.lab.env("h1")["STATE_DIR"])
+        truncate(max(state.glob("manager/raft/*.log"), key=lambda path: path.stat().st_size))
+        self.assertNotEqual(self.lab("start", "h1", check=False).returncode, 0)
+        follow(self.lab, "h1", self.lab.log("h1", lines=1))
+        self.lab("start", "h1")
+        wait_until(lambda: "role-change-failed" in warnings(self.lab, "h1"), "h1 warns", 120)
+        damaged, = state.glob("superseded/*-damaged")
+        backup = state.parent / "salvaged.bak"
+        self.lab.on("h1", "shoal-state", "backup", damaged, backup)
+        advice = remedy(self.lab, "h1", "role-change-failed")
+        self.assertIn("`shoal restore FILE`", advice)
+        follow(self.lab, "h1", advice.replace("FILE", str(backup)))
+        wait_until(lambda: self.lab.shoal("h1", "network", "inspect", "kept"), "the state is back")
+        wait_until(lambda: "role-change-failed" not in warnings(self.lab, "h1"), "the warning ends")
 
 
 if __name__ == "__main__":

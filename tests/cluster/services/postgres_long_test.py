@@ -259,6 +259,9 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
 
     def test_truncated_files_of_the_only_manager(self):
         self.lab.shoal("h3", "node", "demote", "h1", "h2")
+        # damage_test.py has the manager that stops before it learns this.
+        self.wait(lambda: len(self.lab.json("h3", "status", "--json")["Managers"]) == 1,
+                  "h3 knows that it is the only manager")
         self.lab.shoal("h3", "backup", self.files / "FILE")  # the placeholder in the remedy
         for kind, needs_backup in (("state/manager/raft/*.log", False),
                                    ("state/manager/data_key", True)):
