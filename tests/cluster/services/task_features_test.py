@@ -41,9 +41,9 @@ class TaskFeatures:
         run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
             env={**self.lab.environment, "SHOAL_LAB_CONFIG": config, **environment})
 
-    def tasks(self, service, state="running"):
+    def tasks(self, service, state="running", desired="running"):
         tasks = self.api("GET", "/tasks",
-                         filters={"service": [service], "desired-state": ["running"]})
+                         filters={"service": [service], "desired-state": [desired]})
         return [task for task in tasks if task["Status"]["State"] == state]
 
     def new_task(self, service, old=None):
@@ -136,7 +136,7 @@ class OneNode(TaskFeatures, DockerTest):
             "Resources": resources, "LogDriver": {"Name": "local", "Options": {"a": "b"}}}})
         self.addCleanup(self.shoal, "service", "rm", "named")
         self.assertEqual(len(created["Warnings"]), 2)
-        self.new_task("named")
+        first = self.new_task("named")
         wait_until(lambda: len(ignored()) == 2, "both settings are reported")
         stored = self.api("GET", "/services/named")
         task = stored["Spec"]["TaskTemplate"]
@@ -146,9 +146,11 @@ class OneNode(TaskFeatures, DockerTest):
         self.api("POST", "/services/named/update", stored["Spec"],
                  version=stored["Version"]["Index"])
         wait_until(lambda: len(ignored()) == 1, "the log's warning ends")
+        second = self.new_task("named", first)
         self.lab.on("h1", *ignored()[0]["Remedy"].split("`")[1].split(), "--detach")
-        wait_until(lambda: not ignored() and self.tasks("named", "pending"),
-                   "the service waits for its resources")
+        wait_until(lambda: not ignored() and self.tasks("named", "pending", desired="ready"),
+                   "the successor waits for its resources")
+        self.assertEqual([task["ID"] for task in self.tasks("named")], [second["ID"]])
 
     def test_a_service_sets_the_oom_score(self):
         self.create("flag", "--oom-score-adj", "100")
