@@ -207,7 +207,10 @@ JOBS = [
           "The new task starts after the previous task of its slot has exited.",
           "A job with one task, such as a migration, does not overlap its previous run.",
           [Rule(r"order\[updates stop-first, .*", when=IS_JOB,
-                shoal=r'\["old task exited, then new task started"\]')],
+                shoal=r'\["old task exited, then new task started"\]'),
+           # The previous run's task then also outlives the client that waited for the new run.
+           Rule("after the client returned", r'\["a task exited"\]', r"\[\]",
+                scenario="job-updated-while-running")],
           racy=True),
     Entry("The rollback of a job stays in the state `rollback_started`.",
           "It ends with `rollback_completed`.",
