@@ -1,19 +1,24 @@
 #!/usr/bin/env python3
 """Beside nodes of 0.3.0, each way to handle a partial failure either works or is off."""
+import contextlib
+import signal
 import time
 
 from releases import BIN, RELEASES
 from lab import main, wait_until
-from shop import ShopTest
+from advice import warnings
+from shop import WHO, ShopTest
 from upgrade_test import ReleasedLab
 
 SLEEPER = ("--network", "host", "--stop-grace-period", "0s", "--entrypoint", "sleep")
 WORKERS = ("h2", "h3", "h4")
+PATIENCE = 180  # seconds; a busy machine delays the verdict on a hang
 
 
 class MixedCluster(ReleasedLab, ShopTest):
-    """Only h1 is upgraded. Each node runs a task of the global service `agent`."""
+    """One node is upgraded. Each node runs a task of the global service `agent`."""
     RELEASE = RELEASES[2]
+    UPGRADED = "h1"
     HOSTS = 4
 
     def shoal(self, *arguments, check=True):
@@ -22,7 +27,8 @@ class MixedCluster(ReleasedLab, ShopTest):
     def start(self):
         self.shoal("update", "--dispatcher-heartbeat", "1s")
         self.service("agent", "--mode", "global", *SLEEPER, command=["1000"])
-        self.upgrade_manager("h1")
+        self.replace_daemon(self.UPGRADED, BIN)
+        wait_until(lambda: not self.shoal("node", "ls").stderr, "a quorum")
         self.addCleanup(self.lab, "heal")
         self.setUp()
         return self.containers()
@@ -38,6 +44,59 @@ class MixedCluster(ReleasedLab, ShopTest):
         wait_until(lambda: host not in self.running("agent"), f"the task on {host} is evicted")
         self.lab("heal")
         wait_until(lambda: self.running("agent") == list(self.hosts), f"{host} has a task again")
+
+    @contextlib.contextmanager
+    def hung_containerd(self):
+        """All hosts share it, but only the upgraded one notices."""
+        def warns():
+            return "containerd-hung" in warnings(self.lab, self.UPGRADED)
+
+        self.containerd.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_until(warns, "the upgraded node warns", PATIENCE)
+            yield
+        finally:
+            self.containerd.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: not warns(), "the warning clears")
+
+    def check_hang(self, before):
+        with self.hung_containerd():
+            self.service("late", "-d", "--no-resolve-image", "--mode", "global", *SLEEPER,
+                         command=["1000"])
+        wait_until(lambda: self.running("late") == list(self.hosts), "the new tasks run", PATIENCE)
+        after = self.containers()
+        for host in self.hosts:
+            self.assertLess(set(before[host]), set(after[host]))
+        self.shoal("service", "update", "-d", "--constraint-add", "node.hostname==none", "late")
+        wait_until(lambda: self.containers() == before, "only the earlier tasks run")
+
+
+class OldLeader(MixedCluster):
+    UPGRADED = "h4"
+
+    def holder(self, address):
+        holders = [host for host in self.hosts
+                   if f" {address}/" in self.lab.on(host, "ip", "-o", "address").stdout]
+        ask = ("curl", "-sS", "--fail", "--max-time", "2", f"http://{address}:8080/")
+        return len(holders) == 1 and self.outside(*ask) and holders[0]
+
+    def set_others(self, availability):
+        for host in ("h1", "h2", "h3"):
+            self.shoal("node", "update", "--availability", availability, host)
+
+    def test_an_upgraded_worker_acts_alone(self):
+        before = self.start()
+        with self.subTest("a hang costs no task"):
+            self.check_hang(before)
+        with self.subTest("an old node takes a floating IP that the holder cannot serve"):
+            address = self.client.removesuffix("250") + "245"
+            self.set_others("pause")
+            self.service("front", "-d", "--no-resolve-image", "--entrypoint", "sh", "-p", "8080:80",
+                         "-l", f"shoal.floating={address}", command=["-c", WHO])
+            wait_until(lambda: self.holder(address) == "h4", "h4 serves the address")
+            self.set_others("active")
+            self.lab.on("h4", "sysctl", "-w", "net.ipv4.conf.eth0.forwarding=0")
+            wait_until(lambda: self.holder(address) not in (False, "h4"), "it moves", PATIENCE)
 
 
 class OldWorkers(MixedCluster):
@@ -58,6 +117,8 @@ class OldWorkers(MixedCluster):
             self.setUp()
         with self.subTest("an old node keeps a task that was not replaced"):
             self.lose_and_regain("h4")
+        with self.subTest("a hang costs no task"):
+            self.check_hang(before)
         with self.subTest("an old node's task waits for the image"):
             self.shoal("service", "update", "-d", "--no-resolve-image", "--image",
                        "127.0.0.1:1/typo:2", "--update-parallelism", "0", "agent")
