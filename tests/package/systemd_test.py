@@ -276,8 +276,30 @@ class Systemd(MachinesTest):
             self.assertIn("Watchdog timeout", self.on(host, "journalctl", "-b", "-u",
                                                       "shoald.service").stdout)
 
-        # The manager would replace the tasks of a worker whose daemon does not respond.
-        self.restart_without_interruption(freeze, ["h1"])
+        self.restart_without_interruption(freeze, HOSTS)
+
+    def step_daemon_down(self):
+        def stop_and_follow_remedy(host, _):
+            self.on(host, "systemctl", "stop", "shoald")
+            remedy = f"Run `systemctl restart shoald` on {host}"
+            self.wait_until(lambda: remedy in " ".join(
+                self.on("h1", "shoal", "doctor", check=False).stdout.split()), "doctor names it")
+            self.on(host, "systemctl", "restart", "shoald")
+
+        self.restart_without_interruption(stop_and_follow_remedy, ["h2"])
+
+    def step_protection(self):
+        """The daemons outweigh the containers, which are in another subtree of the same parent."""
+        def top_cgroup(pid):
+            path = self.on("h2", "cat", f"/proc/{pid}/cgroup").stdout.strip().removeprefix("0::")
+            top = "/sys/fs/cgroup/" + path.split("/")[1]
+            return self.on("h2", "cat", f"{top}/cpu.weight", f"{top}/memory.low").stdout.split()
+
+        for pid in (self.unit("h2", "MainPID"), *self.data_plane("h2")):
+            self.assertEqual(top_cgroup(pid), ["1000", str(256 << 20)])
+        task = self.task_processes("h2")[0].split()[0]
+        self.assertEqual(top_cgroup(task), ["100", "0"])
+        self.assertEqual(self.on("h2", "cat", f"/proc/{task}/oom_score_adj").stdout, "0\n")
 
     def step_remove(self):
         def remove(host):
@@ -300,8 +322,9 @@ class Systemd(MachinesTest):
 
     def test_life_cycle(self):
         self.run_steps(self.step_boot, self.step_install, self.step_join_and_publish,
-                       self.step_socket_group, self.step_reboot, self.step_upgrade,
-                       self.step_watchdog, self.step_remove, self.step_reinstall)
+                       self.step_socket_group, self.step_protection, self.step_reboot,
+                       self.step_upgrade, self.step_watchdog, self.step_daemon_down,
+                       self.step_remove, self.step_reinstall)
 
 
 if __name__ == "__main__":
