@@ -73,7 +73,7 @@ struct NetworkUse {
 };
 
 struct Placement {
-  std::vector<std::string> constraints;  // "node.labels.zone==b" (manager/scheduler/constraint.h)
+  std::vector<std::string> constraints;  // "node.labels.zone==b" (model/placement/constraint.h)
   std::vector<std::string> spread;       // "node.labels.zone", outermost first
   uint32_t most_per_node = 0;            // 0: no bound
   std::vector<std::string> platforms;    // of the image: "linux/amd64", "linux/arm/v7"; empty: any

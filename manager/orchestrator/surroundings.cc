@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "manager/scheduler/constraint.h"
-#include "manager/scheduler/platform.h"
 #include "model/node_conditions.h"
+#include "model/placement/constraint.h"
+#include "model/placement/platform.h"
 
 namespace shoal::manager {
 namespace {

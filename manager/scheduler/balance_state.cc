@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "manager/scheduler/constraint.h"
+#include "model/placement/constraint.h"
 
 namespace shoal::manager {
 namespace {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <tuple>
 
-#include "manager/scheduler/constraint.h"
-#include "manager/scheduler/platform.h"
 #include "model/command.h"
 #include "model/node_conditions.h"
+#include "model/placement/constraint.h"
+#include "model/placement/platform.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {

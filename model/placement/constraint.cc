@@ -1,9 +1,9 @@
-#include "manager/scheduler/constraint.h"
+#include "model/placement/constraint.h"
 
 #include <algorithm>
 #include <array>
 
-#include "manager/scheduler/platform.h"
+#include "model/placement/platform.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {

@@ -1,4 +1,4 @@
-#include "manager/scheduler/platform.h"
+#include "model/placement/platform.h"
 
 #include <algorithm>
 

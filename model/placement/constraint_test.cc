@@ -1,4 +1,4 @@
-#include "manager/scheduler/constraint.h"
+#include "model/placement/constraint.h"
 
 #include <gtest/gtest.h>
 
