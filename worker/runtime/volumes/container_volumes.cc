@@ -14,9 +14,9 @@
 #include "worker/runtime/volumes/service_marker.h"
 #include "worker/runtime/volumes/volume_drivers.h"
 #include "worker/runtime/volumes/volume_files.h"
-#include "worker/tasks/task_container.h"
 #include "worker/runtime/volumes/volume_record.h"
 #include "worker/runtime/volumes/volume_size.h"
+#include "worker/tasks/task_container.h"
 
 namespace shoal::worker {
 namespace {
