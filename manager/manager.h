@@ -94,6 +94,7 @@ struct ManagerStatus {
 };
 
 struct ManagerMetrics;
+class Store;
 
 class Manager {
  public:
@@ -168,6 +169,10 @@ class Manager {
   // are for this daemon's own calls to that registry, so no RPC offers them.
   virtual std::optional<RegistryCredentials> registry_credentials(
       const ServiceId& service, const std::string& image) const = 0;
+
+  // This replica. It holds every acknowledged change once read() has succeeded.
+  virtual const Store& store() const = 0;
+  virtual void read(Done done) = 0;
 
   // Signs a certificate for this node with this replica's CA. It needs no quorum, because managers
   // whose certificates have expired cannot form one.

@@ -19,6 +19,7 @@
 #include "node/manager_part.h"
 #include "node/membership/member.h"
 #include "node/worker_part.h"
+#include "worker/supply/image_keeper.h"
 
 namespace shoal::node {
 
@@ -70,6 +71,8 @@ struct Context {
 
   std::unique_ptr<HostPart> host;
   std::unique_ptr<worker::Containers> containers;
+  std::unique_ptr<worker::ImageSupply> image_supply;
+  std::unique_ptr<worker::ImageKeeper> image_keeper;
   std::unique_ptr<diagnose::FlowRecorder> flows;
   std::unique_ptr<api::Backend> backend;
   std::unique_ptr<WorkerPart> worker;

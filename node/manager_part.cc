@@ -39,10 +39,10 @@ Error with_remedy(Error error, const std::string& state_dir) {
 
 }  // namespace
 
-Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity, const Paths& paths,
-                                                       const std::string& unlock_key,
-                                                       manager::LifeSigns& life_signs,
-                                                       Strand& strand, Clock& clock, Rng& rng) {
+Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
+    const Identity& identity, const Paths& paths, const std::string& unlock_key,
+    manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
+    std::shared_ptr<grpc::Service> image_supply) {
   // The listen address may appear later, so only a port that is in use prevents the start.
   const Status free = diagnose::check_port_free(identity.listen, true, false, "cluster");
   if (!free && free.error().code == ErrorClass::kAlreadyExists) return free.error();
@@ -57,6 +57,7 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity,
   auto opened = manager::Manager::open(config, strand, clock, rng);
   if (!opened) return with_remedy(opened.error(), paths.state_dir);
   std::unique_ptr<ManagerPart> part(new ManagerPart(std::move(*opened), paths.state_dir, strand));
+  part->image_supply_ = std::move(image_supply);
   SHOAL_TRY(part->serve(identity.listen, config.identity));
   return part;
 }
@@ -83,6 +84,7 @@ Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& 
   for (grpc::Service* service : manager_->cluster_port_services()) {
     builder.RegisterService(service);
   }
+  builder.RegisterService(image_supply_.get());
   server_ = builder.BuildAndStart();
   if (!server_)
     return internal_error("cannot start the server on the cluster port " + listen.str());

@@ -26,7 +26,8 @@ class ManagerPart {
   static Result<std::unique_ptr<ManagerPart>> open(const Identity& identity, const Paths& paths,
                                                    const std::string& unlock_key,
                                                    manager::LifeSigns& life_signs, Strand& strand,
-                                                   Clock& clock, Rng& rng);
+                                                   Clock& clock, Rng& rng,
+                                                   std::shared_ptr<grpc::Service> image_supply);
   // Stops; what is on disk stays.
   ~ManagerPart();
 
@@ -62,6 +63,7 @@ class ManagerPart {
   std::unique_ptr<manager::Manager> manager_;
   const std::string state_dir_;  // the node's
   Strand& strand_;
+  std::shared_ptr<grpc::Service> image_supply_;
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<Listener> listener_;
 };

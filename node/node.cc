@@ -13,6 +13,7 @@
 #include "diagnose/routes.h"
 #include "manager/security/data_key.h"
 #include "node/identity/renewal.h"
+#include "node/images/supply_ports.h"
 #include "node/requests/requests.h"
 #include "node/routes/bugreport.h"
 #include "node/routes/migration_route.h"
@@ -153,8 +154,11 @@ void Node::start_containers() {
   };
   c.containers =
       std::make_unique<worker::Containers>(std::move(places), c.attachments.for_containers());
+  c.image_supply =
+      std::make_unique<worker::ImageSupply>(c.containers->images(), make_supply_ports(c));
+  c.image_keeper = std::make_unique<worker::ImageKeeper>(*c.image_supply, *c.containers);
   c.backend = std::make_unique<api::Backend>(
-      *this, c.router, *c.containers,
+      *this, c.router, *c.containers, *c.image_supply,
       api::ExternalContext{c.strand, c.clock, c.parts, c.paths.run_dir},
       std::bind_front(&Node::add_routes, this));
 }
@@ -222,6 +226,7 @@ void Node::stop() {
   c.lifecycle.post([&drained] { drained.set_value(); });
   drained.get_future().wait();
   c.keeper->join();
+  if (c.image_keeper) c.image_keeper->join();
   c.worker_steps->stop();
   c.manager_steps->close();
   std::unique_ptr<HostPart> stopped;  // Its destructor blocks, so it must not run on the strand.

@@ -20,6 +20,7 @@
 #include "node/context.h"
 #include "node/identity/host_record.h"
 #include "node/identity/renewal.h"
+#include "node/images/supply_ports.h"
 #include "node/status/status.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/service_volumes.h"
@@ -242,7 +243,7 @@ class RealWorker final : public membership::WorkerSteps {
             [&c](const worker::Standing& now) {
               c.queue([&c, now] { c.member.on_standing(now.accepted, now.may_manage); });
             },
-            [&c] { return health_warnings(c); }, [&c] { return own_manager(c); }};
+            [&c] { return health_warnings(c); }, [&c] { return own_manager(c); }, *c.image_supply};
   }
 
   Context& context_;
@@ -256,7 +257,8 @@ class RealManager final : public membership::ManagerSteps {
   Status open(const Identity& identity, const std::string& unlock_key) override {
     Context& c = context_;
     std::unique_ptr<ManagerPart> opened = SHOAL_TRY(
-        ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng));
+        ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
+                          worker::make_supply_service(*c.image_supply, make_image_admission(c))));
     c.on_strand([&] {
       c.manager.swap(opened);
       c.parts.manager = &raw().local_cluster();
@@ -264,6 +266,7 @@ class RealManager final : public membership::ManagerSteps {
           std::bind_front(&manager::Manager::registry_credentials, &raw());
       raw().on_removed([&c] { c.member.roles().on_manager_removed(); });
     });
+    c.image_keeper->wake();
     return ok_status();
   }
   void close() override {

@@ -266,7 +266,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->start_floating_ips(identity, paths, host, clock);
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
-        place, worker::make_task_runtime(containers),
+        place, worker::make_task_runtime(containers, part->hooks_.image_supply),
         worker::make_host_probes(paths.containerd, {paths.state_dir, paths.containers_dir}),
         part->worker_->catalogue(), strand, clock,
         [raw](const auto& reports) { raw->session_->tell_tasks(reports); });

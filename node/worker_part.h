@@ -38,6 +38,7 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
     std::function<void(const worker::Standing&)> on_standing;    // on every change
     std::function<std::vector<HealthWarning>()> health;          // for the leader
     std::function<worker::OwnManager()> own_manager;
+    worker::ImageSupply& image_supply;  // It outlives the tasks' operations.
   };
 
   // `host` and `containers` outlive this.

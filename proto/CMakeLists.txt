@@ -7,12 +7,12 @@ shoal_proto(proto_calls
         control_rebalance events external images resources streams
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
-  FILES agent_flows agent_host agent_ingress agent_migration agent_paths agent_ports agent_trace
-        bugreport doctor finding flows metrics overview why
-  DEPS proto_objects)
+  FILES agent_flows agent_host agent_images agent_ingress agent_migration agent_paths agent_ports
+        agent_trace bugreport doctor finding flows metrics overview why
+  DEPS proto_calls)
 # What only daemons send.
-shoal_proto(proto_daemon FILES ca containerd dispatch DEPS proto_objects)
-shoal_proto(proto_stubs GRPC FILES ca dispatch raft DEPS proto_daemon proto_store)
+shoal_proto(proto_daemon FILES ca containerd dispatch image_supply DEPS proto_objects)
+shoal_proto(proto_stubs GRPC FILES ca dispatch image_supply raft DEPS proto_daemon proto_store)
 if(SHOAL_TESTS)
   shoal_proto(proto_control_stubs GRPC FILES control DEPS proto_calls)
 endif()

@@ -31,7 +31,7 @@ if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
     -Wl,--wrap=arc4random)
 endif()
 
-shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime tasks
+shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime supply tasks
   DEPS base_http gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
        worker_dataplane_wire worker_dns_server worker_network_core)
 # At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
@@ -45,7 +45,7 @@ shoal_library(worker_runtime_core PURE
           runtime/images/image_limits.cc
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
           tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
-          tasks/task_messages.cc
+          tasks/task_messages.cc supply/supply_rules.cc
   FOLDERS runtime/lifecycle
   DEPS base_crypto worker_network_core)
 shoal_library(worker_log_line PURE HOT SOURCES runtime/logs/log_line.cc runtime/logs/log_messages.cc
@@ -54,7 +54,7 @@ shoal_library(worker_log_files SHELL
   SOURCES runtime/logs/log_clients.cc runtime/logs/log_files.cc runtime/logs/log_pipes.cc
           runtime/logs/log_collector.cc runtime/logs/log_forwarder.cc
   DEPS base_process worker_log_line Threads::Threads z)
-shoal_library(worker_runtime SHELL FOLDERS runtime tasks EXCEPT runtime/logs/log_main.cc
+shoal_library(worker_runtime SHELL FOLDERS runtime supply tasks EXCEPT runtime/logs/log_main.cc
   DEPS base_tar model_spec shoal_re2 worker_log_files worker_network worker_runtime_core)
 
 # What every container has beside it: small, and soon there.

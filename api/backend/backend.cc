@@ -13,7 +13,8 @@
 namespace shoal::api {
 
 Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
-                 const ExternalContext& external, const AddDiagnostics& add_diagnostics)
+                 worker::ImageSupply& supply, const ExternalContext& external,
+                 const AddDiagnostics& add_diagnostics)
     : cluster_(cluster) {
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
@@ -24,7 +25,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_service_volume_routes(routes_, runtime, external);
   add_stream_routes(routes_, runtime);
   add_task_exec_routes(routes_, cluster, runtime);
-  add_image_routes(routes_, runtime);
+  add_image_routes(routes_, runtime, supply);
   add_archive_routes(routes_, runtime);
   add_event_routes(routes_, runtime.stop_token());
   add_pull_routes(routes_, runtime);

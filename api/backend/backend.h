@@ -23,10 +23,11 @@ class Backend final : public rpc::Handler {
   // Adds the routes of diagnose/: those that examine this node, and those that call other nodes.
   using AddDiagnostics = std::function<void(BlockingRoutes& agents, BlockingRoutes& diagnoses)>;
 
-  // `cluster` answers the methods of control.Cluster (cluster_router.h). The first three arguments
+  // `cluster` answers the methods of control.Cluster (cluster_router.h). The first four arguments
   // must outlive the backend.
   Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
-          const ExternalContext& external, const AddDiagnostics& add_diagnostics);
+          worker::ImageSupply& supply, const ExternalContext& external,
+          const AddDiagnostics& add_diagnostics);
 
   // Ends the diagnostic calls, and refuses new ones. It blocks, so it must not run on the strand.
   void stop_diagnostics();

@@ -9,12 +9,15 @@
 #include "api/backend/runtime_calls.h"
 #include "api/backend/stream_senders.h"
 #include "base/runtime/events.h"
+#include "model/relay_limits.h"
+#include "proto/agent_images.pb.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/images/image_catalog.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/registry_reader.h"
 #include "worker/runtime/volumes/volume_size.h"
+#include "worker/supply/image_supply.h"
 
 namespace shoal::api {
 namespace {
@@ -23,6 +26,8 @@ namespace {
 constexpr Duration kResolveImageTimeout = std::chrono::seconds(15);
 // A measurement reads every directory of every volume, and continues if its caller goes away.
 constexpr int kMaxDiskMeasurements = 8;
+// A relayed prune begins no further removal after this time, so that its answer arrives.
+constexpr Duration kRelayedPruneTime = manager::kMaxRelayedCallTime / 3;
 
 Result<containers::ListResponse> every_container(worker::Containers& runtime) {
   containers::ListRequest request;
@@ -79,10 +84,17 @@ Result<images::TagImageResponse> tag_stored_image(worker::Containers& runtime,
 }
 
 Result<containers::RemoveImageResponse> remove_stored_image(
-    worker::Containers& runtime, const containers::RemoveImageRequest& request) {
+    worker::Containers& runtime, const worker::ImageSupply& supply,
+    const containers::RemoveImageRequest& request) {
   const auto users = SHOAL_TRY(image_users(runtime));
-  return worker::remove_image(runtime.images(),
-                              {request.name(), request.force(), request.docker_rules()}, users);
+  worker::ImageRemoval removal{request.name(), request.force(), request.docker_rules()};
+  // Only a manager that has the cluster's state knows the services.
+  if (const auto needed = supply.ports().needed(false)) {
+    for (const auto& [key, need] : (*needed)->by_key()) {
+      if (manager::is_image_id(key)) removal.pinned_by[key] = need.service;
+    }
+  }
+  return worker::remove_image(runtime.images(), removal, users);
 }
 
 Result<images::ResolvedImage> resolve_in_registry(worker::Containers& runtime,
@@ -163,20 +175,26 @@ Result<containers::RemoveImageResponse> remove_unused_image(worker::Containers& 
       {.reference = id, .force = true, .docker_rules = true, .only_untagged = only_dangling}, {});
 }
 
-Status prune_unused_images(worker::Containers& runtime, const Filters& filters, rpc::Stream& stream,
-                           ProgressSender<containers::RemoveImageResponse>& sender) {
+struct ImagePrune {
+  std::function<bool(const images::ImageSummary&)> spares;
+  std::function<bool()> must_stop;  // It is asked before each removal.
+  std::function<void(const containers::RemoveImageResponse&)> report;
+};
+
+Status prune_unused_images(worker::Containers& runtime, const Filters& filters,
+                           const ImagePrune& prune) {
   const auto filter = SHOAL_TRY(ImageFilter::for_prune(filters, WallTime{worker::wall_now()}));
   ErrorList errors;
   uint64_t reclaimed = 0;
   const bool spares_by_label = has_filter(filters, "label!");
   for (images::ImageSummary& image : SHOAL_TRY(catalog_with_users(runtime))) {
-    if (stream.is_gone()) break;
-    if (image.containers() != 0 || !filter.apply(image)) continue;
+    if (image.containers() != 0 || prune.spares(image) || !filter.apply(image)) continue;
     if (spares_by_label && worker::is_unreadable(image)) continue;
+    if (prune.must_stop()) break;
     const auto removed = remove_unused_image(runtime, image.id(), filter.only_dangling());
     if (removed) {
       reclaimed += removed->bytes();
-      sender.add(*removed);
+      prune.report(*removed);
       continue;
     }
     const ErrorClass code = removed.error().code;
@@ -188,14 +206,59 @@ Status prune_unused_images(worker::Containers& runtime, const Filters& filters, 
   return errors.empty() ? ok_status() : Status(errors.join());
 }
 
+// A manager spares the images that services need, because other nodes get them from it.
+Status prune_local_images(worker::Containers& runtime, const worker::ImageSupply& supply,
+                          const Filters& filters, rpc::Stream& stream,
+                          ProgressSender<containers::RemoveImageResponse>& sender) {
+  const auto needed = supply.needed_by_replica(SHOAL_TRY(runtime.images().names().list()));
+  // A locked manager does not know the services, and keeps all that no registry has.
+  const auto spares = [&needed](const images::ImageSummary& image) {
+    return needed ? needed->contains(image.id()) : image.digests().empty();
+  };
+  return prune_unused_images(runtime, filters,
+                             {spares, [&stream] { return stream.is_gone(); },
+                              [&sender](const auto& removed) { sender.add(removed); }});
+}
+
+Result<agent::PruneNodeImagesResponse> prune_node_images(
+    worker::Containers& runtime, const worker::ImageSupply& supply,
+    const agent::PruneNodeImagesRequest& request) {
+  const auto deadline = std::chrono::steady_clock::now() + kRelayedPruneTime;
+  const worker::ImageRecords records = SHOAL_TRY(runtime.images().names().list());
+  const auto needed = SHOAL_TRY(supply.needed_by_cluster(records));
+  // The managers were not asked about an image that has arrived since.
+  const auto spares = [&](const images::ImageSummary& image) {
+    return needed.contains(image.id()) ||
+           std::ranges::count(records, image.id(), worker::record_id) == 0;
+  };
+  agent::PruneNodeImagesResponse response;
+  const auto must_stop = [&] {
+    const bool full = response.ByteSizeLong() > manager::kMaxRelayedResponse / 2;
+    const bool late = std::chrono::steady_clock::now() > deadline;
+    response.set_more(!response.removed().empty() && (full || late));
+    return response.more();
+  };
+  const Status pruned = prune_unused_images(
+      runtime, request.filters(),
+      {spares, must_stop, [&](const auto& removed) { *response.add_removed() = removed; }});
+  if (!pruned && response.removed().empty()) return pruned.error();
+  if (!pruned) response.set_error(pruned.error().message);
+  return response;
+}
+
 }  // namespace
 
-void add_image_routes(Routes& routes, worker::Containers& runtime) {
+void add_image_routes(Routes& routes, worker::Containers& runtime, worker::ImageSupply& supply) {
   const RuntimeCalls calls(routes, runtime);
   calls.add(rpc::kListImageSummaries, list_image_summaries);
   calls.add(rpc::kInspectImage, inspect_stored_image);
   calls.add(rpc::kTagImage, tag_stored_image);
-  calls.add(rpc::kRemoveImage, remove_stored_image);
+  calls.add(rpc::kRemoveImage, [&supply](worker::Containers& all, const auto& request) {
+    return remove_stored_image(all, supply, request);
+  });
+  calls.add(rpc::kPruneNodeImages, [&supply](worker::Containers& all, const auto& request) {
+    return prune_node_images(all, supply, request);
+  });
   calls.add(rpc::kResolveImage, resolve_in_registry);
   const auto buildah = add_build_routes(routes, runtime);
   const auto measuring = std::make_shared<std::atomic<int>>(0);
@@ -206,11 +269,12 @@ void add_image_routes(Routes& routes, worker::Containers& runtime) {
     --*measuring;
     return usage;
   });
-  routes.add_stream(rpc::kPruneImages, [&runtime](const auto& request, const StreamPtr& stream) {
+  routes.add_stream(rpc::kPruneImages, [&runtime, &supply](const auto& request,
+                                                           const StreamPtr& stream) {
     // The request lives as long as the stream.
-    const auto job = [&runtime, &request, stream] {
+    const auto job = [&runtime, &supply, &request, stream] {
       const auto sender = std::make_shared<ProgressSender<containers::RemoveImageResponse>>(stream);
-      sender->finish(prune_unused_images(runtime, request.filters(), *stream, *sender));
+      sender->finish(prune_local_images(runtime, supply, request.filters(), *stream, *sender));
     };
     if (!runtime.crew().post(job)) stream->finish(stopping_error());
   });

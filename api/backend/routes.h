@@ -16,7 +16,8 @@ class Strand;
 }  // namespace shoal
 namespace shoal::worker {
 class Containers;
-}
+class ImageSupply;
+}  // namespace shoal::worker
 
 namespace shoal::api {
 
@@ -93,7 +94,7 @@ void add_service_volume_routes(Routes& routes, worker::Containers& runtime,
                                const ExternalContext& context);
 void add_detach_route(Routes& routes, worker::Containers& runtime, rpc::Handler& cluster);
 void add_stream_routes(Routes& routes, worker::Containers& runtime);
-void add_image_routes(Routes& routes, worker::Containers& runtime);
+void add_image_routes(Routes& routes, worker::Containers& runtime, worker::ImageSupply& supply);
 void add_archive_routes(Routes& routes, worker::Containers& runtime);
 void add_pull_routes(Routes& routes, worker::Containers& runtime);
 void add_describe_image_route(Routes& routes, worker::Containers& runtime);

@@ -4,7 +4,9 @@
 
 #include "model/command.h"
 #include "model/container/image_name.h"
+#include "model/needed_images.h"
 #include "model/registry.h"
+#include "model/settings/extensions.h"
 #include "model/settings/message_labels.h"
 #include "model/spec/mount_rules.h"
 #include "model/wire/registry_wire.h"
@@ -84,6 +86,18 @@ bool has_subpaths_or_plugins(const services::TaskSpec& task) {
   });
 }
 
+Status check_nodes_know_extensions(const control::ListNodesResponse& nodes,
+                                   const services::TaskSpec& task) {
+  const auto old_manager = older_node(nodes, true, settings::kExtensionsManagerVersion);
+  const auto old_worker = older_node(nodes, false, settings::kExtensionsWorkerVersion);
+  if (!old_manager && !old_worker) return ok_status();
+  const std::vector<std::string> names = settings::extensions_in(task);
+  if (names.empty()) return ok_status();
+  return unimplemented("cannot use the setting " + names.front() + " in a service, because " +
+                       (old_manager ? "manager " + *old_manager : "node " + *old_worker) +
+                       " runs an older shoald: upgrade it first");
+}
+
 // One create or update. Each step starts the next, and the pending callback keeps the object alive.
 template <typename Request, typename Response>
 class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, Response>> {
@@ -144,8 +158,9 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
           manager::image_registry(task().image()));
     }
     const bool depends_on_versions =
-        !newer_label().empty() || has_subpaths_or_plugins(task()) ||
-        !task().generic_resources().empty() ||
+        manager::is_image_id(task().image()) || !newer_label().empty() ||
+        has_subpaths_or_plugins(task()) || !task().generic_resources().empty() ||
+        !settings::extensions_in(task()).empty() ||
         (pinned_by_client() &&
          (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
@@ -175,6 +190,15 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     if (unstable && !task().generic_resources().empty()) {
       return reply_(unimplemented("cannot reserve generic resources, because manager " + *unstable +
                                   " runs an older shoald: upgrade it first"));
+    }
+    if (const Status known = check_nodes_know_extensions(nodes, task()); !known) {
+      return reply_(known.error());
+    }
+    const auto without_supply = older_node(nodes, false, manager::kImageSupplyVersion);
+    if (without_supply && manager::is_image_id(task().image())) {
+      warnings_.push_back("node " + *without_supply +
+                          " runs an older shoald, which neither supplies nor receives images: "
+                          "upgrade it, or run `shoal load` there");
     }
     const auto older_manager = older_node(nodes, true);
     if (request_.has_registry_credentials()) {

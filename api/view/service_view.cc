@@ -7,6 +7,7 @@
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
 #include "model/container/image_name.h"
+#include "model/needed_images.h"
 #include "model/registry.h"
 #include "model/settings/message_labels.h"
 #include "model/settings/service_ports.h"
@@ -24,6 +25,21 @@ constexpr std::pair<uint32_t, const char*> kStates[] = {
     {704, "failed"}, {768, "rejected"}, {800, "remove"},   {832, "orphaned"}};
 
 std::string id_text(const std::string& id, bool full) { return full ? id : id.substr(0, kShortId); }
+
+// Abbreviates an image ID as `shoal images` does.
+std::string image_text(const std::string& image, bool full) {
+  if (full || !manager::is_image_id(image)) return image;
+  return id_text(image.substr(image.find(':') + 1), false);
+}
+
+// A stack's service that is pinned to an image ID has the image's name in a label.
+std::string service_image_text(const ServiceSpec& spec, bool full) {
+  const std::string& image = spec.task().image();
+  const auto name = spec.labels().find("com.docker.stack.image");
+  const bool named = name != spec.labels().end() && name->second != image;
+  if (!named || !manager::is_image_id(image)) return image_text(image, full);
+  return name->second + " (" + image_text(image, full) + ")";
+}
 
 std::string capitalised(std::string text) {
   if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
@@ -62,7 +78,7 @@ Value task_row(const control::ListedTask& listed, const std::string& name, WallT
   return Value::object(
       {{"ID", id_text(listed.task().id(), full)},
        {"Name", name},
-       {"Image", listed.image()},
+       {"Image", image_text(listed.image(), full)},
        {"ImageDigest", listed.image_digest()},
        {"Node", listed.node()},
        {"DesiredState", capitalised(desired_name(listed.task()))},
@@ -162,7 +178,7 @@ Value service_row(const control::ServiceState& state, bool full) {
                         {"Name", service.spec().name()},
                         {"Mode", mode_text(service.spec().mode())},
                         {"Replicas", replicas_text(state)},
-                        {"Image", service.spec().task().image()},
+                        {"Image", service_image_text(service.spec(), full)},
                         {"Ports", ports_text(everywhere)}});
 }
 
@@ -227,6 +243,10 @@ std::string service_text(const control::InspectServiceResponse& response) {
   const auto container = readable_container(task);
   line("Args:", joined(container.command()));
   line("Env:", joined(container.env()));
+  if (container.privileged()) line("Privileged:", "true");
+  for (const containers::Device& device : container.devices()) line("Device:", device.host_path());
+  line("PID Namespace:", container.pid_mode());
+  line("IPC Namespace:", container.ipc_mode());
   for (const services::FileUse& use : task.files()) {
     line(use.kind() == services::CONFIG ? "Config:" : "Secret:",
          use.name() + " at " + use.target() +

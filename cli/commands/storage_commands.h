@@ -35,7 +35,9 @@ struct PruneFlags {
   std::vector<std::string> filters;
 };
 struct ContainerPruneCommand : PruneFlags {};
-struct ImagePruneCommand : PruneFlags {};
+struct ImagePruneCommand : PruneFlags {
+  bool cluster = false;
+};
 struct SystemPruneCommand : PruneFlags {
   bool volumes = false;
 };

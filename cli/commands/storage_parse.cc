@@ -72,6 +72,8 @@ void add_storage_commands(CLI::App& root, Invocation& invocation) {
       storage_group(root, "image"), invocation, "prune", "Remove unused images");
   add_prune_flags(images, *image_flags, "dangling, label, label!, until");
   images->add_flag("-a,--all", image_flags->all_images, kAllImages);
+  images->add_flag("--cluster", image_flags->cluster,
+                   "Prune on all nodes, and spare the images that services need");
 
   CLI::App& system = storage_group(root, "system");
   auto [prune, flags] = add_storage_leaf<SystemPruneCommand>(

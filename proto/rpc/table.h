@@ -147,6 +147,8 @@
   SHOAL_READ_RPC(X, agent, Flows, IgnoreProbes) \
   X(RunMigrationStep, "agent.Migration/RunMigrationStep", kWrite, agent, RunMigrationStepRequest, \
     agent, RunMigrationStepResponse) \
+  X(PruneNodeImages, "agent.Images/PruneNodeImages", kWrite, agent, PruneNodeImagesRequest, \
+    agent, PruneNodeImagesResponse) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
   SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \

@@ -7,6 +7,7 @@
 
 #include "proto/agent_exec.pb.h"
 #include "proto/agent_host.pb.h"
+#include "proto/agent_images.pb.h"
 #include "proto/agent_ingress.pb.h"
 #include "proto/agent_migration.pb.h"
 #include "proto/agent_paths.pb.h"
@@ -66,6 +67,7 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            agent::ListFlowsRequest::descriptor()->file(),
                            diagnose::GetFlowsRequest::descriptor()->file(),
                            agent::RunMigrationStepRequest::descriptor()->file(),
+                           agent::PruneNodeImagesRequest::descriptor()->file(),
                            agent::ListPathsRequest::descriptor()->file(),
                            agent::DescribeWorkloadRequest::descriptor()->file(),
                            agent::TracePublishedPortRequest::descriptor()->file()}) {

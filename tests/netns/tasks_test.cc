@@ -16,6 +16,7 @@
 #include "base/runtime/program.h"
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
+#include "worker/supply/image_supply.h"
 #include "worker/tasks/task_runner.h"
 
 extern char** environ;  // NOLINT: POSIX declares it nowhere
@@ -111,9 +112,11 @@ class TasksTest : public ::testing::Test {
                       "/etc/resolv.conf", SHOAL_LOG_PROGRAM},
         std::move(none));
     containers_->start();
+    supply_ = std::make_unique<ImageSupply>(containers_->images(),
+                                            SupplyPorts{.managers = [] { return ImageSources(); }});
     strand_.call([this] {
       runner_ = std::make_unique<TaskRunner>(
-          TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_),
+          TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_, *supply_),
           make_host_probes(containerd_->socket, {directory_}), catalogue_, strand_, clock_,
           [this](const auto& reports) { hear(reports); });
     });
@@ -212,6 +215,7 @@ class TasksTest : public ::testing::Test {
   SystemClock clock_;
   Catalogue catalogue_;
   std::unique_ptr<Containers> containers_;
+  std::unique_ptr<ImageSupply> supply_;
   std::unique_ptr<TaskRunner> runner_;
   std::mutex mutex_;  // guards tasks_
   std::condition_variable heard_;

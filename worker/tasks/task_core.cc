@@ -176,8 +176,8 @@ std::string TaskCore::await_image(const TaskId& id, const Held& held, Moment at)
     }
     start_fetch(held.image, fetch, at);
   }
-  return fetch.late ? "still pulling the image: the registry is slow or unreachable; to skip the "
-                      "pull, run `shoal load` on this node"
+  return fetch.late ? "still pulling the image: it is large, or the registry is slow or "
+                      "unreachable; to skip the pull, run `shoal load` on this node"
                     : "";
 }
 

@@ -2,6 +2,8 @@
 //
 // A pinned image is pulled by its digest, and only if it is missing. For an image that is not
 // pinned, the first task of each revision also asks the registry whether the tag was pushed again.
+// An image that cannot be pulled, or that is named by its ID, comes from a manager. A tag that came
+// from a manager is checked against the managers instead of the registry.
 //
 // Thread rule: the functions that read the catalogue run on its strand. The others block.
 #pragma once
@@ -14,9 +16,11 @@
 
 namespace shoal::worker {
 
+class ImageSupply;
+
 struct TaskImage {
   std::string reference;  // as image_of_task() returns it
-  bool refresh = false;   // the registry may have a newer image under this tag
+  bool refresh = false;   // this tag may stand for a newer image by now
   // The different credentials of the tasks that wait for the image.
   std::vector<manager::RegistryCredentials> logins;
 };
@@ -30,8 +34,8 @@ TaskImage image_to_fetch(const Catalogue& catalogue, const std::string& referenc
 TaskImage image_to_find(const Catalogue& catalogue, const TaskId& id, const std::string& reference);
 
 // Both return an empty string, as TaskCore::done() expects.
-Result<std::string> fetch_task_image(Images& images, const TaskImage& image);
-// Succeeds if fetch_task_image() would not have to ask a registry.
+Result<std::string> fetch_task_image(ImageSupply& supply, const TaskImage& image);
+// Succeeds if fetch_task_image() would not have to ask a registry or a manager.
 Result<std::string> find_task_image(Images& images, const TaskImage& image);
 
 }  // namespace shoal::worker

@@ -27,7 +27,8 @@ Result<std::string> make_container(Containers& containers, containers::Container
 
 class ContainerTaskRuntime final : public TaskRuntime {
  public:
-  explicit ContainerTaskRuntime(Containers& containers) : containers_(containers) {}
+  ContainerTaskRuntime(Containers& containers, ImageSupply& supply)
+      : containers_(containers), supply_(supply) {}
 
   size_t cpus() const override { return std::thread::hardware_concurrency(); }
   void follow(ContainerTable::Listener listener, Listed done) override {
@@ -35,7 +36,7 @@ class ContainerTaskRuntime final : public TaskRuntime {
   }
   void fetch(TaskImage image, Done done) override {
     run(std::move(done),
-        [image](Containers& all) { return fetch_task_image(all.images(), image); });
+        [image, &supply = supply_](Containers&) { return fetch_task_image(supply, image); });
   }
   void find(TaskImage image, Done done) override {
     run(std::move(done), [image](Containers& all) { return find_task_image(all.images(), image); });
@@ -88,12 +89,13 @@ class ContainerTaskRuntime final : public TaskRuntime {
   }
 
   Containers& containers_;
+  ImageSupply& supply_;
 };
 
 }  // namespace
 
-std::unique_ptr<TaskRuntime> make_task_runtime(Containers& containers) {
-  return std::make_unique<ContainerTaskRuntime>(containers);
+std::unique_ptr<TaskRuntime> make_task_runtime(Containers& containers, ImageSupply& supply) {
+  return std::make_unique<ContainerTaskRuntime>(containers, supply);
 }
 
 }  // namespace shoal::worker

@@ -45,7 +45,7 @@ class TaskRuntime {
   virtual void abandon(std::string id, bool keep_container, Done done) = 0;
 };
 
-// `containers` must outlive the result and the operations that it has started.
-std::unique_ptr<TaskRuntime> make_task_runtime(Containers& containers);
+// Both arguments must outlive the result and the operations that it has started.
+std::unique_ptr<TaskRuntime> make_task_runtime(Containers& containers, ImageSupply& supply);
 
 }  // namespace shoal::worker

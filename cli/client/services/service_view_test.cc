@@ -79,6 +79,16 @@ TEST(ServiceView, ReplicasAsDockerSaysThem) {
   EXPECT_EQ(at(service_row(job, false), "Mode"), "replicated job");
 }
 
+TEST(ServiceView, AnImageIdIsShownWithTheStacksNameForIt) {
+  control::ServiceState web = state(1, 1);
+  services::ServiceSpec& spec = *web.mutable_service()->mutable_spec();
+  spec.mutable_task()->set_image("sha256:0123456789ab" + std::string(52, 'c'));
+  EXPECT_EQ(at(service_row(web, false), "Image"), "0123456789ab");
+  EXPECT_EQ(at(service_row(web, true), "Image"), spec.task().image());
+  (*spec.mutable_labels())["com.docker.stack.image"] = "shop-web";
+  EXPECT_EQ(at(service_row(web, false), "Image"), "shop-web (0123456789ab)");
+}
+
 TEST(ServiceView, FormerTasksOfASlotComeAfterTheNewest) {
   control::ListedTask failed = task("a", 1, 704, kMinute);
   failed.mutable_task()->mutable_status()->set_message("exit code 1");

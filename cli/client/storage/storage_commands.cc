@@ -12,6 +12,7 @@
 #include "base/codec/unicode.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/registry_commands.h"
+#include "cli/client/storage/cluster_prune.h"
 #include "cli/client/storage/disk_usage.h"
 #include "proto/images.pb.h"
 
@@ -90,6 +91,15 @@ std::string push_step_line(const images::PushProgress& progress) {
   }
 }
 
+Filters image_prune_filters(Filters filters, bool all) {
+  if (all) {
+    resources::Filter& filter = *filters.Add();
+    filter.set_key("dangling");
+    filter.set_value("false");
+  }
+  return filters;
+}
+
 // Runs prunes, and appends what they removed to the output even if one of them then fails.
 class Pruner {
  public:
@@ -104,15 +114,10 @@ class Pruner {
 
   Status images(bool all) {
     resources::PruneRequest request = request_;
-    if (all) {
-      resources::Filter& filter = *request.add_filters();
-      filter.set_key("dangling");
-      filter.set_value("false");
-    }
+    *request.mutable_filters() = image_prune_filters(request_.filters(), all);
     std::string lines;
     Status status = client_.each(kPruneImages, request, kForEver, [&](const auto& removal) {
-      for (const std::string& name : removal.untagged()) lines += "untagged: " + name + "\n";
-      for (const std::string& id : removal.deleted()) lines += "deleted: " + id + "\n";
+      lines += removal_lines(removal);
       reclaimed_ += removal.bytes();
     });
     add_section("Images", lines);
@@ -244,8 +249,13 @@ class StorageExecutor {
         command.all_images || std::ranges::any_of(filters, [](const auto& each) {
           return each.key() == "dangling" && (each.value() == "false" || each.value() == "0");
         });
-    if (!prune_confirmed(command, "This will remove " + pruned_images_text(all) + ".")) {
+    const std::string where =
+        command.cluster ? " on every node, unless a service or its rollback needs them" : "";
+    if (!prune_confirmed(command, "This will remove " + pruned_images_text(all) + where + ".")) {
       return ok_status();
+    }
+    if (command.cluster) {
+      return prune_cluster_images(client_, image_prune_filters(filters, all), out_);
     }
     Pruner pruner(client_, filters, out_);
     return pruner.conclude(pruner.images(all));

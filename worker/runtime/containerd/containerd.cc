@@ -332,13 +332,13 @@ Status Containerd::write_blob(const Blob& blob, int file,
 }
 
 Status Containerd::write(const Blob& blob, const Source& source,
-                         const std::map<std::string, std::string>& labels,
-                         const std::string& lease) {
+                         const std::map<std::string, std::string>& labels, const std::string& lease,
+                         Duration time) {
   static std::atomic<uint64_t> number{0};
   // Two writers of one blob would wait for each other under one name.
   const std::string ref =
       "shoal-" + std::to_string(getpid()) + "-" + std::to_string(++number) + "-" + blob.digest;
-  Stream stream(*this, kWriteContent, lease);
+  Stream stream(*this, kWriteContent, lease, time);
   const auto failed = [&]() -> Status {
     const grpc::Status status = stream.finish();
     if (status.error_code() == grpc::StatusCode::ALREADY_EXISTS) return ok_status();

@@ -67,6 +67,11 @@ class Containerd {
                     const std::string& lease);
   Status write_blob(const Blob& blob, std::string_view content,
                     const std::map<std::string, std::string>& labels, const std::string& lease);
+  // Returns the next chunk of at most `size` bytes, and an empty string at the end.
+  using Source = std::function<Result<std::string>(size_t size)>;
+  Status write(const Blob& blob, const Source& source,
+               const std::map<std::string, std::string>& labels, const std::string& lease,
+               Duration time = kUnpackTime);
 
   // What this thread has waited for answers so far.
   static Duration waited();
@@ -74,16 +79,12 @@ class Containerd {
 
  private:
   struct Stream;
-  // Gives the next piece of at most `size` bytes; empty: the end.
-  using Source = std::function<Result<std::string>(size_t size)>;
 
   Status call(const char* method, const google::protobuf::MessageLite& request,
               google::protobuf::MessageLite& response, Duration time, const std::string& lease);
   Status each(const char* method, const google::protobuf::MessageLite& request,
               google::protobuf::MessageLite& response, Duration time,
               const std::function<void()>& take);
-  Status write(const Blob& blob, const Source& source,
-               const std::map<std::string, std::string>& labels, const std::string& lease);
   void prepare(grpc::ClientContext& context, Duration time, const std::string& lease) const;
   Error absent() const;
   Error error_of(const grpc::Status& status) const;

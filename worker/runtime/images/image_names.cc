@@ -38,6 +38,14 @@ std::vector<std::string> names_of_image(const ImageRecords& all, const std::stri
   return names;
 }
 
+// Returns how many records keep the image of `like` for at least as long as `like` would. A
+// received record does not count for a user's image, because it is removed automatically.
+ptrdiff_t count_keepers(const ImageRecords& all, const containerd::Image& like) {
+  return std::ranges::count_if(all, [&like](const containerd::Image& each) {
+    return record_id(each) == record_id(like) && (is_received(like) || !is_received(each));
+  });
+}
+
 // The registry that an image came from need not have it under the new name.
 containerd::Image renamed_record(containerd::Image record, const std::string& name) {
   record.set_name(name);
@@ -83,6 +91,10 @@ std::string record_digest_name(const containerd::Image& record) {
   if (!name->digest.empty()) return name->repository + "@" + name->digest;
   if (record_label(record, image_label::kOrigin).empty()) return "";
   return name->repository + "@" + record_digest(record);
+}
+
+bool is_received(const containerd::Image& record) {
+  return record.labels().contains(image_label::kReceived);
 }
 
 Result<containerd::Image> find_record(const ImageRecords& all, const std::string& reference) {
@@ -166,25 +178,28 @@ Status ImageNames::bind(const containerd::Image& record) {
 Status ImageNames::bind_locked(const containerd::Image& record, const ImageRecords& all) {
   const std::string id = record_id(record);
   if (is_dangling_name(record.name())) {
-    return names_of_image(all, id).empty() ? put(record) : ok_status();
+    return count_keepers(all, record) == 0 ? put(record) : ok_status();
   }
   if (const containerd::Image* const old = record_named(all, record.name())) {
+    if (is_received(record) && !is_received(*old)) return ok_status();
     const std::string old_id = record_id(*old);
-    if (!old_id.empty() && old_id != id && names_of_image(all, old_id).size() == 1) {
+    if (!old_id.empty() && old_id != id && count_keepers(all, *old) == 1) {
       SHOAL_TRY(put(record_to_keep(*old, all)));
     }
   }
   SHOAL_TRY(put(record));
-  if (record_named(all, dangling_name(id)) == nullptr) return ok_status();
+  const containerd::Image* const dangling = record_named(all, dangling_name(id));
+  if (dangling == nullptr || (is_received(record) && !is_received(*dangling))) return ok_status();
   return erase(dangling_name(id), false);
 }
 
 Result<std::string> ImageNames::tag(const std::string& reference, const std::string& name) {
   const std::lock_guard lock(mutex_);
   const ImageRecords all = SHOAL_TRY(list());
-  const containerd::Image source = SHOAL_TRY(find_record(all, reference));
+  containerd::Image source = SHOAL_TRY(find_record(all, reference));
+  source.mutable_labels()->erase(image_label::kReceived);
   const containerd::Image* const old = record_named(all, name);
-  if (old == nullptr || record_id(*old) != record_id(source)) {
+  if (old == nullptr || record_id(*old) != record_id(source) || is_received(*old)) {
     SHOAL_TRY(bind_locked(renamed_record(source, name), all));
   }
   return record_id(source);
@@ -197,6 +212,7 @@ Status ImageNames::note_push(const containerd::Image& record, const std::string&
   const containerd::Image* const current = record_named(all, record.name());
   if (current == nullptr || record_id(*current) != record_id(record)) return ok_status();
   containerd::Image pushed = *current;
+  pushed.mutable_labels()->erase(image_label::kReceived);
   (*pushed.mutable_labels())[image_label::kDigest] = digest;
   (*pushed.mutable_labels())[image_label::kOrigin] = origin;
   return put(pushed);
@@ -210,6 +226,11 @@ Result<ImageNames::Removed> ImageNames::remove(const ImageRemoval& request,
   const std::string id = record_id(matched);
   RemovalPlan plan =
       SHOAL_TRY(plan_removal(request, id, names_of_image(all, id), matched.name(), users));
+  if (plan.deletes_image && !request.force && request.pinned_by.contains(id)) {
+    return conflict("conflict: unable to delete " + request.reference +
+                    " (must be forced) - service " + request.pinned_by.at(id) +
+                    " or its rollback is pinned to this image, and nodes get it from the managers");
+  }
   if (plan.keep_dangling) {
     SHOAL_TRY(put(renamed_record(matched, dangling_name(id))));
     std::erase(plan.names, dangling_name(id));
@@ -220,6 +241,17 @@ Result<ImageNames::Removed> ImageNames::remove(const ImageRemoval& request,
     removed.records.push_back(*record_named(all, name));
   }
   return removed;
+}
+
+Result<bool> ImageNames::remove_received(const containerd::Image& record) {
+  const std::lock_guard lock(mutex_);
+  const ImageRecords all = SHOAL_TRY(list());
+  const containerd::Image* const current = record_named(all, record.name());
+  if (current == nullptr || !is_received(*current) || record_id(*current) != record_id(record)) {
+    return false;
+  }
+  SHOAL_TRY(erase(record.name(), false));
+  return true;
 }
 
 }  // namespace shoal::worker

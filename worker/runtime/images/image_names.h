@@ -28,6 +28,8 @@ std::string record_digest(const containerd::Image& record);
 std::string record_tag_name(const containerd::Image& record);
 // Returns the whole name REPOSITORY@DIGEST, or an empty string if no registry is known to have it.
 std::string record_digest_name(const containerd::Image& record);
+// Returns whether the record came from a manager. Every other record belongs to the host's users.
+bool is_received(const containerd::Image& record);
 
 // `reference` is a name, an ID or the start of an ID. A name with a digest matches any image of
 // that repository with that digest, whatever its tag. Fails with kNotFound in Docker's words.
@@ -52,6 +54,7 @@ class ImageNames {
   Result<ImageRecords> list() const;
   // Creates or replaces the record of that name. The caller holds the image's content by a lease.
   // A dangling name is not stored for an image that has another name.
+  // A received record never replaces one of a user, and is then dropped.
   Status bind(const containerd::Image& record);
   // Gives another whole name to the image that `reference` finds, and returns the image's ID.
   Result<std::string> tag(const std::string& reference, const std::string& name);
@@ -59,6 +62,8 @@ class ImageNames {
   Status note_push(const containerd::Image& record, const std::string& digest, const char* origin);
   // Also deletes all content that no other image and no container needs.
   Result<Removed> remove(const ImageRemoval& request, const std::vector<ImageUser>& users);
+  // Removes the record, and returns true, if it is still a received one of the same image.
+  Result<bool> remove_received(const containerd::Image& record);
 
  private:
   Status bind_locked(const containerd::Image& record, const ImageRecords& all);

@@ -1,6 +1,7 @@
 // Decides what a request to remove an image deletes. Pure.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,8 @@ struct ImageRemoval {
   // needs force even if the image has other names.
   bool docker_rules = false;
   bool only_untagged = false;  // An image that has a tag is a conflict.
+  // The names of services, by the image IDs that they are pinned to. Deleting one needs force.
+  std::map<std::string, std::string> pinned_by{};
 };
 
 struct RemovalPlan {

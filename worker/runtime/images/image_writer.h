@@ -31,6 +31,8 @@ inline constexpr char kPlatform[] = "shoal.platform";
 inline constexpr char kOrigin[] = "shoal.origin";
 inline constexpr char kFromRegistry[] = "registry";
 inline constexpr char kFromInsecureRegistry[] = "insecure-registry";
+// Only a record that came from a manager has this label. worker/supply defines its value.
+inline constexpr char kReceived[] = "shoal.received";
 }  // namespace image_label
 
 class ImageWriter {
@@ -55,6 +57,9 @@ class ImageWriter {
   Result<bool> hold_blob(const std::string& digest);
 
   Status store(const BlobFile& file);
+  Status store(const Blob& blob, const Containerd::Source& source, Duration time) {
+    return containerd_.write(blob, source, {}, lease_, time);
+  }
   // Stores what a container has changed in its image as an uncompressed layer.
   Result<Blob> store_changes(const std::vector<containerd::Mount>& rootfs);
   // Unpacks a stored layer on top of the snapshot `parent`, and returns its diff ID. Fails with

@@ -282,6 +282,7 @@ Result<Images::Found> Images::find(const std::string& reference) {
   Found out;
   out.image = image_of(found);
   out.snapshot = record_label(found, image_label::kSnapshot);
+  out.received = is_received(found);
   if (const std::string origin = record_label(found, image_label::kOrigin); !origin.empty()) {
     // If a digest matched a tagged image, pulling the tag again would replace what was asked for.
     const bool by_digest = reference.find('@') != std::string::npos;

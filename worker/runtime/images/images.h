@@ -39,6 +39,7 @@ class Images {
     std::shared_ptr<const ImageConfig> config;
     // Set if the image came from a registry. It has no credentials, which are never stored.
     std::optional<containers::PullImageRequest> pulled_by;
+    bool received = false;  // The image came from a manager.
   };
 
   // `work_dir` holds the files of images that are on their way in. `stop` ends all transfers.

@@ -1,0 +1,116 @@
+#include "node/images/supply_ports.h"
+
+#include <algorithm>
+#include <future>
+
+#include "manager/api/image_access.h"
+#include "manager/security/data_key.h"
+#include "node/context.h"
+#include "worker/runtime/containers.h"
+
+namespace shoal::node {
+namespace {
+
+// This leaves a worker that asks the time to try another manager.
+constexpr std::chrono::seconds kConfirmReplicaTimeout{3};
+
+// Call this on the strand.
+Result<const manager::Store*> replica_of(const Context& c) {
+  if (c.member.locked()) return manager::locked_error();
+  const manager::Store* const store = c.manager ? &c.manager->manager().store() : nullptr;
+  if (store != nullptr && store->cluster() != nullptr) return store;
+  return unavailable("this manager has not loaded the cluster state yet: try again");
+}
+
+Status confirm_replica(Context& c) {
+  const auto answer = std::make_shared<std::promise<Status>>();
+  std::future<Status> confirmed = answer->get_future();
+  c.strand.post([&c, answer] {
+    if (const auto store = replica_of(c); !store) return answer->set_value(store.error());
+    c.manager->manager().read([answer](const Status& status) { answer->set_value(status); });
+  });
+  if (confirmed.wait_for(kConfirmReplicaTimeout) == std::future_status::ready) {
+    return confirmed.get();
+  }
+  return unavailable("the managers have no quorum at the moment: try again");
+}
+
+// Reads the images of all services only when one of them has changed. The strand owns it.
+class NeededImagesCache {
+ public:
+  std::shared_ptr<const manager::NeededImages> of(const manager::Store& store) {
+    const std::vector<const manager::Service*> services = store.services();
+    uint64_t newest = 0;
+    for (const manager::Service* service : services) newest = std::max(newest, service->version);
+    const State state{store.cluster()->id, services.size(), newest};
+    if (std::exchange(state_, state) == state) return needed_;
+    manager::NeededImages needed;
+    for (const manager::Service* service : services) needed.add(*service);
+    return needed_ = std::make_shared<const manager::NeededImages>(std::move(needed));
+  }
+
+ private:
+  using State = std::tuple<ClusterId, size_t, uint64_t>;
+
+  std::optional<State> state_;
+  std::shared_ptr<const manager::NeededImages> needed_;
+};
+
+// Call this on the strand. The managers that are up come first, in random order to share the load.
+std::vector<worker::ManagerAddress> other_managers(Context& c) {
+  std::vector<worker::ManagerAddress> out;
+  if (!c.worker || !c.worker->worker().cluster()) return out;
+  const worker::ClusterInfo& cluster = *c.worker->worker().cluster();
+  for (const manager::Node& node : cluster.managers) {
+    if (node.id == cluster.node.id || !node.addresses.control) continue;
+    const bool down = node.status.state == manager::NodeState::kDown;
+    const size_t place = down ? out.size() : c.rng.next() % (out.size() + 1);
+    out.insert(out.begin() + static_cast<ptrdiff_t>(place),
+               {node.id.str(), node.description.hostname, *node.addresses.control});
+  }
+  // A worker may reach its manager only at the address with which it joined.
+  const std::optional<HostPort> session = c.worker->session().manager();
+  if (session && !c.manager &&
+      std::ranges::count(out, *session, &worker::ManagerAddress::address) == 0) {
+    out.insert(out.begin(), {session->str(), session->str(), *session});
+  }
+  return out;
+}
+
+}  // namespace
+
+worker::SupplyPorts make_supply_ports(Context& c) {
+  worker::SupplyPorts ports;
+  ports.role = [&c] {
+    return c.strand.call([&c] {
+      const bool is_manager = c.manager || c.member.locked();
+      return worker::SupplyPorts::Role{c.worker != nullptr, is_manager,
+                                       is_manager ? c.paths.state_dir : ""};
+    });
+  };
+  ports.managers = [&c] {
+    worker::ImageSources sources;
+    for (const auto& each : c.strand.call([&c] { return other_managers(c); })) {
+      sources.push_back(worker::connect_image_source(each, identity_files(c.paths.state_dir),
+                                                     c.containers->stop_token()));
+    }
+    return sources;
+  };
+  ports.needed = [&c, cache = std::make_shared<NeededImagesCache>()](
+                     bool confirmed) -> worker::SupplyPorts::Needed {
+    if (confirmed) SHOAL_TRY(confirm_replica(c));
+    return c.strand.call(
+        [&]() -> worker::SupplyPorts::Needed { return cache->of(*SHOAL_TRY(replica_of(c))); });
+  };
+  return ports;
+}
+
+worker::AdmitToImages make_image_admission(Context& c) {
+  return [&c](const manager::Caller& caller, const std::vector<std::string>& keys) {
+    return c.strand.call([&]() -> Status {
+      return manager::admit_to_images(*SHOAL_TRY(replica_of(c)), caller, keys);
+    });
+  };
+}
+
+}  // namespace shoal::node
