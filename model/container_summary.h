@@ -18,6 +18,7 @@ struct ContainerSummary {
   std::string log_driver;            // Empty unless it sends to a collector.
   bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
   std::string network_mode;          // "host" or "none"; empty: the task has networks.
+  // A device of the host counts as a writable bind mount in the next two members.
   bool has_bind_mounts = false;
   bool has_writable_mount = false;  // A tmpfs does not count, because no other task can share it.
   // Expands the templates in one of `local_volumes`. It may be null if no name has any.

@@ -129,6 +129,21 @@ TEST_F(ServiceRoutes, ASubpathOrAVolumePluginDoesNotReachAnOlderNode) {
   EXPECT_THAT(create_with("", "store"), HasSubstr("because node w runs an older shoald"));
 }
 
+TEST_F(ServiceRoutes, ASettingThatSwarmLacksDoesNotReachANodeThatWouldIgnoreIt) {
+  containers::ContainerSpec container;
+  container.set_pid_mode("host");
+  control::CreateServiceRequest request;
+  request.mutable_spec()->mutable_task()->set_container(container.SerializeAsString());
+  nodes_.Clear();
+  add_node("new", 1, manager::state_version());
+  add_node("of-0.2", 0, manager::kDockerApiVersion);
+  EXPECT_EQ(send(rpc::kCreateService, request), "");
+  add_node("of-0.1", 0, manager::kDockerApiVersion - 1);
+  EXPECT_THAT(send(rpc::kCreateService, request), HasSubstr("because node of-0.1 runs an older"));
+  add_node("of-0.3", 2, manager::kStableSlotsVersion);
+  EXPECT_THAT(update("web"), HasSubstr("PidMode in a service, because manager of-0.3 runs"));
+}
+
 TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
   EXPECT_EQ(create("web"), "");
   EXPECT_EQ(pin(), "one linux/amd64");

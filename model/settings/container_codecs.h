@@ -21,7 +21,8 @@ extern const Codec kLinks, kMacAddress, kExtraHosts;
 extern const Codec kMemorySwap, kPidsLimit, kUlimitList, kCapabilityList, kDeviceList;
 extern const Codec kSecurityOptions, kMaskedPathList, kReadonlyPathList;
 // task_codecs.cc
-extern const Codec kPrivileges, kHostLines, kStopGracePeriod;
+extern const Codec kPrivileges, kOtherSecurityOptions, kHostNamespace, kHostLines;
+extern const Codec kStopGracePeriod;
 // inert_codecs.cc: settings that have no effect in Shoal.
 extern const Codec kRecorded;  // A text. If the row has `choices`, others get its `refusal`.
 extern const Codec kRefused;   // Every value gets the row's `refusal`.

@@ -98,9 +98,25 @@ Value write_devices(const Writing& writing) {
   return out;
 }
 
+const std::string& path_in_container(const containers::Device& device) {
+  return device.container_path().empty() ? device.host_path() : device.container_path();
+}
+
+// In an update, a device replaces the one that has its path.
 Status add_device(const FlagValue& value) {
   containers::Device device = SHOAL_TRY(parse_device(value.text));
-  *spec_of(value.message).add_devices() = std::move(device);
+  auto& devices = *spec_of(value.message).mutable_devices();
+  const auto same = std::ranges::find(devices, device.container_path(), path_in_container);
+  const bool replaces = same != devices.end() && value.all.scope == FlagScope::kServiceUpdate;
+  (replaces ? *same : *devices.Add()) = std::move(device);
+  return ok_status();
+}
+
+Status remove_device(const FlagValue& value) {
+  const containers::Device named = SHOAL_TRY(parse_device(value.text));
+  erase_where(*spec_of(value.message).mutable_devices(), [&](const containers::Device& device) {
+    return path_in_container(device) == named.container_path() || device.host_path() == value.text;
+  });
   return ok_status();
 }
 
@@ -135,7 +151,8 @@ constexpr Codec kPidsLimit{read_pids_limit, write_plain, FlagKind::kInteger, set
 constexpr Codec kUlimitList{read_ulimits, write_ulimits, FlagKind::kList, add_ulimit,
                             remove_ulimit};
 constexpr Codec kCapabilityList{read_plain, write_plain, FlagKind::kList, move_capability};
-constexpr Codec kDeviceList{read_devices, write_devices, FlagKind::kList, add_device};
+constexpr Codec kDeviceList{read_devices, write_devices, FlagKind::kList, add_device,
+                            remove_device};
 constexpr Codec kSecurityOptions{read_plain, write_plain, FlagKind::kList, add_security_flag};
 constexpr Codec kMaskedPathList{read_plain, write_masked_paths};
 constexpr Codec kReadonlyPathList{read_plain, write_readonly_paths};

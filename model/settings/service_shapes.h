@@ -65,6 +65,11 @@ inline constexpr Shape kUlimit[] = {
     {"Name", kString, kKeep}, {"Hard", kInt, kKeep}, {"Soft", kInt, kKeep}};
 inline constexpr Shape kUlimits{.type = kObjects, .members = kUlimit, .unordered = true};
 
+inline constexpr Shape kDevice[] = {
+    {"PathOnHost", kString, kKeep}, {"PathInContainer", kString, kKeep},
+    {"CgroupPermissions", kString, kKeep}};
+inline constexpr Shape kDevices{.type = kObjects, .members = kDevice, .unordered = true};
+
 inline constexpr Shape kNamedResource[] = {{"Kind"}, {"Value"}};
 inline constexpr Shape kDiscreteResource[] = {{"Kind"}, {"Value", kInt}};
 inline constexpr Shape kGenericResource[] = {

@@ -71,7 +71,8 @@ void Table::write(Form form, const Message& message, Value& document) const {
   for (const Setting& row : rows_) {
     if (row.path(form).empty() || row.codec->write == nullptr) continue;
     Value value = row.codec->write({row, field_of(row), form, message});
-    const IfZero rule = form == Form::kService ? IfZero::kKeep : row.if_zero;
+    const IfZero in_service = row.extension ? IfZero::kOmit : IfZero::kKeep;
+    const IfZero rule = form == Form::kService ? in_service : row.if_zero;
     if (rule == IfZero::kOmitNull && value.is_null()) continue;
     if (rule == IfZero::kOmit && is_zero(value)) continue;
     if (rule == IfZero::kNull && is_zero(value)) value = Value();

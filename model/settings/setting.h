@@ -105,6 +105,8 @@ struct Setting {
   Status (*check)(const Message&) = nullptr;
   const Shape* shape = nullptr;  // It applies to `service_json` only.
   bool create_only = false;      // `service update` lacks the flag.
+  // Swarm lacks `service_json`, so Docker's clients drop it. An update that omits it keeps it.
+  bool extension = false;
 
   // These return an empty string if the document or the command lacks the setting.
   std::string_view path(Form form) const;

@@ -27,7 +27,8 @@ constexpr std::pair<std::string_view, std::string_view> kMemberOrder[] = {
     {"ContainerSpec",
      "Image Labels Command Args Hostname Env Dir User Groups Privileges Init StopSignal TTY "
      "OpenStdin ReadOnly Mounts StopGracePeriod Healthcheck Hosts DNSConfig Secrets Configs "
-     "Isolation Sysctls CapabilityAdd CapabilityDrop Ulimits OomScoreAdj"},
+     "Isolation Sysctls CapabilityAdd CapabilityDrop Ulimits OomScoreAdj Devices Privileged "
+     "ShmSize SecurityOpt PidMode IpcMode"},
     {"Healthcheck", "Test Interval Timeout StartPeriod StartInterval Retries"},
     {"Resources", "Limits Reservations"},
     {"Limits", "NanoCPUs MemoryBytes Pids"}};

@@ -200,6 +200,10 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
     if (mount.type() == "bind") out.has_bind_mounts = true;
     if (mount.type() != "tmpfs" && !mount.read_only()) out.has_writable_mount = true;
   }
+  if (spec.privileged() || !spec.devices().empty()) {
+    out.has_bind_mounts = true;
+    out.has_writable_mount = true;
+  }
   out.expand_volume = expand_volume;
   return out;
 }

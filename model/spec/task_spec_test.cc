@@ -110,6 +110,13 @@ TEST(TaskSpec, OnlyNamedVolumesOnTheNodeAreLocal) {
               testing::ElementsAre("data-{{.Task.Slot}}", "disk"));
 }
 
+TEST(TaskSpec, ADeviceCountsAsAWritableMount) {
+  EXPECT_FALSE(summarize_container(service_with("pid_mode: 'host'").task).has_writable_mount);
+  for (const char* text : {"devices { host_path: '/dev/sdb' }", "privileged: true"}) {
+    EXPECT_TRUE(summarize_container(service_with(text).task).has_writable_mount) << text;
+  }
+}
+
 TEST(TaskSpec, InvalidTemplatesAreRefused) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"{{.Task.Slit}}", "ID, Name, Slot"},

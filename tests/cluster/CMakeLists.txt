@@ -36,12 +36,12 @@ set(suites control_socket demotion dns_upstreams
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
     limits standard_streams stalls
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates
+    host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates deploy
     bugreport diagnosis doctor doctor_host flows metrics paths trace ui unhealthy why
     cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
-    volume_plugins file_updates task_features log_drivers labels beside_swarm migration_limits
+    volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
     evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
-    sites docker_agents maintenance node_removal partition rounds gossip quickstart)
+    image_supply sites docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
@@ -140,7 +140,8 @@ foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
 endforeach()
 shoal_cluster_suite(clients ansible)
 # Each pair is a suite and the script that provides its programs.
-foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo)
+foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo
+    deploy_guide:with-new-clients)
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)
   add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}
@@ -148,6 +149,7 @@ foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_
   set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+set_tests_properties(clients_deploy_guide PROPERTIES TIMEOUT 1800)
 shoal_cluster_suite(clients name_files_differential)
 add_test(NAME clients_differential
   COMMAND ${Python3_EXECUTABLE} -B ${file_of_docker_differential} -v)

@@ -32,6 +32,7 @@ std::optional<ServiceSample> plain_sample(const Setting& row) {
       {&kInit, {"true", "true"}},
       {&kText, {"text", R"("text")"}},
       {&kWord, {"word", R"("word")"}},
+      {&kHostNamespace, {"host", R"("host")"}},
       {&kInteger, {"-7", "-7"}},
       {&kCount, {"7", "7"}},
       {&kParallelism, {"7", "7"}},
@@ -101,6 +102,10 @@ const std::map<std::string, ServiceSample>& structured_samples() {
       {"Privileges",
        {"", R"({"CredentialSpec":null,"SELinuxContext":null,"NoNewPrivileges":true})",
         R"({"NoNewPrivileges":true})"}},
+      {"--security-opt", {"apparmor=web", R"(["apparmor=web"])"}},
+      {"--device",
+       {"/dev/zero:/dev/nil:r",
+        R"([{"PathOnHost":"/dev/zero","PathInContainer":"/dev/nil","CgroupPermissions":"r"}])"}},
       {"--health-cmd", {"true", R"(["CMD-SHELL","true"])"}},
       {"--no-healthcheck", {"true", R"(["NONE"])", "", container + "Healthcheck.Test"}}};
   return samples;

@@ -5,6 +5,7 @@
 #include "api/docker/services/spec_merge.h"
 #include "api/view/spec_form.h"
 #include "base/types/error_reason.h"
+#include "model/settings/extensions.h"
 #include "model/settings/invalid_log_settings.h"
 #include "model/settings/spec_schema.h"
 
@@ -24,12 +25,17 @@ struct SentSpec {
   std::vector<std::string> warnings;
 };
 
-Result<SentSpec> read_sent_spec(Exchange& exchange) {
+// `stored` is null for a new service.
+Result<SentSpec> read_sent_spec(Exchange& exchange, const services::ServiceSpec* stored) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
   settings::NormalizedSpec normalized = settings::normalize_spec(body.value());
   if (!normalized.mistake.empty()) return invalid_argument(normalized.mistake);
   SentSpec out;
   out.json = std::move(normalized.spec);
+  if (stored != nullptr) {
+    settings::keep_omitted_extensions(body, exchange.api_version(), cli::restore_spec(*stored),
+                                      out.json);
+  }
   NetworkDirectory networks(exchange);
   SHOAL_TRY(networks.resolve_targets(member_of(&out.json, "Networks")));
   SHOAL_TRY(networks.resolve_targets(member_of(member_of(&out.json, "TaskTemplate"), "Networks")));
@@ -116,7 +122,7 @@ Status check_identity(const services::ServiceSpec& stored, const services::Servi
 Status create_service(Exchange& exchange) {
   // Otherwise a node that is not a manager would report the networks as missing.
   SHOAL_TRY(require_manager(exchange));
-  SentSpec sent = SHOAL_TRY(read_sent_spec(exchange));
+  SentSpec sent = SHOAL_TRY(read_sent_spec(exchange, nullptr));
   settings::ignore_invalid_log_settings(sent.translated.container, sent.warnings);
   control::CreateServiceRequest request;
   *request.mutable_spec() = spec_to_create(std::move(sent.translated));
@@ -146,7 +152,7 @@ Status update_service(Exchange& exchange) {
   request.set_run_job_again(true);
   SentSpec sent;
   if (!request.rollback()) {
-    sent = SHOAL_TRY(read_sent_spec(exchange));
+    sent = SHOAL_TRY(read_sent_spec(exchange, &stored.spec()));
     if (sent.translated.spec.name().empty()) {
       sent.translated.spec.set_name(stored.spec().name());
       put_member(&sent.json, "Name", stored.spec().name());

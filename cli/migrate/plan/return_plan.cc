@@ -7,6 +7,7 @@
 #include "cli/migrate/plan/placement.h"
 #include "cli/migrate/plan/review.h"
 #include "cli/migrate/plan/safeguards.h"
+#include "model/settings/extensions.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -30,6 +31,13 @@ void follow_data(const Service* own, const Situation& situation, Service& servic
     }
   }
   service.nodes = starting_nodes(service, situation, placed == 0 ? replicas : placed);
+}
+
+void note_lost_extensions(const Service& own, Remarks& remarks) {
+  const std::vector<std::string> names = settings::extensions_in(own.spec);
+  if (names.empty()) return;
+  remarks.differences.push_back(own.name + " starts in Swarm without these settings, which only " +
+                                "Shoal has: " + listed(names) + ".");
 }
 
 // A bind has data only where the service has run, whereas any node may have its volumes.
@@ -173,6 +181,7 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
     }
     Service& returning = plan.to_start.emplace_back(*service);
     returning.phase = Phase::kReturning;
+    if (own != nullptr) note_lost_extensions(*own, plan.remarks);
     follow_data(own, situation, returning, plan.remarks);
     review_ports(returning, situation.swarm, "Swarm", plan.remarks);
     check_nodes(situation, returning, plan.remarks);

@@ -196,6 +196,15 @@ TEST_F(MigrationReview, AServiceNeedsItsNodesAndPorts) {
   EXPECT_THAT(verdict("web"), has_result("cannot move", "h3, which has not joined"));
 }
 
+TEST_F(MigrationReview, ARollbackNamesTheSettingsThatSwarmLacks) {
+  Value document = service_document("web", "", {});
+  add_stopped_service(document, "1", Phase::kMoved);
+  put(document, "Spec.TaskTemplate.ContainerSpec.Privileged", true);
+  shoal_->services.push_back(read_service(document, {task_on(id_of("n1"), 1)}).value());
+  EXPECT_EQ(listed(plan_return(situation_, scope(), scope().services).remarks.differences),
+            "web starts in Swarm without these settings, which only Shoal has: Privileged.");
+}
+
 TEST_F(MigrationReview, ARollbackFollowsTheDataToWhereTheTaskLastRan) {
   const Value document = service_document("db", "", {{kMountsPath, volume_mount("data")}});
   add_stopped_service(document, "1", Phase::kMoved);
