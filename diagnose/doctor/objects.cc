@@ -54,14 +54,14 @@ ObjectCheck check_subnets(api::Caller& caller, bool manager) {
 
 }  // namespace
 
-std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager) {
+std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager, ServiceListing& listing) {
   if (!manager) return {check_subnets(caller, false)};
   auto pending_services = caller.start(rpc::kListServices, {}, kReadTimeout);
   auto pending_tasks = caller.start(rpc::kListTasks, {}, kReadTimeout);
   const WallTime now{unix_microseconds() * 1000};
   std::vector<ObjectCheck> checks{check_subnets(caller, true)};
-  const auto services = pending_services.get();
-  const auto tasks = pending_tasks.get();
+  auto services = pending_services.get();
+  auto tasks = pending_tasks.get();
   if (!services || !tasks) {
     checks.push_back({"tasks", (services ? tasks.error() : services.error()).message, true});
     return checks;
@@ -72,7 +72,19 @@ std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager) {
                     counted(static_cast<uint64_t>(services->services_size()), "service") + ", " +
                         counted(running, "task") + " running",
                     false, judge_services(*services, *tasks, now)});
+  listing = {std::move(*services), std::move(*tasks)};
   return checks;
+}
+
+void check_task_images(const ServiceListing& listing, Examination& all) {
+  std::vector<NodeImages> nodes;
+  for (size_t i = 0; i < all.hosts.size(); ++i) {
+    const std::optional<agent::CheckHostResponse>& host = all.hosts[i];
+    const common::NodeDescription& node = all.survey.nodes[i].stored.description();
+    if (host) nodes.push_back({node.os() + "/" + node.architecture(), host->task_images()});
+  }
+  const auto tasks = std::ranges::find(all.objects, "tasks", &ObjectCheck::name);
+  if (tasks != all.objects.end()) append(tasks->findings, judge_images(listing, nodes));
 }
 
 }  // namespace shoal::diagnose::doctor

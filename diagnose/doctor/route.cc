@@ -195,8 +195,9 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
   Prober prober(caller, survey);
   find_answering_nodes(prober, all);
 
+  ServiceListing listing;
   auto objects = std::async([&]() -> std::vector<ObjectCheck> {
-    if (!all.raft || list) return check_objects(caller, list.ok());
+    if (!all.raft || list) return check_objects(caller, list.ok(), listing);
     return {{"subnets", "the leader does not answer", true},
             {"tasks", "the leader does not answer", true}};
   });
@@ -229,6 +230,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
   }
   all.paths = paths.get();
   all.objects = objects.get();
+  check_task_images(listing, all);
   if (caller.stopping().stop_requested()) return api::stopping_error();
 
   for (size_t i = 0; i < survey.nodes.size(); ++i) {
@@ -253,7 +255,8 @@ Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest&
     return examine_cluster(caller, status, own_request);
   }
   auto pending = caller.start(rpc::kCheckHost, own_request, kNodeCheckTimeout);
-  const std::vector<ObjectCheck> objects = check_objects(caller, false);
+  ServiceListing unused;
+  const std::vector<ObjectCheck> objects = check_objects(caller, false, unused);
   const agent::CheckHostResponse host = SHOAL_TRY(pending.get());
   diagnose::RunDoctorResponse response = judge_single_host(host, objects);
   response.set_hostname(host.hostname());

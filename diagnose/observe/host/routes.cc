@@ -11,6 +11,7 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/host/name_check.h"
+#include "diagnose/observe/host/task_images.h"
 #include "diagnose/observe/live_swarm.h"
 #include "model/security/x509.h"
 #include "proto/agent_host.pb.h"
@@ -171,6 +172,10 @@ class Examination {
       if (runtime.get().version.empty()) return Outcome{"not listed"};
       return check_containers(view_.host, node_);
     });
+    task_images_ = concurrently([this, runtime] {
+      const bool has_any = snapshot_.has_tasks && !runtime.get().version.empty();
+      return has_any ? list_task_images(node_) : std::vector<agent::TaskImage>();
+    });
     start("firewall", [this, numeric] { return check_firewall(view_, numeric); });
     start("forwarding", [this] { return check_forwarding(view_, node_.settings.ip_forward); });
     start("routes", [this] { return check_routes(view_); });
@@ -219,6 +224,9 @@ class Examination {
     std::stable_sort(out.mutable_findings()->pointer_begin(), out.mutable_findings()->pointer_end(),
                      [](const auto* a, const auto* b) { return a->severity() < b->severity(); });
     add_facts(out);
+    if (task_images_.wait_until(started_ + kAnswerTime) != std::future_status::timeout) {
+      for (agent::TaskImage& image : task_images_.get()) *out.add_task_images() = std::move(image);
+    }
     out.set_received_unix_us(microseconds_of(received));
     out.set_answered_unix_us(microseconds_of(node_.clock.wall()));
     return out;
@@ -305,6 +313,7 @@ class Examination {
   const NodeView& view_;
   const Moment started_ = std::chrono::steady_clock::now();
   const bool synchronized_ = is_clock_synchronized();
+  std::future<std::vector<agent::TaskImage>> task_images_;
   std::vector<Check> checks_;  // last, because the checks use the other members
 };
 

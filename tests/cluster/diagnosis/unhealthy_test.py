@@ -66,6 +66,30 @@ class Unhealthy(ContainerdTest):
         self.lab.on("h2", "rm", "-rf", f"{STATE}/filler")
         wait_until(lambda: not self.status_message(), "the warning clears")
 
+    def test_one_tag_with_two_images_and_its_remedy(self):
+        def release(host, number):
+            self.lab.shoal(host, "import", "-c", f"ENV RELEASE={number}",
+                           self.files / "busybox.tar", "app")
+
+        def releases():
+            listed = {host: self.lab.shoal(host, "ps", "-q", "-f", "name=split").stdout.split()
+                      for host in self.hosts}
+            return [self.lab.shoal(host, "exec", each, "sh", "-c", "echo $RELEASE").stdout.strip()
+                    for host in self.hosts for each in listed[host]]
+
+        release("h1", 2)
+        release("h2", 1)
+        self.lab.shoal("h1", "service", "create", "--quiet", "--name", "split", "--mode", "global",
+                       "--no-resolve-image", "--stop-grace-period", "0s", "--update-monitor", "0s",
+                       "app", "sleep", "3600")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "split")
+        self.assertEqual(releases(), ["2", "1"])
+        finding = self.expect(split="task-images-differ")["split"]
+        self.assertEqual(finding["Nodes"], ["h1", "h2"])
+        self.lab.on("h1", "sh", "-c", re.findall("`(.*?)`", finding["Remedy"])[-1])
+        wait_until(lambda: releases() == ["2", "2"], "both tasks run the manager's image")
+        self.expect()
+
     def test_a_full_disk_is_a_warning_and_keeps_new_tasks_away(self):
         self.create("old", "--constraint node.hostname==h2", "sleep", "3600")
         wait_until(lambda: self.tasks("old", "Running") == ["h2"], "a task runs on h2")
