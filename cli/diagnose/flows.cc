@@ -109,7 +109,12 @@ Status run_diagnosis(Client& client, const Output& output, const FlowsCommand& c
     std::cerr << "Recording began " +
                      escape_line(to_rfc3339(flow_wall_time(response.since())).substr(0, 19)) +
                      "Z. These labels allow only the connections that were opened since.\n";
-    out += suggestions_yaml(response);
+    const std::string yaml = suggestions_yaml(response);
+    if (command.name.empty() && yaml.find("\n---\n") != std::string::npos) {
+      std::cerr << "The output has several documents. To get a file that you can deploy, run "
+                   "`shoal flows STACK --suggest`.\n";
+    }
+    out += yaml;
   }
   return ok_status();
 }

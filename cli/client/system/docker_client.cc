@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/runtime/spawn.h"
+#include "cli/client/system/stack_files.h"
 
 namespace shoal::cli {
 namespace {
@@ -32,7 +33,7 @@ bool has_compose_plugin() {
 
 }  // namespace
 
-Error run_docker_client(const DockerCommand& command, const std::string& socket) {
+Status direct_docker_client(const std::string& socket) {
   std::error_code error;
   const std::filesystem::path path = std::filesystem::absolute(socket, error);
   if (error) return invalid_argument("invalid socket path: " + error.message());
@@ -44,10 +45,18 @@ Error run_docker_client(const DockerCommand& command, const std::string& socket)
   }
   // The daemon builds without BuildKit. A user who has chosen a builder of buildx keeps it.
   if (getenv("BUILDX_BUILDER") == nullptr) setenv("DOCKER_BUILDKIT", "0", 0);
+  return ok_status();
+}
+
+Error run_docker_client(const DockerCommand& command, const std::string& socket) {
+  SHOAL_TRY(direct_docker_client(socket));
   const bool compose = command.name == "compose";
   std::vector<std::string> words = {"docker", command.name};
   if (compose && !has_compose_plugin()) words = {"docker-compose"};
   words.insert(words.end(), command.arguments.begin(), command.arguments.end());
+  if (command.name == "stack") {
+    if (const Status matched = match_suggestion_versions(words); !matched) return matched.error();
+  }
   // The client keeps the descriptors from the user's shell, which `-f <(command)` needs.
   execvp(words[0].c_str(), argv_of(words).data());
   if (errno != ENOENT) {

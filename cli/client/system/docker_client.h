@@ -3,10 +3,13 @@
 
 #include <string>
 
-#include "base/types/error.h"
+#include "base/types/result.h"
 #include "cli/commands/docker_parse.h"
 
 namespace shoal::cli {
+
+// Sets this process's environment such that Docker's clients use the daemon that has `socket`.
+Status direct_docker_client(const std::string& socket);
 
 // Replaces this process with the client, so it returns only if that fails. `socket` is the path of
 // the control socket.

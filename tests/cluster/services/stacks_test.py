@@ -55,6 +55,32 @@ class Excerpt(GuideTest):
                               REMOVE])
 
 
+class SuggestedPolicy(DockerTest):
+    def shell(self, script):
+        return self.lab.on("h1", "bash", "-ec", f"export PATH={DOCKER.parent}:$PATH "
+                           f"DOCKER_CONFIG={self.files}; cd {self.files}; {script}").stdout
+
+    def test_it_deploys_with_a_file_of_any_version(self):
+        deploy = "shoal stack deploy --resolve-image never"
+        files = {"version: '3.8'": "-c stack.yml -c policy.yml",
+                 "version: '3.9'": "-c - -c policy.yml <stack.yml",
+                 "version: '3'": "-c stack.yml -c <(cat policy.yml)"}
+        if NEW_CLIENTS:  # Debian 12's client needs a version.
+            files[""] = "-c stack.yml,policy.yml"
+        self.addCleanup(self.docker, "stack", "rm", "shop")
+        for version, flags in files.items():
+            with self.subTest(version):
+                (self.files / "stack.yml").write_text(
+                    version + "\nservices: {db: {image: busybox, command: sleep 600, "
+                    "stop_grace_period: 0s, deploy: {labels: [shoal.policy=audit]}}}\n")
+                self.shell(f"{deploy} -c stack.yml shop")
+                wait_until(lambda: "shoal.allow.in" in self.shell(
+                    "shoal flows shop --suggest | tee policy.yml"), "a suggestion")
+                self.shell(f"{deploy} {flags} shop")
+                labels = self.api("GET", "/services/shop_db")["Spec"]["Labels"]
+                self.assertEqual(labels["shoal.policy"], "enforce")
+
+
 @slow
 class WholePage(GuideTest):
     def test_every_section(self):
