@@ -4,6 +4,7 @@
 #include "base/crypto/crypto.h"
 #include "manager/api/cluster_api.h"
 #include "manager/control/files.h"
+#include "manager/store/file_versions.h"
 #include "model/settings/service_labels.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
@@ -108,8 +109,16 @@ Status ClusterApi::answer_file_read(const ClusterCall& call) {
   }
   const auto& asked = request_of<shoal::control::InspectFileRequest>(call);
   const FileKind kind = SHOAL_TRY(wire::from_wire(asked.kind()));
-  *response_of<shoal::control::InspectFileResponse>(call).mutable_file() =
+  auto& response = response_of<shoal::control::InspectFileResponse>(call);
+  *response.mutable_file() =
       wire::to_wire(SHOAL_TRY(control::inspect_file(store, kind, asked.file())));
+  if (asked.compare_with().empty()) return ok_status();
+  const TaskFile* const stored = SHOAL_TRY(store.find_file(kind, asked.file()));
+  response.set_same_data(
+      crypto::constant_time_equal(as_bytes(asked.compare_with()), as_bytes(stored->data)));
+  for (const Service* service : users_of_other_data(store, *stored)) {
+    response.add_outdated_services(service->spec.name);
+  }
   return ok_status();
 }
 

@@ -232,7 +232,13 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
   const Store& store = replica_.store();
   if (call.method == ClusterMethod::kListServices) {
     auto& response = response_of<shoal::control::ListServicesResponse>(call);
-    response.set_details(request_of<shoal::control::ListServicesRequest>(call).details());
+    const auto& asked = request_of<shoal::control::ListServicesRequest>(call);
+    response.set_details(asked.details());
+    const auto& volumes = asked.locate_volumes();
+    for (const auto& [name, node] :
+         control::locate_volumes(store, {volumes.begin(), volumes.end()})) {
+      (*response.mutable_volume_nodes())[name] = node.str();
+    }
     for (const auto& view : control::list_services(store, response.details())) {
       shoal::control::ServiceState& state = *response.add_services();
       state = to_wire(view);

@@ -90,6 +90,25 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
   return out;
 }
 
+std::map<std::string, NodeId> locate_volumes(const Store& store,
+                                             const std::set<std::string>& volumes) {
+  std::map<std::string, NodeId> nodes;
+  if (volumes.empty()) return nodes;
+  std::map<std::string, WallTime> latest;
+  for (const auto& [key, record] : store.slot_records()) {
+    for (const RecordedHome& home : record.homes) {
+      for (const auto& [in_spec, name] : home.volumes) {
+        if (home.released || !volumes.contains(name)) continue;
+        const auto [known, first] = latest.try_emplace(name, home.since);
+        if (!first && home.since <= known->second) continue;
+        known->second = home.since;
+        nodes.insert_or_assign(name, home.node);
+      }
+    }
+  }
+  return nodes;
+}
+
 RecordSlots forget_volumes(const Store& store, const NodeId& node,
                            const std::set<std::string>& removed) {
   std::vector<SlotRecord> changed;

@@ -20,6 +20,10 @@ Status declare_data_nodes(const Store& store, const SummarizeContainer& summariz
 std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,
                                                   const SummarizeContainer& summarize);
 
+// Returns the node on which a slot last used each of these volumes. Released homes do not count.
+std::map<std::string, NodeId> locate_volumes(const Store& store,
+                                             const std::set<std::string>& volumes);
+
 // Returns the records that change because the node has removed these volumes, as many as one
 // command can carry. A home ends with its last volume.
 RecordSlots forget_volumes(const Store& store, const NodeId& node,

@@ -100,6 +100,17 @@ TEST_F(SlotRecordsTest, OtherSlotsReturnIfTheyCanAndWarnOtherwise) {
   EXPECT_FALSE(needed_on("h3"));
 }
 
+TEST_F(SlotRecordsTest, AVolumeIsLocatedAtItsNewestHomeAfterItsServiceWasRemoved) {
+  const auto located = [this] { return control::locate_volumes(store_, {"data", "other"}); };
+  start(false);
+  remove();
+  EXPECT_THAT(located(), ElementsAre(testing::Pair("data", id_of<NodeId>("h3"))));
+  drain("h3");
+  deploy();
+  EXPECT_THAT(located(), ElementsAre(testing::Pair("data", current().task.node_id)));
+  EXPECT_NE(current().node, "h3");
+}
+
 TEST_F(SlotRecordsTest, ARemovedNodeIsAwaitedUntilItIsReleased) {
   start(true);
   apply(RemoveNode{id_of<NodeId>("h3"), true});
