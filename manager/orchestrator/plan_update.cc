@@ -7,6 +7,7 @@
 
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/restart_policy.h"
+#include "model/container/project.h"
 
 namespace shoal::manager {
 namespace {
@@ -60,9 +61,17 @@ std::optional<NextStart> next_in_update(const Service& service, const Slot& slot
   return ended_in_update(service, *slot.last) ? next_start(service, slot, now) : NextStart();
 }
 
+// Swarm counts every early exit as a failure. In a Compose project, a service may do its work once.
+bool has_succeeded(const Service& service, const Task& task) {
+  return task.status.state == TaskState::kComplete &&
+         service.spec.task.restart.condition != RestartCondition::kAny &&
+         service.spec.labels.contains(kComposeProjectLabel);
+}
+
 const Task* first_failure(const Service& service, const Slot& slot) {
   const auto found = std::ranges::find_if(slot.over, [&](const Task* task) {
-    return is_of_update(service, *task) && ended_early(*task, config_of(service));
+    return is_of_update(service, *task) && ended_early(*task, config_of(service)) &&
+           !has_succeeded(service, *task);
   });
   return found == slot.over.end() ? nullptr : *found;
 }

@@ -90,6 +90,27 @@ TEST_F(PlanUpdateTest, APauseAndARollbackNameTheFailedTask) {
             "rollback paused due to failure or early termination of task " + failed.str());
 }
 
+TEST_F(PlanUpdateTest, AnEarlyExitWithZeroIsASuccessOnlyInAComposeProject) {
+  web_.replicas = 1;
+  web_.task.restart.condition = RestartCondition::kOnFailure;
+  start();
+  for (const UpdateState expected : {UpdateState::kPaused, UpdateState::kCompleted}) {
+    release();
+    pass(30);
+    release();
+    pass(3);
+    const Task& task = *tasks().back();
+    ASSERT_EQ(task.status.state, TaskState::kRunning);
+    TaskStatus exited = task.status;
+    exited.state = TaskState::kComplete;
+    exited.at = now_;
+    apply(ReportTasks{task.node_id, {{task.id, exited}}});
+    pass(2);
+    EXPECT_EQ(status().state, expected);
+    web_.labels["com.docker.compose.project"] = "shop";
+  }
+}
+
 TEST_F(PlanUpdateTest, AChangeOfPlacementKeepsTheTasksThatQualify) {
   web_.replicas = 3;
   start();
