@@ -28,6 +28,7 @@
 #include "cli/client/system/docker_client.h"
 #include "cli/client/system/system_commands.h"
 #include "cli/client/terminal/columns.h"
+#include "cli/deploy/command.h"
 #include "cli/diagnose/commands.h"
 #include "cli/migrate/command.h"
 #include "cli/render/render.h"
@@ -398,6 +399,7 @@ class Executor {
         [this](const auto& one) { return run_diagnosis(client_, output_, one, out_, code_); },
         command);
   }
+  Status operator()(const DeployCommand& command) { return deploy::execute(client_, command); }
   Status operator()(const MigrateCommand& command) {
     return migrate::execute_migration(client_, output_, command, out_, code_);
   }

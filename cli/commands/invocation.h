@@ -12,6 +12,7 @@
 #include "cli/commands/ca_commands.h"
 #include "cli/commands/container_commands.h"
 #include "cli/commands/container_control_commands.h"
+#include "cli/commands/deploy_parse.h"
 #include "cli/commands/diagnose_commands.h"
 #include "cli/commands/docker_parse.h"
 #include "cli/commands/endpoint_kinds.h"
@@ -171,16 +172,15 @@ struct EndpointInspectCommand {
   std::string network;
 };
 
-using Command =
-    std::variant<InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand,
-                 LeaveCommand, JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand,
-                 NodeRoleCommand, NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand,
-                 NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
-                 NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
-                 EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
-                 BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
-                 ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand,
-                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand>;
+using Command = std::variant<
+    InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand, LeaveCommand,
+    JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand, NodeRoleCommand,
+    NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand, NetworkListCommand,
+    NetworkPruneCommand, NetworkConnectCommand, NetworkInspectCommand, NetworkRemoveCommand,
+    AttachCommand, DetachCommand, EndpointListCommand, EndpointInspectCommand, RaftStatusCommand,
+    RaftYieldCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
+    ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand, StorageCommand,
+    SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand, DeployCommand>;
 
 struct Invocation {
   std::string socket;

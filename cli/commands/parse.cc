@@ -114,6 +114,7 @@ class Parser {
     add_file_commands(app_, invocation_.output,
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();
+    add_deploy_command(app_, invocation_);
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);
     add_storage_commands(app_, invocation_);

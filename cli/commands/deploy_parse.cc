@@ -1,0 +1,33 @@
+#include "cli/commands/deploy_parse.h"
+
+#include <memory>
+
+#include "cli/commands/invocation.h"
+#include "cli/commands/option_kinds.h"
+
+namespace shoal::cli {
+
+void add_deploy_command(CLI::App& root, Invocation& invocation) {
+  CLI::App* const app = root.add_subcommand("deploy", "Run a Compose project on the cluster");
+  const auto command = std::make_shared<DeployCommand>();
+  app->callback([&invocation, command] { invocation.command = *command; });
+  add_repeatable(app, "-f,--file", command->files,
+                 "Compose file (default: the one that Compose finds); repeatable");
+  app->add_option("-p,--project-name", command->project,
+                  "Name of the stack (default: the project's name)");
+  add_repeatable(app, "--env-file", command->env_files,
+                 "File with the variables for the Compose file (default: .env); repeatable");
+  add_repeatable(app, "--profile", command->profiles, "Enable a profile; repeatable");
+  app->add_flag("--dry-run", command->dry_run, "Show the plan, and build, pull and change nothing")
+      ->check(boolean_value());
+  app->add_flag("--prune", command->prune,
+                "Remove the services, networks, secrets and configs that the project no longer has")
+      ->check(boolean_value());
+  app->add_option("--wait-timeout", command->wait_seconds,
+                  "Seconds to wait for each service (default: derived from its settings)")
+      ->check(CLI::Range(1, 1'000'000));
+  app->add_flag("-y,--yes", command->yes, "Do not ask before removing a network policy")
+      ->check(boolean_value());
+}
+
+}  // namespace shoal::cli

@@ -1,0 +1,197 @@
+#include "cli/deploy/command.h"
+
+#include <sys/ioctl.h>
+
+#include <iostream>
+
+#include "api/view/service_view.h"
+#include "cli/client/filters.h"
+#include "cli/client/system/docker_client.h"
+#include "cli/client/terminal/painter.h"
+#include "cli/deploy/images.h"
+#include "cli/deploy/plan/addresses.h"
+#include "cli/deploy/rollout.h"
+#include "cli/deploy/survey.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+void print(const std::string& text) {
+  std::fputs(escape_text(text).c_str(), stdout);
+  std::fflush(stdout);
+}
+
+// A line that wraps on a terminal could not be drawn again.
+std::vector<std::string> fitted(std::vector<std::string> lines) {
+  winsize size{};
+  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return lines;
+  for (std::string& line : lines) line = escape_line(line).substr(0, size.ws_col - 1U);
+  return lines;
+}
+
+class Deployment {
+ public:
+  Deployment(Client& client, const DeployCommand& command, Compose compose, Project project)
+      : client_(client),
+        command_(command),
+        compose_(std::move(compose)),
+        project_(std::move(project)),
+        fleet_(migrate::live_fleet(client)),
+        cluster_(live_cluster(client, fleet_->shoal())) {}
+
+  Status run(const std::string& self) {
+    facts_.self = self;
+    SHOAL_TRY(read_inputs(compose_, project_, facts_));
+    SHOAL_TRY(read_cluster());
+    SHOAL_TRY(inspect_images(client_, project_, facts_));
+    // The first plan finds the refusals before a build or a pull takes its time.
+    Plan plan = SHOAL_TRY(checked_plan());
+    if (command_.dry_run) {
+      print(plan_text(plan, true));
+      return ok_status();
+    }
+    SHOAL_TRY(prepare_images());
+    plan = SHOAL_TRY(checked_plan());
+    print(plan_text(plan, false));
+    if (!plan.lost_policies.empty() && !command_.yes &&
+        !confirmed("This deployment removes a network policy.")) {
+      return conflict("the network policy stays, and nothing was changed");
+    }
+    Painter painter;
+    const auto show = [&, first = true](const std::vector<std::string>& lines) mutable {
+      if (!lines.empty() && std::exchange(first, false)) print("\n");
+      painter.paint(fitted(lines));
+    };
+    const Duration timeout = std::chrono::seconds(command_.wait_seconds);
+    const Outcome outcome = SHOAL_TRY(roll_out(plan, facts_, *cluster_, timeout, show));
+    for (const std::string& warning : outcome.warnings) print("Warning: " + warning + "\n");
+    if (!outcome.failures.empty()) return report_failures(plan, outcome);
+    report_success(plan, outcome);
+    return ok_status();
+  }
+
+ private:
+  Status read_cluster() {
+    SHOAL_TRY(read_objects(*cluster_, project_, facts_));
+    return read_nodes(client_, *fleet_, project_, facts_);
+  }
+
+  // Returns the services of the stack that a profile has switched off.
+  Result<std::set<std::string>> disabled_services() const {
+    std::set<std::string> names;
+    const auto is_absent = [&](const auto& service) {
+      const std::string prefix = project_.name + "_";
+      return service.second.stack() == project_.name && service.first.starts_with(prefix) &&
+             project_.entry("services", service.first.substr(prefix.size())).is_null();
+    };
+    if (std::ranges::none_of(facts_.services, is_absent)) return names;
+    const std::set<std::string> keys = SHOAL_TRY(compose_.all_services());
+    for (const std::string& key : keys) names.insert(project_.name_of("services", key));
+    return names;
+  }
+
+  Result<Plan> checked_plan() {
+    Stack stack = translate(project_, facts_);
+    SHOAL_TRY(compare_files(client_, stack, facts_));
+    const std::set<std::string> disabled = SHOAL_TRY(disabled_services());
+    Plan plan = make_plan(std::move(stack), facts_, disabled, command_.prune);
+    if (!command_.yes && !command_.dry_run && isatty(STDIN_FILENO) == 0) {
+      for (const std::string& loss : plan.lost_policies) {
+        plan.stack.refusals.insert(loss + "; add the label to the file, or confirm with --yes");
+      }
+    }
+    if (plan.stack.refusals.empty()) return plan;
+    std::cerr << "Cannot deploy " << project_.name << ":\n";
+    for (const std::string& refusal : plan.stack.refusals) std::cerr << "  " << refusal << "\n";
+    return invalid_argument("nothing was changed");
+  }
+
+  Status prepare_images() {
+    std::vector<std::string> built;
+    for (const auto& [key, service] : members_at(project_.model, "services")) {
+      if (!at(service, "build").is_null()) built.push_back(key);
+    }
+    bool took_time = !built.empty();
+    if (!built.empty()) {
+      print("Building " + listed(built) + "\n");
+      Painter painter;
+      SHOAL_TRY(compose_.build(built, [&painter](const std::string& line) {
+        if (isatty(STDOUT_FILENO) == 0) return;
+        painter.paint(line.empty() ? std::vector<std::string>() : fitted({"  " + line}));
+      }));
+    }
+    SHOAL_TRY(pull_images(client_, project_, facts_, [&](const std::string& image) {
+      print("Pulling " + image + "\n");
+      took_time = true;
+    }));
+    return took_time ? read_cluster() : ok_status();
+  }
+
+  void report_success(const Plan& plan, const Outcome& outcome) const {
+    std::vector<std::pair<std::string, std::string>> rows;
+    size_t width = 0;
+    for (const Service& service : plan.stack.services) {
+      const Observation& seen = outcome.deployed.at(service.key);
+      for (const std::string& address : addresses_of(project_, service, seen, facts_)) {
+        rows.emplace_back(service.key, address);
+        width = std::max(width, service.key.size());
+      }
+    }
+    print("\nDeployed " + project_.name + (rows.empty() ? ". It publishes no port.\n" : ":\n"));
+    for (auto& [key, address] : rows) {
+      key.resize(width, ' ');
+      print(joined({"  ", key, "  ", address, "\n"}));
+    }
+  }
+
+  void report_task(const control::ListedTask& task) {
+    const services::TaskStatus& status = task.task().status();
+    const std::string reason =
+        status.message().empty() ? "its state is " + state_name(status.state()) : status.message();
+    std::cerr << "  Task" << (task.node().empty() ? "" : " on " + task.node()) << ": " << reason
+              << "\n";
+    if (status.container().empty()) return;
+    const Result<std::vector<std::string>> lines = cluster_->last_log_lines(task.task().id());
+    if (!lines) {
+      std::cerr << "  Its log is not available: " << lines.error().message << "\n";
+      return;
+    }
+    for (const std::string& line : *lines) std::cerr << "  | " << line << "\n";
+  }
+
+  Status report_failures(const Plan& plan, const Outcome& outcome) {
+    std::vector<std::string> failed;
+    for (const Service& service : plan.stack.services) {
+      const auto found = outcome.failures.find(service.key);
+      if (found == outcome.failures.end()) continue;
+      failed.push_back(service.key);
+      std::cerr << "\n" << service.key << " " << found->second.text << ".\n";
+      if (found->second.task) report_task(*found->second.task);
+    }
+    std::cerr << "\n";
+    const std::string rest =
+        outcome.held_back.empty() ? "" : ", so it did not get to " + shortened(outcome.held_back);
+    return conflict("the deployment of " + project_.name + " failed at " + shortened(failed) +
+                    rest);
+  }
+
+  Client& client_;
+  const DeployCommand& command_;
+  const Compose compose_;
+  const Project project_;
+  const std::unique_ptr<migrate::Fleet> fleet_;
+  const std::unique_ptr<Cluster> cluster_;
+  Facts facts_;
+};
+
+}  // namespace
+
+Status execute(Client& client, const DeployCommand& command) {
+  const std::string self = SHOAL_TRY(require_manager(client));
+  SHOAL_TRY(direct_docker_client(client.socket()));
+  Compose compose = SHOAL_TRY(Compose::find(command));
+  Project project = SHOAL_TRY(compose.read());
+  return Deployment(client, command, std::move(compose), std::move(project)).run(self);
+}
+
+}  // namespace shoal::cli::deploy

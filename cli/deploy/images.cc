@@ -1,0 +1,204 @@
+#include "cli/deploy/images.h"
+
+#include <algorithm>
+
+#include "base/codec/option_text.h"
+#include "base/runtime/duration.h"
+#include "cli/client/registries/image_pull.h"
+#include "cli/client/registries/registry_commands.h"
+#include "model/container/image_name.h"
+#include "proto/images.pb.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Compose's durations may also have weeks and days, as in "1w2d12h".
+Result<Duration> parse_refresh_time(std::string text) {
+  Duration time{};
+  for (const auto& [unit, hours] : {std::pair('w', 24 * 7), std::pair('d', 24)}) {
+    const size_t end = text.find(unit);
+    if (end == std::string::npos) continue;
+    time += SHOAL_TRY(parse_duration(text.substr(0, end) + "m")) / 1min * std::chrono::hours(hours);
+    text.erase(0, end + 1);
+  }
+  return text.empty() ? time : time + SHOAL_TRY(parse_duration(text));
+}
+
+// Returns the age from which an image is pulled again.
+Result<Duration> max_age(const Value& service) {
+  const std::string policy = text_at(service, "pull_policy");
+  if (policy == "always") return Duration();
+  if (policy == "daily") return Duration(24h);
+  if (policy == "weekly") return Duration(7 * 24h);
+  if (policy.starts_with("every_")) return parse_refresh_time(policy.substr(policy.find('_') + 1));
+  if (policy != "refresh") return Duration::max();
+  return parse_refresh_time(text_at(service, "pull_refresh_after"));
+}
+
+// Returns NAME:TAG@DIGEST if the image came from the registry that its name refers to, or its ID.
+std::string pin_of(const std::string& name, const images::ImageSummary& image) {
+  const Result<ImageReference> wanted = parse_image_reference(name);
+  if (!wanted || name.starts_with("sha256:")) return image.id();
+  if (!wanted->digest.empty()) return name;
+  for (const std::string& digest : image.digests()) {
+    const Result<ImageReference> known = parse_image_reference(digest);
+    if (!known || known->repository != wanted->repository) continue;
+    return short_image_name(wanted->repository + ":" + wanted->tag) + "@" + known->digest;
+  }
+  return image.id();
+}
+
+class ServiceImage {
+ public:
+  ServiceImage(Client& client, const Project& project, const Facts& facts, const std::string& key)
+      : client_(client),
+        source_(project.entry("services", key)),
+        deployed_(facts.service(project.name_of("services", key))),
+        name_(project.image_of(key)),
+        reference_(name_) {
+    // A service may use the image that another one builds.
+    for (const auto& [other, service] : members_at(project.model, "services")) {
+      built_ = built_ || (!at(service, "build").is_null() && project.image_of(other) == name_);
+    }
+  }
+
+  // The name that a pull must use.
+  const std::string& reference() const { return reference_; }
+
+  Result<Image> inspect() {
+    Image image;
+    const Result<Duration> age = max_age(source_);
+    if (!age) image.problem = "invalid pull_policy: " + age.error().message;
+    std::optional<images::ImageDetails> local = SHOAL_TRY(find());
+    const bool same_name =
+        deployed_ != nullptr && entry_at(deployed_->spec(), "Labels", kImageLabel) == name_;
+    const bool refreshes = age && *age != Duration::max();
+    // Another manager may have deployed the project, and the tag may have moved since then.
+    if (!local && same_name) {
+      image.pin = text_at(deployed_->spec(), kImagePath);
+      if (!built_ && !refreshes) reference_ = image.pin;
+      local = SHOAL_TRY(find());
+    }
+    if (local) describe(*local, image);
+    const bool may_pull =
+        text_at(source_, "pull_policy") != "never" && !reference_.starts_with("sha256:");
+    if (built_) {
+      image.pending = "built";
+    } else if (may_pull && (!local || (refreshes && is_older(*local, *age)))) {
+      image.pending = "pulled";
+    } else if (!local && image.pin.empty()) {
+      image.problem = name_ + " is not on this node, and may not be pulled; load or build it here";
+    }
+    if (deployed_ == nullptr || image.pin != text_at(deployed_->spec(), kImagePath)) return image;
+    image.platforms.clear();
+    for (const Value& each : items_at(deployed_->spec(), kPlatformsPath)) {
+      image.platforms.push_back(text_at(each, "OS") + "/" + text_at(each, "Architecture"));
+    }
+    return image;
+  }
+
+  Status pull() {
+    containers::PullImageRequest request;
+    request.set_name(reference_);
+    request.set_platform(text_at(source_, "platform"));
+    add_registry_login(request);
+    SHOAL_TRY(pull_image(client_, request, PullOutput::kNone));
+    return ok_status();
+  }
+
+  // This node has only one platform of an image. If the registry does not answer, the service keeps
+  // to that one, which a manager can supply.
+  void add_platforms(Image& image) {
+    const bool known = deployed_ != nullptr && image.pin == text_at(deployed_->spec(), kImagePath);
+    if (known || image.pin.starts_with("sha256:") || !text_at(source_, "platform").empty()) return;
+    images::ResolveImageRequest request;
+    request.set_name(image.pin);
+    *request.mutable_auth() = stored_registry_login(image.pin, "resolving");
+    const Result<images::ResolvedImage> resolved = client_.call(kResolveImage, request);
+    if (!resolved) return;
+    for (const auto& each : resolved->platforms()) {
+      const std::string platform = each.os() + "/" + each.architecture();
+      if (each.os() == "linux" && std::ranges::count(image.platforms, platform) == 0) {
+        image.platforms.push_back(platform);
+      }
+    }
+  }
+
+ private:
+  Result<std::optional<images::ImageDetails>> find() {
+    images::InspectImageRequest request;
+    request.set_image(reference_);
+    request.set_platform(text_at(source_, "platform"));
+    Result<images::ImageDetails> found = client_.call(kInspectImage, request);
+    if (found) return std::optional(std::move(*found));
+    // The check of the service's spec reports an invalid name.
+    const ErrorClass code = found.error().code;
+    if (code != ErrorClass::kNotFound && code != ErrorClass::kInvalidArgument) return found.error();
+    return std::optional<images::ImageDetails>();
+  }
+
+  static bool is_older(const images::ImageDetails& image, Duration age) {
+    return wall_now() - WallTime{image.summary().tagged_at()} >= age;
+  }
+
+  void describe(const images::ImageDetails& details, Image& image) const {
+    image.pin = built_ ? details.summary().id() : pin_of(reference_, details.summary());
+    const Result<Value> config = migrate::parse_document(details.config());
+    if (!config) return;
+    image.inspected = true;
+    for (const auto& volume : members_at(*config, "config.Volumes")) {
+      image.volumes.push_back(volume.first);
+    }
+    const std::vector<std::string> test = texts_at(*config, "config.Healthcheck.Test");
+    image.has_health_check = !test.empty() && test.front() != "NONE";
+    const std::string architecture = text_at(*config, "architecture");
+    if (!architecture.empty()) image.platforms = {"linux/" + architecture};
+  }
+
+  Client& client_;
+  const Value& source_;
+  const Deployed* const deployed_;
+  const std::string name_;
+  std::string reference_;
+  bool built_ = false;
+};
+
+}  // namespace
+
+Status inspect_images(Client& client, const Project& project, Facts& facts) {
+  for (const auto& [key, service] : members_at(project.model, "services")) {
+    facts.images[key] = SHOAL_TRY(ServiceImage(client, project, facts, key).inspect());
+  }
+  return ok_status();
+}
+
+Status pull_images(Client& client, const Project& project, Facts& facts,
+                   const std::function<void(const std::string&)>& announce) {
+  std::set<std::string> pulled;
+  for (const auto& [key, service] : members_at(project.model, "services")) {
+    ServiceImage finder(client, project, facts, key);
+    const Image image = SHOAL_TRY(finder.inspect());
+    if (image.pending == "pulled" && pulled.insert(finder.reference()).second) {
+      announce(project.image_of(key));
+      SHOAL_TRY(finder.pull());
+    }
+  }
+  // All services with the same image must see it after its last pull.
+  for (const auto& [key, service] : members_at(project.model, "services")) {
+    ServiceImage finder(client, project, facts, key);
+    Image image = SHOAL_TRY(finder.inspect());
+    if (!image.inspected && !image.pending.empty()) {
+      return not_found(
+          joined({"image ", project.image_of(key), " is not on this node, although it was ",
+                  image.pending, ": check the service's platform, or set its image"}));
+    }
+    image.pending.clear();
+    finder.add_platforms(image);
+    facts.images[key] = std::move(image);
+  }
+  return ok_status();
+}
+
+}  // namespace shoal::cli::deploy

@@ -1,0 +1,23 @@
+// Finds, pulls and pins the images of a project on this node.
+//
+// An image from a registry is pinned by its digest there. Any other image is pinned by its ID, and
+// the other nodes get it from a manager.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "cli/client/client.h"
+#include "cli/deploy/plan/facts.h"
+
+namespace shoal::cli::deploy {
+
+// Sets `facts.images` from the images that are here, and asks no registry.
+Status inspect_images(Client& client, const Project& project, Facts& facts);
+
+// Pulls what is missing or due, and sets `facts.images`. The builds must have ended. `announce`
+// receives the name of each image before its pull.
+Status pull_images(Client& client, const Project& project, Facts& facts,
+                   const std::function<void(const std::string&)>& announce);
+
+}  // namespace shoal::cli::deploy

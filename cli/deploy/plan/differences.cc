@@ -1,0 +1,116 @@
+#include "cli/deploy/plan/differences.h"
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include "base/codec/option_text.h"
+#include "cli/deploy/plan/facts.h"
+#include "model/settings/spec_schema.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+// Any other member is shown in lower case.
+constexpr std::pair<std::string_view, const char*> kMemberWords[] = {
+    {"Command", "entrypoint"},
+    {"Args", "command"},
+    {"Dir", "working directory"},
+    {"Healthcheck", "health check"},
+    {"Hosts", "extra hosts"},
+    {"DNSConfig", "DNS"},
+    {"StopSignal", "stop signal"},
+    {"StopGracePeriod", "stop grace period"},
+    {"CapabilityAdd", "capabilities"},
+    {"CapabilityDrop", "capabilities"},
+    {"Privileges", "security options"},
+    {"SecurityOpt", "security options"},
+    {"RestartPolicy", "restart policy"},
+    {"LogDriver", "logging"},
+    {"UpdateConfig", "update policy"},
+    {"RollbackConfig", "update policy"},
+    {"EndpointSpec", "ports"}};
+
+Value variables_by_name(const Value& list) {
+  Value out = Value::Object();
+  for (const std::string& variable : texts_at(list, "")) {
+    put_entry(out, "", variable.substr(0, variable.find('=')), variable);
+  }
+  return out;
+}
+
+std::string mode_change(const Value& before, const Value& after) {
+  if (members_at(before, "").front().first != members_at(after, "").front().first) return "mode";
+  if (at(after, "Replicated").is_null()) return "replicas";
+  return joined({"replicas ", at(before, "Replicated.Replicas").text(), " to ",
+                 at(after, "Replicated.Replicas").text()});
+}
+
+void compare_members(const Value& before, const Value& after, std::vector<std::string>& out) {
+  const auto add = [&out](const std::string& phrase) {
+    if (std::ranges::count(out, phrase) == 0) out.push_back(phrase);
+  };
+  for (const std::string& key : changed_keys(before, after)) {
+    const Value& old_value = at(before, key);
+    const Value& new_value = at(after, key);
+    if (key == "TaskTemplate" || key == "ContainerSpec") {
+      compare_members(old_value, new_value, out);
+    } else if (key == "Env") {
+      for (const std::string& name :
+           changed_keys(variables_by_name(old_value), variables_by_name(new_value))) {
+        add("variable " + name);
+      }
+    } else if (key == "Labels") {
+      for (const std::string& name : changed_keys(old_value, new_value)) {
+        add(name == kImageLabel ? "image" : "label " + name);
+      }
+    } else if (key == "Mode") {
+      add(mode_change(old_value, new_value));
+    } else if (key != "ForceUpdate" && key != "Runtime" && key != "Isolation") {
+      const auto* const known =
+          std::ranges::find(kMemberWords, key, [](const auto& row) { return row.first; });
+      add(known == std::end(kMemberWords) ? to_lowercase(key) : known->second);
+    }
+  }
+}
+
+// An empty section means the same as none.
+Value normal_form(const Value& spec) {
+  Value out = settings::normalize_spec(spec).spec;
+  const std::function<void(Value&)> drop_empty = [&](Value& value) {
+    Value::Object* const members = value.mutable_object();
+    if (members == nullptr) return;
+    for (auto& [key, member] : *members) {
+      if (key != "Mode" && key != "Labels") drop_empty(member);
+    }
+    std::erase_if(*members, [](const auto& member) {
+      const std::string text = member.second.json();
+      return text == "{}" || text == "[]" || text == "null";
+    });
+  };
+  drop_empty(out);
+  return out;
+}
+
+}  // namespace
+
+std::vector<std::string> changed_keys(const Value& before, const Value& after) {
+  std::set<std::string> keys;
+  for (const auto& [one, other] : {std::pair(&before, &after), std::pair(&after, &before)}) {
+    for (const auto& [key, value] : members_at(*one, "")) {
+      const Value* const counterpart = other->find(key);
+      if (counterpart == nullptr || counterpart->json() != value.json()) keys.insert(key);
+    }
+  }
+  return {keys.begin(), keys.end()};
+}
+
+std::vector<std::string> differences(const Value& before, const Value& after) {
+  std::vector<std::string> out;
+  compare_members(normal_form(before), normal_form(after), out);
+  // The image says most about a release, so a long list must not hide it.
+  std::ranges::stable_partition(out, [](const std::string& each) { return each == "image"; });
+  return out;
+}
+
+}  // namespace shoal::cli::deploy

@@ -1,0 +1,62 @@
+#include "cli/deploy/plan/draft.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+
+#include "model/container/long_names.h"
+
+namespace shoal::cli::deploy {
+
+uint64_t Draft::replicas() const {
+  for (const char* path : {"deploy.replicas", "scale"}) {
+    if (!at(source, path).is_null()) return number_at(source, path);
+  }
+  return 1;
+}
+
+bool Draft::is_global() const { return text_at(source, "deploy.mode").starts_with("global"); }
+
+bool Draft::has_own_placement() const {
+  return is_global() || !members_at(source, "deploy.placement").empty();
+}
+
+void Draft::refuse(const std::string& key, const std::string& why) {
+  stack.refusals.insert(joined({"services.", service.key, key.empty() ? "" : ".", key, ": ", why}));
+}
+
+void Draft::warn(const std::string& text) { stack.warnings.insert(service.key + ": " + text); }
+
+void Draft::set_in_container(const std::string& path, Value value) {
+  put(service.spec, joined({kContainerPath, ".", path}), std::move(value));
+}
+
+void Draft::append(const std::string& path, Value item) {
+  Value::Array items = items_at(service.spec, path);
+  items.push_back(std::move(item));
+  put(service.spec, path, std::move(items));
+}
+
+std::string name_for_path(const std::string& prefix, const std::string& path) {
+  constexpr size_t kHashDigits = 8;
+  // A name of a secret has at most 64 characters.
+  constexpr size_t kMaxReadable = 64 - kHashDigits - 1;
+  std::string name = prefix + "_" + path.substr(path.rfind('/') + 1);
+  name.resize(std::min(name.size(), kMaxReadable));
+  std::ranges::replace_if(
+      name, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_' && c != '.'; }, '-');
+  const std::string hashed = abbreviate_name(prefix + "/" + path);
+  return name + "-" + hashed.substr(hashed.size() - kHashDigits);
+}
+
+bool is_below(const std::string& path, const std::string& directory) {
+  return path == directory || path.starts_with(directory + "/");
+}
+
+bool is_on_every_host(const std::string& path) {
+  static constexpr std::array kPaths = {"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo",
+                                        "/etc/ssl/certs", "/lib/modules",  "/dev/log"};
+  return std::ranges::any_of(kPaths, [&](const char* each) { return is_below(path, each); });
+}
+
+}  // namespace shoal::cli::deploy

@@ -1,0 +1,67 @@
+// Draft: one service during the translation, and the steps that fill it in. Pure.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cli/deploy/plan/stack.h"
+
+namespace shoal::cli::deploy {
+
+// A volume whose data is on one node.
+struct LocalVolume {
+  std::string name;    // for a volume of each replica, that of the first one
+  std::string source;  // as the mount spells it
+  std::string shown;   // such as "volume shop_data"
+  bool per_replica = false;
+  bool external = false;
+  bool adopted = false;  // A container of `compose up` on this host has it.
+};
+
+struct Draft {
+  const Project& project;
+  const Facts& facts;
+  Stack& stack;
+  const Value& source;       // the service in the project
+  const Deployed* deployed;  // the service on the cluster, or null
+  const Image& image;
+  Service service;
+
+  // The steps leave these members for the choice of a node and of the update order.
+  std::vector<LocalVolume> volumes{};
+  std::vector<std::string> binds{};      // paths that exist only on one host
+  std::vector<std::string> host_ties{};  // other reasons to stay on one host, such as "device X"
+  bool has_writable_mount = false;
+  bool needs_manager = false;
+
+  uint64_t replicas() const;
+  bool is_global() const;
+  // Returns whether the file places the tasks itself, under `deploy`.
+  bool has_own_placement() const;
+
+  void refuse(const std::string& key, const std::string& why);
+  void warn(const std::string& text);
+  void set_in_container(const std::string& path, Value value);
+  void append(const std::string& path, Value item);
+};
+
+// The steps, in their order.
+void translate_settings(Draft& draft);
+void translate_mounts(Draft& draft);
+void translate_files(Draft& draft);
+void translate_networks(Draft& draft);
+void translate_ports(Draft& draft);
+void choose_policies(Draft& draft);
+void place_services(std::vector<Draft>& drafts);
+
+// Mounts a read-only file of this host as a secret. Returns false if it must stay a bind.
+bool mount_as_secret(Draft& draft, const std::string& path, const std::string& target);
+
+// Returns a name for an object that stands for `path`. Different paths have different names.
+std::string name_for_path(const std::string& prefix, const std::string& path);
+bool is_below(const std::string& path, const std::string& directory);
+// Returns whether every node has a file of its own at `path`, such as /etc/localtime.
+bool is_on_every_host(const std::string& path);
+
+}  // namespace shoal::cli::deploy

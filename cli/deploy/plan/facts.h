@@ -1,0 +1,104 @@
+// Facts: what the translation and the plan know about the cluster and about this host. Plain data.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cli/deploy/plan/project.h"
+#include "model/files.h"
+#include "model/objects.h"
+#include "proto/control.pb.h"
+
+namespace shoal::cli::deploy {
+
+inline constexpr char kImageLabel[] = "com.docker.stack.image";
+inline constexpr char kContainerPath[] = "TaskTemplate.ContainerSpec";
+inline constexpr char kImagePath[] = "TaskTemplate.ContainerSpec.Image";
+inline constexpr char kMountsPath[] = "TaskTemplate.ContainerSpec.Mounts";
+inline constexpr char kConstraintsPath[] = "TaskTemplate.Placement.Constraints";
+inline constexpr char kPlatformsPath[] = "TaskTemplate.Placement.Platforms";
+inline constexpr char kNetworksPath[] = "TaskTemplate.Networks";
+inline constexpr char kPortsPath[] = "EndpointSpec.Ports";
+
+// Secrets and configs differ only in these words.
+struct FileKind {
+  manager::FileKind kind;
+  const char* noun;
+  const char* section;  // of the project, and the route of the Docker API
+  const char* uses;     // the list in a service's spec
+  const char* id_key;
+  const char* name_key;
+};
+inline constexpr FileKind kSecret{manager::FileKind::kSecret,           "secret",   "secrets",
+                                  "TaskTemplate.ContainerSpec.Secrets", "SecretID", "SecretName"};
+inline constexpr FileKind kConfig{manager::FileKind::kConfig,           "config",   "configs",
+                                  "TaskTemplate.ContainerSpec.Configs", "ConfigID", "ConfigName"};
+using FileName = std::pair<const FileKind*, std::string>;
+
+struct Observation {
+  control::ServiceState state;
+  std::vector<control::ListedTask> tasks;
+};
+
+struct Deployed {
+  Value document;    // of the Docker API
+  Observation seen;  // only for the project's own services
+
+  const Value& spec() const { return at(document, "Spec"); }
+  std::string stack() const;
+};
+
+struct Image {
+  std::string pin;      // NAME:TAG@DIGEST or an image ID; empty until the image is here
+  std::string pending;  // "built" or "pulled" if that has yet to happen, which may change the pin
+  std::string problem;
+  bool inspected = false;  // Otherwise the next two members are unknown.
+  std::vector<std::string> volumes;
+  bool has_health_check = false;
+  std::vector<std::string> platforms;  // "linux/amd64"
+};
+
+// A regular file of this host.
+struct HostFile {
+  std::string data;
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+  uint32_t mode = 0;
+};
+
+// How a stored secret or config compares with the project's data.
+struct FileComparison {
+  bool same_data = false;
+  std::set<std::string> outdated_services;  // They use an earlier version.
+};
+
+struct Facts {
+  std::string self;  // the ID of this node
+  std::vector<manager::Node> nodes;
+  std::map<std::string, Deployed> services;  // of the whole cluster, by name
+  Value::Array networks;                     // including the local ones of this host
+  std::map<FileName, Value> files;           // the documents of all secrets and configs
+  Value::Array containers;                   // that `compose up` has created on this host
+
+  // The managers' record of the node that has a volume's data, by the volume's name.
+  std::map<std::string, std::string> recorded_nodes;
+  // The output of the step "survey" (cli/migrate/node/survey.h) by node ID, or null if the node has
+  // not answered. The map is empty if needs_survey() is false.
+  std::map<std::string, Value> surveys;
+
+  std::map<std::string, Image> images;                 // by the service's key in the project
+  std::map<std::string, Result<HostFile>> host_files;  // by path; see files_to_read()
+  std::map<std::string, std::string> variables;        // see variables_to_read()
+  std::map<FileName, FileComparison> comparisons;      // Only the plan reads these.
+
+  const manager::Node* node(std::string_view id) const;
+  std::string hostname(std::string_view id) const;
+  const Deployed* service(const std::string& name) const;
+};
+
+// Returns the stack that an object with these labels belongs to, or "".
+std::string stack_of(const Value& labels);
+
+}  // namespace shoal::cli::deploy

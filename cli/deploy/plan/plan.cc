@@ -1,0 +1,290 @@
+#include "cli/deploy/plan/plan.h"
+
+#include <algorithm>
+
+#include "base/codec/option_text.h"
+#include "cli/deploy/plan/differences.h"
+#include "cli/deploy/plan/watch.h"
+#include "model/policy/rules.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+std::vector<FileName> files_of(const Value& spec) {
+  std::vector<FileName> names;
+  for (const FileKind* kind : {&kSecret, &kConfig}) {
+    for (const Value& use : items_at(spec, kind->uses)) {
+      names.emplace_back(kind, text_at(use, kind->name_key));
+    }
+  }
+  return names;
+}
+
+// Returns the ports that are published in this mode, such as "8080/tcp".
+std::set<std::string> ports_of(const Value& spec, const std::string& mode) {
+  std::set<std::string> ports;
+  for (const Value& port : items_at(spec, kPortsPath)) {
+    const uint64_t number = number_at(port, "PublishedPort");
+    if (number == 0 || text_at(port, "PublishMode") != mode) continue;
+    ports.insert(std::to_string(number) + "/" + text_at(port, "Protocol"));
+  }
+  return ports;
+}
+
+// Returns a port that two services cannot both have, or "". Host-mode ports are compared only with
+// `same_node`.
+std::string common_port(const Value& one, const Value& other, bool same_node) {
+  for (const std::string mode : {"ingress", "host"}) {
+    for (const std::string other_mode : {"ingress", "host"}) {
+      if (mode == "host" && other_mode == "host" && !same_node) continue;
+      const std::set<std::string> taken = ports_of(other, other_mode);
+      for (const std::string& port : ports_of(one, mode)) {
+        if (taken.contains(port)) return "port " + port;
+      }
+    }
+  }
+  return "";
+}
+
+// Returns a volume or a directory that both services write to, or "".
+std::string common_data(const Value& one, const Value& other) {
+  for (const Value& mount : items_at(one, kMountsPath)) {
+    const std::string source = text_at(mount, "Source");
+    if (source.empty() || source.ends_with(".sock") || flag_at(mount, "ReadOnly")) continue;
+    const Value* const same = find_item(items_at(other, kMountsPath), "Source", source);
+    if (same != nullptr && !flag_at(*same, "ReadOnly")) return source;
+  }
+  return "";
+}
+
+class Planner {
+ public:
+  Planner(Plan& plan, const Facts& facts) : plan_(plan), stack_(plan.stack), facts_(facts) {}
+
+  void plan_files() {
+    for (const auto& [name, file] : stack_.files) {
+      if (file.spec.is_null()) continue;
+      const auto stored = facts_.files.find(name);
+      if (stored == facts_.files.end()) {
+        plan_.files[name] = Action::kCreate;
+        continue;
+      }
+      const FileComparison comparison = comparison_of(name);
+      const bool same =
+          comparison.same_data && comparison.outdated_services.empty() &&
+          changed_keys(at(stored->second, "Spec.Labels"), at(file.spec, "Labels")).empty();
+      plan_.files[name] = same ? Action::kKeep : Action::kUpdate;
+    }
+  }
+
+  void plan_service(const Service& service) {
+    ServiceStep& step = plan_.services[service.key];
+    const Deployed* const deployed = facts_.service(service.name);
+    const Image& image = facts_.images.at(service.key);
+    if (!image.pending.empty()) {
+      plan_.images[entry_at(service.spec, "Labels", kImageLabel)] = image.pending;
+    }
+    if (deployed == nullptr) {
+      step.action = Action::kCreate;
+      return;
+    }
+    step.changes = differences(deployed_spec(*deployed), service.spec);
+    if (!image.pending.empty() && std::ranges::count(step.changes, "image") == 0) {
+      step.changes.push_back("perhaps the image, once it is " + image.pending);
+    }
+    for (const FileName& name : files_of(service.spec)) {
+      const auto action = plan_.files.find(name);
+      if (action == plan_.files.end() || action->second != Action::kUpdate) continue;
+      const FileComparison comparison = comparison_of(name);
+      if (!comparison.same_data || comparison.outdated_services.contains(service.name)) {
+        step.changes.push_back(joined({name.first->noun, " ", name.second}));
+      }
+    }
+    step.force = !service.is_job() && abandoned_task(deployed->seen) != nullptr;
+    if (step.changes.empty() && (step.force || has_unfinished_update(deployed->seen))) {
+      step.changes.emplace_back("another attempt");
+    }
+    if (!step.changes.empty() || service.is_job()) step.action = Action::kUpdate;
+    if (std::ranges::count(step.changes, "mode") != 0) step.action = Action::kRecreate;
+    note_lost_policy(service, deployed->spec());
+  }
+
+  void find_orphans(const std::set<std::string>& disabled) {
+    std::set<std::string> networks;
+    std::set<FileName> files;
+    for (const auto& [name, deployed] : facts_.services) {
+      const bool wanted = std::ranges::count(stack_.services, name, &Service::name) != 0;
+      const bool orphan = !wanted && deployed.stack() == stack_.name && !disabled.contains(name);
+      const bool goes_first = check_conflicts(name, deployed, orphan);
+      if (orphan)
+        plan_.orphans.push_back({"service", name, text_at(deployed.document, "ID"), goes_first});
+      if (orphan || wanted) continue;
+      for (const Value& use : items_at(deployed.spec(), kNetworksPath)) {
+        networks.insert(text_at(use, "Target"));
+      }
+      for (const FileName& file : files_of(deployed.spec())) files.insert(file);
+    }
+    for (const auto& [name, file] : facts_.files) {
+      if (stack_of(at(file, "Spec.Labels")) != stack_.name) continue;
+      if (stack_.files.contains(name) || files.contains(name)) continue;
+      plan_.orphans.push_back({name.first->noun, name.second, text_at(file, "ID")});
+    }
+    for (const Value& network : facts_.networks) {
+      const std::string name = text_at(network, "Name");
+      if (stack_of(at(network, "Labels")) != stack_.name || stack_.networks.contains(name))
+        continue;
+      const std::string id = text_at(network, "Id");
+      if (!networks.contains(id)) plan_.orphans.push_back({"network", name, id});
+    }
+  }
+
+  void check_own_ports() {
+    for (const Service& service : stack_.services) {
+      for (const Service& other : stack_.services) {
+        if (&other == &service) break;
+        const std::string port = common_port(service.spec, other.spec, false);
+        if (!port.empty()) refuse(service, other.key + " publishes " + port + " too");
+      }
+    }
+  }
+
+ private:
+  FileComparison comparison_of(const FileName& name) const {
+    const auto found = facts_.comparisons.find(name);
+    return found == facts_.comparisons.end() ? FileComparison() : found->second;
+  }
+
+  // Returns the spec with the names of its networks, as the translation has them.
+  Value deployed_spec(const Deployed& deployed) const {
+    const auto name_of = [&](const std::string& id) {
+      const Value* const network = find_item(facts_.networks, "Id", id);
+      return network == nullptr ? id : text_at(*network, "Name");
+    };
+    return with_ids(deployed.spec(), name_of, [](const FileName&) { return std::string(); });
+  }
+
+  void note_lost_policy(const Service& service, const Value& before) {
+    const auto audits = [](const Value& spec) {
+      return entry_at(spec, "Labels", policy::kModeLabel) == "audit";
+    };
+    for (const char* label : {policy::kInLabel, policy::kOutLabel, policy::kPublishedLabel}) {
+      if (at(before, "Labels").find(label) == nullptr) continue;
+      if (at(service.spec, "Labels").find(label) == nullptr) {
+        plan_.lost_policies.push_back(joined({service.key, " loses its network policy ", label}));
+      } else if (audits(service.spec) && !audits(before)) {
+        plan_.lost_policies.push_back(
+            joined({service.key, " only audits its network policy ", label}));
+      }
+    }
+  }
+
+  void refuse(const Service& service, const std::string& why) {
+    stack_.refusals.insert("services." + service.key + ": " + why);
+  }
+
+  // Returns whether the deployed service is an orphan that must go before the others start.
+  bool check_conflicts(const std::string& name, const Deployed& deployed, bool orphan) {
+    bool goes_first = false;
+    for (const Service& service : stack_.services) {
+      if (service.name == name) continue;
+      std::string what = common_port(service.spec, deployed.spec(), orphan);
+      if (what.empty() && orphan && facts_.service(service.name) == nullptr) {
+        what = common_data(service.spec, deployed.spec());
+      }
+      if (what.empty()) continue;
+      goes_first = orphan;
+      if (orphan && plan_.prunes) continue;
+      const char* const remedy =
+          orphan ? "the project no longer has that service, so deploy with --prune"
+          : deployed.stack() == stack_.name ? "first deploy that service without the port"
+                                            : "publish another port";
+      refuse(service, joined({"service ", name, " has ", what, "; ", remedy}));
+    }
+    return goes_first;
+  }
+
+  Plan& plan_;
+  Stack& stack_;
+  const Facts& facts_;
+};
+
+void add_line(std::string& text, std::string verb, const std::string& rest) {
+  constexpr size_t kVerbWidth = 9;
+  verb.resize(kVerbWidth, ' ');
+  text += joined({"  ", verb, rest, "\n"});
+}
+
+void add_service_lines(std::string& text, const Service& service, const ServiceStep& step,
+                       bool all_decisions) {
+  const char* verb = step.action == Action::kKeep       ? "keep"
+                     : step.action == Action::kCreate   ? "create"
+                     : step.action == Action::kRecreate ? "replace"
+                                                        : "update";
+  if (service.is_job()) verb = "run";
+  add_line(text, verb,
+           joined({service.is_job() ? "job " : "service ", service.key,
+                   step.changes.empty() ? "" : ": ", shortened(step.changes)}));
+  // An everyday release need not repeat the decisions.
+  const auto is_routine = [](const std::string& change) {
+    static const std::set<std::string> kWords = {"image",  "variable", "command",
+                                                 "secret", "config",   "another"};
+    return kWords.contains(change.substr(0, change.find(' ')));
+  };
+  if (!all_decisions && step.action != Action::kCreate &&
+      std::ranges::all_of(step.changes, is_routine)) {
+    return;
+  }
+  for (const std::string& decision : service.decisions) add_line(text, "", "  " + decision);
+}
+
+}  // namespace
+
+Plan make_plan(Stack stack, const Facts& facts, const std::set<std::string>& disabled, bool prune) {
+  Plan plan;
+  plan.stack = std::move(stack);
+  plan.prunes = prune;
+  Planner planner(plan, facts);
+  planner.plan_files();
+  for (const Service& service : plan.stack.services) planner.plan_service(service);
+  planner.check_own_ports();
+  planner.find_orphans(disabled);
+  return plan;
+}
+
+std::string plan_text(const Plan& plan, bool all_decisions) {
+  const Stack& stack = plan.stack;
+  std::string text = "Plan for " + stack.name + ":\n";
+  for (const auto& [name, pending] : plan.images) {
+    add_line(text, pending == "built" ? "build" : "pull", "image " + name);
+  }
+  for (const auto& [name, network] : stack.networks) {
+    if (network.request.is_null()) continue;
+    const Result<bool> encrypted = parse_bool("", text_at(network.request, "Options.encrypted"));
+    add_line(text, "create",
+             joined({"network ", name, !encrypted || *encrypted ? ", encrypted" : ", not encrypted",
+                     network.bridge.empty() ? "" : ", in place of Compose's bridge"}));
+  }
+  for (const FileKind* kind : {&kSecret, &kConfig}) {
+    for (const auto& [name, action] : plan.files) {
+      if (name.first != kind || action == Action::kKeep) continue;
+      add_line(text, action == Action::kCreate ? "create" : "update",
+               joined({kind->noun, " ", name.second}));
+    }
+  }
+  for (const Service& service : stack.services) {
+    add_service_lines(text, service, plan.services.at(service.key), all_decisions);
+  }
+  for (const Orphan& orphan : plan.orphans) {
+    add_line(text, plan.prunes ? "remove" : "leave",
+             joined({orphan.noun, " ", orphan.name,
+                     plan.prunes ? "" : ", which the project no longer has (see --prune)"}));
+  }
+  if (!stack.ignored.empty()) {
+    text += "These keys have no meaning on a cluster: " + listed(stack.ignored) + "\n";
+  }
+  for (const std::string& warning : stack.warnings) text += "Warning: " + warning + "\n";
+  for (const std::string& loss : plan.lost_policies) text += "Warning: " + loss + "\n";
+  return text;
+}
+
+}  // namespace shoal::cli::deploy

@@ -1,0 +1,53 @@
+// Plan: what a deployment changes on the cluster. It names a variable, a label or a secret that
+// changes, but never shows its value. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cli/deploy/plan/stack.h"
+
+namespace shoal::cli::deploy {
+
+enum class Action {
+  kKeep,
+  kCreate,
+  kUpdate,
+  kRecreate,  // The mode of a service cannot change.
+};
+
+struct ServiceStep {
+  Action action = Action::kKeep;
+  std::vector<std::string> changes;
+  bool force = false;  // A task has failed, and would otherwise not be replaced.
+};
+
+// An object of the stack that the project no longer has.
+struct Orphan {
+  std::string noun;
+  std::string name;
+  std::string id;
+  bool goes_first = false;  // A service of the project needs its port or its data.
+};
+
+struct Plan {
+  Stack stack;
+  std::map<std::string, ServiceStep> services;  // by key
+  std::map<std::string, std::string> images;    // Image::pending, by the image's name
+  std::map<FileName, Action> files;
+  std::vector<Orphan> orphans;
+  bool prunes = false;
+  // Each entry names a service, and the policy that it would lose.
+  std::vector<std::string> lost_policies;
+};
+
+// `disabled` has the names of the project's services whose profiles are off. They are no orphans.
+// The plan's refusals are added to those of the stack.
+Plan make_plan(Stack stack, const Facts& facts, const std::set<std::string>& disabled, bool prune);
+
+// With `all_decisions`, the text also has those of the services that do not change.
+std::string plan_text(const Plan& plan, bool all_decisions);
+
+}  // namespace shoal::cli::deploy

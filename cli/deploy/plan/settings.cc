@@ -1,0 +1,392 @@
+// Translates the settings that do not depend on a node or on another object.
+#include <algorithm>
+#include <cmath>
+
+#include "base/codec/option_text.h"
+#include "base/codec/text.h"
+#include "base/runtime/duration.h"
+#include "cli/deploy/plan/draft.h"
+#include "model/container/project.h"
+#include "model/settings/access_flags.h"
+#include "model/settings/field.h"
+#include "model/settings/service_labels.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+using Conversion = Result<Value> (*)(const Value&);
+
+Result<Value> as_is(const Value& value) { return value; }
+Result<Value> as_literal(const Value& value) { return Value(literal(value.text())); }
+
+Result<Value> as_nanoseconds(const Value& value) {
+  return Value(int64_t{SHOAL_TRY(parse_duration(value.text())).count()});
+}
+
+// Compose prints a size as a string.
+Result<Value> as_bytes_count(const Value& value) {
+  return Value(SHOAL_TRY(parse_bytes(value.text())));
+}
+
+// Compose keeps the number as a 32-bit float, so the digits beyond a millionth are noise.
+Result<Value> as_nano_cpus(const Value& value) {
+  constexpr double kMaxCpus = 1e6;
+  const double cpus = std::strtod(value.text().c_str(), nullptr);
+  if (cpus >= 0 && cpus <= kMaxCpus) return Value(int64_t{std::llround(cpus * 1e6)} * 1000);
+  return invalid_argument("invalid number of CPUs " + value.text());
+}
+
+// An empty entrypoint removes that of the image.
+Result<Value> as_entrypoint(const Value& value) {
+  return settings::is_zero(value) ? Value::array({""}) : value;
+}
+
+// A variable without a value is not set.
+Result<Value> as_variables(const Value& value) {
+  Value out = Value::array();
+  for (const auto& [name, text] : members_at(value, "")) {
+    if (!text.is_null()) out.push(literal(name + "=" + text.text()));
+  }
+  return out;
+}
+
+// Compose prints "NAME=ADDRESS". Its early versions print "NAME:ADDRESS", or an object.
+Result<Value> as_host_lines(const Value& value) {
+  std::vector<std::string> entries = texts_at(value, "");
+  for (const auto& [name, address] : members_at(value, "")) {
+    entries.push_back(name + "=" + address.text());
+  }
+  Value out = Value::array();
+  for (const std::string& entry : entries) {
+    const size_t end = std::min(entry.find_first_of("=:"), entry.size());
+    std::string address = entry.substr(std::min(end + 1, entry.size()));
+    std::erase_if(address, [](char c) { return c == '[' || c == ']'; });
+    out.push(address + " " + entry.substr(0, end));
+  }
+  return out;
+}
+
+// Compose omits a limit of 0.
+Result<Value> as_ulimits(const Value& value) {
+  Value out = Value::array();
+  for (const auto& [name, limit] : members_at(value, "")) {
+    const auto part = [&limit = limit](const char* key) {
+      return settings::integer_of(limit.as_object() == nullptr ? limit : at(limit, key));
+    };
+    out.push(Value::object({{"Name", name}, {"Soft", part("soft")}, {"Hard", part("hard")}}));
+  }
+  return out;
+}
+
+Result<Value> as_preferences(const Value& value) {
+  Value out = Value::array();
+  for (const Value& preference : items_at(value, "")) {
+    put(out.mutable_array()->emplace_back(), "Spread.SpreadDescriptor", at(preference, "spread"));
+  }
+  return out;
+}
+
+Result<Value> as_generic_resources(const Value& value) {
+  Value out = Value::array();
+  for (const Value& resource : items_at(value, "")) {
+    Value& item = out.mutable_array()->emplace_back();
+    put(item, "DiscreteResourceSpec.Kind", at(resource, "discrete_resource_spec.kind"));
+    put(item, "DiscreteResourceSpec.Value", at(resource, "discrete_resource_spec.value"));
+  }
+  return out;
+}
+
+Result<Value> as_namespace(const Value& value) {
+  const std::string mode = value.text();
+  if (mode == "host") return value;
+  if (mode.empty() || mode == "private" || mode == "shareable") return Value("");
+  return invalid_argument("a task cannot use the namespace " + mode +
+                          "; use host, or omit the key");
+}
+
+struct SettingRow {
+  const char* key;
+  const char* path;
+  Conversion convert = as_is;
+};
+
+constexpr SettingRow kContainerSettings[] = {
+    {"entrypoint", "Command", as_entrypoint},
+    {"command", "Args"},
+    {"environment", "Env", as_variables},
+    {"hostname", "Hostname", as_literal},
+    {"working_dir", "Dir"},
+    {"user", "User"},
+    {"group_add", "Groups"},
+    {"init", "Init"},
+    {"tty", "TTY"},
+    {"stdin_open", "OpenStdin"},
+    {"read_only", "ReadOnly"},
+    {"stop_signal", "StopSignal"},
+    {"stop_grace_period", "StopGracePeriod", as_nanoseconds},
+    {"healthcheck.test", "Healthcheck.Test"},
+    {"healthcheck.interval", "Healthcheck.Interval", as_nanoseconds},
+    {"healthcheck.timeout", "Healthcheck.Timeout", as_nanoseconds},
+    {"healthcheck.start_period", "Healthcheck.StartPeriod", as_nanoseconds},
+    {"healthcheck.start_interval", "Healthcheck.StartInterval", as_nanoseconds},
+    {"healthcheck.retries", "Healthcheck.Retries"},
+    {"dns", "DNSConfig.Nameservers"},
+    {"dns_search", "DNSConfig.Search"},
+    {"dns_opt", "DNSConfig.Options"},
+    {"extra_hosts", "Hosts", as_host_lines},
+    {"sysctls", "Sysctls"},
+    {"ulimits", "Ulimits", as_ulimits},
+    {"cap_add", "CapabilityAdd"},
+    {"cap_drop", "CapabilityDrop"},
+    {"oom_score_adj", "OomScoreAdj"},
+    {"privileged", "Privileged"},
+    {"shm_size", "ShmSize", as_bytes_count},
+    {"pid", "PidMode", as_namespace},
+    {"ipc", "IpcMode", as_namespace}};
+
+// A later row wins over an earlier one.
+constexpr SettingRow kTaskSettings[] = {
+    {"logging.driver", "LogDriver.Name"},
+    {"logging.options", "LogDriver.Options"},
+    {"cpus", "Resources.Limits.NanoCPUs", as_nano_cpus},
+    {"mem_limit", "Resources.Limits.MemoryBytes", as_bytes_count},
+    {"pids_limit", "Resources.Limits.Pids"},
+    {"mem_reservation", "Resources.Reservations.MemoryBytes", as_bytes_count},
+    {"deploy.resources.limits.cpus", "Resources.Limits.NanoCPUs", as_nano_cpus},
+    {"deploy.resources.limits.memory", "Resources.Limits.MemoryBytes", as_bytes_count},
+    {"deploy.resources.limits.pids", "Resources.Limits.Pids"},
+    {"deploy.resources.reservations.cpus", "Resources.Reservations.NanoCPUs", as_nano_cpus},
+    {"deploy.resources.reservations.memory", "Resources.Reservations.MemoryBytes", as_bytes_count},
+    {"deploy.resources.reservations.generic_resources", "Resources.Reservations.GenericResources",
+     as_generic_resources},
+    {"deploy.placement.constraints", "Placement.Constraints"},
+    {"deploy.placement.preferences", "Placement.Preferences", as_preferences},
+    {"deploy.placement.max_replicas_per_node", "Placement.MaxReplicas"}};
+
+constexpr SettingRow kRestartSettings[] = {{"condition", "Condition"},
+                                           {"delay", "Delay", as_nanoseconds},
+                                           {"max_attempts", "MaxAttempts"},
+                                           {"window", "Window", as_nanoseconds}};
+
+constexpr SettingRow kUpdateSettings[] = {
+    {"parallelism", "Parallelism"},           {"delay", "Delay", as_nanoseconds},
+    {"failure_action", "FailureAction"},      {"monitor", "Monitor", as_nanoseconds},
+    {"max_failure_ratio", "MaxFailureRatio"}, {"order", "Order"}};
+
+// `keys` and `paths` are the prefixes of the rows' members.
+void copy_settings(Draft& draft, std::span<const SettingRow> rows, const std::string& keys,
+                   const std::string& paths) {
+  for (const SettingRow& row : rows) {
+    const Value& value = at(draft.source, keys + row.key);
+    if (value.is_null()) continue;
+    Result<Value> converted = row.convert(value);
+    if (converted) {
+      put(draft.service.spec, paths + row.path, std::move(*converted));
+    } else {
+      draft.refuse(keys + row.key, converted.error().message);
+    }
+  }
+}
+
+// Returns the conditions with which other services depend on this one.
+std::set<std::string> conditions_of_dependents(const Draft& draft) {
+  std::set<std::string> conditions;
+  for (const auto& [key, other] : members_at(draft.project.model, "services")) {
+    const Value* const dependency = at(other, "depends_on").find(draft.service.key);
+    if (dependency != nullptr) conditions.insert(text_at(*dependency, "condition"));
+  }
+  return conditions;
+}
+
+void translate_mode(Draft& draft) {
+  std::string mode = text_at(draft.source, "deploy.mode");
+  if (mode.empty()) mode = "replicated";
+  if (!mode.ends_with("-job") &&
+      conditions_of_dependents(draft).contains("service_completed_successfully")) {
+    mode += "-job";
+  }
+  Value& spec = draft.service.spec;
+  if (mode == "replicated") {
+    put(spec, "Mode.Replicated.Replicas", draft.replicas());
+  } else if (mode == "replicated-job") {
+    put(spec, "Mode.ReplicatedJob.MaxConcurrent", draft.replicas());
+    put(spec, "Mode.ReplicatedJob.TotalCompletions", draft.replicas());
+  } else if (mode == "global" || mode == "global-job") {
+    put(spec, mode == "global" ? "Mode.Global" : "Mode.GlobalJob", Value::Object());
+  } else {
+    draft.refuse("deploy.mode", "expected replicated, global, replicated-job or global-job");
+  }
+}
+
+void translate_labels(Draft& draft) {
+  Value& spec = draft.service.spec;
+  const std::string container_labels = joined({kContainerPath, ".Labels"});
+  for (const auto& [key, value] : members_at(draft.source, "labels")) {
+    const bool of_service = key.starts_with("shoal.") || key.starts_with("traefik.");
+    put_entry(spec, of_service ? "Labels" : container_labels, key, value.text());
+  }
+  for (const auto& [key, value] : members_at(draft.source, "deploy.labels")) {
+    put_entry(spec, "Labels", key, value.text());
+  }
+  put_entry(spec, container_labels, kStackLabel, draft.stack.name);
+  put_entry(spec, "Labels", kStackLabel, draft.stack.name);
+  // With this label, a task that exits with 0 does not fail an update.
+  put_entry(spec, "Labels", kComposeProjectLabel, draft.stack.name);
+  put_entry(spec, "Labels", kImageLabel, draft.project.image_of(draft.service.key));
+  // These labels record an operator's action, and have no further effect if they stay.
+  for (const char* key : {manager::kReleaseLabel, manager::kDataNodesLabel}) {
+    if (draft.deployed == nullptr || at(spec, "Labels").find(key) != nullptr) continue;
+    const std::string value = entry_at(draft.deployed->spec(), "Labels", key);
+    if (!value.empty()) put_entry(spec, "Labels", key, value);
+  }
+  const std::string command = to_lowercase(at(draft.source, "command").json());
+  if (command.find("--providers.docker") != std::string::npos &&
+      command.find("--providers.swarm") == std::string::npos) {
+    draft.warn("Traefik finds the services of a cluster only with --providers.swarm");
+  }
+}
+
+void translate_security_option(Draft& draft, const std::string& option) {
+  const size_t end = std::min(option.find_first_of("=:"), option.size());
+  const std::string name = option.substr(0, end);
+  const std::string value = option.substr(std::min(end + 1, option.size()));
+  if (name == "no-new-privileges") {
+    const Result<bool> set = value.empty() ? true : parse_bool(name, value);
+    if (!set) return draft.refuse("security_opt", set.error().message);
+    draft.set_in_container("Privileges.NoNewPrivileges", *set);
+  } else if (name == "apparmor" && value == "unconfined") {
+    draft.set_in_container("Privileges.AppArmor.Mode", "disabled");
+  } else if (name == "seccomp" && value == "unconfined") {
+    draft.set_in_container("Privileges.Seccomp.Mode", "unconfined");
+  } else if (name == "seccomp" && draft.facts.host_files.contains(value)) {
+    const Result<HostFile>& profile = draft.facts.host_files.at(value);
+    if (!profile) return draft.refuse("security_opt", profile.error().message);
+    draft.set_in_container("Privileges.Seccomp.Mode", "custom");
+    draft.set_in_container("Privileges.Seccomp.Profile", to_base64(as_bytes(profile->data)));
+  } else {
+    draft.append(joined({kContainerPath, ".SecurityOpt"}), option);
+  }
+}
+
+// Early versions of Compose 2 print the short form.
+Result<containers::Device> read_device(const Value& item) {
+  if (item.as_object() == nullptr) return parse_device(item.text());
+  std::string text = text_at(item, "source");
+  for (const char* key : {"target", "permissions"}) {
+    if (!text_at(item, key).empty()) text += ":" + text_at(item, key);
+  }
+  return parse_device(text);
+}
+
+void translate_devices(Draft& draft) {
+  for (const Value& item : items_at(draft.source, "devices")) {
+    const Result<containers::Device> device = read_device(item);
+    if (!device || !device->host_path().starts_with('/')) {
+      draft.refuse("devices", "expected the path of a device file, because CDI is not supported");
+      continue;
+    }
+    draft.append(joined({kContainerPath, ".Devices"}),
+                 Value::object({{"PathOnHost", device->host_path()},
+                                {"PathInContainer", device->container_path()},
+                                {"CgroupPermissions", device->permissions()}}));
+    draft.host_ties.push_back("device " + device->host_path());
+    draft.has_writable_mount = true;
+  }
+}
+
+void choose_restart_policy(Draft& draft) {
+  const std::string restart = text_at(draft.source, "restart");
+  const std::vector<std::string> parts = split_at(restart, ':');
+  const bool is_job = draft.service.is_job();
+  Value policy;
+  if (restart == "no" || (restart.empty() && is_job)) {
+    put(policy, "Condition", "none");
+  } else if (restart == "always" || restart == "unless-stopped") {
+    put(policy, "Condition", is_job ? "on-failure" : "any");
+  } else {
+    const Result<uint32_t> attempts = parts.size() == 2 ? parse_unsigned("N", parts[1]) : 0U;
+    if (!attempts || parts.size() > 2 || (!restart.empty() && parts[0] != "on-failure")) {
+      return draft.refuse("restart", "expected no, always, on-failure[:N] or unless-stopped");
+    }
+    put(policy, "Condition", "on-failure");
+    put(policy, "MaxAttempts", *attempts);
+  }
+  if (!members_at(draft.source, "deploy.restart_policy").empty()) {
+    policy = Value::object({{"Condition", is_job ? "on-failure" : "any"}});
+  }
+  put(draft.service.spec, "TaskTemplate.RestartPolicy", std::move(policy));
+  copy_settings(draft, kRestartSettings, "deploy.restart_policy.", "TaskTemplate.RestartPolicy.");
+  if (!is_job && text_at(draft.service.spec, "TaskTemplate.RestartPolicy.Condition") == "none") {
+    draft.service.decisions.emplace_back("never restarted, even after a drain or a reboot");
+  }
+}
+
+bool has_health_check(const Draft& draft) {
+  const auto test = texts_at(draft.service.spec, joined({kContainerPath, ".Healthcheck.Test"}));
+  return test.empty() ? draft.image.has_health_check : test.front() != "NONE";
+}
+
+void choose_update_policy(Draft& draft) {
+  constexpr int64_t kMonitorNanoseconds = 5'000'000'000;
+  Value& spec = draft.service.spec;
+  const bool serves = has_health_check(draft) || !items_at(spec, kPortsPath).empty() ||
+                      !conditions_of_dependents(draft).empty();
+  // Two tasks on the host's network would compete for its ports.
+  const bool must_be_alone = draft.has_writable_mount ||
+                             text_at(draft.source, "network_mode") == "host" ||
+                             entry_at(spec, "Labels", manager::kStableLabel) == "true";
+  Value policy = Value::object({{"Parallelism", 1}, {"Monitor", kMonitorNanoseconds}});
+  put(policy, "Order", serves && !must_be_alone ? "start-first" : "stop-first");
+  // A newer server may already have changed the data, which the older one must then not open.
+  put(policy, "FailureAction", draft.has_writable_mount ? "pause" : "rollback");
+  put(spec, "UpdateConfig", policy);
+  copy_settings(draft, kUpdateSettings, "deploy.update_config.", "UpdateConfig.");
+  const std::string order = text_at(spec, "UpdateConfig.Order");
+  put(policy, "Order", order);
+  put(policy, "FailureAction", "pause");
+  put(spec, "RollbackConfig", std::move(policy));
+  copy_settings(draft, kUpdateSettings, "deploy.rollback_config.", "RollbackConfig.");
+  const std::string action = text_at(spec, "UpdateConfig.FailureAction");
+  draft.service.decisions.push_back(
+      joined({"updates are ", order, ", and ", action == "rollback" ? "roll back" : action,
+              " on failure"}));
+}
+
+}  // namespace
+
+void translate_settings(Draft& draft) {
+  Value& spec = draft.service.spec;
+  put(spec, "Name", draft.service.name);
+  // An update that omits one of these settings keeps its old value.
+  put(spec, kContainerPath,
+      Value::object({{"Devices", Value::array()},
+                     {"SecurityOpt", Value::array()},
+                     {"Privileged", false},
+                     {"ShmSize", 0},
+                     {"PidMode", ""},
+                     {"IpcMode", ""}}));
+  copy_settings(draft, kContainerSettings, "", joined({kContainerPath, "."}));
+  copy_settings(draft, kTaskSettings, "", "TaskTemplate.");
+  put(spec, "EndpointSpec.Mode", at(draft.source, "deploy.endpoint_mode"));
+  if (flag_at(draft.source, "healthcheck.disable")) {
+    draft.set_in_container("Healthcheck", Value::object({{"Test", Value::array({"NONE"})}}));
+  }
+  for (const std::string& option : texts_at(draft.source, "security_opt")) {
+    translate_security_option(draft, option);
+  }
+  translate_mode(draft);
+  translate_labels(draft);
+  translate_devices(draft);
+}
+
+void choose_policies(Draft& draft) {
+  choose_restart_policy(draft);
+  if (!draft.service.is_job()) return choose_update_policy(draft);
+  draft.service.decisions.emplace_back("runs to completion in each deployment");
+  for (const char* key : {"deploy.update_config", "deploy.rollback_config"}) {
+    if (!members_at(draft.source, key).empty())
+      draft.stack.ignored.insert(key + std::string(" of a job"));
+  }
+}
+
+}  // namespace shoal::cli::deploy

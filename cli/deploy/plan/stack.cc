@@ -1,0 +1,184 @@
+#include "cli/deploy/plan/stack.h"
+
+#include <algorithm>
+
+#include "base/codec/option_text.h"
+#include "cli/deploy/plan/draft.h"
+#include "cli/deploy/plan/keys.h"
+#include "model/placement/constraint.h"
+#include "model/placement/platform.h"
+#include "model/rules/service_rules.h"
+#include "model/settings/service_codecs.h"
+#include "model/settings/service_labels.h"
+#include "model/settings/service_spec.h"
+#include "model/settings/spec_schema.h"
+#include "model/spec/limits.h"
+#include "model/spec/task_spec.h"
+#include "model/wire/service_wire.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+void translate_image(Draft& draft) {
+  const Image& image = draft.image;
+  if (!image.problem.empty()) draft.refuse("image", image.problem);
+  draft.set_in_container("Image",
+                         image.pin.empty() ? draft.project.image_of(draft.service.key) : image.pin);
+  for (const std::string& platform : image.platforms) {
+    const std::vector<std::string> parts = split_at(platform, '/');
+    draft.append(kPlatformsPath, Value::object({{"Architecture", parts.back()}, {"OS", parts[0]}}));
+  }
+  const auto runs_it = [&](const manager::Node& node) {
+    return manager::supports_platform(node.description, image.platforms);
+  };
+  if (std::ranges::all_of(draft.facts.nodes, runs_it)) return;
+  draft.service.decisions.push_back("runs only on nodes with " + shortened(image.platforms));
+  if (image.pending.empty() && std::ranges::none_of(draft.facts.nodes, runs_it)) {
+    draft.refuse("image", "no node has the image's platform " + shortened(image.platforms));
+  }
+}
+
+// A dependency that a profile has disabled is not required, or Compose would have failed.
+void translate_dependencies(Draft& draft) {
+  for (const auto& [key, dependency] : members_at(draft.source, "depends_on")) {
+    if (draft.project.entry("services", key).is_null()) continue;
+    const bool required = at(dependency, "required").is_null() || flag_at(dependency, "required");
+    draft.service.dependencies.push_back(
+        {key, required, text_at(dependency, "condition") == "service_started"});
+  }
+}
+
+// Applies the managers' checks, so that no service is refused after another one has changed.
+Status check_spec(Draft& draft) {
+  size_t count = 0;
+  const auto any_id = [&count](const auto&) {
+    const std::string digits = std::to_string(++count);
+    return std::string(kIdLength - digits.size(), 'a') + digits;
+  };
+  const auto network_id = [&](const std::string& name) {
+    return settings::is_predefined_network(name) ? name : any_id(name);
+  };
+  const settings::NormalizedSpec normal =
+      settings::normalize_spec(with_ids(draft.service.spec, network_id, any_id));
+  if (!normal.mistake.empty()) return invalid_argument(normal.mistake);
+  settings::TranslatedSpec translated = settings::translate_spec(normal.spec);
+  SHOAL_TRY(translated.status);
+  translated.spec.mutable_task()->set_container(translated.container.SerializeAsString());
+  const manager::ServiceSpec spec = SHOAL_TRY(manager::wire::from_wire(translated.spec));
+  for (const auto& problem : find_label_problems(spec, summarize_container(spec.task).labels)) {
+    if (problem.refused) draft.refuse("labels", problem.cause + ": " + problem.remedy);
+  }
+  for (const std::string& text : spec.task.placement.constraints) {
+    SHOAL_TRY(manager::Constraint::parse(text));
+  }
+  for (const std::string& text : spec.task.placement.spread) SHOAL_TRY(manager::spread_label(text));
+  SHOAL_TRY(manager::check_service_spec(spec));
+  SHOAL_TRY(check_service_limits(spec));
+  return check_tasks_can_run(spec);
+}
+
+// Returns whether a container in a node's survey is one that Compose has started for the service.
+bool runs_service(const Draft& draft, const Value& container) {
+  if (!flag_at(container, "Running") || !text_at(container, "Service").empty()) return false;
+  const std::string name = text_at(container, "Name");
+  for (const char* separator : {"-", "_"}) {
+    const std::string prefix = joined({draft.stack.name, separator, draft.service.key, separator});
+    if (name.starts_with(prefix) &&
+        name.find_first_not_of("0123456789", prefix.size()) == std::string::npos) {
+      return true;
+    }
+  }
+  const auto is_ours = [&](const std::string& each) { return draft.stack.networks.contains(each); };
+  return name == text_at(draft.source, "container_name") &&
+         std::ranges::any_of(texts_at(container, "Networks"), is_ours);
+}
+
+// Two servers must not open the same data.
+void refuse_running_containers(const std::vector<Draft>& drafts, const Facts& facts, Stack& stack) {
+  const auto refuse = [&](const std::string& node, const std::string& program) {
+    stack.refusals.insert(joined({"the project still runs in containers on ", facts.hostname(node),
+                                  "; stop them there with `", program, " compose -p ", stack.name,
+                                  " stop`, which keeps their data"}));
+  };
+  for (const Value& container : facts.containers) {
+    const std::string state = text_at(container, "State");
+    if (state != "exited" && state != "created" && state != "dead") refuse(facts.self, "shoal");
+  }
+  for (const auto& [node, survey] : facts.surveys) {
+    for (const char* engine : {"Shoal", "Docker"}) {
+      for (const Value& container : items_at(at(survey, engine), "Containers")) {
+        const auto is_its = [&](const Draft& draft) { return runs_service(draft, container); };
+        if (std::ranges::any_of(drafts, is_its)) refuse(node, to_lowercase(engine));
+      }
+    }
+  }
+}
+
+void add_in_order(std::vector<Draft>& drafts, Stack& stack) {
+  std::set<std::string> added;
+  const auto is_added = [&](const Dependency& each) { return added.contains(each.key); };
+  for (size_t before = SIZE_MAX; before != added.size();) {
+    before = added.size();
+    for (const Draft& draft : drafts) {
+      const Service& service = draft.service;
+      if (std::ranges::all_of(service.dependencies, is_added) && added.insert(service.key).second) {
+        stack.services.push_back(service);
+      }
+    }
+  }
+  for (Draft& draft : drafts) {
+    if (!added.contains(draft.service.key)) draft.refuse("depends_on", "it leads into a cycle");
+  }
+}
+
+}  // namespace
+
+bool Service::is_job() const {
+  return !at(spec, "Mode.ReplicatedJob").is_null() || !at(spec, "Mode.GlobalJob").is_null();
+}
+
+Value with_ids(Value spec, const std::function<std::string(const std::string&)>& network,
+               const std::function<std::string(const FileName&)>& file) {
+  const auto edit = [&spec](const char* path, const auto& change) {
+    Value::Array items = items_at(spec, path);
+    std::ranges::for_each(items, change);
+    put(spec, path, std::move(items));
+  };
+  edit(kNetworksPath, [&](Value& use) { put(use, "Target", network(text_at(use, "Target"))); });
+  for (const FileKind* kind : {&kSecret, &kConfig}) {
+    edit(kind->uses, [&](Value& use) {
+      put(use, kind->id_key, file({kind, text_at(use, kind->name_key)}));
+    });
+  }
+  return spec;
+}
+
+Stack translate(const Project& project, const Facts& facts) {
+  Stack stack;
+  stack.name = project.name;
+  check_keys(project, stack);
+  std::vector<Draft> drafts;
+  for (const auto& [key, source] : members_at(project.model, "services")) {
+    const std::string name = project.name_of("services", key);
+    drafts.push_back(
+        {project, facts, stack, source, facts.service(name), facts.images.at(key), {key, name}});
+    Draft& draft = drafts.back();
+    if (draft.deployed != nullptr && draft.deployed->stack() != stack.name) {
+      draft.refuse("", "service " + name + " exists outside this stack; choose another name");
+    }
+    for (const auto step :
+         {translate_settings, translate_image, translate_dependencies, translate_mounts,
+          translate_files, translate_networks, translate_ports, choose_policies}) {
+      step(draft);
+    }
+  }
+  place_services(drafts);
+  for (Draft& draft : drafts) {
+    if (const Status valid = check_spec(draft); !valid) draft.refuse("", valid.error().message);
+  }
+  refuse_running_containers(drafts, facts, stack);
+  add_in_order(drafts, stack);
+  return stack;
+}
+
+}  // namespace shoal::cli::deploy

@@ -1,0 +1,66 @@
+// Translates a Compose project into a stack, in the JSON of the Docker API. Pure.
+//
+// The project was written for one host. The stack must behave as the project did there, and its
+// data must stay where it is. docs/reference/compose.md has the rules.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cli/deploy/plan/facts.h"
+
+namespace shoal::cli::deploy {
+
+struct Dependency {
+  std::string key;
+  bool required = true;
+  bool only_started = false;  // The dependency may not be able to answer yet.
+};
+
+struct Service {
+  std::string key;  // in the project
+  std::string name;
+  Value spec;  // It names networks, secrets and configs, and has none of their IDs.
+  std::vector<Dependency> dependencies;
+  std::vector<std::string> decisions;  // for the user
+
+  bool is_job() const;
+};
+
+struct Network {
+  Value request;       // to create it; null if it exists
+  std::string bridge;  // the ID of the bridge with this name that `compose up` has left
+};
+
+struct File {
+  Value spec;  // without the data; null if the file is external
+  std::string data;
+};
+
+struct Stack {
+  std::string name;
+  std::vector<Service> services;  // each after its dependencies
+  std::map<std::string, Network> networks;
+  std::map<FileName, File> files;
+
+  std::set<std::string> ignored;  // keys that have no meaning on a cluster
+  std::set<std::string> warnings;
+  std::set<std::string> refusals;  // Nothing may be deployed unless this is empty.
+};
+
+// These three functions say which facts the translation needs.
+std::set<std::string> files_to_read(const Project& project);
+std::set<std::string> variables_to_read(const Project& project);
+bool needs_survey(const Project& project, const Facts& facts);
+
+Stack translate(const Project& project, const Facts& facts);
+
+// Returns the spec with the result of `network` for the target of each network, and the result of
+// `file` as the ID of each secret and config.
+Value with_ids(Value spec, const std::function<std::string(const std::string&)>& network,
+               const std::function<std::string(const FileName&)>& file);
+
+}  // namespace shoal::cli::deploy

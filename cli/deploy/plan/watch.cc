@@ -1,0 +1,279 @@
+#include "cli/deploy/plan/watch.h"
+
+#include <algorithm>
+
+#include "model/services.h"
+#include "model/settings/service_codecs.h"
+#include "model/settings/service_spec.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+using control::ListedTask;
+using manager::TaskState;
+using services::Restart;
+using services::UpdateStatus;
+using namespace std::chrono_literals;
+
+// With the default restart delay, these take 10 seconds and a minute.
+constexpr size_t kMaxFailures = 3;
+constexpr size_t kMaxExpectedFailures = 12;
+// A task may first have to get a large image.
+constexpr Duration kTaskTimeout = 10min;
+constexpr Duration kJobTimeout = 1h;
+// A task that waits for another one to stop also gets that task's grace period.
+constexpr Duration kPendingTimeout = 30s;
+// A state that passes sooner is not worth a line of progress.
+constexpr Duration kDetailDelay = 2s;
+
+TaskState state_of(const ListedTask& task) {
+  return static_cast<TaskState>(task.task().status().state());
+}
+
+bool has_ended(const ListedTask& task) { return state_of(task) > TaskState::kRunning; }
+
+bool restarts_always(const services::Service& service) {
+  return !settings::is_job(service.spec()) &&
+         service.spec().task().restart().condition() == Restart::ANY;
+}
+
+// Returns the newest task of each slot, if it has the present revision. A spec that returns has its
+// old revision again, so an older task may belong to an earlier deployment.
+std::vector<const ListedTask*> newest_tasks(const Observation& seen) {
+  std::map<std::pair<uint32_t, std::string>, const ListedTask*> by_slot;
+  for (const ListedTask& each : seen.tasks) {
+    const services::Task& task = each.task();
+    if (static_cast<TaskState>(task.desired()) == TaskState::kRemove) continue;
+    const ListedTask*& newest = by_slot[{task.slot(), task.slot() == 0 ? task.node_id() : ""}];
+    if (newest == nullptr || newest->task().created_at() <= task.created_at()) newest = &each;
+  }
+  std::vector<const ListedTask*> tasks;
+  for (const auto& [slot, task] : by_slot) {
+    if (task->task().revision() == seen.state.service().revision()) tasks.push_back(task);
+  }
+  return tasks;
+}
+
+uint32_t count_finished(const Observation& seen) {
+  if (settings::is_job(seen.state.service().spec())) return seen.state.completed();
+  if (restarts_always(seen.state.service())) return 0;
+  const auto is_complete = [](const auto* task) { return state_of(*task) == TaskState::kComplete; };
+  return static_cast<uint32_t>(std::ranges::count_if(newest_tasks(seen), is_complete));
+}
+
+uint32_t count_good(const Observation& seen) {
+  if (settings::is_job(seen.state.service().spec())) return count_finished(seen);
+  // The tasks are read after the counts, so one that has just finished must not count twice.
+  const auto running = std::ranges::count(seen.tasks, TaskState::kRunning, state_of);
+  return count_finished(seen) + std::min(seen.state.current(), static_cast<uint32_t>(running));
+}
+
+bool is_rollback(UpdateStatus::State state) {
+  return state == UpdateStatus::ROLLING_BACK || state == UpdateStatus::ROLLED_BACK ||
+         state == UpdateStatus::ROLLBACK_PAUSED;
+}
+
+Duration grace_period(const services::ServiceSpec& spec) {
+  const Result<containers::ContainerSpec> container = settings::container_of(spec.task());
+  return std::chrono::seconds(container && container->has_stop_timeout() ? container->stop_timeout()
+                                                                         : 10);
+}
+
+// Returns how long one replica may take.
+Duration derived_timeout(const services::ServiceSpec& spec) {
+  if (settings::is_job(spec)) return kJobTimeout;
+  Duration time =
+      kTaskTimeout + grace_period(spec) + Duration(spec.update().delay() + spec.update().monitor());
+  if (const auto container = settings::container_of(spec.task())) {
+    constexpr int64_t kMaxCountedChecks = 1000;
+    const containers::Health& health = container->health();
+    const Duration check =
+        std::min<Duration>(Duration(health.interval()) + Duration(health.timeout()), kJobTimeout);
+    time += Duration(health.start_period()) +
+            check * std::clamp<int64_t>(health.retries(), 3, kMaxCountedChecks);
+  }
+  return time;
+}
+
+std::string describe_success(const Observation& seen) {
+  if (seen.state.wanted() == 0) return "has no replicas";
+  if (count_finished(seen) >= seen.state.wanted()) return "completed";
+  std::set<std::string> nodes;
+  for (const ListedTask& task : seen.tasks) {
+    const bool wanted = static_cast<TaskState>(task.task().desired()) <= TaskState::kRunning;
+    if (wanted && state_of(task) == TaskState::kRunning) nodes.insert(task.node());
+  }
+  return "running on " + shortened({nodes.begin(), nodes.end()});
+}
+
+std::string describe_wait(const ListedTask& task, bool is_job) {
+  switch (state_of(task)) {
+    case TaskState::kPending:
+      return task.task().status().message();
+    case TaskState::kPreparing:
+      return "getting the image on " + task.node();
+    case TaskState::kStarting:
+      return is_job ? "" : "waiting for the health check on " + task.node();
+    default:
+      return "";
+  }
+}
+
+}  // namespace
+
+const ListedTask* abandoned_task(const Observation& seen) {
+  const Restart& policy = seen.state.service().spec().task().restart();
+  if (count_good(seen) >= seen.state.wanted()) return nullptr;
+  for (const ListedTask* task : newest_tasks(seen)) {
+    const bool succeeded =
+        state_of(*task) == TaskState::kComplete && !restarts_always(seen.state.service());
+    const bool last_attempt =
+        policy.most_attempts() != 0 && task->task().attempt() >= policy.most_attempts();
+    if (has_ended(*task) && !succeeded && (policy.condition() == Restart::NONE || last_attempt)) {
+      return task;
+    }
+  }
+  return nullptr;
+}
+
+bool has_unfinished_update(const Observation& seen) {
+  const UpdateStatus::State state = seen.state.service().update().state();
+  return (state == UpdateStatus::PAUSED || state == UpdateStatus::ROLLBACK_PAUSED) &&
+         count_good(seen) < seen.state.wanted();
+}
+
+Watch::Watch(const Observation& before, Options options, Instant now)
+    : options_(options),
+      was_rolled_back_(!options.sent && is_rollback(before.state.service().update().state())),
+      advanced_at_(now) {
+  for (const ListedTask& task : before.tasks) {
+    if (has_ended(task)) ended_before_.insert(task.task().id());
+    if (state_of(task) == TaskState::kRunning) ran_before_.insert(task.task().id());
+  }
+}
+
+void Watch::note_tasks(const Observation& seen, Instant now) {
+  std::map<std::string, Instant> pending;
+  for (const ListedTask& task : seen.tasks) {
+    const std::string& id = task.task().id();
+    const TaskState state = state_of(task);
+    if (state == TaskState::kPending)
+      pending[id] = pending_since_.try_emplace(id, now).first->second;
+    const bool exited = state == TaskState::kComplete && restarts_always(seen.state.service());
+    const bool failed = state == TaskState::kFailed || state == TaskState::kRejected;
+    if ((failed || exited) && !ended_before_.contains(id)) failures_[id] = task;
+  }
+  pending_since_ = std::move(pending);
+}
+
+// After a rollback, the failure to explain is that of the revision which is gone.
+Watch::Verdict Watch::failed(const Observation& seen, std::string text) const {
+  const services::Service& service = seen.state.service();
+  const bool went_back = is_rollback(service.update().state()) && !was_rolled_back_;
+  const auto rank = [&](const ListedTask& task) {
+    const bool suspect = (task.task().revision() == service.revision()) != went_back;
+    return std::tuple(suspect, has_ended(task), task.task().created_at());
+  };
+  Verdict verdict{State::kFailed, std::move(text), {}};
+  const auto consider = [&](const ListedTask& task) {
+    if (!verdict.task || rank(*verdict.task) < rank(task)) verdict.task = task;
+  };
+  for (const auto& [id, task] : failures_) consider(task);
+  if (verdict.task) return verdict;
+  for (const ListedTask& task : seen.tasks) {
+    if (!ended_before_.contains(task.task().id()) && !ran_before_.contains(task.task().id())) {
+      consider(task);
+    }
+  }
+  return verdict;
+}
+
+std::optional<Watch::Verdict> Watch::find_failure(const Observation& seen, bool complete,
+                                                  Instant now) const {
+  const services::ServiceSpec& spec = seen.state.service().spec();
+  const UpdateStatus::State update = seen.state.service().update().state();
+  if (is_rollback(update) && !was_rolled_back_) {
+    if (update == UpdateStatus::ROLLED_BACK) return failed(seen, "failed, and was rolled back");
+    if (update == UpdateStatus::ROLLBACK_PAUSED)
+      return failed(seen, "failed, and so did its rollback");
+  } else if (complete) {
+    return std::nullopt;
+  } else if (update == UpdateStatus::PAUSED) {
+    return failed(seen, "failed, and was not rolled back");
+  } else if (failures_.size() >=
+             std::max<size_t>(seen.state.wanted(), 1) *
+                 (options_.expects_failures ? kMaxExpectedFailures : kMaxFailures)) {
+    return failed(seen, "keeps failing");
+  } else if (settings::is_job(spec)
+                 ? seen.state.given_up() != 0
+                 : update != UpdateStatus::UPDATING && abandoned_task(seen) != nullptr) {
+    return failed(seen, "failed");
+  }
+  const bool given = options_.timeout != Duration();
+  for (const ListedTask& task : seen.tasks) {
+    const auto since = pending_since_.find(task.task().id());
+    if (given || since == pending_since_.end()) continue;
+    if (now - since->second > kPendingTimeout + grace_period(spec)) {
+      return Verdict{State::kFailed, "cannot be placed", task};
+    }
+  }
+  const Duration timeout = given ? options_.timeout : derived_timeout(spec);
+  if (now - advanced_at_ <= timeout) return std::nullopt;
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
+  return failed(seen,
+                "is not done after " + std::to_string(seconds) + " seconds (see --wait-timeout)");
+}
+
+Watch::Verdict Watch::waiting(const Observation& seen, uint32_t good, Instant now) {
+  const services::Service& service = seen.state.service();
+  const bool is_job = settings::is_job(service.spec());
+  const UpdateStatus::State update = service.update().state();
+  std::string text = update == UpdateStatus::ROLLING_BACK ? "rolling back"
+                     : update == UpdateStatus::UPDATING   ? "updating"
+                     : is_job                             ? "running"
+                                                          : "starting";
+  if (seen.state.wanted() > 1) {
+    text += joined({" ", std::to_string(good), "/", std::to_string(seen.state.wanted())});
+  }
+  std::string detail;
+  for (const ListedTask* task : newest_tasks(seen)) {
+    if (detail.empty()) detail = describe_wait(*task, is_job);
+  }
+  if (!failures_.empty() && update != UpdateStatus::ROLLING_BACK) {
+    detail = std::to_string(failures_.size()) +
+             (failures_.size() == 1 ? " task has" : " tasks have") + " failed";
+  }
+  if (std::exchange(detail_, detail) != detail) detail_since_ = now;
+  if (!detail.empty() && (now - detail_since_ >= kDetailDelay || !failures_.empty())) {
+    text += " (" + detail + ")";
+  }
+  return {State::kWaiting, std::move(text), {}};
+}
+
+Watch::Verdict Watch::look(const Observation& seen, Instant now) {
+  const services::Service& service = seen.state.service();
+  const UpdateStatus::State update = service.update().state();
+  note_tasks(seen, now);
+  const uint32_t good = count_good(seen);
+  if (good > most_good_ && options_.timeout == Duration()) advanced_at_ = now;
+  most_good_ = std::max(most_good_, good);
+  const bool under_way = update == UpdateStatus::UPDATING || update == UpdateStatus::ROLLING_BACK;
+  const bool complete =
+      !under_way && good >= seen.state.wanted() && seen.state.running() == seen.state.current();
+  if (std::optional<Verdict> failure = find_failure(seen, complete, now)) return *failure;
+  if (!complete) {
+    complete_since_.reset();
+    return waiting(seen, good, now);
+  }
+  if (!complete_since_) complete_since_ = now;
+  const auto is_new = [&](const ListedTask* task) {
+    return state_of(*task) == TaskState::kRunning && !ran_before_.contains(task->task().id());
+  };
+  // The managers have monitored the tasks of an update, but not those that were restarted since.
+  const bool monitored = options_.sent && update == UpdateStatus::COMPLETED && failures_.empty();
+  const bool settled = monitored || std::ranges::none_of(newest_tasks(seen), is_new) ||
+                       now - *complete_since_ >= Duration(service.spec().update().monitor());
+  return {settled ? State::kDone : State::kReady, describe_success(seen), {}};
+}
+
+}  // namespace shoal::cli::deploy

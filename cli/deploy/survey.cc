@@ -1,0 +1,143 @@
+#include "cli/deploy/survey.h"
+
+#include <sys/stat.h>
+
+#include <cstring>
+#include <filesystem>
+
+#include "base/runtime/files.h"
+#include "model/rules/file_rules.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_wire.h"
+
+namespace shoal::cli::deploy {
+namespace {
+
+Result<HostFile> read_host_file(const std::string& path) {
+  constexpr mode_t kPermissions = 0777;
+  struct stat status {};
+  if (stat(path.c_str(), &status) != 0) {
+    return not_found("cannot read " + path + ": " + std::strerror(errno));
+  }
+  if (!S_ISREG(status.st_mode)) return invalid_argument(path + " is not a regular file");
+  std::string data = SHOAL_TRY(read_file(path, manager::kMaxConfig));
+  return HostFile{std::move(data), status.st_uid, status.st_gid, status.st_mode & kPermissions};
+}
+
+void survey_nodes(migrate::Fleet& fleet, Facts& facts) {
+  std::vector<migrate::Host> hosts;
+  for (const manager::Node& node : facts.nodes) {
+    facts.surveys[node.id.str()] = Value();
+    if (node.status.state != manager::NodeState::kReady) continue;
+    migrate::Host& host = hosts.emplace_back();
+    host.name = node.description.hostname;
+    host.shoal_node = node.id.str();
+  }
+  migrate::Steps steps;
+  for (const migrate::Host& host : hosts) {
+    steps[&host] = migrate::step_named("survey", {{"Partial", true}});
+  }
+  for (const auto& [host, survey] : fleet.try_steps(steps)) {
+    if (survey) facts.surveys[host->shoal_node] = *survey;
+  }
+}
+
+}  // namespace
+
+Result<std::string> require_manager(Client& client) {
+  const control::StatusResponse status = SHOAL_TRY(client.call(kStatus, control::StatusRequest()));
+  if (status.membership() == control::StatusResponse::INACTIVE) {
+    return conflict("this host is not in a cluster: run `shoal init` to make it a cluster of one");
+  }
+  if (status.membership() == control::StatusResponse::LOCKED) {
+    return conflict("this manager is locked: run `shoal unlock`");
+  }
+  if (status.has_raft()) return status.node().id();
+  std::vector<std::string> managers;
+  for (const auto& each : status.managers()) managers.push_back(each.address());
+  return conflict("this node is not a manager: copy the project to one" +
+                  (managers.empty() ? "" : " (" + shortened(managers) + ")") +
+                  ", and run `shoal deploy` there");
+}
+
+Status read_objects(Cluster& cluster, const Project& project, Facts& facts) {
+  migrate::Engine& engine = cluster.engine();
+  const Value services = SHOAL_TRY(engine.get("/services"));
+  facts.services.clear();
+  for (const Value& document : items_at(services, "")) {
+    Deployed& deployed = facts.services[text_at(document, "Spec.Name")];
+    deployed.document = document;
+    if (deployed.stack() != project.name) continue;
+    deployed.seen = SHOAL_TRY(cluster.observe(text_at(document, "ID")));
+  }
+  const Value networks = SHOAL_TRY(engine.get("/networks"));
+  facts.networks = items_at(networks, "");
+  facts.files.clear();
+  for (const FileKind* kind : {&kSecret, &kConfig}) {
+    const Value files = SHOAL_TRY(engine.get(joined({"/", kind->section})));
+    for (const Value& file : items_at(files, ""))
+      facts.files[{kind, text_at(file, "Spec.Name")}] = file;
+  }
+  const Value containers = SHOAL_TRY(
+      engine.get("/containers/json?all=1&" +
+                 migrate::filter_query("label", "com.docker.compose.project=" + project.name)));
+  facts.containers = items_at(containers, "");
+  // A container inherits the project's label from an image that Compose has built.
+  std::erase_if(facts.containers, [](const Value& container) {
+    return entry_at(container, "Labels", "com.docker.compose.oneoff").empty();
+  });
+  return ok_status();
+}
+
+Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project, Facts& facts) {
+  const auto nodes = SHOAL_TRY(client.call(kListNodes, control::ListNodesRequest()));
+  facts.nodes.clear();
+  for (const common::Node& node : nodes.nodes()) {
+    facts.nodes.push_back(SHOAL_TRY(manager::wire::from_wire(node)));
+  }
+  facts.surveys.clear();
+  if (needs_survey(project, facts)) survey_nodes(fleet, facts);
+
+  control::ListServicesRequest request;
+  for (const auto& volume : members_at(project.model, "volumes")) {
+    request.add_locate_volumes(project.name_of("volumes", volume.first));
+  }
+  // The names of the volumes that stand in for anonymous ones depend on the images.
+  for (const auto& [node, survey] : facts.surveys) {
+    for (const Value& volume : items_at(survey, "Shoal.Volumes")) {
+      const std::string name = text_at(volume, "Name");
+      if (name.starts_with(project.name + "_")) request.add_locate_volumes(name);
+    }
+  }
+  if (request.locate_volumes().empty()) return ok_status();
+  const auto located = SHOAL_TRY(client.call(kListServices, request));
+  facts.recorded_nodes = {located.volume_nodes().begin(), located.volume_nodes().end()};
+  return ok_status();
+}
+
+Status read_inputs(const Compose& compose, const Project& project, Facts& facts) {
+  const std::filesystem::path directory = compose.directory();
+  for (const std::string& path : files_to_read(project)) {
+    facts.host_files.emplace(path, read_host_file(directory / path));
+  }
+  facts.variables = SHOAL_TRY(compose.variables(variables_to_read(project)));
+  return ok_status();
+}
+
+Status compare_files(Client& client, const Stack& stack, Facts& facts) {
+  for (const auto& [name, file] : stack.files) {
+    const auto stored = facts.files.find(name);
+    if (file.data.empty() || stored == facts.files.end()) continue;
+    control::InspectFileRequest request;
+    request.set_kind(manager::wire::to_wire(name.first->kind));
+    request.set_file(text_at(stored->second, "ID"));
+    request.set_compare_with(file.data);
+    const auto found = SHOAL_TRY(client.call(kInspectFile, request));
+    // An older leader does not compare. The file is then sent, and replaces no task if it is equal.
+    facts.comparisons[name] = {
+        found.same_data(), {found.outdated_services().begin(), found.outdated_services().end()}};
+  }
+  return ok_status();
+}
+
+}  // namespace shoal::cli::deploy
