@@ -2,14 +2,32 @@
 
 #include <map>
 
+#include "base/template/value.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/task_container.h"
 
 namespace shoal::diagnose::host_check {
+namespace {
+
+// Nodes of different versions compare this digest, so its input must not change.
+std::string content_digest_of(const worker::ImageConfig& image) {
+  using gotemplate::Value;
+  const worker::ImageHealth& health = image.health;
+  Value content = Value::array({image.working_dir, image.user, image.stop_signal, health.interval,
+                                health.timeout, health.start_period, health.retries});
+  for (const std::vector<std::string>* list :
+       {&image.diff_ids, &image.entrypoint, &image.command, &image.env, &image.exposed,
+        &image.volumes, &health.test}) {
+    content.push(Value::Array(list->begin(), list->end()));
+  }
+  return worker::digest_of(content.json());
+}
+
+}  // namespace
 
 std::vector<agent::TaskImage> list_task_images(const AgentContext& node) {
-  // This keeps the answer below 500 kB, even if each task has another image.
+  // This keeps the answer below 800 kB, even if each task has another image.
   constexpr size_t kMaxReportedTasks = 4096;
   const Result<containers::ListResponse> running = node.containers.reports().list({});
   if (!running) return {};
@@ -23,6 +41,10 @@ std::vector<agent::TaskImage> list_task_images(const AgentContext& node) {
     const auto [place, is_new] = places.emplace(container.image_digest(), images.size());
     if (is_new) images.emplace_back().set_image_id(container.image_digest());
     images[place->second].add_task_ids(task->second);
+  }
+  for (agent::TaskImage& image : images) {
+    const auto config = node.containers.images().config_of(image.image_id());
+    if (config) image.set_content_digest(content_digest_of(**config));
   }
   return images;
 }

@@ -17,7 +17,19 @@ struct TaskWithImage {
   const control::ListedTask* listed;
   std::string platform;
   std::string image_id;
+  std::string content_digest;
 };
+
+// Each import or build of the same files gets another ID, because the ID covers the image's date.
+bool have_one_image(const std::vector<TaskWithImage>& tasks) {
+  std::set<std::string> ids;
+  std::set<std::string> contents;
+  for (const TaskWithImage& task : tasks) {
+    ids.insert(task.image_id);
+    contents.insert(task.content_digest);
+  }
+  return ids.size() <= 1 || (contents.size() == 1 && !contents.contains(""));
+}
 
 // Returns the digest to which the task's image is pinned, or an empty string.
 std::string pinned_digest_of(const control::ListedTask& task) {
@@ -37,14 +49,10 @@ std::vector<TaskWithImage> find_differing_tasks(const services::Service& service
     groups[{task.platform, updating ? task.listed->task().revision() : 0}].push_back(task);
   }
   for (const auto& [key, group] : groups) {
-    std::set<std::string> ids;
     std::set<std::string> digests;
-    for (const TaskWithImage& task : group) {
-      ids.insert(task.image_id);
-      digests.insert(pinned_digest_of(*task.listed));
-    }
+    for (const TaskWithImage& task : group) digests.insert(pinned_digest_of(*task.listed));
     // The images under one digest differ only by platform, such as a variant of the CPU.
-    if (ids.size() > 1 && (digests.size() > 1 || digests.contains(""))) return group;
+    if (!have_one_image(group) && (digests.size() > 1 || digests.contains(""))) return group;
   }
   return {};
 }
@@ -52,11 +60,11 @@ std::vector<TaskWithImage> find_differing_tasks(const services::Service& service
 std::string differing_images_remedy(const services::Service& service,
                                     const std::vector<TaskWithImage>& tasks) {
   const std::string name = reference_to(service.spec().name(), service.id());
-  std::set<std::string> current_ids;
+  std::vector<TaskWithImage> current;
   for (const TaskWithImage& task : tasks) {
-    if (task.listed->task().revision() == service.revision()) current_ids.insert(task.image_id);
+    if (task.listed->task().revision() == service.revision()) current.push_back(task);
   }
-  if (current_ids.size() < 2) {
+  if (have_one_image(current)) {
     const std::string tasks_command = "`shoal service ps --no-trunc " + name + "`";
     if (service.update().state() != services::UpdateStatus::PAUSED) {
       return "An update has not replaced all tasks. See " + tasks_command +
@@ -115,7 +123,7 @@ Findings judge_images(const ServiceListing& listing, std::span<const NodeImages>
         const auto task = running.find(id);
         if (task == running.end()) continue;
         by_service[task->second->task().service_id()].push_back(
-            {task->second, node.platform, image.image_id()});
+            {task->second, node.platform, image.image_id(), image.content_digest()});
       }
     }
   }

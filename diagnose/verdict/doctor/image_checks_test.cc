@@ -19,6 +19,7 @@ struct ImagedTask {
   std::string image = "web:1";
   std::string platform = "linux/x86_64";
   manager::TaskState desired = manager::TaskState::kRunning;
+  std::string content;
 };
 
 // The service is named "web", and has revision 2.
@@ -45,6 +46,7 @@ Findings image_findings(const std::vector<ImagedTask>& tasks,
     if (each.image_id.empty()) continue;
     agent::TaskImage& image = *nodes.back().images.Add();
     image.set_image_id("sha256:" + each.image_id);
+    image.set_content_digest(each.content);
     image.add_task_ids(number);
   }
   return judge_images(listing, nodes);
@@ -68,6 +70,14 @@ TEST(ImageChecks, HarmlessDifferencesAreNotReported) {
   EXPECT_THAT(image_findings({{"a", 2, "web@sha256:1"}, {"b", 2, "web@sha256:1"}}), IsEmpty());
   EXPECT_THAT(image_findings({{"a"}, {.image_id = "b", .desired = manager::TaskState::kShutdown}}),
               IsEmpty());
+}
+
+TEST(ImageChecks, ImagesWithTheSameContentAreOneImage) {
+  const ImagedTask first{.image_id = "a", .content = "x"};
+  EXPECT_THAT(image_findings({first, {.image_id = "b", .content = "x"}}), IsEmpty());
+  EXPECT_THAT(image_findings({first, {"a"}}), IsEmpty());
+  EXPECT_EQ(image_findings({first, {.image_id = "b", .content = "y"}}).size(), 1U);
+  EXPECT_EQ(image_findings({first, {"b"}}).size(), 1U);
 }
 
 TEST(ImageChecks, ARunningUpdateExplainsOnlyADifferenceBetweenRevisions) {

@@ -84,6 +84,9 @@ class Unhealthy(ContainerdTest):
                        "app", "sleep", "3600")
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", "split")
         self.assertEqual(releases(), ["2", "1"])
+        # Each host has imported busybox by itself, so only the IDs of these images differ.
+        self.create("equal", "--mode global", "sleep", "3600")
+        wait_until(lambda: self.tasks("equal", "Running") == self.hosts, "both tasks run")
         finding = self.expect(split="task-images-differ")["split"]
         self.assertEqual(finding["Nodes"], ["h1", "h2"])
         self.lab.on("h1", "sh", "-c", re.findall("`(.*?)`", finding["Remedy"])[-1])
