@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The README's shop on three hosts, managed with the stock Docker client alone."""
+"""The shop's stack file on three hosts, managed with the stock Docker client alone."""
 import http.client
 import re
 import shutil

@@ -1,0 +1,3 @@
+FROM busybox
+COPY run ask frontend api db /shop/
+ENTRYPOINT ["/shop/run"]
