@@ -4,9 +4,26 @@
 
 #include "manager/api/replica.h"
 #include "model/container/image_name.h"
-#include "model/needed_images.h"
 
 namespace shoal::manager {
+
+NeededImages needed_images(const Store& store) {
+  NeededImages needed;
+  for (const Service* service : store.services()) {
+    // The store keeps a revision for as long as the service's history has a task of it.
+    Service live{.spec = service->spec,
+                 .spec_version = service->spec_version,
+                 .previous = service->previous};
+    if (!service->former.empty()) {
+      for (const Task* task : store.tasks_of(service->id)) {
+        const auto former = service->former.find(task->revision);
+        if (!task->is_over() && former != service->former.end()) live.former.insert(*former);
+      }
+    }
+    needed.add(live);
+  }
+  return needed;
+}
 
 Status admit_to_images(const Store& store, const Caller& caller,
                        const std::vector<std::string>& keys) {

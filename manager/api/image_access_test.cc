@@ -41,14 +41,25 @@ TEST_F(ImageAccessTest, AWorkerGetsOnlyTheImagesOfItsOwnTasks) {
   EXPECT_FALSE(admits(certificate_of("h2"), {"localhost/web:1", "localhost/db:1"}));
 }
 
-TEST_F(ImageAccessTest, ATaskThatHasEndedGivesNoAccess) {
+TEST_F(ImageAccessTest, ATaskThatHasEndedGivesNoAccessAndKeepsNoImage) {
   add_task_on("h2", "web");
+  for (const char* image : {"localhost/web:2", "localhost/web:3"}) {
+    UpdateService update;
+    update.id = id_of<ServiceId>("web");
+    update.spec = store_.service(update.id)->spec;
+    update.spec.task.image = image;
+    ASSERT_EQ(refusal(update), "");
+  }
+  EXPECT_TRUE(admits(certificate_of("h2"), {"localhost/web:1"}));
+  EXPECT_NE(needed_images(store_).find("localhost/web:1"), nullptr);
   ReportTasks reports;
   reports.node = id_of<NodeId>("h2");
   TaskReport& report = reports.reports.emplace_back();
   report.id = id_of<TaskId>("web");
   report.status.state = TaskState::kFailed;
   ASSERT_EQ(refusal(reports), "");
+  EXPECT_EQ(needed_images(store_).find("localhost/web:1"), nullptr);
+  EXPECT_NE(needed_images(store_).find("localhost/web:2"), nullptr) << "for a rollback";
   EXPECT_FALSE(admits(certificate_of("h2"), {"localhost/web:1"}));
 }
 

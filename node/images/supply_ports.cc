@@ -35,24 +35,29 @@ Status confirm_replica(Context& c) {
   return unavailable("the managers have no quorum at the moment: try again");
 }
 
-// Reads the images of all services only when one of them has changed. The strand owns it.
+// Reads the images of all services only when something has changed. The strand owns it.
 class NeededImagesCache {
  public:
-  std::shared_ptr<const manager::NeededImages> of(const manager::Store& store) {
+  std::shared_ptr<const manager::NeededImages> of(const manager::Store& store, Instant now) {
     const std::vector<const manager::Service*> services = store.services();
     uint64_t newest = 0;
     for (const manager::Service* service : services) newest = std::max(newest, service->version);
     const State state{store.cluster()->id, services.size(), newest};
-    if (std::exchange(state_, state) == state) return needed_;
-    manager::NeededImages needed;
-    for (const manager::Service* service : services) needed.add(*service);
-    return needed_ = std::make_shared<const manager::NeededImages>(std::move(needed));
+    // Other changes can only end a need, by ending a task, so they may be seen later.
+    const bool outdated = store.applied_index() != index_ && now > read_at_ + kEndedTasksDelay;
+    if (std::exchange(state_, state) == state && !outdated) return needed_;
+    index_ = store.applied_index();
+    read_at_ = now;
+    return needed_ = std::make_shared<const manager::NeededImages>(manager::needed_images(store));
   }
 
  private:
   using State = std::tuple<ClusterId, size_t, uint64_t>;
+  static constexpr Duration kEndedTasksDelay = std::chrono::seconds(10);
 
   std::optional<State> state_;
+  uint64_t index_ = 0;
+  Instant read_at_;
   std::shared_ptr<const manager::NeededImages> needed_;
 };
 
@@ -99,8 +104,9 @@ worker::SupplyPorts make_supply_ports(Context& c) {
   ports.needed = [&c, cache = std::make_shared<NeededImagesCache>()](
                      bool confirmed) -> worker::SupplyPorts::Needed {
     if (confirmed) SHOAL_TRY(confirm_replica(c));
-    return c.strand.call(
-        [&]() -> worker::SupplyPorts::Needed { return cache->of(*SHOAL_TRY(replica_of(c))); });
+    return c.strand.call([&]() -> worker::SupplyPorts::Needed {
+      return cache->of(*SHOAL_TRY(replica_of(c)), c.clock.now());
+    });
   };
   return ports;
 }
