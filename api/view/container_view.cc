@@ -5,10 +5,19 @@
 #include <cstdio>
 #include <vector>
 
+#include "model/needed_images.h"
+
 namespace shoal::cli {
 namespace {
 
 using containers::ContainerStatus;
+
+// As Docker does, this drops a digest and shortens an image ID.
+std::string abbreviated_image(const std::string& image) {
+  constexpr size_t kShownDigits = 12;
+  if (manager::is_image_id(image)) return image.substr(image.find(':') + 1, kShownDigits);
+  return image.substr(0, image.find('@'));
+}
 
 constexpr size_t kShortId = 12;
 constexpr size_t kShortCommand = 20;
@@ -117,7 +126,7 @@ Value container_row(const containers::Container& container, WallTime now, bool f
   std::sort(labels.begin(), labels.end());
   return Value::object(
       {{"ID", full ? container.id() : container.id().substr(0, kShortId)},
-       {"Image", full ? spec.image() : spec.image().substr(0, spec.image().find('@'))},
+       {"Image", full ? spec.image() : abbreviated_image(spec.image())},
        {"Command", "\"" + command + "\""},
        {"CreatedAt", to_rfc3339({container.created_at()})},
        {"RunningFor", rough_duration(now - WallTime{container.created_at()}) + " ago"},
