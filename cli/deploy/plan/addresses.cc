@@ -40,10 +40,10 @@ std::vector<std::string> addresses_of(const Project& project, const Service& ser
   std::vector<std::string> lines;
   const auto add = [&](const services::Port& port, const std::string& node,
                        const std::string& note) {
-    const auto found = labels.bind_addresses.find(static_cast<uint16_t>(port.published()));
+    const Result<Ip> label =
+        Ip::parse(entry_at(service.spec, "Labels", bind_label(port.published())));
     std::optional<Ip> bound;
-    if (found != labels.bind_addresses.end() && !found->second.is_unspecified())
-      bound = found->second;
+    if (label && !label->is_unspecified()) bound = *label;
     const bool floats = !bound && port.mode() == services::INGRESS && !labels.floating.empty();
     const std::string line = joined({scheme_of(project.entry("services", service.key), port),
                                      host_of(facts, node, floats ? labels.floating.front() : bound),

@@ -1,6 +1,7 @@
 #include "cli/deploy/plan/differences.h"
 
 #include <algorithm>
+#include <cctype>
 #include <functional>
 #include <set>
 
@@ -11,7 +12,7 @@
 namespace shoal::cli::deploy {
 namespace {
 
-// Any other member is shown in lower case.
+// Any other member is shown as words in lower case.
 constexpr std::pair<std::string_view, const char*> kMemberWords[] = {
     {"Command", "entrypoint"},
     {"Args", "command"},
@@ -19,17 +20,24 @@ constexpr std::pair<std::string_view, const char*> kMemberWords[] = {
     {"Healthcheck", "health check"},
     {"Hosts", "extra hosts"},
     {"DNSConfig", "DNS"},
-    {"StopSignal", "stop signal"},
-    {"StopGracePeriod", "stop grace period"},
     {"CapabilityAdd", "capabilities"},
     {"CapabilityDrop", "capabilities"},
     {"Privileges", "security options"},
     {"SecurityOpt", "security options"},
-    {"RestartPolicy", "restart policy"},
     {"LogDriver", "logging"},
     {"UpdateConfig", "update policy"},
     {"RollbackConfig", "update policy"},
     {"EndpointSpec", "ports"}};
+
+std::string words_of(const std::string& member) {
+  std::string words;
+  for (const unsigned char each : member) {
+    const auto last = static_cast<unsigned char>(words.empty() ? ' ' : words.back());
+    if (std::isupper(each) != 0 && std::islower(last) != 0) words += ' ';
+    words += static_cast<char>(each);
+  }
+  return to_lowercase(words);
+}
 
 Value variables_by_name(const Value& list) {
   Value out = Value::Object();
@@ -69,7 +77,7 @@ void compare_members(const Value& before, const Value& after, std::vector<std::s
     } else if (key != "ForceUpdate" && key != "Runtime" && key != "Isolation") {
       const auto* const known =
           std::ranges::find(kMemberWords, key, [](const auto& row) { return row.first; });
-      add(known == std::end(kMemberWords) ? to_lowercase(key) : known->second);
+      add(known == std::end(kMemberWords) ? words_of(key) : known->second);
     }
   }
 }

@@ -22,6 +22,11 @@ inline constexpr char kPlatformsPath[] = "TaskTemplate.Placement.Platforms";
 inline constexpr char kNetworksPath[] = "TaskTemplate.Networks";
 inline constexpr char kPortsPath[] = "EndpointSpec.Ports";
 
+// Returns the key of the label that has the address of a published port.
+inline std::string bind_label(uint32_t port) {
+  return "shoal.publish." + std::to_string(port) + ".ip";
+}
+
 // Secrets and configs differ only in these words.
 struct FileKind {
   manager::FileKind kind;

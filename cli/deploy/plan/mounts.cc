@@ -93,7 +93,7 @@ std::string adopted_volume(const Draft& draft, const std::string& owner,
     };
     if (label("service") != owner || label("container-number") != "1") continue;
     const Value* const mount = find_item(items_at(container, "Mounts"), "Destination", target);
-    const std::string name = mount == nullptr ? "" : text_at(*mount, "Name");
+    std::string name = mount == nullptr ? "" : text_at(*mount, "Name");
     if (migrate::is_anonymous_volume(name)) return name;
   }
   return "";

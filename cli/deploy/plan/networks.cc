@@ -1,5 +1,6 @@
 // Translates networks, aliases and published ports.
 #include <algorithm>
+#include <tuple>
 
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/draft.h"
@@ -158,7 +159,11 @@ struct PortUse {
   uint32_t published = 0;  // 0: the cluster allocates one
   std::string protocol;
   uint32_t target = 0;
-  friend auto operator<=>(const PortUse&, const PortUse&) = default;
+
+  bool operator<(const PortUse& other) const {
+    return std::tie(published, protocol, target) <
+           std::tie(other.published, other.protocol, other.target);
+  }
 };
 
 struct ProjectPorts {
@@ -191,7 +196,7 @@ Status read_port(const Value& item, ProjectPorts& ports) {
 
 // Returns the one address of a published port, or "" for all.
 std::string bind_port(Draft& draft, uint32_t port, std::set<std::string> addresses) {
-  const std::string label = "shoal.publish." + std::to_string(port) + ".ip";
+  const std::string label = bind_label(port);
   if (const std::string given = entry_at(draft.service.spec, "Labels", label); !given.empty()) {
     addresses.erase("");
     addresses.insert(given);

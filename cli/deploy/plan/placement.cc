@@ -61,7 +61,7 @@ std::string known_node(const Facts& facts, const std::string& stack, const Local
   }
   for (const auto& [name, deployed] : facts.services) {
     if (deployed.stack() != stack || !has_mount(deployed, volume.source)) continue;
-    const std::string node = last_node(deployed);
+    std::string node = last_node(deployed);
     if (facts.node(node) != nullptr) return node;
   }
   return "";

@@ -49,7 +49,7 @@ std::string common_port(const Value& one, const Value& other, bool same_node) {
 // Returns a volume or a directory that both services write to, or "".
 std::string common_data(const Value& one, const Value& other) {
   for (const Value& mount : items_at(one, kMountsPath)) {
-    const std::string source = text_at(mount, "Source");
+    std::string source = text_at(mount, "Source");
     if (source.empty() || source.ends_with(".sock") || flag_at(mount, "ReadOnly")) continue;
     const Value* const same = find_item(items_at(other, kMountsPath), "Source", source);
     if (same != nullptr && !flag_at(*same, "ReadOnly")) return source;
@@ -193,7 +193,10 @@ class Planner {
       }
       if (what.empty()) continue;
       goes_first = orphan;
-      if (orphan && plan_.prunes) continue;
+      if (orphan && plan_.prunes) {
+        note_lost_policy(service, deployed.spec());  // The service has been renamed.
+        continue;
+      }
       const char* const remedy =
           orphan ? "the project no longer has that service, so deploy with --prune"
           : deployed.stack() == stack_.name ? "first deploy that service without the port"

@@ -130,6 +130,9 @@ TEST_F(DeployPlan, ARenamedServiceNeverRunsBesideItsOldSelf) {
   const Plan pruning = plan(true);
   EXPECT_THAT(pruning.stack.refusals, IsEmpty());
   EXPECT_EQ(std::ranges::count(pruning.orphans, true, &Orphan::goes_first), 2);
+  EXPECT_THAT(pruning.lost_policies, IsEmpty());
+  migrate::drop_entry(project_.model, "services.front", "labels");
+  EXPECT_THAT(plan(true).lost_policies, ElementsAre(HasSubstr("front loses")));
 }
 
 TEST_F(DeployPlan, RefusesAPortOfAnotherStack) {

@@ -21,7 +21,7 @@ const Value& Project::entry(std::string_view section, std::string_view key) cons
 }
 
 std::string Project::name_of(std::string_view section, const std::string& key) const {
-  const std::string given = text_at(entry(section, key), "name");
+  std::string given = text_at(entry(section, key), "name");
   if (!given.empty()) return given;
   return is_external(entry(section, key)) ? key : name + "_" + key;
 }

@@ -169,13 +169,14 @@ TEST_F(DeployWatch, TheAddressesIncludeAllocatedAndBoundPorts) {
   port.set_target(5432);
   port.set_published(5432);
   port.set_mode(services::HOST);
-  *service().add_ports() = *service().mutable_spec()->add_ports() = port;
-  (*service().mutable_spec()->mutable_labels())["shoal.publish.5432.ip"] = "127.0.0.1";
+  *service().add_ports() = port;
+  const Service bound{.key = "a",
+                      .spec = json_of(R"({"Labels": {"shoal.publish.5432.ip": "::1"}})")};
   set_task("t1", TaskState::kRunning);
   *seen_.tasks[0].add_ports() = port;
   EXPECT_THAT(
-      addresses_of(project, {"a"}, seen_, empty_cluster(project)),
-      testing::ElementsAre("https://192.0.2.1:30000 (on every node)", "127.0.0.1:5432 (on h2)"));
+      addresses_of(project, bound, seen_, empty_cluster(project)),
+      testing::ElementsAre("https://192.0.2.1:30000 (on every node)", "[::1]:5432 (on h2)"));
 }
 
 }  // namespace
