@@ -52,6 +52,7 @@ Result<supply::FindImagesResponse> find_on_manager(ImageSource& source, KeyBatch
 std::optional<OfferedImage> choose_offer(const std::vector<OfferedImage>& offers,
                                          const containerd::Image* own) {
   std::vector<TagClaim> claims;
+  claims.reserve(offers.size() + 1);
   for (const OfferedImage& each : offers) {
     claims.push_back({each.sources.front()->id(), {each.offer.named_at(), each.offer.named_by()}});
   }

@@ -194,7 +194,7 @@ class ImageTransfers::Transfer {
       return chunk;
     };
     ++received_layers_;
-    const Status stored = writer_.store(layer, next, kMaxTransferTime);
+    Status stored = writer_.store(layer, next, kMaxTransferTime);
     // containerd reports a wrong digest as a failed precondition.
     if (stored || !complete || stored.error().code != ErrorClass::kConflict) return stored;
     return data_loss("the layer " + layer.digest + " does not match its digest");

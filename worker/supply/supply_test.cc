@@ -65,8 +65,9 @@ class FakeImageSource final : public ImageSource {
 class SupplyTest : public ::testing::Test {
  protected:
   SupplyTest() {
-    for (int i = 0; content_.size() < 2 * kMaxSupplyChunk; ++i) content_ += std::to_string(i);
-    content_.resize(2 * kMaxSupplyChunk + 5, '.');
+    constexpr size_t kBytes = size_t{2} * kMaxSupplyChunk + 5;
+    for (int i = 0; content_.size() < kBytes; ++i) content_ += std::to_string(i);
+    content_.resize(kBytes);
     first_->layer = second_->layer = content_;
   }
 

@@ -149,7 +149,7 @@ class ImageFetch {
   }
 
   Status receive(const OfferedImage& image) {
-    const Status received = supply_.receive(image);
+    Status received = supply_.receive(image);
     if (received) return received;
     return received.error().wrap("cannot get the image " + name_ + " from a manager");
   }
