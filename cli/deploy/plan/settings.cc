@@ -326,11 +326,17 @@ bool has_health_check(const Draft& draft) {
   return test.empty() ? draft.image.has_health_check : test.front() != "NONE";
 }
 
+bool is_routed_by_traefik(const Value& spec) {
+  const auto configures = [](const auto& label) { return label.first.starts_with("traefik."); };
+  return std::ranges::any_of(members_at(spec, "Labels"), configures) &&
+         entry_at(spec, "Labels", "traefik.enable") != "false";
+}
+
 void choose_update_policy(Draft& draft) {
   constexpr int64_t kMonitorNanoseconds = 5'000'000'000;
   Value& spec = draft.service.spec;
   const bool serves = has_health_check(draft) || !items_at(spec, kPortsPath).empty() ||
-                      !conditions_of_dependents(draft).empty();
+                      !conditions_of_dependents(draft).empty() || is_routed_by_traefik(spec);
   // Two tasks on the host's network would compete for its ports.
   const bool must_be_alone = draft.has_writable_mount ||
                              text_at(draft.source, "network_mode") == "host" ||

@@ -181,6 +181,14 @@ TEST(ComposeTranslation, ChoosesRestartsAndUpdates) {
   EXPECT_EQ(other.services.back().key, "c");
 }
 
+TEST(ComposeTranslation, AServiceBehindTraefikIsUpdatedStartFirst) {
+  const Stack stack = translated(project_with(
+      R"({"routed": {"labels": {"traefik.http.routers.a.tls": "true"}},
+          "hidden": {"labels": {"traefik.enable": "false"}}})"));
+  EXPECT_EQ(stored(stack, "routed", "UpdateConfig.Order"), "start-first");
+  EXPECT_EQ(stored(stack, "hidden", "UpdateConfig.Order"), "stop-first");
+}
+
 TEST(ComposeTranslation, APortNeverOpensOnMoreAddressesThanTheFileSays) {
   const Stack shop = translated(recorded_project("shop"));
   EXPECT_EQ(stored(shop, "db", kPortsPath),
