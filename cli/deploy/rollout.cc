@@ -181,17 +181,17 @@ class Rollout {
   bool advance(const Service& service) {
     Progress& progress = progress_[service.key];
     if (progress.state == State::kDone || progress.state == State::kFailed) return false;
+    const Action action = plan_.services.at(service.key).action;
     if (!progress.began) {
       const State dependencies = state_of_dependencies(service);
       if (dependencies == State::kWaiting) return true;
       if (dependencies == State::kFailed) {
-        outcome_.held_back.push_back(service.key);
+        if (action != Action::kKeep) outcome_.held_back.push_back(service.key);
         progress.state = State::kFailed;
         return false;
       }
       progress.began = progress.answered = cluster_.now();
     }
-    const Action action = plan_.services.at(service.key).action;
     const bool exists = progress.watch || action != Action::kCreate;
     const Result<Observation> seen = exists ? cluster_.observe(service.name) : Observation();
     if (!seen && seen.error().code != ErrorClass::kNotFound &&

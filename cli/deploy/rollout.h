@@ -19,7 +19,7 @@ namespace shoal::cli::deploy {
 struct Outcome {
   std::map<std::string, Observation> deployed;  // by the service's key, as the next member
   std::map<std::string, Watch::Verdict> failures;
-  std::vector<std::string> held_back;  // They are unchanged, because a dependency has failed.
+  std::vector<std::string> held_back;  // Their changes wait, because a dependency has failed.
   std::vector<std::string> warnings;
 };
 

@@ -102,6 +102,9 @@ TEST(DeployRollout, AFailedJobHoldsBackItsDependentsTheirSecretsAndThePrune) {
   EXPECT_EQ(cluster.secrets.at("shop_token").json(), token);
   EXPECT_TRUE(cluster.services.contains("shop_once"));
 
+  EXPECT_THAT(carry_out(cluster, plan_for(cluster, project)).held_back, IsEmpty())
+      << "the first release of web has no change to hold back";
+
   put(project.model, "services.web.depends_on.migrate.required", false);
   EXPECT_THAT(carry_out(cluster, plan_for(cluster, project, "two")).held_back, IsEmpty());
   EXPECT_EQ(cluster.services.at("shop_web").revision, 2);
