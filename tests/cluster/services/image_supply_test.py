@@ -217,6 +217,19 @@ class Supply(SupplyTest):
 
 
 @slow
+class BehindNat(SupplyTest):
+    JOIN = False
+
+    def test_a_worker_that_nobody_can_dial_gets_its_image(self):
+        self.lab("site", "h2", "--random-ports")
+        self.lab.up(self.HOSTS)
+        image = self.load("home", "home", 4 * MEGABYTE)
+        self.create("home", image, on="h2")
+        self.expect_release("home", "home", "h2")
+        self.assertEqual(len(self.transfers("h2", image)), 1)
+
+
+@slow
 class Managers(SupplyTest):
     """h4 is the only worker."""
     HOSTS = 4
