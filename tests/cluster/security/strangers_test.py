@@ -18,6 +18,8 @@ MIB = 1 << 20
 ROOT, ISSUE, RENEW, RECOVER = (f"/shoal.ca.Ca/{name}" for name in (
     "GetRootCertificate", "IssueCertificate", "RenewCertificate", "RecoverCertificate"))
 DISPATCH = "/shoal.dispatch.Dispatcher/"
+# A worker may ask about no image at all. ReadLayer always names one, which must be its own.
+IMAGE_QUERIES = ("/shoal.supply.ImageSupply/FindImages", "/shoal.supply.ImageSupply/FilterNeeded")
 # These services are only on the unix socket.
 LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resources.Resources/",
          "/shoal.archives.Archives/", "/shoal.containers.ContainerControl/",
@@ -118,7 +120,8 @@ class Strangers(ClusterTest):
         for method, status in self.statuses(*self.files("h2")).items():
             with self.subTest(method=method):
                 wanted = "OK" if method == ROOT else "PERMISSION_DENIED"
-                if method.startswith((*LOCAL, "/shoal.ca.Ca/", DISPATCH)) and method != ROOT:
+                allowed = (*LOCAL, "/shoal.ca.Ca/", DISPATCH, *IMAGE_QUERIES)
+                if method.startswith(allowed) and method != ROOT:
                     self.assertNotIn(status, ("UNAUTHENTICATED", "PERMISSION_DENIED"))
                 else:
                     self.assertEqual(status, wanted)
