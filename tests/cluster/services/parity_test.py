@@ -119,6 +119,19 @@ SHARED = [[
          service_words="--group 44", probe="id -G", output="33 44"),
     Option("--log-driver local", {"HostConfig.LogConfig.Type": "local"}),
     both("--stop-signal 9", "Config.StopSignal", SPEC + "StopSignal", "9"),
+    both("--device /dev/zero:/dev/nil:r", "HostConfig.Devices", SPEC + "Devices",
+         [{"PathOnHost": "/dev/zero", "PathInContainer": "/dev/nil", "CgroupPermissions": "r"}],
+         probe="stat -c %t:%T /dev/nil", output="1:5"),
+    Option("--security-opt no-new-privileges", {"HostConfig.SecurityOpt": ["no-new-privileges"]},
+           {SPEC + "Privileges.NoNewPrivileges": True},
+           probe="awk '/NoNewPrivs/ {print $2}' /proc/1/status", output="1"),
+    both("--shm-size 2m", "HostConfig.ShmSize", SPEC + "ShmSize", 2 << 20,
+         probe="grep /dev/shm /proc/mounts | grep -o 'size=[0-9]*k'", output="size=2048k"),
+], [
+    both("--stop-signal KILL", "Config.StopSignal", SPEC + "StopSignal", "KILL"),
+    both("--privileged", "HostConfig.Privileged", SPEC + "Privileged", True),
+    both("--pid host", "HostConfig.PidMode", SPEC + "PidMode", "host"),
+    both("--ipc host", "HostConfig.IpcMode", SPEC + "IpcMode", "host"),
 ]]
 
 # Docker's services do not have these options either.
@@ -131,15 +144,7 @@ RUN_ONLY = [[
     Option("--tmpfs /scratch:size=1m,mode=750",
            {"HostConfig.Tmpfs": {"/scratch": "size=1m,mode=750"}}),
     Option("--cpu-shares 512", {"HostConfig.CpuShares": 512}),
-    Option("--device /dev/zero:/dev/nil:r",
-           {"HostConfig.Devices": [{"PathOnHost": "/dev/zero", "PathInContainer": "/dev/nil",
-                                    "CgroupPermissions": "r"}]},
-           probe="stat -c %t:%T /dev/nil", output="1:5"),
-    Option("--security-opt no-new-privileges", {"HostConfig.SecurityOpt": ["no-new-privileges"]},
-           probe="awk '/NoNewPrivs/ {print $2}' /proc/1/status", output="1"),
     Option("--cpuset-cpus 0", {"HostConfig.CpusetCpus": "0"}, probe="nproc", output="1"),
-    Option("--shm-size 2m", {"HostConfig.ShmSize": 2 << 20},
-           probe="grep /dev/shm /proc/mounts | grep -o 'size=[0-9]*k'", output="size=2048k"),
     Option("--network local", {"HostConfig.NetworkMode": "local"}),
     Option("--alias www", {NETWORK + "Aliases": ["www"]}),
     Option("--link db:sql", {NETWORK + "Links": ["db:sql"]}),
@@ -159,8 +164,6 @@ RUN_ONLY = [[
                 "80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "7000-7009"}]}}),
 ], [
     Option("--rm", {"HostConfig.AutoRemove": True}),
-    Option("--privileged", {"HostConfig.Privileged": True}),
-    Option("--pid host", {"HostConfig.PidMode": "host"}),
     Option("--publish-all", {"HostConfig.PublishAllPorts": True}),
     Option("--uts host", {"HostConfig.UTSMode": "host"}),
 ], [
