@@ -1,7 +1,7 @@
 // ImageSupply is this node's side of the image supply (docs/protocol/images.md). It finds images on
 // the managers, receives them, and learns which images services still need.
 //
-// It lives as long as the daemon, and reads the node's role and managers anew for each operation.
+// It lives as long as the daemon, and reads the node's role and managers again for each operation.
 //
 // Thread rule: any thread that may block, except the strand.
 #pragma once

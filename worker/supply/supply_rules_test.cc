@@ -19,7 +19,7 @@ TEST(SupplyRules, AReceiptSurvivesItsLabel) {
 TEST(SupplyRules, TheTagThatWasSetLastWins) {
   EXPECT_EQ(newest_claim({{"a", {1, "a"}}, {"b", {2, "b"}}}), 1U);
   EXPECT_EQ(newest_claim({{"b", {1, "b"}}, {"c", {2, "a"}}}), 1U) << "a copy of a lost manager's";
-  EXPECT_EQ(newest_claim({{"b", {1, "a"}}, {"", {2, "a"}}}), 1U) << "no way back to a stale copy";
+  EXPECT_EQ(newest_claim({{"b", {1, "a"}}, {"", {2, "a"}}}), 1U) << "a stale copy must not win";
 }
 
 TEST(SupplyRules, AnOriginalBeatsItsCopiesEvenIfItsClockWentBack) {
