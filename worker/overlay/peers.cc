@@ -59,15 +59,13 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   ignored_.erase({network, key});
   const EndpointRecord* const known = find(network, key, owner);
   const bool same = known != nullptr && *known == record;
-  const bool was_hidden = hidden_.erase({network, key}) != 0;
+  const bool was_hidden = unhide({network, key});
   if (same && !was_hidden) return false;
   names_.upsert(name_entry(network, network_name, key, record));
   const bool dropped = drop_taken(network, key, leased(record.ips), record.mac);
-  for (const auto& [place, old] : hidden_) {
-    // A container that is recreated must not share its name with its predecessor.
-    if (place.first == network && old->record.name == record.name) {
-      names_.remove(network, place.second);
-    }
+  // A container that is recreated must not share its name with its predecessor.
+  for (const Place& old : hidden_with(record.name)) {
+    if (old.first == network) names_.remove(network, old.second);
   }
   if (same) return dropped;
   erase(network, key);
@@ -75,9 +73,37 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   const auto position = remotes_.lower_bound(remote);
   remotes_.insert(position, std::move(remote));
   Table& table = networks_[network];
+  table.addresses.insert(record.ips.begin(), record.ips.end());
   table.endpoints.emplace(key, Known{owner, std::move(record), network_name});
   table.revision = ++last_revision_;
   return true;
+}
+
+std::vector<Peers::Trait> Peers::traits_of(const Known& known) {
+  std::vector<Trait> traits{known.owner, known.record.name, known.record.mac};
+  traits.insert(traits.end(), known.record.ips.begin(), known.record.ips.end());
+  return traits;
+}
+
+void Peers::hide(const Place& place, const Known& known) {
+  hidden_.emplace(place, &known);
+  for (const Trait& trait : traits_of(known)) hidden_by_[trait].insert(place);
+}
+
+bool Peers::unhide(const Place& place) {
+  const auto hidden = hidden_.extract(place);
+  if (hidden.empty()) return false;
+  for (const Trait& trait : traits_of(*hidden.mapped())) {
+    std::set<Place>& places = hidden_by_[trait];
+    places.erase(place);
+    if (places.empty()) hidden_by_.erase(trait);
+  }
+  return true;
+}
+
+std::set<Peers::Place> Peers::hidden_with(const Trait& trait) const {
+  const auto found = hidden_by_.find(trait);
+  return found == hidden_by_.end() ? std::set<Place>() : found->second;
 }
 
 // The caller removes the DNS records. An unknown endpoint is ignored.
@@ -86,7 +112,9 @@ void Peers::erase(const NetworkId& network, const std::string& key) {
   if (table == networks_.end()) return;
   const auto known = table->second.endpoints.extract(key);
   if (known.empty()) return;
-  hidden_.erase({network, key});
+  unhide({network, key});
+  std::unordered_multiset<Ip>& addresses = table->second.addresses;
+  for (const Ip& ip : known.mapped().record.ips) addresses.erase(addresses.find(ip));
   remotes_.erase(
       remotes_.lower_bound(remote_of(network, known.mapped().owner, known.mapped().record)));
   table->second.revision = ++last_revision_;
@@ -97,9 +125,8 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   if (ignored != ignored_.end() && ignored->second.owner == owner) ignored_.erase(ignored);
   if (find(network, key, owner) == nullptr) return false;
   if (liveness_.daemon_failed(owner)) {
-    const Known& known = networks_.at(network).endpoints.at(key);
-    hidden_.emplace(Place(network, key), &known);
-    name_hidden({network, key}, known);
+    hide({network, key}, networks_.at(network).endpoints.at(key));
+    name_hidden({network, key});
     return false;
   }
   names_.remove(network, key);
@@ -107,8 +134,9 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   return true;
 }
 
-void Peers::name_hidden(const Place& place, const Known& known) {
+void Peers::name_hidden(const Place& place) {
   const auto& [network, key] = place;
+  const Known& known = *hidden_.at(place);
   const auto kept = kept_.find(known.owner);
   const std::optional<manager::TaskId> task = task_of(known.record);
   if (kept != kept_.end() && (!task || kept->second.contains(*task))) {
@@ -123,65 +151,51 @@ void Peers::keep(const NodeId& owner, std::set<manager::TaskId> backends) {
   if (!added && kept->second == backends) return;
   kept->second = std::move(backends);
   if (!liveness_.daemon_failed(owner)) return;
-  for (const auto& [place, known] : hidden_) {
-    if (known->owner == owner) name_hidden(place, *known);
-  }
+  for (const Place& place : hidden_with(owner)) name_hidden(place);
 }
 
 // A node that is back has until drop_hidden() to announce its endpoints again.
 void Peers::stop_keeping(const NodeId& owner) {
   if (kept_.erase(owner) == 0 || !liveness_.daemon_failed(owner)) return;
-  for (const auto& [place, known] : hidden_) {
-    if (known->owner == owner) name_hidden(place, *known);
-  }
+  for (const Place& place : hidden_with(owner)) name_hidden(place);
 }
 
-bool Peers::hides_endpoints_of(const NodeId& owner) const {
-  return std::ranges::any_of(hidden_,
-                             [&](const auto& item) { return item.second->owner == owner; });
-}
+bool Peers::hides_endpoints_of(const NodeId& owner) const { return hidden_by_.contains(owner); }
 
-template <typename Condition>
-bool Peers::drop_if(Condition condition) {
-  std::vector<Place> dropped;
-  for (const auto& [place, known] : hidden_) {
-    if (condition(place.first, place.second, *known)) dropped.push_back(place);
-  }
-  for (const auto& [network, key] : dropped) {
+bool Peers::drop(const std::set<Place>& places) {
+  for (const auto& [network, key] : places) {
     names_.remove(network, key);
     erase(network, key);
   }
-  return !dropped.empty();
+  return !places.empty();
 }
 
-bool Peers::drop_node(const NodeId& owner) {
-  return drop_if([&](const NetworkId&, const std::string&, const Known& known) {
-    return known.owner == owner;
-  });
-}
+bool Peers::drop_node(const NodeId& owner) { return drop(hidden_with(owner)); }
 
 bool Peers::drop_hidden() {
-  return drop_if([&](const NetworkId&, const std::string&, const Known& known) {
-    return !liveness_.daemon_failed(known.owner);
-  });
+  std::set<Place> places;
+  for (const auto& [place, known] : hidden_) {
+    if (!liveness_.daemon_failed(known->owner)) places.insert(place);
+  }
+  return drop(places);
 }
 
 bool Peers::drop_taken(const NetworkId& network, const std::string& by, const std::vector<Ip>& ips,
                        const Mac& mac) {
-  return drop_if([&](const NetworkId& id, const std::string& key, const Known& known) {
-    const std::vector<Ip>& theirs = known.record.ips;
-    return id == network && key != by &&
-           (known.record.mac == mac || std::ranges::find_first_of(theirs, ips) != theirs.end());
-  });
+  std::set<Place> places = hidden_with(mac);
+  for (const Ip& ip : ips) places.merge(hidden_with(ip));
+  std::erase_if(places,
+                [&](const Place& place) { return place.first != network || place.second == by; });
+  return drop(places);
 }
 
 void Peers::remove_network(const NetworkId& network) {
   const auto is_on_it = [&](const auto& item) { return item.first.first == network; };
-  std::erase_if(hidden_, is_on_it);
   std::erase_if(ignored_, is_on_it);
   const auto table = networks_.extract(network);
   if (!table.empty()) {
     for (const auto& [key, known] : table.mapped().endpoints) {
+      unhide({network, key});
       remotes_.erase(remotes_.lower_bound(remote_of(network, known.owner, known.record)));
     }
   }
@@ -214,6 +228,11 @@ const EndpointRecord* Peers::find(const NetworkId& network, const std::string& k
   const auto known = table->second.endpoints.find(key);
   if (known == table->second.endpoints.end() || known->second.owner != owner) return nullptr;
   return &known->second.record;
+}
+
+bool Peers::has_address(const NetworkId& network, const Ip& ip) const {
+  const auto table = networks_.find(network);
+  return table != networks_.end() && table->second.addresses.contains(ip);
 }
 
 }  // namespace shoal::worker

@@ -7,12 +7,16 @@
 //
 // The names stay while the node is kept, which means that its data plane process sends beacons.
 // Tasks that are no longer backends lose theirs even then, because the node cannot withdraw them.
+//
+// A change of one endpoint, or of one node, reads only the endpoints that it concerns.
 #pragma once
 
 #include <map>
 #include <set>
 #include <string>
+#include <unordered_set>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "model/objects.h"
@@ -60,6 +64,8 @@ class Peers {
   // Null unless that node has the endpoint. It may be hidden.
   const EndpointRecord* find(const NetworkId& network, const std::string& key,
                              const NodeId& owner) const;
+  // Whether an endpoint of the network has the address. The endpoint may be hidden.
+  bool has_address(const NetworkId& network, const Ip& ip) const;
   size_t size() const { return remotes_.size() - hidden_.size(); }  // those that are not hidden
 
  private:
@@ -75,15 +81,24 @@ class Peers {
   };
   struct Table {
     std::map<std::string, Known> endpoints;  // by key
+    std::unordered_multiset<Ip> addresses;
     uint64_t revision = 0;
   };
   using Place = std::pair<NetworkId, std::string>;
+  // Hidden endpoints are looked up by their owner, name, MAC address and IP addresses.
+  using Trait = std::variant<NodeId, std::string, Mac, Ip>;
 
+  static std::vector<Trait> traits_of(const Known& known);
+  void hide(const Place& place, const Known& known);
+  // Returns whether the endpoint was hidden.
+  bool unhide(const Place& place);
+  // The result covers all networks.
+  std::set<Place> hidden_with(const Trait& trait) const;
   void erase(const NetworkId& network, const std::string& key);
   // Gives a hidden endpoint its names if it is kept, and removes them otherwise.
-  void name_hidden(const Place& place, const Known& known);
-  template <typename Condition>
-  bool drop_if(Condition condition);
+  void name_hidden(const Place& place);
+  // Returns whether there was anything to drop.
+  bool drop(const std::set<Place>& places);
 
   dns::NameTable& names_;
   Ip self_;
@@ -91,6 +106,7 @@ class Peers {
   std::map<NetworkId, Table> networks_;
   SharedList<RemoteEndpoint> remotes_;  // one for each Known, sorted
   std::map<Place, const Known*> hidden_;
+  std::map<Trait, std::set<Place>> hidden_by_;
   uint64_t last_revision_ = 0;
   std::map<NodeId, std::set<manager::TaskId>> kept_;  // with their backends
   std::map<Place, Ignored> ignored_;                  // entries that name self_
