@@ -305,8 +305,7 @@ TEST_P(EspTraffic, ANodeThatIsRemovedHasNoKeysAtOnce) {
   lab_.stop(1);
   // Also those that an earlier process had agreed on.
   worker::WorkerState state = topology_->state_of(1);
-  std::erase_if(state.tunnel_hosts,
-                [&](const auto& host) { return host.vtep == topology_->vtep(2); });
+  state.tunnel_hosts.erase_if([&](const auto& host) { return host.vtep == topology_->vtep(2); });
   set_state(lab_.start(1), state);
   EXPECT_EQ(lab_.in("h1", "ip xfrm state"), "");
   EXPECT_FALSE(reaches("10.0.1.2"));

@@ -12,12 +12,16 @@ DesiredState::DesiredState(WorkerContext& context, KernelSync& kernel, const Sou
     : context_(context), sources_(sources) {
   // The endpoints of this node reach the data plane through their attach, and not through this.
   const auto on_change = [this, &kernel](const AssignmentChange& change) {
-    if (change.shared_objects) invalidate_networks();
+    const Assignments& update = change.update;
+    const bool networks = !update.networks.empty() || !update.removed_networks.empty();
+    if (networks) invalidate_networks();
+    if (change.service_names) vips_stale_ = true;
+    if (change.nodes) hosts_stale_ = true;
     // Only the answer to a new state reports that a failed removal has succeeded since.
     const bool removing =
         std::ranges::any_of(context_.ports.sandboxes.removals(Scope::kOverlay),
                             [](const auto& item) { return item.second.in_kernel; });
-    if (change.shared_objects || removing) kernel.mark_dirty();
+    if (networks || change.service_names || change.nodes || removing) kernel.mark_dirty();
   };
   context.assignments.subscribe(AssignmentStage::kKernel, "desired-state", on_change);
 }
@@ -51,28 +55,36 @@ void DesiredState::update_endpoints() {
   }
 }
 
+void DesiredState::update_vips() {
+  if (!std::exchange(vips_stale_, false)) return;
+  vips_.clear();
+  for (const auto& [id, service] : context_.catalogue().services()) {
+    for (const auto& joined : service->networks) {
+      for (const Ip& vip : joined.vips) vips_[joined.id].push_back(vip);
+    }
+  }
+  networks_stale_ = true;
+}
+
 void DesiredState::update_networks() {
   if (!std::exchange(networks_stale_, false)) return;
   std::vector<OverlayNetwork>& networks = kept_.networks;
   networks.clear();
   for (const auto& [id, endpoints] : endpoints_on_) {
-    if (const manager::Network* const known = context_.network(id)) {
-      networks.push_back(overlay_of(*known));
-    }
+    const manager::Network* const known = context_.network(id);
+    if (known == nullptr) continue;
+    networks.push_back(overlay_of(*known));
+    if (const auto vips = vips_.find(id); vips != vips_.end()) networks.back().vips = vips->second;
   }
-  for (const auto& [id, service] : context_.catalogue().services()) {
-    for (const auto& joined : service->networks) {
-      const auto overlay = std::ranges::lower_bound(networks, joined.id, {}, &OverlayNetwork::id);
-      if (overlay == networks.end() || overlay->id != joined.id) continue;
-      overlay->vips.insert(overlay->vips.end(), joined.vips.begin(), joined.vips.end());
-    }
-  }
-  kept_.tunnel_hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
 }
 
 WorkerState DesiredState::build() {
   update_endpoints();
+  update_vips();
   update_networks();
+  if (std::exchange(hosts_stale_, false)) {
+    kept_.tunnel_hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
+  }
   WorkerState state = kept_;
   state.self = context_.self;
   sources_.sites.fill(state);

@@ -1,5 +1,6 @@
 // DesiredState builds the state that the data plane must give the kernel. It keeps the local
-// endpoints and their networks between builds, and updates only what has changed.
+// endpoints, their networks and the tunnel hosts between builds, and updates only what has changed.
+// A change of a service's backends is not part of that state, and starts no pass.
 // The strand owns it.
 #pragma once
 
@@ -34,13 +35,17 @@ class DesiredState {
 
  private:
   void update_endpoints();
+  void update_vips();
   void update_networks();
 
   WorkerContext& context_;
   const Sources sources_;
   WorkerState kept_;  // It has only the local endpoints, their networks and the tunnel hosts.
   std::map<NetworkId, size_t> endpoints_on_;
+  std::map<NetworkId, SharedList<Ip>> vips_;
   bool networks_stale_ = true;
+  bool vips_stale_ = true;
+  bool hosts_stale_ = true;
 };
 
 }  // namespace shoal::worker

@@ -82,8 +82,12 @@ PassResult Engine::pass(Look look, bool repairing) {
   for (const EndpointId& id : std::exchange(newly_gone_, {})) {
     if (endpoints_.gone().contains(id)) models_.exclude(id);
   }
-  if (everywhere) look_at_paths();
-  models_.update(read_link_mtu(everywhere, result), path_mtu_.known());
+  if (everywhere) {
+    look_at_paths();
+    models_.update(read_link_mtu(everywhere, result), path_mtu_.known());
+  } else {
+    models_.update(read_link_mtu(everywhere, result));
+  }
   models_.report(result.endpoint_errors, result.problems);
   if (!repairing) endpoints_.add_gone_to(result.endpoint_errors);
   take_out_departed(result);
@@ -93,7 +97,9 @@ PassResult Engine::pass(Look look, bool repairing) {
   filter_sources(everywhere, result);
   pass_overlays(look, prepare_encrypted(everywhere, result), result);
   tell_attaching(result);
-  prepare_probes();
+  probe_ports_.follow(models_, path_mtu_, underlay_.mtu().value_or(0), everywhere);
+  probe_ports_.ensure(state().self, overlays_,
+                      [this](const NetworkId& network) { return checked_.contains(network); });
   listeners_.ensure(state(), overlays_,
                     [this](const NetworkId& network) { return checked_.contains(network); });
   checked_.clear();
@@ -153,26 +159,6 @@ void Engine::look_at_paths() {
   // The link's MTU is taken then, which is told of where it cannot be read either.
   if (!looked.ok())
     log::debug(kComponent, "cannot probe the path MTU error={}", looked.error().message);
-}
-
-void Engine::prepare_probes() {
-  std::vector<ProbeTarget> targets = models_.wanted().probes;
-  for (ProbeTarget& target : targets) {
-    if (target.transport != PathTransport::kVxlan) target.port = vxlan::kTunnelPort;
-    const auto known = path_mtu_.known().find(target.address);
-    if (known == path_mtu_.known().end()) continue;
-    // A workload gets an ICMP error for a packet beyond the reported MTU, which is no black hole.
-    const auto reported = path_mtu_.reported().find(target.address);
-    if (reported == path_mtu_.reported().end()) continue;
-    target.mtu = std::min(
-        target.mtu, transport_mtu(target.transport, reported->second, state().data_path_address));
-    if (target.fixed_mtu || known->second >= underlay_.mtu().value_or(0)) continue;
-    target.lowered_underlay_mtu = known->second;
-    target.interface_mtu = underlay_.mtu().value_or(0);
-    target.lowered_by_black_hole = known->second < reported->second;
-  }
-  probe_ports_.ensure(state().self, std::move(targets), overlays_,
-                      [&](const NetworkId& network) { return checked_.contains(network); });
 }
 
 void Engine::wake() const { eventfd_write(wake_.get(), 1); }

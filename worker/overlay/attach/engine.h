@@ -84,7 +84,6 @@ class Engine {
   uint32_t read_link_mtu(bool everywhere, PassResult& result);
   // Of the hosts that have endpoints on the state's networks.
   void look_at_paths();
-  void prepare_probes();
   void watch_port(bool everywhere, PassResult& result);
   // Removes the ports of endpoints whose namespaces are gone, and reports each with its reason.
   void report_gone(const std::map<EndpointId, std::string>& ended);

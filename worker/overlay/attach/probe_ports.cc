@@ -6,9 +6,12 @@
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 
+#include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "base/runtime/log.h"
+#include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/child_link.h"
 #include "vxlan/netlink/dump.h"
@@ -53,6 +56,26 @@ Result<uint64_t> read_sent_packets(vxlan::NetlinkSocket& socket, const std::stri
   return uint64_t{stats.tx_packets};
 }
 
+std::vector<ProbeTarget> targets_of(const OverlayModels& models, const PathMtu& paths,
+                                    uint32_t link_mtu) {
+  std::vector<ProbeTarget> targets = models.wanted().probes;
+  for (ProbeTarget& target : targets) {
+    if (target.transport != PathTransport::kVxlan) target.port = vxlan::kTunnelPort;
+    const auto known = paths.known().find(target.address);
+    if (known == paths.known().end()) continue;
+    // A workload gets an ICMP error for a packet beyond the reported MTU, which is no black hole.
+    const auto reported = paths.reported().find(target.address);
+    if (reported == paths.reported().end()) continue;
+    target.mtu = std::min(target.mtu, transport_mtu(target.transport, reported->second,
+                                                    models.state().data_path_address));
+    if (target.fixed_mtu || known->second >= link_mtu) continue;
+    target.lowered_underlay_mtu = known->second;
+    target.interface_mtu = link_mtu;
+    target.lowered_by_black_hole = known->second < reported->second;
+  }
+  return targets;
+}
+
 }  // namespace
 
 Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const {
@@ -66,8 +89,17 @@ Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle
   return options_.probe_sockets->open(target.network, overlay.space, links);
 }
 
-void ProbePorts::ensure(const NodeId& self, std::vector<ProbeTarget> targets,
-                        std::map<NetworkId, OverlayHandle>& overlays,
+void ProbePorts::follow(const OverlayModels& models, const PathMtu& paths, uint32_t link_mtu,
+                        bool paths_changed) {
+  const Inputs inputs{models.probes_version(), link_mtu, models.state().data_path_address};
+  if (std::exchange(inputs_, inputs) == inputs && !paths_changed) return;
+  targets_ = targets_of(models, paths, link_mtu);
+  first_targets_.clear();
+  for (size_t i = 0; i < targets_.size(); ++i) first_targets_.try_emplace(targets_[i].network, i);
+  published_ports_.reset();
+}
+
+void ProbePorts::ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& overlays,
                         const std::function<bool(const NetworkId&)>& changed) {
   if (!options_.probe_sockets) return;
   options_.probe_sockets->sample_traffic(
@@ -78,10 +110,11 @@ void ProbePorts::ensure(const NodeId& self, std::vector<ProbeTarget> targets,
       });
   const Mac mac = probe_mac(self);
   std::set<NetworkId> used;
-  for (const ProbeTarget& target : targets) {
+  for (const auto& [network, index] : first_targets_) {
+    const ProbeTarget& target = targets_[index];
     const auto overlay = overlays.find(target.network);
     if (overlay == overlays.end() || !overlay->second.applied) continue;
-    if (!used.insert(target.network).second) continue;
+    used.insert(target.network);
     const auto [port, added] = ports_.try_emplace(target.network, true);
     if (!added && !changed(target.network)) continue;
     const Status opened = open(mac, target, overlay->second);
@@ -104,6 +137,8 @@ void ProbePorts::ensure(const NodeId& self, std::vector<ProbeTarget> targets,
     }
     return true;
   });
+  if (std::exchange(published_ports_, ports_) == ports_) return;
+  std::vector<ProbeTarget> targets = targets_;
   std::erase_if(targets, [&](const ProbeTarget& target) {
     const auto port = ports_.find(target.network);
     return port == ports_.end() || !port->second;

@@ -71,8 +71,8 @@ class TunnelEnd {
   size_t lanes_ = 0;
   bool complete_ = false;  // A complete state was seen.
   std::map<Vni, Carried> carried_;
-  std::optional<std::vector<TunnelHost>> hosts_;  // as told last
-  std::set<TunnelKey> esp_hosts_;                 // of them, so too
+  std::optional<SharedList<TunnelHost>> hosts_;  // as told last
+  std::set<TunnelKey> esp_hosts_;                // of them, so too
   vxlan::TunnelRole role_;
   vxlan::TunnelStatus status_;
 };

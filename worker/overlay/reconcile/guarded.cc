@@ -20,14 +20,6 @@ std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote) {
   return {{"", remote.mac, remote.ips}, {.mac = probe_mac(remote.node)}};
 }
 
-std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const NodeId& self) {
-  std::vector<vxlan::GuardMember> members;
-  members.reserve(vips.size() + 1);
-  for (const Ip& vip : vips) members.push_back({.ips = {vip}});
-  if (!self.empty()) members.push_back({.mac = probe_mac(self)});
-  return members;
-}
-
 std::set<vxlan::GuardMember> guard_members(const std::set<const vxlan::EndpointPolicy*>& policies) {
   std::set<vxlan::GuardMember> members;
   for (const vxlan::EndpointPolicy* const policy : policies) {

@@ -13,8 +13,6 @@ namespace shoal::worker {
 vxlan::GuardMember guard_member(const LocalEndpoint& endpoint);
 // Returns the endpoint and the probe MAC of its node.
 std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote);
-// Returns the VIPs of the network's services, and this node's probe MAC.
-std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const NodeId& self);
 // Returns the peers that these policies list. A policy can outlive a peer's gossip record, and no
 // local endpoint may take the peer's addresses meanwhile.
 std::set<vxlan::GuardMember> guard_members(const std::set<const vxlan::EndpointPolicy*>& policies);

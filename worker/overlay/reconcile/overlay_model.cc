@@ -4,6 +4,8 @@
 #include <iterator>
 
 #include "base/types/error_reason.h"
+#include "worker/overlay/reconcile/guarded.h"
+#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
 
 namespace shoal::worker {
@@ -229,15 +231,31 @@ void OverlayModel::finish(Extras extras, const TunnelKeys& keys) {
     floating_ = std::move(extras.floating);
     plan_floating();
   }
-  if (extras.guarded != guarded_entries_.guarded) {
-    replace(guarded_entries_, {.guarded = std::move(extras.guarded)});
-  }
+  follow_guarded(extras);
   const auto hosts = tunnel_hosts_.take_changes();
   for (const auto& [mac, key] : hosts.removed) {
     tunnel_.hosts.erase(mac);
     changed_tunnel_hosts_[mac].reset();
   }
   for (const auto& [mac, key] : hosts.added) changed_tunnel_hosts_[mac] = tunnel_.hosts[mac] = key;
+}
+
+void OverlayModel::follow_guarded(Extras& extras) {
+  if (extras.guarded != guarded_entries_.guarded) {
+    replace(guarded_entries_, {.guarded = std::move(extras.guarded)});
+  }
+  if (extras.vips != vips_) {
+    const auto [removed, added] = list_changes(vips_, extras.vips);
+    for (const Ip* const vip : added) guarded_.count({.ips = {*vip}}, 1);
+    for (const Ip* const vip : removed) guarded_.count({.ips = {*vip}}, -1);
+  }
+  vips_ = std::move(extras.vips);
+  if (extras.policies == policies_) return;
+  policies_ = std::move(extras.policies);
+  std::set<const vxlan::EndpointPolicy*> policies;
+  for (const auto& policy : policies_) policies.insert(policy.get());
+  const std::set<vxlan::GuardMember> peers = guard_members(policies);
+  replace(policy_entries_, {.guarded = {peers.begin(), peers.end()}});
 }
 
 void OverlayModel::plan_nodes(const TunnelKeys& keys) {

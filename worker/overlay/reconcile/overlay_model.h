@@ -11,6 +11,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -33,7 +34,10 @@ class OverlayModel {
   struct Extras {
     std::vector<const RemoteGroups*> groups;
     std::vector<FloatingAddress> floating;
+    // The spoof check protects these members, the VIPs, and the peers that the policies list.
     std::vector<vxlan::GuardMember> guarded;
+    SharedList<Ip> vips;
+    std::set<std::shared_ptr<const vxlan::EndpointPolicy>> policies;
   };
   struct Changes {
     std::set<EndpointId> endpoints;  // local ones that were added, removed or changed
@@ -134,6 +138,7 @@ class OverlayModel {
   void plan_peers(PeerRules rules, const TunnelKeys& keys);
   void count(const Peer& peer, int references);
   void plan_floating();
+  void follow_guarded(Extras& extras);
   void add_holder(const FloatingAddress& holder, OverlayEntries& out) const;
   std::vector<vxlan::Fdb> uplink_entries(const Mac& mac) const;
 
@@ -159,6 +164,9 @@ class OverlayModel {
   OverlayEntries group_entries_;
   OverlayEntries floating_entries_;
   OverlayEntries guarded_entries_;
+  SharedList<Ip> vips_;
+  std::set<std::shared_ptr<const vxlan::EndpointPolicy>> policies_;
+  OverlayEntries policy_entries_;
   bool nodes_outdated_ = false;
   bool node_entries_outdated_ = false;
   bool floating_outdated_ = false;

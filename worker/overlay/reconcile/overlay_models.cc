@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "model/nat.h"
-#include "worker/overlay/reconcile/guarded.h"
 #include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/sites.h"
 
@@ -154,6 +153,10 @@ void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path
     path_mtus_ = path_mtus;
     narrowest_.clear();
   }
+  update(link_mtu);
+}
+
+void OverlayModels::update(uint32_t link_mtu) {
   path_problems_.clear();
   std::map<NetworkId, OverlayModel::Extras> extras;  // of the known networks
   for (const OverlayNetwork& network : state_.networks) {
@@ -162,16 +165,14 @@ void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path
     model_of(network.id)
         .configure(overlay_settings(state_, network, link_mtu, narrowest, path_problems_));
     OverlayModel::Extras& own = extras[network.id];
-    if (network.lan.spoof_check) own.guarded = guard_members(network.vips, state_.self);
+    if (!network.lan.spoof_check) continue;
+    own.vips = network.vips;
+    if (!state_.self.empty()) own.guarded.push_back({.mac = probe_mac(state_.self)});
   }
-  std::map<NetworkId, std::set<const vxlan::EndpointPolicy*>> policies;
   for (const auto& [id, policy] : state_.policies.by_endpoint) {
     const LocalEndpoint* const endpoint = local(id);
-    if (policy && endpoint != nullptr) policies[endpoint->network].insert(policy.get());
-  }
-  for (const auto& [network, own] : policies) {
-    if (!extras.contains(network)) continue;
-    std::ranges::copy(guard_members(own), std::back_inserter(extras[network].guarded));
+    const auto own = policy && endpoint != nullptr ? extras.find(endpoint->network) : extras.end();
+    if (own != extras.end()) own->second.policies.insert(policy);
   }
   for (const RemoteGroups& report : state_.groups) {
     const auto own = extras.find(report.network);
@@ -213,6 +214,7 @@ void OverlayModels::choose_probes() {
   }
   std::ranges::sort(ordered, {}, probe_order);
   wanted_.probes.clear();
+  ++probes_version_;
   std::set<std::pair<NodeId, PathTransport>> chosen;
   for (OverlayModel* const model : ordered) {
     const OverlayNetwork& network = model->settings().network;

@@ -1,5 +1,5 @@
 // OverlayModels turns each WorkerState into changes of one OverlayModel per network. It is a pure
-// core. An update costs what changed, plus a little for each network and node.
+// core. An update costs what changed, plus a little for each network.
 //
 // An endpoint or a network that cannot work is left out and reported. It does not hold up the rest.
 #pragma once
@@ -20,6 +20,8 @@ class OverlayModels {
   void exclude(const EndpointId& id);
   // `link_mtu` is that of the link with the data-path address, and `path_mtus` are by VTEP.
   void update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus);
+  // The same with the previous path MTUs, which are not compared then.
+  void update(uint32_t link_mtu);
 
   const WorkerState& state() const { return state_; }
   // All local endpoints of the state, also the excluded ones.
@@ -40,6 +42,8 @@ class OverlayModels {
   // Returns null unless the overlay should exist on this host.
   const OverlayModel* find_used(const NetworkId& network) const;
   const Reconciled& wanted() const { return wanted_; }
+  // It changes whenever wanted().probes does.
+  uint64_t probes_version() const { return probes_version_; }
   void report(std::map<EndpointId, Error>& endpoint_errors, std::vector<Error>& problems) const;
 
  private:
@@ -68,6 +72,7 @@ class OverlayModels {
   std::map<NetworkId, NarrowestPath> narrowest_;  // a cache
   std::vector<Error> path_problems_;
   Reconciled wanted_;
+  uint64_t probes_version_ = 0;
   bool wanted_outdated_ = false;
 };
 

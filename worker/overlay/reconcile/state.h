@@ -53,7 +53,7 @@ struct OverlayNetwork {
   bool ingress = false;  // it falls back to IPv4 where IPv6 cannot work
   manager::LanOptions lan;
   std::vector<Ip> floating;  // the reserved addresses, which any endpoint may claim
-  std::vector<Ip> vips;      // of the services that this node knows
+  SharedList<Ip> vips;       // of the services that this node knows
 
   friend bool operator==(const OverlayNetwork&, const OverlayNetwork&) = default;
 };
@@ -137,7 +137,7 @@ struct WorkerState {
   SharedList<RemoteEndpoint> remote;
   std::vector<RemoteGroups> groups;
   std::vector<FloatingAddress> floating;
-  std::vector<TunnelHost> tunnel_hosts;  // all other nodes that have a key; who is missing has none
+  SharedList<TunnelHost> tunnel_hosts;  // all other nodes that have a key; who is missing has none
   // Taken out of their namespaces, `complete` or not; what an earlier process made is known by no
   // other means.
   std::vector<DepartedEndpoint> departed;
