@@ -41,7 +41,10 @@ void IngressPart::follow(const NodeId& self, worker::Worker& worker, Clock& cloc
       std::make_unique<worker::Ingress>(self, ports, clock, strand_.make_timer(), acknowledge);
   worker.assignments().subscribe(worker::AssignmentStage::kRoutingMesh, kName,
                                  worker::RoundKind::kServices,
-                                 [this](const auto&...) { review_soon(); });
+                                 [this](const worker::AssignmentChange& change, const auto&) {
+                                   if (ingress_) ingress_->follow(change);
+                                   review_soon();
+                                 });
   review_soon();
 }
 

@@ -46,13 +46,13 @@ class IngressPart final : private worker::IngressPorts {
   std::vector<const worker::Attachment*> attachments(const NetworkId& network) const override;
   Revision revision(const NetworkId& network) const override {
     return {worker_->endpoint_table().revision(network),
-            worker_->remote_endpoints().revision(network)};
+            worker_->remote_endpoints().revision(network), worker_->reach_revision()};
   }
   bool knows_peers() const override { return worker_->knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_->missing(); }
   const worker::PeerReach& reach() const override { return worker_->reach(); }
-  std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
-    return worker_->remote_endpoints().view(network);
+  const worker::SharedList<worker::RemoteEndpoint>& peers() const override {
+    return worker_->remote_endpoints().remotes();
   }
   void attach(worker::AttachRequest request,
               std::function<void(Result<worker::Attached>)> done) override {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/container/project.h"
+#include "model/ingress.h"
 
 namespace shoal::worker {
 namespace {
@@ -24,7 +25,8 @@ std::optional<manager::TaskId> task_of(const EndpointRecord& record) {
 
 RemoteEndpoint remote_of(const NetworkId& network, const NodeId& owner,
                          const EndpointRecord& record) {
-  return {network, record.ips, record.mac, record.vtep, owner};
+  const bool gate = record.name.starts_with(manager::kIngressEndpointPrefix);
+  return {network, record.ips, record.mac, record.vtep, owner, gate};
 }
 
 }  // namespace

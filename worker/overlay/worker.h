@@ -107,9 +107,11 @@ class Worker final {
   // The path checks call this. Until they do, every node counts as reachable.
   void set_reach(PeerReach reach) {
     services_.set_reach(std::move(reach));
+    ++reach_revision_;
     context_.notify_change();
   }
   const PeerReach& reach() const { return services_.reach(); }
+  uint64_t reach_revision() const { return reach_revision_; }
 
   // The rest serves `status`, the metrics and the diagnosis. `drops` counts the packets that
   // encrypted overlays dropped, by reason.
@@ -145,6 +147,7 @@ class Worker final {
 
   std::vector<std::string> balance_problems_;
   std::map<std::string, uint64_t> drops_;
+  uint64_t reach_revision_ = 0;
 };
 
 }  // namespace shoal::worker

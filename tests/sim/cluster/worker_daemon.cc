@@ -71,7 +71,10 @@ class WorkerDaemon final : public node::GossipSigns,
         [this](const worker::AssignmentChange& change) { tasks_.on_assignments(change.update); });
     worker_.assignments().subscribe(worker::AssignmentStage::kRoutingMesh, kMesh,
                                     worker::RoundKind::kServices,
-                                    [this](const auto&...) { review_soon(); });
+                                    [this](const worker::AssignmentChange& change, const auto&) {
+                                      ingress_.follow(change);
+                                      review_soon();
+                                    });
     session_.set_health_source([this] { return process_.warnings(); });
     review_soon();
     session_.start();
@@ -183,13 +186,14 @@ class WorkerDaemon final : public node::GossipSigns,
     return all;
   }
   Revision revision(const NetworkId& network) const override {
-    return {sandboxes_.table().revision(network), worker_.remote_endpoints().revision(network)};
+    return {sandboxes_.table().revision(network), worker_.remote_endpoints().revision(network),
+            worker_.reach_revision()};
   }
   bool knows_peers() const override { return worker_.knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_.missing(); }
   const worker::PeerReach& reach() const override { return worker_.reach(); }
-  std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
-    return worker_.remote_endpoints().view(network);
+  const worker::SharedList<worker::RemoteEndpoint>& peers() const override {
+    return worker_.remote_endpoints().remotes();
   }
   void attach(worker::AttachRequest request,
               std::function<void(Result<worker::Attached>)> done) override {

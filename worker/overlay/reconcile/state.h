@@ -102,6 +102,7 @@ struct RemoteEndpoint {
   Mac mac;
   Ip vtep;
   NodeId node;
+  bool gate = false;  // It has the name of a node's ingress endpoint.
 
   friend auto operator<=>(const RemoteEndpoint&, const RemoteEndpoint&) = default;  // NOLINT
 };
