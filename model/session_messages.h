@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -69,11 +70,19 @@ struct ServiceView {
     uint32_t weight = 1;  // its node's (model/weight.h)
     friend bool operator==(const Backend&, const Backend&) = default;
   };
+  struct ByTask {
+    using is_transparent = void;
+    bool operator()(const Backend& a, const Backend& b) const { return a.task < b.task; }
+    bool operator()(const Backend& a, const TaskId& b) const { return a.task < b; }
+    bool operator()(const TaskId& a, const Backend& b) const { return a < b.task; }
+  };
+  using Backends = std::set<Backend, ByTask>;
+
   ServiceId id;
   std::string name;
   std::vector<ServicePort> ports;  // of mode ingress, with what was drawn
   std::vector<Network> networks;
-  std::vector<Backend> backends;
+  Backends backends;
   bool client_affinity = false;  // of its VIPs and published ports
   // These come from the service's labels (model/settings/service_labels.h).
   PolicyText policy{};
@@ -82,6 +91,18 @@ struct ServiceView {
   bool prefers_local = false;
 
   friend bool operator==(const ServiceView&, const ServiceView&) = default;
+};
+
+// Nodes of this command version understand BackendEdit. Older ones get the whole ServiceView.
+inline constexpr uint32_t kBackendEditsVersion = 11;
+
+// Adds, replaces or removes one backend of a service that the node knows.
+struct BackendEdit {
+  ServiceId service;
+  TaskId task;
+  std::optional<ServiceView::Backend> backend{};  // Without one, the task is no longer a backend.
+
+  friend bool operator==(const BackendEdit&, const BackendEdit&) = default;
 };
 
 // The managers' record of an endpoint, as far as a network policy needs it.
@@ -127,6 +148,7 @@ struct Assignments {
   uint64_t identities_round = 0;
   // Only in a worker's cache: removed services whose tasks have not stopped yet.
   std::vector<ServiceView> departed_services{};
+  std::vector<BackendEdit> backend_edits{};  // The worker applies them after `services`.
 };
 
 struct HeartbeatAck {};

@@ -451,10 +451,11 @@ void WorkerPart::subscribe_to_assignments() {
   using Stage = worker::AssignmentStage;
   worker::AssignmentFeed& feed = worker_->assignments();
   feed.subscribe(Stage::kLocalPolicies, "local-policies", [this](const Change& change) {
-    if (change.services || change.nodes) follow_policies(*worker_, *local_networks_);
+    if (!change.services.empty() || change.nodes) follow_policies(*worker_, *local_networks_);
   });
-  feed.subscribe(Stage::kFloatingIps, "floating-ips",
-                 [this](const Change&) { floating_ips_->review(); });
+  feed.subscribe(Stage::kFloatingIps, "floating-ips", [this](const Change& change) {
+    if (change.shared_objects) floating_ips_->review();
+  });
   feed.subscribe(Stage::kBeacons, "beacons",
                  [this](const Change& change) { beacons_->review(change.nodes); });
   feed.subscribe(Stage::kTasks, "tasks", [this](const Change& change) {

@@ -9,6 +9,7 @@ shoal_library(worker_network_core PURE
           policy/identity_index.cc policy/inbound_rules.cc policy/policy_resolver.cc
           sandbox/naming/name_files.cc sandbox/naming/space_names.cc
           service/balance/departed_backends.cc service/balance/service_map.cc
+          service/balance/slot_list.cc service/balance/vip_lists.cc
           service/backends.cc service/floating_ip/candidacy.cc service/floating_ip/obstacles.cc
           service/floating_ip/stale_holders.cc service/peer_liveness.cc service/peer_reach.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc

@@ -59,6 +59,15 @@ Status sync_directory_of(const std::string& path) {
   return code == 0 ? ok_status() : Status(system_error("cannot sync", directory));
 }
 
+Status append_to_file(const std::string& path, std::string_view content) {
+  const int fd = open(path.c_str(), O_WRONLY | O_APPEND | O_CLOEXEC);
+  if (fd < 0) return system_error("cannot open", path);
+  Status done = write_all(fd, content, path);
+  if (done && fdatasync(fd) != 0) done = system_error("cannot sync", path);
+  close(fd);
+  return done;
+}
+
 Result<std::string> read_file(const std::string& path, size_t max_size) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return system_error("cannot open", path);

@@ -19,6 +19,10 @@ enum class Outlives { kPower, kProcess };
 Status write_file_atomic(const std::string& path, std::string_view content, unsigned mode = 0600,
                          Outlives outlives = Outlives::kPower);
 
+// Appends to an existing file, and makes the new content outlive the power. After a crash or an
+// error, the file may end with a part of it.
+Status append_to_file(const std::string& path, std::string_view content);
+
 // mkdir -p with mode 0700 for what is made.
 Status make_directories(const std::string& path);
 

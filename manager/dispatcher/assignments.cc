@@ -1,6 +1,7 @@
 // What sessions are told: complete at first, then what changed.
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "manager/dispatcher/dispatcher.h"
 #include "model/nat.h"
@@ -219,11 +220,10 @@ void Dispatcher::begin_round(Instant now) {
   for (auto& [stream, session] : sessions_) {
     if (!session.registered || session.greet) continue;
     if (session.writing || !session.missed.empty()) session.missed.add(changed_);
-    session.services_due = session.services_due || !changed_.services.empty();
+    session.services_due = session.services_due || changed_.has_services();
     if (!session.writing) dirty_.insert(stream);
   }
-  round_ = news_of(changed_);
-  changed_ = {};
+  round_ = std::exchange(changed_, {});
 }
 
 std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
@@ -282,8 +282,12 @@ std::vector<Told> Dispatcher::assignments_for(Session& session, Instant now) {
   std::vector<SharedNews> news;
   if (session.greet) {
     news = everything(now);
+  } else if (!session.missed.empty()) {
+    news = news_of(session.missed, session.takes_edits);
   } else {
-    news = session.missed.empty() ? round_ : news_of(session.missed);
+    const auto [shared, is_new] = round_news_.try_emplace(session.takes_edits);
+    if (is_new) shared->second = news_of(round_, session.takes_edits);
+    news = shared->second;
   }
   std::vector<Assignments> own = own_lists(session);
   std::vector<Told> out;
@@ -311,7 +315,7 @@ const SharedNews& Dispatcher::large_view(const ServiceView& view) {
   return news;
 }
 
-std::vector<SharedNews> Dispatcher::news_of(const Common& changed) {
+std::vector<SharedNews> Dispatcher::news_of(const Common& changed, bool takes_edits) {
   Parts parts;
   std::vector<SharedNews> large;
   for (const NodeId& id : changed.nodes) {
@@ -328,7 +332,19 @@ std::vector<SharedNews> Dispatcher::news_of(const Common& changed) {
       parts.next().removed_networks.push_back(id);
     }
   }
-  for (const ServiceId& id : changed.services) {
+  std::set<ServiceId> whole = changed.services;
+  for (const auto& [id, tasks] : changed.backends) {
+    const ServiceView* view = views_.view(id);
+    if (!takes_edits || view == nullptr) whole.insert(id);
+    if (whole.contains(id)) continue;
+    for (const TaskId& task : tasks) {
+      BackendEdit edit{id, task};
+      const auto backend = view->backends.find(task);
+      if (backend != view->backends.end()) edit.backend = *backend;
+      parts.next().backend_edits.push_back(std::move(edit));
+    }
+  }
+  for (const ServiceId& id : whole) {
     const ServiceView* view = views_.view(id);
     if (view == nullptr) {
       parts.next().removed_services.push_back(id);

@@ -152,6 +152,8 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   start_gate_.joined(node, now);
   session.registered = true;
   session.greet = true;
+  session.takes_edits = claim.description.state_version >= kBackendEditsVersion;
+  if (!session.takes_edits) ++sessions_without_edits_;
   session.ack_due = false;
   session.host_id = std::move(claim.host.host_id);
   session.probation_until =

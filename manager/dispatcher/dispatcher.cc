@@ -32,6 +32,7 @@ void Dispatcher::step_down(const Error& reason) {
   for (const auto& [stream, session] : sessions_) closes_.push_back({stream, reason, false});
   sessions_.clear();
   by_node_.clear();
+  sessions_without_edits_ = 0;
   liveness_.clear();
   registrations_.clear();
   wishes_.clear();
@@ -202,6 +203,7 @@ void Dispatcher::forget_stream(StreamId stream) {
     nat_.session_ended(owner->first);
     liveness_.session_closed(owner->first);
     by_node_.erase(owner);
+    if (!it->second.takes_edits) --sessions_without_edits_;
   }
   unregistered_.erase({it->second.register_by, stream});
   writing_.erase({it->second.write_started, stream});
@@ -336,7 +338,8 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
       effects.send.push_back({stream, batch(session, now)});
     }
     dirty_.clear();
-    round_.clear();
+    round_ = {};
+    round_news_.clear();
   }
   effects.close = std::exchange(closes_, {});
   effects.clones = std::exchange(new_clones_, {});

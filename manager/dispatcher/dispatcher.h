@@ -17,7 +17,8 @@
 // remembers for itself what it missed. Lists come in messages of kMaxListed objects. In a large
 // cluster, changes to nodes and to services' backends are collected for longer (broadcast_pace.h).
 //
-// Of services all nodes have the same view (service_views.h). A node gets its own tasks with their
+// Of services all nodes have the same view (service_views.h). When only backends change, a node
+// gets these alone, unless it is too old to understand that. A node gets its own tasks with their
 // endpoints, never before these; one that is not wanted any more is told to it at once, and that it
 // may stop when no node leads to it any longer (stop_gate.h). What a node says of its tasks goes
 // into the store (task_reports.h) and comes back as a change of the task: that is its receipt.
@@ -209,12 +210,15 @@ class Dispatcher {
     std::set<NetworkId> networks;
     std::set<NodeId> nodes;
     std::set<ServiceId> services;
+    BackendIds backends;
 
-    bool empty() const { return networks.empty() && nodes.empty() && services.empty(); }
+    bool has_services() const { return !services.empty() || !backends.empty(); }
+    bool empty() const { return networks.empty() && nodes.empty() && !has_services(); }
     void add(const Common& more) {
       networks.insert(more.networks.begin(), more.networks.end());
       nodes.insert(more.nodes.begin(), more.nodes.end());
       services.insert(more.services.begin(), more.services.end());
+      for (const auto& [id, tasks] : more.backends) backends[id].insert(tasks.begin(), tasks.end());
     }
   };
   struct Session {
@@ -226,7 +230,8 @@ class Dispatcher {
     std::vector<HealthWarning> warnings;  // These were sent in the last ClusterInfo.
     bool writing = false;
     Instant write_started;
-    bool greet = false;  // Registered and a complete Assignments are due
+    bool greet = false;        // Registered and a complete Assignments are due
+    bool takes_edits = false;  // See kBackendEditsVersion.
     bool cluster_dirty = false;
     // New gossip keys are followed by a round of services, whose acknowledgement confirms them.
     uint64_t sent_key = 0;
@@ -291,7 +296,7 @@ class Dispatcher {
   void begin_round(Instant now);
   std::vector<Told> batch(Session& session, Instant now);
   std::vector<Told> assignments_for(Session& session, Instant now);
-  std::vector<SharedNews> news_of(const Common& changed);
+  std::vector<SharedNews> news_of(const Common& changed, bool takes_edits);
   // Of a service with more than kSmallView backends: made once for all who are told of it.
   const SharedNews& large_view(const ServiceView& view);
   const std::vector<SharedNews>& everything(Instant now);
@@ -343,7 +348,10 @@ class Dispatcher {
   Common changed_;               // since the last round
   std::set<NodeId> held_nodes_;  // They have changed too, but they do not force a round.
   BroadcastPace broadcasts_;
-  std::vector<SharedNews> round_;  // what changed, while batches are made
+  // What changed, while batches are made. Its messages are made on demand, by Session::takes_edits.
+  Common round_;
+  std::map<bool, std::vector<SharedNews>> round_news_;
+  size_t sessions_without_edits_ = 0;  // of those in by_node_
   std::vector<SharedNews> everything_;
   Instant everything_until_;
   ServiceViews views_;

@@ -94,6 +94,7 @@ class DispatcherTest : public ::testing::Test {
     lists.removed_nodes = told.shared->removed_nodes;
     lists.services = told.shared->services;
     lists.removed_services = told.shared->removed_services;
+    lists.backend_edits = told.shared->backend_edits;
     lists.reset_identities = told.shared->reset_identities;
     lists.removed_identities = told.shared->removed_identities;
     lists.identities = told.shared->identities;
@@ -109,10 +110,11 @@ class DispatcherTest : public ::testing::Test {
     now_ = end;
     pump();
   }
-  void register_node(StreamId stream, char c) {
+  void register_node(StreamId stream, char c, uint32_t state_version = 0) {
     dispatcher_.opened(stream, node_id(c), now_);
     NodeDescription description;
     description.hostname = std::string(1, c);
+    description.state_version = state_version;
     NodeAddresses addresses;
     addresses.gossip = HostPort{Ip::v4(0x0a000000U + static_cast<uint32_t>(c)), 7946};
     dispatcher_.registered(stream, description, addresses, now_);

@@ -30,14 +30,6 @@ uint32_t weight_on(const Node* node) {
   return weight.ok() ? *weight : 1;
 }
 
-// Where it is among them, or would be.
-template <typename Backends>
-auto place_of(Backends& backends, const TaskId& task) {
-  return std::lower_bound(
-      backends.begin(), backends.end(), task,
-      [](const ServiceView::Backend& one, const TaskId& id) { return one.task < id; });
-}
-
 }  // namespace
 
 bool is_leaving(const Store& store, const Task& task) {
@@ -111,16 +103,17 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
   }
   const bool fresh = before == told_.end();
   Told& told = fresh ? told_[id] : before->second;
-  bool differs = fresh;
-  if (fresh || changed.service) differs = renew_service(*service, told, news) || differs;
+  if ((fresh || changed.service) && (renew_service(*service, told, news) || fresh)) {
+    news.services.insert(id);
+  }
   if (fresh) {
     for (const Task* task : store_.tasks_of(id)) renew_backend(task->id, told, news);
   } else {
-    for (const TaskId& task : changed.tasks) differs = renew_backend(task, told, news) || differs;
+    for (const TaskId& task : changed.tasks) {
+      if (renew_backend(task, told, news)) news.backends[id].insert(task);
+    }
   }
-  if (!differs) return;
-  told.at = now;
-  news.services.insert(id);
+  if (news.services.contains(id) || news.backends.contains(id)) told.at = now;
 }
 
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
@@ -153,7 +146,7 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
     }
     after.networks.push_back(std::move(network));
   }
-  std::vector<ServiceView::Backend> backends = std::exchange(told.view.backends, {});
+  ServiceView::Backends backends = std::exchange(told.view.backends, {});
   const bool differs = after != told.view;
   told.view = std::move(after);
   told.view.backends = std::move(backends);
@@ -161,9 +154,9 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
 }
 
 bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const {
-  std::vector<ServiceView::Backend>& backends = told.view.backends;
-  const auto place = place_of(backends, id);
-  const bool was = place != backends.end() && place->task == id;
+  ServiceView::Backends& backends = told.view.backends;
+  const auto place = backends.find(id);
+  const bool was = place != backends.end();
   const Task* task = store_.task(id);
   if (task == nullptr || !is_backend(store_, *task)) {
     if (!was) return false;
@@ -177,11 +170,8 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
     after.addresses[endpoint->network_id] = usable_ips(*endpoint, spec);
   }
   if (was && *place == after) return false;
-  if (was) {
-    *place = std::move(after);
-  } else {
-    backends.insert(place, std::move(after));
-  }
+  if (was) backends.erase(place);
+  backends.insert(std::move(after));
   return true;
 }
 
@@ -206,7 +196,7 @@ Instant ServiceViews::due(const ServiceId& id) const {
   // The labels hold the policy, which must not arrive later than a task that needs it.
   if (service != nullptr && !same_spec && service->spec.labels != told->second.labels) return {};
   const Instant held_until = same_spec ? held_until_ : Instant{};
-  if (backends <= kSmallView) return held_until;
+  if (!spaced_ || backends <= kSmallView) return held_until;
   return std::max(held_until, told->second.at + kViewSpacing * static_cast<int64_t>(backends));
 }
 
@@ -229,9 +219,7 @@ std::vector<const ServiceView*> ServiceViews::views() const {
 
 bool ServiceViews::leads_to(const Task& task) const {
   const ServiceView* of = view(task.service_id);
-  if (of == nullptr) return false;
-  const auto place = place_of(of->backends, task.id);
-  return place != of->backends.end() && place->task == task.id;
+  return of != nullptr && of->backends.contains(task.id);
 }
 
 }  // namespace shoal::manager

@@ -17,10 +17,13 @@
 
 namespace shoal::manager {
 
-// A view lists all backends, and goes to all nodes: it is told again only after so long for each of
-// them. This costs a node's session 2 MB/s at most, and a service of up to 200 nothing.
+// A node before kBackendEditsVersion gets all backends of a view with each change. While there is
+// such a node, a view changes again only after so long for each of them. This costs its session
+// 2 MB/s at most, and a service of up to 200 nothing.
 inline constexpr Duration kViewSpacing = std::chrono::microseconds(100);
 inline constexpr size_t kSmallView = 200;  // backends
+
+using BackendIds = std::map<ServiceId, std::set<TaskId>>;
 
 class ServiceViews {
  public:
@@ -38,7 +41,8 @@ class ServiceViews {
   void note(const Change& change);
 
   struct News {
-    std::set<ServiceId> services;  // whose view is another, or gone
+    std::set<ServiceId> services;  // These are new, gone, or changed in more than their backends.
+    BackendIds backends;           // These were added, removed or changed.
     std::vector<TaskId> left;      // were backends before
     std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
     std::set<ServiceId> policies;  // These services have another policy.
@@ -46,6 +50,8 @@ class ServiceViews {
   News renew(Instant now);
   // Before `time`, renew() reports only services that were created, updated or removed.
   void hold_until(Instant time) { held_until_ = time; }
+  // Whether some node gets whole views; see kViewSpacing.
+  void set_spaced(bool spaced) { spaced_ = spaced; }
   // When renew() has something that was held back.
   Instant next_deadline() const;
 
@@ -84,6 +90,7 @@ class ServiceViews {
   std::map<ServiceId, Told> told_;
   std::map<ServiceId, Changed> changed_;
   Instant held_until_;
+  bool spaced_ = false;
 };
 
 // Whether the task must get no new connections: it is unwanted, or its host is shutting down.

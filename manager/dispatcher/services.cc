@@ -78,11 +78,14 @@ void Dispatcher::begin_services(Instant now) {
 }
 
 void Dispatcher::renew_services(Instant now) {
-  const ServiceViews::News news = views_.renew(now);
-  if (!news.services.empty()) gate_.begin_round(store_.applied_index());
-  changed_.services.insert(news.services.begin(), news.services.end());
+  views_.set_spaced(sessions_without_edits_ != 0);
+  ServiceViews::News news = views_.renew(now);
+  const Common changed{.services = std::move(news.services), .backends = std::move(news.backends)};
+  if (changed.has_services()) gate_.begin_round(store_.applied_index());
+  changed_.add(changed);
   renew_identities(news.policies, now);
-  for (const ServiceId& id : news.services) large_views_.erase(id);
+  for (const ServiceId& id : changed.services) large_views_.erase(id);
+  for (const auto& [id, tasks] : changed.backends) large_views_.erase(id);
   for (const TaskId& id : news.left) {
     const Task* task = store_.task(id);
     if (task != nullptr && !task->is_over()) gate_.hold(id, now);

@@ -52,13 +52,13 @@ TEST_F(DispatchTest, ANodeIsGreetedWithItsTasksAndAllServices) {
     EXPECT_THAT(view.networks[0].aliases, ElementsAre("web-alias"));
     EXPECT_THAT(view.networks[0].vips, ElementsAre(store_.vips_of(web)[0]->addresses[0].ip));
     ASSERT_EQ(view.backends.size(), 1U);
-    EXPECT_EQ(view.backends[0].task, task);
-    EXPECT_EQ(view.backends[0].node, node_id('a'));
+    EXPECT_EQ(view.backends.begin()->task, task);
+    EXPECT_EQ(view.backends.begin()->node, node_id('a'));
     for (const Endpoint* endpoint : store_.endpoints_of_task(task)) {
-      EXPECT_THAT(view.backends[0].addresses.at(endpoint->network_id),
+      EXPECT_THAT(view.backends.begin()->addresses.at(endpoint->network_id),
                   ElementsAre(endpoint->addresses[0].ip));
     }
-    EXPECT_TRUE(view.backends[0].addresses.contains(ingress));
+    EXPECT_TRUE(view.backends.begin()->addresses.contains(ingress));
   }
   EXPECT_THAT(told<Assignments>('c')[0].tasks, IsEmpty()) << "another node's";
 }
@@ -376,7 +376,7 @@ TEST_F(DispatchTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
   pump();
   ASSERT_EQ(views('b').size(), 1U);
   ASSERT_EQ(views('b')[0].backends.size(), 1U);
-  EXPECT_EQ(views('b')[0].backends[0].task, second);
+  EXPECT_EQ(views('b')[0].backends.begin()->task, second);
   follow('b');
   EXPECT_EQ(may_stop(first), true);
 }

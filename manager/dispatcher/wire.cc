@@ -44,6 +44,7 @@ void put(dispatch::ManagerMessage& out, const Assignments& message) {
   for (const TaskId& id : message.removed_tasks) set.add_removed_tasks(id.str());
   for (const ServiceView& service : message.services) *set.add_services() = to_wire(service);
   for (const ServiceId& id : message.removed_services) set.add_removed_services(id.str());
+  for (const BackendEdit& edit : message.backend_edits) *set.add_backend_edits() = to_wire(edit);
   set.set_services_round(message.services_round);
   for (const TaskFile& file : message.files) *set.add_files() = to_wire(file);
   for (const TaskFileId& id : message.removed_files) set.add_removed_files(id.str());

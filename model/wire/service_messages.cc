@@ -45,6 +45,17 @@ Result<ServiceView::Network> from_wire(const dispatch::ServiceView::Network& net
   return out;
 }
 
+void put(const ServiceView::Backend& backend, dispatch::ServiceView::Backend& out) {
+  out.set_task_id(backend.task.str());
+  out.set_node_id(backend.node.str());
+  out.set_weight(backend.weight);
+  for (const auto& [network, ips] : backend.addresses) {
+    auto& of = *out.add_addresses();
+    of.set_network_id(network.str());
+    for (const Ip& ip : ips) of.add_addresses(ip.str());
+  }
+}
+
 }  // namespace
 
 dispatch::AssignedTask to_wire(const AssignedTask& task) {
@@ -89,17 +100,7 @@ dispatch::ServiceView to_wire(const ServiceView& service) {
     for (const std::string& alias : network.aliases) of.add_aliases(alias);
     for (const Ip& vip : network.vips) of.add_vips(vip.str());
   }
-  for (const ServiceView::Backend& backend : service.backends) {
-    auto& one = *out.add_backends();
-    one.set_task_id(backend.task.str());
-    one.set_node_id(backend.node.str());
-    one.set_weight(backend.weight);
-    for (const auto& [network, ips] : backend.addresses) {
-      auto& of = *one.add_addresses();
-      of.set_network_id(network.str());
-      for (const Ip& ip : ips) of.add_addresses(ip.str());
-    }
-  }
+  for (const ServiceView::Backend& backend : service.backends) put(backend, *out.add_backends());
   return out;
 }
 
@@ -116,9 +117,33 @@ Result<ServiceView> from_wire(const dispatch::ServiceView& service) {
   out.networks = SHOAL_TRY(list<ServiceView::Network>(
       service.networks(), "the service's networks", kMaxList,
       [](const dispatch::ServiceView::Network& network) { return from_wire(network); }));
-  out.backends = SHOAL_TRY(list<ServiceView::Backend>(
+  std::vector<ServiceView::Backend> backends = SHOAL_TRY(list<ServiceView::Backend>(
       service.backends(), "the service's tasks", kMaxBackends,
       [](const dispatch::ServiceView::Backend& backend) { return from_wire(backend); }));
+  std::ranges::move(backends, std::inserter(out.backends, out.backends.end()));
+  return out;
+}
+
+dispatch::BackendEdit to_wire(const BackendEdit& edit) {
+  dispatch::BackendEdit out;
+  out.set_service_id(edit.service.str());
+  if (edit.backend) {
+    put(*edit.backend, *out.mutable_backend());
+  } else {
+    out.set_removed_task(edit.task.str());
+  }
+  return out;
+}
+
+Result<BackendEdit> from_wire(const dispatch::BackendEdit& edit) {
+  BackendEdit out;
+  out.service = SHOAL_TRY(ServiceId::parse(edit.service_id()));
+  if (edit.has_backend()) {
+    out.backend = SHOAL_TRY(from_wire(edit.backend()));
+    out.task = out.backend->task;
+  } else {
+    out.task = SHOAL_TRY(TaskId::parse(edit.removed_task()));
+  }
   return out;
 }
 

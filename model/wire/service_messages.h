@@ -14,6 +14,8 @@ dispatch::AssignedTask to_wire(const AssignedTask& task);
 Result<AssignedTask> from_wire(const dispatch::AssignedTask& task);
 dispatch::ServiceView to_wire(const ServiceView& service);
 Result<ServiceView> from_wire(const dispatch::ServiceView& service);
+dispatch::BackendEdit to_wire(const BackendEdit& edit);
+Result<BackendEdit> from_wire(const dispatch::BackendEdit& edit);
 dispatch::Identity to_wire(const EndpointIdentity& identity);
 Result<EndpointIdentity> from_wire(const dispatch::Identity& identity);
 dispatch::TaskReports to_wire(const std::vector<TaskReport>& reports);

@@ -3,6 +3,7 @@
 #include <google/protobuf/stubs/logging.h>
 
 #include "base/types/check.h"
+#include "worker/assignments/cache_log.h"
 #include "worker/sandbox/state/attachments.h"
 #include "worker/session/record.h"
 #include "worker/session/wire.h"
@@ -38,6 +39,15 @@ void as_files(ByteView bytes) {
     const Bytes written = encode_cache(cache->cluster, catalogue.content(), [] {});
     const auto again = decode_cache(written, "file");
     SHOAL_CHECK(again && again->cluster == cache->cluster, "read as it was written");
+  }
+  for (const bool framed : {false, true}) {
+    ByteWriter log;
+    log.raw(begin_cache_log({}));
+    framed ? log.bytes(encode_frame(kCacheLogKind, bytes)) : log.raw(bytes);
+    const std::vector<Assignments> changes = decode_cache_log(log.view(), {});
+    Assignments cache = changes.empty() ? Assignments() : changes.front();
+    apply_cache_changes(changes, cache);
+    SHOAL_CHECK(changes.size() <= bytes.size() + 1, "each change has bytes of its own");
   }
 }
 

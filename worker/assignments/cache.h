@@ -1,6 +1,9 @@
 // AssignmentCache writes the catalogue to disk, so that the next process can start without a
 // manager.
 //
+// What a task's start or end changes is appended to a log (cache_log.h). The cache is written whole
+// after any other change, and when the log has more entries than the cache has objects.
+//
 // It acknowledges a round of services only after the write. Otherwise the next process could send
 // traffic to a task that the leader stopped because of this acknowledgement. The strand owns it.
 #pragma once
@@ -20,16 +23,19 @@ class AssignmentCache {
  public:
   // A write follows a change after this delay, so that a burst of changes costs one write.
   static constexpr Duration kDelay = std::chrono::milliseconds(500);
-  // The file is written whole, so the delay grows by kDelay for each this many objects.
+  // The delay grows by kDelay for each this many objects.
   static constexpr size_t kObjectsPerDelay = 100;
+  // The log may have this many entries more than the cache has objects.
+  static constexpr size_t kSpareLogEntries = 256;
 
   // `seeds` returns the gossip seeds to store. It is called only while the cluster is known.
   AssignmentCache(WorkerContext& context, const PolicyResolver& policies,
                   std::function<std::vector<HostPort>()> seeds);
 
+  // These write the whole cache.
   void save_soon();
   void save_now();
-  // Starts the write that save_soon() has delayed, if there is one.
+  // Starts a whole write if the cache file alone is out of date. Older releases read no log.
   void flush();
   void retry_if_failed();
 
@@ -39,6 +45,11 @@ class AssignmentCache {
 
  private:
   void on_change(const AssignmentChange& change, const AssignmentFeed::Acknowledge& acknowledge);
+  void log(const AssignmentChange& change);
+  void write_soon();
+  void write();
+  // Returns the callback of a write that starts now.
+  std::function<void(Status)> begin_write();
 
   WorkerContext& context_;
   const PolicyResolver& policies_;
@@ -46,7 +57,10 @@ class AssignmentCache {
   const std::unique_ptr<Timer> timer_;
   std::set<NetworkId> unsaved_networks_;
   std::vector<AssignmentFeed::Acknowledge> awaiting_;  // These wait for the next write.
+  std::vector<Assignments> unlogged_;
+  size_t log_entries_ = 0;  // since the last whole write, including those of unlogged_
   size_t writes_in_flight_ = 0;
+  bool whole_due_ = false;
   bool delayed_ = false;
   bool failed_ = false;  // The latest write failed.
 };

@@ -4,8 +4,8 @@
 
 namespace shoal::worker {
 
-AssignmentChange describe_change(const Catalogue& before, const Assignments& update,
-                                 Instant opened) {
+AssignmentChange apply_update(Catalogue& catalogue, const Assignments& update, Instant opened) {
+  const Catalogue& before = catalogue;
   const auto is_renamed = [&before](const ServiceView& service) {
     const auto known = before.services().find(service.id);
     return known == before.services().end() || known->second->name != service.name ||
@@ -16,15 +16,15 @@ AssignmentChange describe_change(const Catalogue& before, const Assignments& upd
     const auto known = before.endpoints().find(id);
     return known != before.endpoints().end() && has_task(known->second);
   };
-  AssignmentChange change{update, opened};
+  AssignmentChange change{{}, update, opened};
   change.nodes = update.complete || !update.nodes.empty() || !update.removed_nodes.empty();
-  change.services = update.complete || !update.services.empty() || !update.removed_services.empty();
   change.service_names = update.complete || !update.removed_services.empty() ||
                          std::ranges::any_of(update.services, is_renamed);
-  change.shared_objects = change.nodes || change.services || !update.networks.empty() ||
-                          !update.removed_networks.empty();
   change.task_endpoints = std::ranges::any_of(update.endpoints, has_task) ||
                           std::ranges::any_of(update.removed_endpoints, had_task);
+  static_cast<ServiceDelta&>(change) = catalogue.apply(update);
+  change.shared_objects = change.nodes || !change.services.empty() || !update.networks.empty() ||
+                          !update.removed_networks.empty();
   return change;
 }
 

@@ -7,25 +7,24 @@
 
 namespace shoal::worker {
 
-struct AssignmentChange {
+// Its `services` and `backends` list what has changed. Subscribers use them instead of the update's
+// own lists, which differ between the versions of the leader. The objects that were preloaded from
+// the cache are in no change, so a subscriber reads the catalogue once when it starts.
+struct AssignmentChange : ServiceDelta {
   const Assignments& update;
   Instant opened;  // When the stream that delivered the update was opened.
 
-  // A complete update sets each of these four.
+  // A complete update sets each of these three.
   bool nodes = false;
-  bool services = false;
-  // A service was added, removed or renamed, or its networks changed. Most updates of a service
-  // change only its tasks.
+  // A service was added, removed or renamed, or its networks changed.
   bool service_names = false;
-  // A network, a node or a service changed. These are the objects that every node receives.
+  // A network, a node or one of `services` changed. A change of backends alone does not set it.
   bool shared_objects = false;
 
   // The update adds, changes or removes the endpoint of a task.
   bool task_endpoints = false;
 };
 
-// `before` is the catalogue that has not applied `update` yet.
-AssignmentChange describe_change(const Catalogue& before, const Assignments& update,
-                                 Instant opened);
+AssignmentChange apply_update(Catalogue& catalogue, const Assignments& update, Instant opened);
 
 }  // namespace shoal::worker

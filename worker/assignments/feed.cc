@@ -37,8 +37,7 @@ std::optional<RoundTracker::Ticket> AssignmentFeed::begin_round(RoundKind kind, 
 }
 
 void AssignmentFeed::publish(const Assignments& update, Instant opened) {
-  const AssignmentChange change = describe_change(catalogue_, update, opened);
-  catalogue_.apply(update);
+  const AssignmentChange change = apply_update(catalogue_, update, opened);
   const std::array tickets{begin_round(RoundKind::kServices, update.services_round),
                            begin_round(RoundKind::kIdentities, update.identities_round)};
   for (const auto& [key, subscriber] : subscribers_) {

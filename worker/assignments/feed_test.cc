@@ -73,7 +73,8 @@ TEST_F(AssignmentFeedTest, ComparesWithTheOldCatalogueAndDeliversWithTheNewOne) 
   std::string seen;
   feed_->subscribe(AssignmentStage::kTasks, "tasks", [&](const AssignmentChange& change) {
     seen = std::to_string(feed_->catalogue().services().size()) + (change.nodes ? " nodes" : "") +
-           (change.services ? " services" : "") + (change.service_names ? " names" : "") +
+           (change.services.empty() ? "" : " services") +
+           (change.backends.empty() ? "" : " backends") + (change.service_names ? " names" : "") +
            (change.shared_objects ? " shared" : "") + (change.task_endpoints ? " tasks" : "");
   });
   const auto after = [&](const Assignments& update) {
@@ -83,7 +84,12 @@ TEST_F(AssignmentFeedTest, ComparesWithTheOldCatalogueAndDeliversWithTheNewOne) 
   ServiceView web;
   web.name = "web";
   EXPECT_EQ(after({.services = {web}}), "1 services names shared");
-  web.backends.emplace_back();
+  web.backends.emplace();
+  EXPECT_EQ(after({.services = {web}}), "1 backends");
+  EXPECT_EQ(after({.services = {web}}), "1");
+  EXPECT_EQ(after({.backend_edits = {BackendEdit()}}), "1 backends");
+  web.backends.clear();
+  web.client_affinity = true;
   EXPECT_EQ(after({.services = {web}}), "1 services shared");
   web.name = "www";
   EXPECT_EQ(after({.services = {web}}), "1 services names shared");

@@ -5,6 +5,7 @@
 #include "base/runtime/mirrored_file.h"
 #include "base/runtime/pace.h"
 #include "vxlan/filter/dns_table.h"
+#include "worker/assignments/cache_log.h"
 #include "worker/kernel/namespace_check.h"
 
 namespace shoal::worker {
@@ -18,6 +19,10 @@ dataplane::NamespaceOwner owner_of(const NamespaceRef& space) {
 
 std::string cache_file(const std::string& directory) {
   return directory + "/" + std::string(kCacheFile);
+}
+
+std::string cache_log_file(const std::string& directory) {
+  return directory + "/" + std::string(kCacheLogFile);
 }
 
 }  // namespace
@@ -131,6 +136,10 @@ Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory
       cluster ? decode_cache(as_bytes(*cluster), cache) : Result<CachedCluster>(cluster.error());
   if (decoded) {
     out.cluster = std::move(*decoded);
+    if (const auto changes = read_file(cache_log_file(directory), kMaxCacheFile)) {
+      apply_cache_changes(decode_cache_log(as_bytes(*changes), as_bytes(*cluster)),
+                          out.cluster->assignments);
+    }
     return out;
   }
   // The managers say it again; until then what is attached stays as it is.
@@ -144,7 +153,8 @@ Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory
 
 void StateDirectory::remove(const std::string& directory) {
   for (const Status& removed :
-       {overlay_files::remove(directory), remove_file(cache_file(directory))}) {
+       {overlay_files::remove(directory), remove_file(cache_file(directory)),
+        remove_file(cache_log_file(directory))}) {
     if (!removed)
       log::error("state", "cannot remove a state file error={}", removed.error().message);
   }
@@ -157,12 +167,35 @@ void StateDirectory::save_epoch(uint64_t epoch, std::function<void(Status)> done
 
 void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content content,
                                   std::function<void(Status)> done) {
-  cache_thread_.post([this, done = std::move(done), path = cache_file(directory_),
-                      cluster = std::move(cluster),
-                      content = std::make_shared<const Catalogue::Content>(std::move(content))] {
+  auto write = [this, cluster = std::move(cluster),
+                content = std::make_shared<const Catalogue::Content>(std::move(content))] {
     shoal::Pace pace;
     const Bytes file = encode_cache(cluster, *content, [&pace] { pace.rest_when_due(); });
-    const Status written = write_file_atomic(path, as_text(file));
+    // The earlier log stays valid until the cache is replaced.
+    Status written = write_file_atomic(cache_file(directory_), as_text(file));
+    if (!written) return written;
+    log_is_new_ = true;
+    return write_file_atomic(cache_log_file(directory_), as_text(begin_cache_log(file)), 0600,
+                             Outlives::kProcess);
+  };
+  write_cache(std::move(write), std::move(done));
+}
+
+void StateDirectory::log_cluster_changes(std::vector<Assignments> changes,
+                                         std::function<void(Status)> done) {
+  auto write = [this, changes = std::move(changes)]() -> Status {
+    const std::string path = cache_log_file(directory_);
+    if (!log_is_whole_) return conflict("cannot continue " + path + " after a failed write");
+    SHOAL_TRY(append_to_file(path, as_text(encode_cache_changes(changes))));
+    return std::exchange(log_is_new_, false) ? sync_directory_of(path) : ok_status();
+  };
+  write_cache(std::move(write), std::move(done));
+}
+
+void StateDirectory::write_cache(std::function<Status()> write, std::function<void(Status)> done) {
+  cache_thread_.post([this, write = std::move(write), done = std::move(done)] {
+    const Status written = write();
+    log_is_whole_ = written.ok();
     if (!written) log::warn("state", "cannot write a state file error={}", written.error().message);
     strand_.post([done, written] { done(written); });
   });

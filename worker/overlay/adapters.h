@@ -79,8 +79,8 @@ class ResolversAdapter final : public Resolvers {
   std::unique_ptr<SharedDnsRules> shared_rules_;  // started for the first shared resolver
 };
 
-// The overlay driver's part of the state directory: the endpoint records, the gossip epoch and
-// "cluster.cache".
+// The overlay driver's part of the state directory: the endpoint records, the gossip epoch, and
+// "cluster.cache" with its log.
 class StateDirectory final : public Disk {
  public:
   struct Loaded {
@@ -103,10 +103,17 @@ class StateDirectory final : public Disk {
   void save_epoch(uint64_t epoch, std::function<void(Status)> done) override;
   void save_cluster(ClusterInfo cluster, Catalogue::Content content,
                     std::function<void(Status)> done) override;
+  void log_cluster_changes(std::vector<Assignments> changes,
+                           std::function<void(Status)> done) override;
 
  private:
+  void write_cache(std::function<Status()> write, std::function<void(Status)> done);
+
   const std::string directory_;
   Strand& strand_;
+  // Only cache_thread_ uses these two.
+  bool log_is_whole_ = false;  // The cache's log can be continued.
+  bool log_is_new_ = false;    // Its name does not outlive the power yet.
   // Beside the other: an attach waits for the attachments, not for the cache.
   WorkThread cache_thread_;
   EndpointDirectory endpoints_;  // last: they are joined first

@@ -120,7 +120,8 @@ Result<NetworkId> OverlayDriver::resolve(const std::string& network) const {
 
 NameLimits OverlayDriver::name_limits(const NetworkId& id) const {
   NameLimits limits{.network = context_.network_name(id)};
-  for (const auto& [service_id, service] : context_.catalogue().services()) {
+  for (const ServiceId& service_id : context_.catalogue().services_on(id)) {
+    const ServiceView* const service = context_.catalogue().service(service_id);
     for (const ServiceView::Network& on : service->networks) {
       if (on.id != id) continue;
       limits.services.insert(manager::folded(service->name));

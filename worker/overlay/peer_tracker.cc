@@ -16,9 +16,14 @@ PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& 
       kernel_(kernel),
       adopt_timer_(context.ports.make_timer()),
       return_timer_(context.ports.make_timer()) {
-  context.assignments.subscribe(AssignmentStage::kPeers, "peers", [this](const AssignmentChange&) {
-    for (const auto& [node, until] : liveness_.kept()) update_kept_backends(node);
-  });
+  const auto on_change = [this](const AssignmentChange& change) {
+    std::set<NodeId> nodes;
+    for (const BackendChange& backend : change.backends) nodes.insert(backend.either().node);
+    for (const NodeId& node : nodes) {
+      if (liveness_.kept().contains(node)) update_kept_backends(node);
+    }
+  };
+  context.assignments.subscribe(AssignmentStage::kPeers, "peers", on_change);
 }
 
 void PeerTracker::start(const GossipMembership& membership) {
@@ -96,11 +101,7 @@ void PeerTracker::apply(const NodeId& node, const PeerEffects& effects) {
 
 void PeerTracker::update_kept_backends(const NodeId& node) {
   std::set<TaskId> backends;
-  for (const auto& [id, service] : context_.catalogue().services()) {
-    for (const ServiceView::Backend& backend : service->backends) {
-      if (backend.node == node) backends.insert(backend.task);
-    }
-  }
+  for (const auto& [service, task] : context_.catalogue().backends_on(node)) backends.insert(task);
   peers_.keep(node, std::move(backends));
 }
 
@@ -137,16 +138,12 @@ void PeerTracker::on_marked_datagram(ByteView datagram) {
   if (context_.ports.on_beacon) context_.ports.on_beacon(datagram);
 }
 
-std::optional<std::set<Ip>> PeerTracker::addresses_on(const NetworkId& network) const {
-  if (!adopted_) return std::nullopt;
-  std::set<Ip> out;
-  for (const EndpointRecord* peer : peers_.view(network)) {
-    out.insert(peer->ips.begin(), peer->ips.end());
-  }
-  for (const auto& [id, local] : context_.ports.sandboxes.table().on_network(network)) {
-    for (const Prefix& address : local->record.endpoint.addresses) out.insert(address.ip);
-  }
-  return out;
+bool PeerTracker::may_have(const NetworkId& network, const Ip& ip) const {
+  if (!adopted_ || peers_.has_address(network, ip)) return true;
+  const auto has_it = [&ip](const auto& local) {
+    return std::ranges::count(local.second->record.endpoint.addresses, ip, &Prefix::ip) != 0;
+  };
+  return std::ranges::any_of(context_.ports.sandboxes.table().on_network(network), has_it);
 }
 
 }  // namespace shoal::worker

@@ -35,8 +35,8 @@ class PeerTracker final : public gossip::Observer {
 
   // Whether the grace period is over, so that an endpoint that is not in Peers does not exist.
   bool knows_peers() const { return adopted_; }
-  // Returns the addresses of all endpoints on the network, or nothing until knows_peers().
-  std::optional<std::set<Ip>> addresses_on(const NetworkId& network) const;
+  // Whether an endpoint on the network has the address. It returns true until knows_peers().
+  bool may_have(const NetworkId& network, const Ip& ip) const;
   uint64_t bad_records() const { return bad_records_; }
 
  private:

@@ -111,6 +111,10 @@ class Disk : public EndpointStore {
   // calls; `done` when that is over. What cannot be written is logged.
   virtual void save_cluster(ClusterInfo cluster, Catalogue::Content content,
                             std::function<void(Status)> done) = 0;
+  // Adds to what save_cluster() wrote (worker/assignments/cache_log.h), in the same order. After an
+  // error of either method, it fails until save_cluster() has succeeded.
+  virtual void log_cluster_changes(std::vector<Assignments> changes,
+                                   std::function<void(Status)> done) = 0;
 };
 
 struct Ports {

@@ -22,9 +22,10 @@ Worker::Worker(const WorkerConfig& config, Ports ports)
           context_, [this] { return desired_.build(); }, [this] { lan_.leave_unused(); }),
       lan_(config.self, config.claims_dir, context_.ports.clock, context_.ports.make_timer(),
            [this] { kernel_.mark_dirty(); }),
-      services_(context_, [this](const NetworkId& id) { return tracker_.addresses_on(id); }),
+      services_(context_,
+                [this](const NetworkId& id, const Ip& ip) { return tracker_.may_have(id, ip); }),
       cache_(context_, *resolver_, [this] { return membership_.seeds(); }),
-      policies_(context_.assignments, *resolver_, kernel_, cache_),
+      policies_(context_.assignments, *resolver_, kernel_),
       tracker_(context_, liveness_, peers_, lan_, services_, kernel_),
       membership_(context_, tracker_,
                   {.started =
@@ -51,7 +52,7 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
   sites_.update();
   driver_.restore(std::move(state));
   // Without a cache, the VIPs stay as they are until a leader sends the services.
-  if (cluster) services_.follow(assignments, {});
+  if (cluster) services_.follow({}, {});
   driver_.resume();
   membership_.start(epoch, cluster ? cluster->gossip_seeds : std::vector<HostPort>());
   if (cluster) on_cluster(std::move(*cluster));

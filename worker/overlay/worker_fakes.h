@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "worker/assignments/cache_log.h"
 #include "worker/overlay/ports.h"
 
 namespace shoal::worker::fakes {
@@ -319,11 +320,8 @@ class FakeBalance final : public Balance {
   }
   void change(std::vector<VipChange> changes, std::function<void()> done) override {
     for (const VipChange& change : changes) {
-      if (change.backends) {
-        vips[{change.network, change.vip}] = *change.backends;
-      } else {
-        vips.erase({change.network, change.vip});
-      }
+      change.apply_to(vips[{change.network, change.vip}]);
+      if (change.removed) vips.erase({change.network, change.vip});
     }
     if (done) answer(std::move(done));
   }
@@ -390,6 +388,18 @@ class FakeDisk final : public Disk {
     for (const auto& service : content.services) assignments.services.push_back(*service);
   }
 
+  void log_cluster_changes(std::vector<Assignments> changes,
+                           std::function<void(Status)> done) override {
+    if (hold_cluster) {
+      held.push_back([=, this] { log_cluster_changes(changes, done); });
+      return;
+    }
+    loop_.post(
+        [done, status = cluster_error ? Status(*cluster_error) : ok_status()] { done(status); });
+    ++log_writes;
+    if (!cluster_error && applies_log) apply_cache_changes(changes, assignments);
+  }
+
   OverlayRecords saved;
   std::vector<OverlayRecords> history;
   std::optional<ClusterInfo> cluster;
@@ -397,6 +407,8 @@ class FakeDisk final : public Disk {
   std::optional<Error> error;
   std::optional<Error> cluster_error;
   int cluster_writes = 0;
+  int log_writes = 0;
+  bool applies_log = true;    // A real disk does that work only at the next start.
   bool hold = false;          // a slow disk: answers wait in `held`
   bool hold_cluster = false;  // writes of the cache wait there
   std::vector<std::function<void()>> held;

@@ -1,6 +1,7 @@
 // Names and VIPs of services, as the managers tell of them and gossip doubts them.
 #include <gtest/gtest.h>
 
+#include "tests/fakes/counted_work.h"
 #include "worker/overlay/worker_test_host.h"
 
 namespace shoal::worker {
@@ -88,11 +89,16 @@ TEST_F(ServicesOfAWorker, ATaskHasAPlaceForEachShareAndOneAddressInNames) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   ServiceView service = web();
   say({service}, 1);
-  service.backends[0].weight = 3;
+  const auto weigh = [&service](uint32_t weight) {
+    auto first = service.backends.extract(service.backends.begin());
+    first.value().weight = weight;
+    service.backends.insert(std::move(first));
+  };
+  weigh(3);
   say({service}, 2);
   EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere, kHere}));
   EXPECT_EQ(resolve("tasks.web").size(), 2U);
-  service.backends[0].weight = 2;
+  weigh(2);
   say({service}, 3);
   EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere}));
 }
@@ -102,8 +108,8 @@ TEST_F(ServicesOfAWorker, ANodeThatIsNeverHeardAfterAStartLosesItsBackends) {
   const NodeId kept(id_text("kept"));
   const Ip on_third = Ip::v4(0x0a000107), on_kept = Ip::v4(0x0a000108);
   ServiceView service = web();
-  service.backends.push_back({manager::TaskId(id_text("t3")), kThird, {{kFront, {on_third}}}});
-  service.backends.push_back({manager::TaskId(id_text("t4")), kept, {{kFront, {on_kept}}}});
+  service.backends.insert({manager::TaskId(id_text("t3")), kThird, {{kFront, {on_third}}}});
+  service.backends.insert({manager::TaskId(id_text("t4")), kept, {{kFront, {on_kept}}}});
   say({service}, 1);
   host_.gossip.members = {{kThird, {}, gossip::MemberState::kAlive}};
   host_.worker->set_kept(kept, WallTime{1});
@@ -119,7 +125,7 @@ TEST_F(ServicesOfAWorker, AKeptNodeKeepsItsNamesAndBackends) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   ServiceView service = web();
   say({service}, 1);
-  const std::string task = "web.2." + service.backends[1].task.str();
+  const std::string task = "web.2." + service.backends.rbegin()->task.str();
   const Ip db = Ip::v4(0x0a000177);
   const auto announce = [&](const std::string& key, const std::string& name, const Ip& ip) {
     const EndpointRecord record{name, {}, {ip}, Mac::from_random(ip.bytes()[3]), kOtherVtep};
@@ -145,7 +151,7 @@ TEST_F(ServicesOfAWorker, AKeptNodeKeepsItsNamesAndBackends) {
   EXPECT_EQ(led().size(), 2U);
   EXPECT_EQ(resolve(task), std::vector{kThere});
 
-  service.backends.pop_back();
+  service.backends.erase(std::prev(service.backends.end()));
   say({service}, 2);
   EXPECT_EQ(led(), std::vector{kHere});
   EXPECT_TRUE(resolve(task).empty()) << "the task was replaced";
@@ -172,9 +178,10 @@ TEST_F(ServicesOfAWorker, AreInPlaceOnlyWhenTheNextProcessWouldFollowToo) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);
   host_.disk.hold_cluster = true;
-  say({web()}, 2);
   ServiceView smaller = web();
-  smaller.backends.pop_back();
+  smaller.name = "www";
+  say({smaller}, 2);
+  smaller.backends.erase(std::prev(smaller.backends.end()));
   say({smaller}, 3);
   EXPECT_EQ(led(), std::vector{kHere}) << "the kernel does not wait for the disk";
   EXPECT_EQ(host_.managers.rounds, std::vector<uint64_t>{1});
@@ -231,6 +238,91 @@ TEST_F(ServicesOfAWorker, ConnectionsAreResetWhenATaskHasLeftAndCannotAnswer) {
   EXPECT_TRUE(host_.balance.reset.contains(kThere));
   host_.loop.advance(2 * PeerTracker::kAdoptGrace);
   EXPECT_EQ(host_.balance.reset, (std::set{kHere, kThere})) << "no endpoint has that address";
+}
+
+TEST_F(ServicesOfAWorker, BackendsGoToTheLogUntilItOutgrowsTheCache) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  const ServiceView service = web();
+  say({service}, 1);
+  const int whole = host_.disk.cluster_writes;
+  const ServiceView::Backend& there = *service.backends.rbegin();
+  for (uint64_t round = 2; round < 2 * AssignmentCache::kSpareLogEntries; ++round) {
+    Assignments news{.services_round = round, .backend_edits = {{service.id, there.task}}};
+    if (round % 2 == 1) news.backend_edits.front().backend = there;
+    host_.worker->on_assignments(news, host_.loop.now());
+    host_.loop.run();
+    ASSERT_EQ(host_.managers.rounds.back(), round);
+    ASSERT_EQ(host_.disk.assignments.services.at(0).backends.size(), led().size());
+    ASSERT_EQ(led().size(), 1 + round % 2);
+  }
+  EXPECT_EQ(host_.disk.cluster_writes, whole + 1);
+  host_.worker.reset();
+  EXPECT_EQ(host_.disk.cluster_writes, whole + 2) << "an older release reads no log";
+}
+
+TEST_F(ServicesOfAWorker, AFailedWriteOfTheLogIsFollowedByAWholeOne) {
+  ServiceView service = web();
+  say({service}, 1);
+  host_.disk.cluster_error = internal_error("the disk is full");
+  service.backends.erase(service.backends.begin());
+  say({service}, 2);
+  EXPECT_EQ(host_.disk.log_writes, 1);
+  host_.disk.cluster_error.reset();
+  say({}, 3);
+  EXPECT_EQ(host_.disk.assignments.services, std::vector{service});
+}
+
+// Returns the instructions with which a worker follows the replacement of some tasks. The cluster
+// has `size` nodes and as many services, and the tasks' service has a backend on each node.
+uint64_t cost_of_replacing_tasks(uint32_t size) {
+  constexpr uint32_t kReplaced = 10;
+  const auto backend = [](uint32_t task, uint32_t node) {
+    return ServiceView::Backend{TaskId(id_text("task" + std::to_string(task))),
+                                NodeId(id_text("node" + std::to_string(node))),
+                                {{kFront, {Ip::v4(0x0a010000 + task)}}}};
+  };
+  Host host;
+  host.disk.applies_log = false;
+  EXPECT_TRUE(host.attach("front", "/ns/a", "client").ok());
+  Assignments all = host.complete();
+  all.services_round = 1;
+  ServiceView large = web();
+  large.backends.clear();
+  for (uint32_t i = 0; i < size; ++i) {
+    all.nodes.emplace_back().id = backend(i, i).node;
+    large.backends.insert(backend(i, i));
+    const std::string name = "other" + std::to_string(i);
+    all.services.push_back({ServiceId(id_text(name)),
+                            name,
+                            {},
+                            {{kFront, {}, {Ip::v4(0x0a020000 + i)}}},
+                            {backend(size + i, i)}});
+  }
+  all.services.push_back(large);
+  host.worker->on_assignments(all, host.loop.now());
+  host.loop.advance(std::chrono::minutes(1));
+  const uint64_t cost = count_instructions([&] {
+    for (uint32_t i = 0; i < kReplaced; ++i) {
+      const ServiceView::Backend successor = backend(2 * size + i, i);
+      for (const BackendEdit& edit : {BackendEdit{large.id, backend(i, i).task},
+                                      BackendEdit{large.id, successor.task, successor}}) {
+        const uint64_t round = host.managers.rounds.back() + 1;
+        host.worker->on_assignments({.services_round = round, .backend_edits = {edit}},
+                                    host.loop.now());
+        host.loop.advance(Services::kLostInterval);
+      }
+    }
+  });
+  EXPECT_EQ(host.managers.rounds.back(), 1 + 2 * kReplaced);
+  EXPECT_EQ(host.disk.log_writes, 2 * kReplaced);
+  EXPECT_EQ(host.balance.vips.at({kFront, kVip}).size(), size);
+  EXPECT_EQ(host.balance.reset.size(), kReplaced);
+  return cost;
+}
+
+TEST(ServicesOfALargeCluster, ABackendCostsTheSameWithTenTimesTheNodesServicesAndTasks) {
+  SHOAL_RUN_COUNTED();
+  EXPECT_LE(cost_of_replacing_tasks(1000), 2 * cost_of_replacing_tasks(100));
 }
 
 }  // namespace

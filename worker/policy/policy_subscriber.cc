@@ -5,8 +5,8 @@
 namespace shoal::worker {
 
 PolicySubscriber::PolicySubscriber(AssignmentFeed& assignments, PolicyResolver& resolver,
-                                   KernelSync& kernel, AssignmentCache& cache) {
-  const auto on_change = [this, &resolver, &kernel, &cache](
+                                   KernelSync& kernel) {
+  const auto on_change = [this, &resolver, &kernel](
                              const AssignmentChange& change,
                              const AssignmentFeed::Acknowledge& acknowledge) {
     if (resolver.follow(change.update)) {
@@ -14,7 +14,6 @@ PolicySubscriber::PolicySubscriber(AssignmentFeed& assignments, PolicyResolver& 
     }
     if (acknowledge) kernel.refresh([acknowledge](const PassResult&) { acknowledge(); });
     if (resolver.is_stale()) kernel.mark_dirty();
-    if (acknowledge || !change.update.reset_identities.empty()) cache.save_soon();
   };
   assignments.subscribe(AssignmentStage::kPolicies, "policies", RoundKind::kIdentities, on_change);
 }

@@ -9,15 +9,16 @@
 #include <utility>
 #include <vector>
 
-#include "worker/assignments/cache.h"
+#include "worker/assignments/feed.h"
 #include "worker/overlay/kernel_sync.h"
 
 namespace shoal::worker {
 
+class PolicyResolver;
+
 class PolicySubscriber {
  public:
-  PolicySubscriber(AssignmentFeed& assignments, PolicyResolver& resolver, KernelSync& kernel,
-                   AssignmentCache& cache);
+  PolicySubscriber(AssignmentFeed& assignments, PolicyResolver& resolver, KernelSync& kernel);
 
   // Calls `changed` when PolicyResolver::follow() reports a change, before any task of that update
   // starts. The callback must stay valid until stop().

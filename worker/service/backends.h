@@ -10,6 +10,8 @@
 // the node has applied the update that removes it. Pure.
 #pragma once
 
+#include <array>
+#include <map>
 #include <set>
 #include <span>
 #include <vector>
@@ -31,5 +33,59 @@ bool has_reachable_backend(const ServiceView& service, const std::set<NodeId>& m
 BackendAddresses select_backends(const ServiceView& service, const NetworkId& network,
                                  const std::set<NodeId>& missing, const PeerReach& reach = {},
                                  std::span<const Ip> in_use = {}, bool clients_cache = false);
+
+// BackendSelection follows the result of select_backends() for one service on one network, in time
+// that depends only on what changes. The owner calls put() for a backend that is new or has
+// changed, or whose node's evidence has changed (see Catalogue::backends_on() and ReachChange), and
+// then take() once for all of these.
+class BackendSelection {
+ public:
+  struct Selected {
+    NodeId node;
+    std::vector<Ip> addresses;
+    uint32_t weight = 1;
+
+    friend bool operator==(const Selected&, const Selected&) = default;
+  };
+  // A backend whose addresses or weight have changed is in the first two lists.
+  struct Change {
+    std::vector<Selected> removed;
+    std::vector<Selected> added;
+    std::vector<Ip> missing;  // These removed addresses are still backends, but are unreachable.
+
+    bool empty() const { return removed.empty() && added.empty(); }
+  };
+
+  // See select_backends() for `clients_cache`. A backend that is not on `network` is erased.
+  void put(const ServiceView& service, const ServiceView::Backend& backend,
+           const NetworkId& network, const std::set<NodeId>& missing, const PeerReach& reach = {},
+           bool clients_cache = false);
+  void erase(const TaskId& task);
+  Change take();
+
+  // These describe the selection as of the last take(). The first visits every backend.
+  std::vector<Selected> selected() const;
+  std::vector<Ip> missing() const;
+
+ private:
+  struct Entry {
+    Selected backend;
+    Reachability rank = Reachability::kReachable;
+    bool used = false;
+  };
+  using Entries = std::map<TaskId, Entry>;
+  static constexpr size_t kRanks = static_cast<size_t>(Reachability::kUnreachable) + 1;
+
+  void link(const Entries::value_type& entry);
+  void unlink(const Entries::value_type& entry);
+
+  Entries entries_;
+  std::array<size_t, kRanks> ranked_{};          // The index is a Reachability.
+  std::array<std::set<TaskId>, kRanks> unused_;  // The same.
+  std::set<TaskId> used_unreachable_;
+  // These two are collected until take(). The tasks were in use, and changed only their weight.
+  std::vector<Selected> removed_;
+  std::set<TaskId> kept_;
+};
 
 }  // namespace shoal::worker

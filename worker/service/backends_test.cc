@@ -10,11 +10,12 @@ namespace shoal::worker {
 namespace {
 
 // Node 0 is this node. Each node runs at most one backend, whose address is its number.
-class BackendSelection : public testing::Test {
+class SelectedBackends : public testing::Test {
  protected:
   static NodeId node(uint32_t number) { return NodeId(std::to_string(number)); }
   void add(uint32_t number, Reachability state) {
-    service_.backends.push_back({{}, node(number), {{network_, {Ip::v4(number)}}}});
+    service_.backends.insert(
+        {TaskId(std::to_string(number)), node(number), {{network_, {Ip::v4(number)}}}});
     reach_.paths[{node(number), PathTransport::kVxlan}] = state;
   }
   std::string selected() const {
@@ -32,7 +33,7 @@ class BackendSelection : public testing::Test {
   std::vector<Ip> in_use_;
 };
 
-TEST_F(BackendSelection, OnlyTheBestBackendsAreUsed) {
+TEST_F(SelectedBackends, OnlyTheBestBackendsAreUsed) {
   add(1, Reachability::kUnreachable);
   add(2, Reachability::kReachable);
   missing_ = {node(2)};
@@ -45,7 +46,7 @@ TEST_F(BackendSelection, OnlyTheBestBackendsAreUsed) {
   EXPECT_EQ(selected(), "0") << "a local backend needs no path";
 }
 
-TEST_F(BackendSelection, ClientAffinityDoesNotWaitForProof) {
+TEST_F(SelectedBackends, ClientAffinityDoesNotWaitForProof) {
   service_.client_affinity = true;
   add(1, Reachability::kReachable);
   add(2, Reachability::kUnproven);
@@ -53,7 +54,7 @@ TEST_F(BackendSelection, ClientAffinityDoesNotWaitForProof) {
   EXPECT_EQ(selected(), "12");
 }
 
-TEST_F(BackendSelection, APathAffectsOnlyTheOverlaysOfItsTransport) {
+TEST_F(SelectedBackends, APathAffectsOnlyTheOverlaysOfItsTransport) {
   add(1, Reachability::kUnreachable);
   add(2, Reachability::kReachable);
   reach_.paths[{node(1), PathTransport::kTunnel}] = Reachability::kReachable;
@@ -63,7 +64,7 @@ TEST_F(BackendSelection, APathAffectsOnlyTheOverlaysOfItsTransport) {
   EXPECT_EQ(selected(), "12");
 }
 
-TEST_F(BackendSelection, SomeBackendIsAlwaysUsedAndOnlyAFailureRemovesOne) {
+TEST_F(SelectedBackends, SomeBackendIsAlwaysUsedAndOnlyAFailureRemovesOne) {
   SeededRng rng(5);
   for (int step = 0; step < 2000; ++step) {
     service_.backends.clear();

@@ -13,10 +13,13 @@ class PeerLivenessTest : public ::testing::Test {
 
   static NodeId node(char letter) { return NodeId(std::string(kIdLength, letter)); }
   // The backend on node 'a' has the address 0.0.0.97, and so on.
-  static ServiceView service_on(const std::string& nodes) {
+  static ServiceView service_on(const std::string& nodes, uint32_t weight = 1) {
     ServiceView out;
     for (const char letter : nodes) {
-      out.backends.push_back({TaskId(), node(letter), {{NetworkId(), {address(letter)}}}});
+      out.backends.insert({TaskId(std::string(1, letter)),
+                           node(letter),
+                           {{NetworkId(), {address(letter)}}},
+                           weight});
     }
     return out;
   }
@@ -91,8 +94,8 @@ TEST_F(PeerLivenessTest, ABackendsNodeThatGossipNeverFoundIsMissing) {
 }
 
 TEST_F(PeerLivenessTest, BackendsOnMissingNodesAreLeftOutUnlessAllAreMissing) {
-  ServiceView service = service_on("ab");
-  service.backends[1].weight = 2;
+  ServiceView service = service_on("a");
+  service.backends.merge(service_on("b", 2).backends);
   gossip('a', Member::kFailed);
   BackendAddresses selected = select_backends(service, NetworkId(), liveness_.missing());
   EXPECT_EQ(selected.usable, std::vector{address('b')});

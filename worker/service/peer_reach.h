@@ -39,6 +39,9 @@ class ReachChange {
 
   bool empty() const { return nodes_.empty() && networks_.empty(); }
   bool affects(const ServiceView& service) const;
+  // The paths to these nodes have changed, and these networks have other path checks.
+  const std::set<NodeId>& nodes() const { return nodes_; }
+  const std::set<NetworkId>& networks() const { return networks_; }
 
  private:
   std::set<NodeId> nodes_;

@@ -6,19 +6,18 @@
 
 namespace shoal::worker {
 
-Services::Services(WorkerContext& context, Addresses addresses)
-    : catalogue_(context.catalogue()),
-      names_(context.ports.sandboxes.names()),
+Services::Services(WorkerContext& context, DepartedBackends::Exists exists)
+    : names_(context.ports.sandboxes.names()),
       balance_(context.ports.balance),
       clock_(context.ports.clock),
       timer_(context.ports.make_timer()),
-      addresses_(std::move(addresses)),
-      map_(context.self) {
+      exists_(std::move(exists)),
+      map_(context.catalogue(), context.self) {
   const auto on_change = [this, &context](const AssignmentChange& change,
                                           const AssignmentFeed::Acknowledge& acknowledge) {
-    if (!acknowledge) return follow(change.update, {});
+    if (!acknowledge) return follow(change, {});
     // The round also waits until the resolvers have received the new DNS records.
-    follow(change.update, context.lifetime.guard([&context, acknowledge] {
+    follow(change, context.lifetime.guard([&context, acknowledge] {
       context.ports.sandboxes.resolvers().when_redirected(acknowledge);
     }));
   };
@@ -26,10 +25,10 @@ Services::Services(WorkerContext& context, Addresses addresses)
                                 on_change);
 }
 
-void Services::follow(const Assignments& news, std::function<void()> done) {
-  map_.follow(catalogue_, news);
+void Services::follow(const ServiceDelta& delta, std::function<void()> done) {
+  map_.follow(delta);
   apply(std::move(done));
-  departed_.follow(catalogue_.services());
+  departed_.follow(delta.backends);
   reset_lost_later();
   if (std::exchange(known_, true)) return;
   for (const auto& [key, space] : spaces_) tell(key);
@@ -100,8 +99,7 @@ void Services::told(const std::string& key, Status status) {
 
 void Services::apply(std::function<void()> done) {
   ServiceChanges changes = map_.take();
-  for (const auto& [network, key] : changes.removed_names) names_.remove(network, key);
-  for (dns::NameEntry& entry : changes.names) names_.upsert(std::move(entry));
+  for (dns::NameChange& change : changes.names) names_.apply(std::move(change));
   // Also without any: what was told before may be under way.
   if (changes.vips.empty() && !done) return;
   balance_.change(std::move(changes.vips), std::move(done));
@@ -117,13 +115,7 @@ void Services::reset_lost_later() {
 }
 
 void Services::reset_lost() {
-  std::map<NetworkId, std::optional<std::set<Ip>>> networks;
-  LostBackends lost =
-      departed_.take_lost(map_.missing(), [&](const NetworkId& network, const Ip& ip) {
-        const auto [addresses, is_new] = networks.try_emplace(network);
-        if (is_new) addresses->second = addresses_(network);
-        return !addresses->second || addresses->second->contains(ip);
-      });
+  LostBackends lost = departed_.take_lost(map_.missing(), exists_);
   if (!lost.empty()) balance_.reset_flows(std::move(lost));
 }
 

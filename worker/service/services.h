@@ -6,8 +6,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -21,15 +19,13 @@ class Services {
   // Departed backends are checked this often. The conntrack table is then read once for all.
   static constexpr Duration kLostInterval = std::chrono::seconds(1);
 
-  // Returns the addresses of all endpoints of a network, or nothing while they are unknown.
-  using Addresses = std::function<std::optional<std::set<Ip>>(const NetworkId&)>;
+  // `exists` must return true while the endpoints of the network are unknown.
+  Services(WorkerContext& context, DepartedBackends::Exists exists);
 
-  Services(WorkerContext& context, Addresses addresses);
-
-  // What the catalogue has now, changed by `news`. `done` (may be empty) when names and VIPs
+  // What the catalogue has now, changed by `delta`. `done` (may be empty) when names and VIPs
   // follow. Until the first call, which needs all that there is, no namespace is touched: what an
   // earlier process left in them goes on.
-  void follow(const Assignments& news, std::function<void()> done);
+  void follow(const ServiceDelta& delta, std::function<void()> done);
   // Gossip misses that node, or not any more.
   void set_missing(const NodeId& node, bool missing);
   void set_reach(PeerReach reach);
@@ -54,13 +50,12 @@ class Services {
   void reset_lost_later();
   void reset_lost();
 
-  const Catalogue& catalogue_;
   dns::NameTable& names_;
   Balance& balance_;
   Clock& clock_;
   const std::unique_ptr<Timer> timer_;
   bool timer_set_ = false;
-  const Addresses addresses_;
+  const DepartedBackends::Exists exists_;
   DepartedBackends departed_;
   ServiceMap map_;
   bool known_ = false;

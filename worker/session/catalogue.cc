@@ -8,9 +8,6 @@ namespace {
 void put(std::map<NetworkId, NetworkPtr>& table, const manager::Network& network) {
   table.insert_or_assign(network.id, std::make_shared<const manager::Network>(network));
 }
-void put(std::map<ServiceId, ServicePtr>& table, const ServiceView& service) {
-  table.insert_or_assign(service.id, std::make_shared<const ServiceView>(service));
-}
 void put(std::map<TaskId, AssignedTask>& table, const AssignedTask& task) {
   table.insert_or_assign(task.task.id, task);
 }
@@ -37,17 +34,43 @@ std::vector<T> values(const std::map<Id, T>& table) {
   return out;
 }
 
+// The catalogue creates every view as a mutable object.
+ServiceView& editable(const ServicePtr& view) { return const_cast<ServiceView&>(*view); }
+
+template <typename Key, typename Set>
+void set_member(std::map<Key, Set>& index, const Key& key, const typename Set::value_type& member,
+                bool present) {
+  Set& members = index[key];
+  if (present) {
+    members.insert(member);
+  } else {
+    members.erase(member);
+  }
+  if (members.empty()) index.erase(key);
+}
+
+template <typename Key, typename Set>
+const Set& members_of(const std::map<Key, Set>& index, const Key& key) {
+  static const Set kNone;
+  const auto found = index.find(key);
+  return found == index.end() ? kNone : found->second;
+}
+
 }  // namespace
 
-void Catalogue::apply(const Assignments& assignments) {
+ServiceDelta Catalogue::apply(const Assignments& assignments) {
+  ServiceDelta delta;
   if (assignments.complete) {
     networks_.clear();
     encrypted_networks_.clear();
     endpoints_.clear();
     nodes_.clear();
     tasks_.clear();
-    services_.clear();
     files_.clear();
+    std::set<ServiceId> unlisted;
+    for (const auto& [id, view] : services_) unlisted.insert(unlisted.end(), id);
+    for (const ServiceView& view : assignments.services) unlisted.erase(view.id);
+    for (const ServiceId& id : unlisted) remove_service(id, delta);
   }
   merge(networks_, assignments.networks, assignments.removed_networks);
   for (const NetworkId& id : assignments.removed_networks) encrypted_networks_.erase(id);
@@ -58,9 +81,96 @@ void Catalogue::apply(const Assignments& assignments) {
   merge(endpoints_, assignments.endpoints, assignments.removed_endpoints);
   merge(nodes_, assignments.nodes, assignments.removed_nodes);
   merge(tasks_, assignments.tasks, assignments.removed_tasks);
-  merge(services_, assignments.services, assignments.removed_services);
+  for (const ServiceId& id : assignments.removed_services) remove_service(id, delta);
+  for (const ServiceView& view : assignments.services) put_service(view, delta);
+  for (const BackendEdit& edit : assignments.backend_edits) {
+    const auto known = services_.find(edit.service);
+    if (known == services_.end()) continue;
+    set_backend(editable(known->second), edit.task, edit.backend ? &*edit.backend : nullptr, delta);
+  }
   merge(files_, assignments.files, assignments.removed_files);
   if (assignments.services_round != 0) services_round_ = assignments.services_round;
+  return delta;
+}
+
+void Catalogue::put_service(const ServiceView& view, ServiceDelta& delta) {
+  ServicePtr& known = services_[view.id];
+  if (known) set_backends(editable(known), view.backends, delta);
+  if (known && *known == view) return;
+  delta.services.insert(view.id);
+  const auto replacement = std::make_shared<ServiceView>(view);
+  if (known) {
+    index_service(*known, false);
+  } else {
+    replacement->backends.clear();
+    set_backends(*replacement, view.backends, delta);
+  }
+  known = replacement;
+  index_service(*known, true);
+}
+
+void Catalogue::remove_service(const ServiceId& id, ServiceDelta& delta) {
+  const auto known = services_.find(id);
+  if (known == services_.end()) return;
+  delta.services.insert(id);
+  set_backends(editable(known->second), {}, delta);
+  index_service(*known->second, false);
+  services_.erase(known);
+}
+
+void Catalogue::index_service(const ServiceView& view, bool present) {
+  for (const ServiceView::Network& network : view.networks) {
+    set_member(services_by_network_, network.id, view.id, present);
+  }
+  floating_services_.erase(view.id);
+  if (present && !view.floating.empty()) floating_services_.insert(view.id);
+}
+
+void Catalogue::set_backend(ServiceView& view, const TaskId& task,
+                            const ServiceView::Backend* backend, ServiceDelta& delta) {
+  const auto known = view.backends.find(task);
+  const bool was = known != view.backends.end();
+  if (was ? backend != nullptr && *backend == *known : backend == nullptr) return;
+  BackendChange& change = delta.backends.emplace_back();
+  change.service = view.id;
+  if (was) {
+    change.before = std::move(view.backends.extract(known).value());
+    set_member(backends_by_node_, change.before->node, {view.id, task}, false);
+    --backend_count_;
+  }
+  if (backend == nullptr) return;
+  change.after = *view.backends.insert(*backend).first;
+  set_member(backends_by_node_, backend->node, {view.id, task}, true);
+  ++backend_count_;
+}
+
+void Catalogue::set_backends(ServiceView& view, const ServiceView::Backends& backends,
+                             ServiceDelta& delta) {
+  for (auto at = view.backends.begin(); at != view.backends.end();) {
+    const TaskId task = (at++)->task;
+    if (!backends.contains(task)) set_backend(view, task, nullptr, delta);
+  }
+  for (const ServiceView::Backend& each : backends) set_backend(view, each.task, &each, delta);
+}
+
+const ServiceView* Catalogue::service(const ServiceId& id) const {
+  const auto found = services_.find(id);
+  return found == services_.end() ? nullptr : found->second.get();
+}
+
+const ServiceView::Backend* Catalogue::backend(const ServiceId& id, const TaskId& task) const {
+  const ServiceView* const view = service(id);
+  if (view == nullptr) return nullptr;
+  const auto found = view->backends.find(task);
+  return found == view->backends.end() ? nullptr : &*found;
+}
+
+const Catalogue::BackendKeys& Catalogue::backends_on(const NodeId& node) const {
+  return members_of(backends_by_node_, node);
+}
+
+const std::set<ServiceId>& Catalogue::services_on(const NetworkId& network) const {
+  return members_of(services_by_network_, network);
 }
 
 Result<manager::Network> Catalogue::find_network(std::string_view reference) const {
@@ -89,7 +199,10 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
 }
 
 Catalogue::Content Catalogue::content() const {
-  Content out{values(networks_), {}, values(nodes_), values(services_)};
+  Content out{values(networks_), {}, values(nodes_), {}};
+  for (const auto& [id, view] : services_) {
+    out.services.push_back(std::make_shared<const ServiceView>(*view));
+  }
   for (const auto& [id, endpoint] : endpoints_) {
     if (!endpoint.task_id.empty()) out.endpoints.push_back(endpoint);
   }

@@ -4,9 +4,11 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/types/result.h"
@@ -17,16 +19,43 @@ namespace shoal::worker {
 // Never changed: what is told of a network anew takes its place.
 using NetworkPtr = std::shared_ptr<const manager::Network>;
 
+// The catalogue edits a view's backends in place, on its owner's thread. Any other change of the
+// service replaces the object.
 using ServicePtr = std::shared_ptr<const ServiceView>;
 
 using IdentityPtr = std::shared_ptr<const EndpointIdentity>;
 
 using FilePtr = std::shared_ptr<const manager::TaskFile>;
 
+// One backend was added, removed or changed. At least one of the two values is set.
+struct BackendChange {
+  ServiceId service;
+  std::optional<ServiceView::Backend> before;
+  std::optional<ServiceView::Backend> after;
+
+  const ServiceView::Backend& either() const { return after ? *after : *before; }
+  friend bool operator==(const BackendChange&, const BackendChange&) = default;
+};
+
+// What an update really changed. It is the same whether the leader sent edits or whole views.
+struct ServiceDelta {
+  // These were added or removed, or changed in something other than their backends.
+  std::set<ServiceId> services;
+  // In order. It includes the backends of the services that were added or removed.
+  std::vector<BackendChange> backends;
+};
+
 class Catalogue {
  public:
+  using BackendKeys = std::set<std::pair<ServiceId, TaskId>>;
+
+  Catalogue() = default;
+  // A copy would share the views that the original edits.
+  Catalogue(Catalogue&&) = default;
+  Catalogue& operator=(Catalogue&&) = default;
+
   // A complete message replaces everything; a change adds, replaces and removes by id.
-  void apply(const Assignments& assignments);
+  ServiceDelta apply(const Assignments& assignments);
 
   const std::map<NetworkId, NetworkPtr>& networks() const { return networks_; }
   bool has_encrypted_network() const { return !encrypted_networks_.empty(); }
@@ -34,6 +63,14 @@ class Catalogue {
   const std::map<NodeId, manager::Node>& nodes() const { return nodes_; }
   const std::map<TaskId, AssignedTask>& tasks() const { return tasks_; }
   const std::map<ServiceId, ServicePtr>& services() const { return services_; }
+  // These return null for an unknown object.
+  const ServiceView* service(const ServiceId& id) const;
+  const ServiceView::Backend* backend(const ServiceId& service, const TaskId& task) const;
+  // Indexes of services().
+  const BackendKeys& backends_on(const NodeId& node) const;
+  size_t backend_count() const { return backend_count_; }
+  const std::set<ServiceId>& services_on(const NetworkId& network) const;
+  const std::set<ServiceId>& floating_services() const { return floating_services_; }
   // Secrets and configs that tasks of this node use. They are here and nowhere on a disk.
   const std::map<manager::TaskFileId, FilePtr>& files() const { return files_; }
   // What the managers are told when all that follows from services() is in place.
@@ -44,7 +81,7 @@ class Catalogue {
   Result<manager::Network> find_network(std::string_view reference) const;
 
   // What is there without the managers. Networks may be many; none is copied. Tasks and
-  // their files are not among it: they go on as they are.
+  // their files are not among it: they go on as they are. Another thread may read it.
   struct Content {
     std::vector<NetworkPtr> networks;
     // Only those of tasks. Every other endpoint of this node is restored from its own record.
@@ -58,12 +95,24 @@ class Catalogue {
   Content content() const;
 
  private:
+  void put_service(const ServiceView& view, ServiceDelta& delta);
+  void remove_service(const ServiceId& id, ServiceDelta& delta);
+  void index_service(const ServiceView& view, bool present);
+  // `backend` may be null.
+  void set_backend(ServiceView& view, const TaskId& task, const ServiceView::Backend* backend,
+                   ServiceDelta& delta);
+  void set_backends(ServiceView& view, const ServiceView::Backends& backends, ServiceDelta& delta);
+
   std::map<NetworkId, NetworkPtr> networks_;
   std::set<NetworkId> encrypted_networks_;
   std::map<EndpointId, manager::Endpoint> endpoints_;
   std::map<NodeId, manager::Node> nodes_;
   std::map<TaskId, AssignedTask> tasks_;
   std::map<ServiceId, ServicePtr> services_;
+  std::map<NodeId, BackendKeys> backends_by_node_;
+  size_t backend_count_ = 0;
+  std::map<NetworkId, std::set<ServiceId>> services_by_network_;
+  std::set<ServiceId> floating_services_;
   std::map<manager::TaskFileId, FilePtr> files_;
   uint64_t services_round_ = 0;
 };

@@ -7,6 +7,7 @@ namespace shoal::worker {
 
 using manager::AssignedTask;
 using manager::Assignments;
+using manager::BackendEdit;
 using manager::ClusterInfo;
 using manager::EndpointIdentity;
 using manager::ReadLogs;

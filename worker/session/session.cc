@@ -23,6 +23,7 @@ void append(Assignments& to, Assignments& more) {
   append(to.removed_tasks, more.removed_tasks);
   append(to.services, more.services);
   append(to.removed_services, more.removed_services);
+  append(to.backend_edits, more.backend_edits);
   append(to.files, more.files);
   append(to.removed_files, more.removed_files);
   to.services_round = std::max(to.services_round, more.services_round);
@@ -37,7 +38,8 @@ size_t listed(const Assignments& lists) {
          lists.removed_endpoints.size() + lists.nodes.size() + lists.removed_nodes.size() +
          lists.tasks.size() + lists.removed_tasks.size() + lists.services.size() +
          lists.removed_services.size() + lists.files.size() + lists.removed_files.size() +
-         lists.reset_identities.size() + lists.removed_identities.size() + lists.identities.size();
+         lists.reset_identities.size() + lists.removed_identities.size() + lists.identities.size() +
+         lists.backend_edits.size();
 }
 
 }  // namespace

@@ -71,6 +71,7 @@ Result<Assignments> from_wire(const dispatch::Assignments& assignments) {
   out.services = SHOAL_TRY(objects<manager::ServiceView>(assignments.services()));
   out.removed_services =
       SHOAL_TRY(ids<ServiceId>(assignments.removed_services(), "removed_services"));
+  out.backend_edits = SHOAL_TRY(objects<BackendEdit>(assignments.backend_edits()));
   out.services_round = assignments.services_round();
   out.files = SHOAL_TRY(objects<manager::TaskFile>(assignments.files()));
   out.removed_files =

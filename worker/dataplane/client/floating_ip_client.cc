@@ -10,7 +10,7 @@
 namespace shoal::worker::dataplane {
 namespace {
 
-// Gossip, the session, the routing mesh and a shutdown of the host are polled.
+// Gossip, the session, the backends, the routing mesh and a shutdown of the host are polled.
 constexpr Duration kFloatingIpReview = std::chrono::milliseconds(250);
 
 HealthWarning in_use_warning(const FloatingIpReport& report) {
@@ -62,9 +62,8 @@ void FloatingIpClient::review() {
   // Until the node knows the cluster, the process keeps what an earlier daemon has sent.
   if (catalogue_.nodes().empty()) return;
   std::vector<const ServiceView*> services;
-  for (const auto& [id, service] : catalogue_.services()) {
-    if (!service->floating.empty()) services.push_back(service.get());
-  }
+  for (const ServiceId& id : catalogue_.floating_services())
+    services.push_back(catalogue_.service(id));
   if (services.empty() && wishes_.empty() && synced_) return;
   const FloatingIpObstacles& obstacles =
       checks_.run(services, statuses_, options_.mesh(), liveness_.missing(), reach_, clock_.now());

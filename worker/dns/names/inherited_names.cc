@@ -14,6 +14,8 @@ InheritedNames::InheritedNames(std::vector<NameChange> contents) {
 }
 
 void InheritedNames::follow(const NameChange& change, std::vector<NameChange>& removals) {
+  // The new daemon edits only its own entries.
+  if (std::holds_alternative<EditedAddresses>(change)) return;
   if (const auto* const reserved = std::get_if<ReservedNames>(&change)) {
     reservations_.erase({reserved->project, reserved->holder});
   } else if (const auto* const all = std::get_if<RemovedNames>(&change)) {

@@ -168,6 +168,9 @@ struct NameTable::Network {
 
   void index(const NameEntry& entry);
   void unindex(const NameEntry& entry);
+  void add_owner_of(const Ip& ip, const NameEntry& entry);
+  void remove_owner_of(const Ip& ip, const NameEntry& entry);
+  std::vector<Bucket*> buckets_of(const NameEntry& entry);
   // With a `project`, these see only that project's entries.
   const Bucket* bucket_of(std::string_view wanted, std::string_view project) const;
   // `of_service` says that a service has the name on another of the asker's networks.
@@ -178,13 +181,15 @@ struct NameTable::Network {
 void NameTable::Network::index(const NameEntry& entry) {
   add_to_index(by_name, entry);
   if (!entry.project.empty()) add_to_index(by_project[entry.project], entry);
-  for (const Ip& ip : entry.ips) {
-    auto& owners = by_ip[ip];
-    const auto at =
-        std::lower_bound(owners.begin(), owners.end(), &entry,
-                         [](const NameEntry* a, const NameEntry* b) { return a->key < b->key; });
-    owners.insert(at, &entry);
-  }
+  for (const Ip& ip : entry.ips) add_owner_of(ip, entry);
+}
+
+void NameTable::Network::add_owner_of(const Ip& ip, const NameEntry& entry) {
+  auto& owners = by_ip[ip];
+  const auto at =
+      std::lower_bound(owners.begin(), owners.end(), &entry,
+                       [](const NameEntry* a, const NameEntry* b) { return a->key < b->key; });
+  owners.insert(at, &entry);
 }
 
 void NameTable::Network::unindex(const NameEntry& entry) {
@@ -193,11 +198,22 @@ void NameTable::Network::unindex(const NameEntry& entry) {
     remove_from_index(own->second, entry);
     if (own->second.empty()) by_project.erase(own);
   }
-  for (const Ip& ip : entry.ips) {
-    const auto owners = by_ip.find(ip);
-    std::erase(owners->second, &entry);
-    if (owners->second.empty()) by_ip.erase(owners);
+  for (const Ip& ip : entry.ips) remove_owner_of(ip, entry);
+}
+
+void NameTable::Network::remove_owner_of(const Ip& ip, const NameEntry& entry) {
+  const auto owners = by_ip.find(ip);
+  std::erase(owners->second, &entry);
+  if (owners->second.empty()) by_ip.erase(owners);
+}
+
+std::vector<Bucket*> NameTable::Network::buckets_of(const NameEntry& entry) {
+  std::vector<Bucket*> out;
+  for (const std::string& each : index_names(entry)) {
+    out.push_back(&by_name.at(each));
+    if (!entry.project.empty()) out.push_back(&by_project.at(entry.project).at(each));
   }
+  return out;
 }
 
 const Bucket* NameTable::Network::bucket_of(std::string_view wanted,
@@ -257,6 +273,31 @@ void NameTable::upsert(NameEntry entry) {
   if (observer_) observer_(at->second);
 }
 
+void NameTable::edit(const EditedAddresses& edit) {
+  const auto found = networks_.find(edit.network);
+  if (found == networks_.end()) return;
+  Network& network = *found->second;
+  const auto known = network.entries.find(edit.key);
+  if (known == network.entries.end()) return;
+  NameEntry& entry = known->second;
+  const std::vector<Bucket*> buckets = network.buckets_of(entry);
+  for (const Ip& ip : edit.removed) {
+    const auto at = std::lower_bound(entry.ips.begin(), entry.ips.end(), ip);
+    if (at == entry.ips.end() || *at != ip) continue;
+    entry.ips.erase(at);
+    network.remove_owner_of(ip, entry);
+    for (Bucket* bucket : buckets) (ip.is_v4() ? bucket->v4 : bucket->v6).remove(ip);
+  }
+  for (const Ip& ip : edit.added) {
+    const auto at = std::lower_bound(entry.ips.begin(), entry.ips.end(), ip);
+    if (at != entry.ips.end() && *at == ip) continue;
+    entry.ips.insert(at, ip);
+    network.add_owner_of(ip, entry);
+    for (Bucket* bucket : buckets) (ip.is_v4() ? bucket->v4 : bucket->v6).add(ip);
+  }
+  if (observer_) observer_(edit);
+}
+
 bool NameTable::remove(const NetworkId& network_id, std::string_view key) {
   if (observer_) observer_(RemovedName{network_id, std::string(key)});
   const auto network = networks_.find(network_id);
@@ -302,6 +343,8 @@ void NameTable::apply(NameChange change) {
     remove(one->network, one->key);
   } else if (const auto* const all = std::get_if<RemovedNames>(&change)) {
     remove_network(all->network);
+  } else if (const auto* const edited = std::get_if<EditedAddresses>(&change)) {
+    edit(*edited);
   } else {
     const auto& reserved = std::get<ReservedNames>(change);
     reserve(reserved.project, reserved.holder, reserved.names);

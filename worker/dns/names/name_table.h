@@ -59,7 +59,14 @@ struct ReservedNames {
   std::string holder;
   std::map<std::string, std::vector<std::string>> names;
 };
-using NameChange = std::variant<NameEntry, RemovedName, RemovedNames, ReservedNames>;
+struct EditedAddresses {
+  NetworkId network;
+  std::string key;
+  std::vector<Ip> added;
+  std::vector<Ip> removed;
+};
+using NameChange =
+    std::variant<NameEntry, RemovedName, RemovedNames, ReservedNames, EditedAddresses>;
 
 enum class Found { kUnknown, kNoData, kAnswer };
 
@@ -91,6 +98,9 @@ class NameTable {
   // are kept out of the index; the others of the entry are served. The network is known by the
   // network_name of the entry put last.
   void upsert(NameEntry entry);
+  // Changes some addresses of an entry, without indexing its others again. An unknown entry is
+  // ignored, as is an address that is already present or absent.
+  void edit(const EditedAddresses& edit);
   // False when there was none.
   bool remove(const NetworkId& network, std::string_view key);
   // All entries of a network that left this host.

@@ -1,5 +1,7 @@
 #include "worker/overlay/paths/backend_paths.h"
 
+#include <algorithm>
+
 #include "worker/overlay/reconcile/sites.h"
 
 namespace shoal::worker {
@@ -41,10 +43,18 @@ std::set<PathKey> BackendPaths::of(const std::set<NetworkId>& networks) const {
   return out;
 }
 
+bool BackendPaths::covers(const ServiceView::Backend& backend) const {
+  return std::ranges::all_of(backend.addresses, [&](const auto& item) {
+    const auto known = peers.find(item.first);
+    return known != peers.end() ? known->second.contains(backend.node)
+                                : !joined.contains(item.first);
+  });
+}
+
 BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,
                                 const std::function<bool(const NetworkId&)>& has_endpoint) {
   BackendPaths out;
-  std::set<NetworkId> joined;
+  std::set<NetworkId>& joined = out.joined;
   for (const auto& [id, network] : catalogue.networks()) {
     if (network->spec.driver != "overlay") continue;
     out.overlays.emplace_hint(out.overlays.end(), id, transport_of_spec(network->spec));

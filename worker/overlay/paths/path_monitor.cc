@@ -52,7 +52,7 @@ void PathMonitor::set_targets(const std::vector<ProbeTarget>& targets) {
   carry_out();
 }
 
-void PathMonitor::review_soon() { reach_->scan_soon(); }
+void PathMonitor::review_soon() { reach_->review(); }
 
 void PathMonitor::on_note(const NodeId& from, ByteView bytes) {
   const std::optional<PathNote> note = decode_path_note(bytes);

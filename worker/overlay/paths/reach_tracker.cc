@@ -20,19 +20,38 @@ ReachTracker::ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& t
   scan();
   detector_.adopt(paths_.needed, clock_.now());
   publish();
-  const auto on_change = [this](const AssignmentChange& change) {
-    if (!change.shared_objects) return;
-    if (change.update.networks.empty()) return scan_soon();
-    // The backends on an overlay that PeerReach does not know would be used without proof.
-    scan();
-    publish();
-  };
-  worker.assignments().subscribe(AssignmentStage::kPeers, "reach", lifetime_.guard(on_change));
+  worker.assignments().subscribe(
+      AssignmentStage::kPeers, "reach",
+      lifetime_.guard([this](const AssignmentChange& change) { on_change(change); }));
 }
 
-void ReachTracker::scan_soon() {
-  scan_wanted_ = true;
-  wake_by(next_scan_);
+void ReachTracker::on_change(const AssignmentChange& change) {
+  if (!change.update.networks.empty()) {
+    // The backends on an overlay that PeerReach does not know would be used without proof.
+    scan();
+    return publish();
+  }
+  if (change.shared_objects) return scan_by(next_scan_);
+  for (const BackendChange& backend : change.backends) {
+    if (backend.either().node == self_) continue;
+    if (backend.after && !paths_.covers(*backend.after)) return scan_by(next_scan_);
+    if (backend.before) scan_by(clock_.now() + kForgetAfter);
+  }
+}
+
+void ReachTracker::review() {
+  for (const auto& [network, transport] : paths_.overlays) {
+    if (has_endpoint(network) != paths_.joined.contains(network)) return scan_by(next_scan_);
+  }
+}
+
+bool ReachTracker::has_endpoint(const NetworkId& network) const {
+  return !worker_.endpoint_table().on_network(network).empty();
+}
+
+void ReachTracker::scan_by(Instant when) {
+  scan_at_ = std::min(scan_at_, when);
+  wake_by(scan_at_);
 }
 
 void ReachTracker::on_evidence(const PathKey& path, PathEvidence evidence) {
@@ -49,11 +68,10 @@ PathChecker::Attention ReachTracker::attention() const {
 }
 
 void ReachTracker::scan() {
-  scan_wanted_ = false;
+  scan_at_ = Instant::max();
   next_scan_ = clock_.now() + kScanInterval;
-  paths_ = find_backend_paths(self_, worker_.catalogue(), [this](const NetworkId& network) {
-    return !worker_.endpoint_table().on_network(network).empty();
-  });
+  paths_ = find_backend_paths(self_, worker_.catalogue(),
+                              std::bind_front(&ReachTracker::has_endpoint, this));
   detector_.set_needed(paths_.needed, clock_.now());
   TrafficMeter::Overlays watched;
   for (const auto& [network, peers] : paths_.peers) watched[network] = paths_.overlays.at(network);
@@ -100,7 +118,7 @@ void ReachTracker::wake_by(Instant when) {
 
 void ReachTracker::wake() {
   const Instant now = clock_.now();
-  if (scan_wanted_ && now >= next_scan_) scan();
+  if (now >= scan_at_) scan();
   wake_at_ = Instant::max();
   if (detector_.next_deadline() <= now) {
     detector_.tick(now);
@@ -111,7 +129,7 @@ void ReachTracker::wake() {
   if (outdated) publish();
   if (outdated || busy_ != was_busy) on_attention_();
   wake_by(detector_.next_deadline());
-  if (scan_wanted_) wake_by(next_scan_);
+  wake_by(scan_at_);
   if (!paths_.needed.empty()) wake_by(now + TrafficMeter::kSampleInterval);
 }
 

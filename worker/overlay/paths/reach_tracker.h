@@ -18,23 +18,31 @@ namespace shoal::worker {
 
 class ProbeTransport;
 class Worker;
+struct AssignmentChange;
 
 class ReachTracker {
  public:
-  // A scan reads every backend of the cluster, so scans are at least this far apart.
+  // A scan reads every backend of the cluster, so scans are at least this far apart. A new backend
+  // causes one only if it needs a new path.
   static constexpr Duration kScanInterval = std::chrono::milliseconds(500);
+  // A path stays needed for up to this long after its last backend has left, because that backend
+  // is usually being replaced.
+  static constexpr Duration kForgetAfter = std::chrono::seconds(30);
 
   // `worker` has started, and outlives this as `transport` does. `on_attention` is called from the
   // timer when attention() may have changed.
   ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& transport, Clock& clock,
                std::unique_ptr<Timer> timer, std::function<void()> on_attention);
 
-  // The services or the node's endpoints may have changed.
-  void scan_soon();
+  // The node's endpoints may have changed.
+  void review();
   void on_evidence(const PathKey& path, PathEvidence evidence);
   PathChecker::Attention attention() const;
 
  private:
+  void on_change(const AssignmentChange& change);
+  bool has_endpoint(const NetworkId& network) const;
+  void scan_by(Instant when);
   void scan();
   void publish();
   void log_changes(const PeerReach& before, const PeerReach& after) const;
@@ -50,9 +58,9 @@ class ReachTracker {
   OutlierDetector detector_;
   BackendPaths paths_;
   std::set<NetworkId> busy_;
-  bool scan_wanted_ = false;
   bool outdated_ = false;  // The worker's PeerReach lacks some evidence.
-  Instant next_scan_;
+  Instant next_scan_;      // No scan is due before this.
+  Instant scan_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   Lifetime lifetime_;
 };

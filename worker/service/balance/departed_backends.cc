@@ -1,52 +1,21 @@
 #include "worker/service/balance/departed_backends.h"
 
-#include <span>
-
 namespace shoal::worker {
-namespace {
 
-// Adds the addresses of the backends that `other` does not have. Both services may be null.
-// Backends are sorted by task, and an update of a large service changes few of them.
-void collect_backends_not_in(const ServicePtr& other, const ServicePtr& service, auto& out) {
-  if (!service) return;
-  std::span<const ServiceView::Backend> rest;
-  if (other) rest = other->backends;
-  for (const ServiceView::Backend& task : service->backends) {
-    while (!rest.empty() && rest.front().task < task.task) rest = rest.subspan(1);
-    if (!rest.empty() && rest.front() == task) continue;
-    for (const auto& [network, ips] : task.addresses) {
-      for (const Ip& ip : ips) out.insert_or_assign({network, ip}, task.node);
+// An address may pass from one task to another within an update, in either order.
+void DepartedBackends::follow(std::span<const BackendChange> changes) {
+  for (const BackendChange& change : changes) {
+    if (!change.before) continue;
+    for (const auto& [network, ips] : change.before->addresses) {
+      for (const Ip& ip : ips) departed_.insert_or_assign({network, ip}, change.before->node);
     }
   }
-}
-
-}  // namespace
-
-void DepartedBackends::collect(const ServicePtr& service, Addresses& out) {
-  collect_backends_not_in(nullptr, service, out);
-}
-
-void DepartedBackends::follow(const std::map<ServiceId, ServicePtr>& services) {
-  Addresses serving;
-  auto known = services_.begin();
-  const auto remove = [&] {
-    collect(known->second, departed_);
-    known = services_.erase(known);
-  };
-  for (const auto& [id, service] : services) {
-    while (known != services_.end() && known->first < id) remove();
-    if (known == services_.end() || id < known->first) {
-      known = services_.emplace_hint(known, id, nullptr);
+  for (const BackendChange& change : changes) {
+    if (!change.after) continue;
+    for (const auto& [network, ips] : change.after->addresses) {
+      for (const Ip& ip : ips) departed_.erase({network, ip});
     }
-    if (known->second != service) {
-      collect_backends_not_in(service, known->second, departed_);
-      collect_backends_not_in(known->second, service, serving);
-      known->second = service;
-    }
-    ++known;
   }
-  while (known != services_.end()) remove();
-  for (const auto& [address, node] : serving) departed_.erase(address);
 }
 
 LostBackends DepartedBackends::take_lost(const std::set<NodeId>& failed, const Exists& exists) {

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "worker/session/catalogue.h"
@@ -25,19 +26,13 @@ class DepartedBackends {
   // Tells whether an endpoint of the network has the address, or may have it.
   using Exists = std::function<bool(const NetworkId&, const Ip&)>;
 
-  // `services` is all that the catalogue has. Those that did not change cost one comparison.
-  void follow(const std::map<ServiceId, ServicePtr>& services);
+  void follow(std::span<const BackendChange> changes);
   // Returns each lost address once. `failed` holds the nodes that gossip has marked as failed.
   LostBackends take_lost(const std::set<NodeId>& failed, const Exists& exists);
   bool empty() const { return departed_.empty(); }
 
  private:
-  using Addresses = std::map<std::pair<NetworkId, Ip>, NodeId>;
-
-  static void collect(const ServicePtr& service, Addresses& out);
-
-  std::map<ServiceId, ServicePtr> services_;
-  Addresses departed_;
+  std::map<std::pair<NetworkId, Ip>, NodeId> departed_;
 };
 
 }  // namespace shoal::worker

@@ -16,10 +16,9 @@ class DepartedBackendsTest : public ::testing::Test {
     view.id = ServiceId(service);
     for (const uint32_t task : tasks) {
       const manager::TaskId id(std::to_string(task));
-      view.backends.push_back({id, node(task), {{network_, {address(task)}}}});
+      view.backends.insert({id, node(task), {{network_, {address(task)}}}});
     }
-    services_[ServiceId(service)] = std::make_shared<const ServiceView>(std::move(view));
-    departed_.follow(services_);
+    departed_.follow(catalogue_.apply({.services = {view}}).backends);
   }
   std::set<Ip> lost() {
     const auto exists = [this](const NetworkId&, const Ip& ip) { return !gone_.contains(ip); };
@@ -27,7 +26,7 @@ class DepartedBackendsTest : public ::testing::Test {
   }
 
   const NetworkId network_{"front"};
-  std::map<ServiceId, ServicePtr> services_;
+  Catalogue catalogue_;
   std::set<NodeId> failed_;
   std::set<Ip> gone_;
   DepartedBackends departed_;
@@ -66,9 +65,8 @@ TEST_F(DepartedBackendsTest, TheTasksOfRemovedServicesDepart) {
   serve("a", {1});
   serve("b", {2});
   serve("c", {3});
-  services_.erase(ServiceId("a"));
-  services_.erase(ServiceId("c"));
-  departed_.follow(services_);
+  departed_.follow(
+      catalogue_.apply({.removed_services = {ServiceId("a"), ServiceId("c")}}).backends);
   failed_ = {node(1), node(2), node(3)};
   EXPECT_EQ(lost(), (std::set{address(1), address(3)}));
 }

@@ -9,6 +9,8 @@ namespace {
 
 constexpr char kTasks[] = "tasks.";
 
+using SelectedList = std::vector<BackendSelection::Selected>;
+
 // The second entry of a service, beside the one under its id.
 std::string tasks_key(const ServiceId& service) { return service.str() + "/tasks"; }
 
@@ -18,208 +20,256 @@ std::vector<std::string> with_tasks(const std::vector<std::string>& names) {
   return out;
 }
 
-std::vector<Ip> local_backends(const ServiceView& service, const NetworkId& network,
-                               const NodeId& self, Family family) {
+std::vector<Ip> weighted_addresses(const SelectedList& backends, Family family) {
   std::vector<Ip> out;
-  for (const ServiceView::Backend& task : service.backends) {
-    const auto addresses = task.addresses.find(network);
-    if (task.node != self || addresses == task.addresses.end()) continue;
-    std::ranges::copy_if(addresses->second, std::back_inserter(out),
-                         [family](const Ip& ip) { return ip.family() == family; });
+  for (const BackendSelection::Selected& backend : backends) {
+    for (const Ip& ip : backend.addresses) {
+      if (ip.family() == family) out.insert(out.end(), backend.weight, ip);
+    }
+  }
+  return out;
+}
+
+std::map<Ip, uint32_t> counted_addresses(const SelectedList& backends) {
+  std::map<Ip, uint32_t> out;
+  for (const BackendSelection::Selected& backend : backends) {
+    for (const Ip& ip : backend.addresses) ++out[ip];
   }
   return out;
 }
 
 }  // namespace
 
-std::vector<Ip> keep_places(const std::vector<Ip>& before, std::vector<Ip> now) {
-  std::sort(now.begin(), now.end());
-  std::vector<Ip> sorted = before;
-  std::sort(sorted.begin(), sorted.end());
-  std::vector<Ip> fresh;
-  std::set_difference(now.begin(), now.end(), sorted.begin(), sorted.end(),
-                      std::back_inserter(fresh));
-  std::multiset<Ip> leaving;
-  std::set_difference(sorted.begin(), sorted.end(), now.begin(), now.end(),
-                      std::inserter(leaving, leaving.end()));
-  std::vector<Ip> out = before;
-  auto next = fresh.begin();
-  for (size_t i = 0; i < out.size();) {
-    const bool stays = leaving.extract(out[i]).empty();
-    if (stays) {
-      ++i;
-    } else if (next != fresh.end()) {
-      out[i++] = *next++;
-    } else {
-      out[i] = out.back();  // looked at next
-      out.pop_back();
+void ServiceMap::follow(const ServiceDelta& delta) {
+  // A VIP may pass from one service to another, so all removals come first.
+  for (const ServiceId& id : delta.services) drop_obsolete(id);
+  for (const BackendChange& change : delta.backends) revisit(change.service, change.either().task);
+  for (const ServiceId& id : delta.services) {
+    const ServiceView* const view = catalogue_.service(id);
+    if (view == nullptr) continue;
+    for (const ServiceView::Network& network : view->networks) {
+      if (joined_.contains(network.id)) rebuild(*view, network);
     }
   }
-  out.insert(out.end(), next, fresh.end());
-  return out;
-}
-
-void ServiceMap::follow(const Catalogue& catalogue, const Assignments& news) {
-  const auto& now = catalogue.services();
-  const auto put = [&](const ServicePtr& view) {
-    Known& known = services_[view->id];
-    if (known.view && *known.view == *view) return;
-    known.view = view;
-    refresh(known);
-  };
-  const auto remove = [&](const Known& known) {
-    for (const auto& [network, was] : known.on) drop(network, was);
-  };
-  if (news.complete) {
-    std::erase_if(services_, [&](const auto& item) {
-      if (now.contains(item.first)) return false;
-      remove(item.second);
-      return true;
-    });
-    for (const auto& [id, view] : now) put(view);
-    return;
-  }
-  for (const ServiceId& id : news.removed_services) {
-    const auto known = services_.find(id);
-    if (known == services_.end() || now.contains(id)) continue;
-    remove(known->second);
-    services_.erase(known);
-  }
-  for (const ServiceView& service : news.services) {
-    const auto view = now.find(service.id);
-    if (view != now.end()) put(view->second);
-  }
+  settle();
 }
 
 void ServiceMap::set_missing(const NodeId& node, bool missing) {
   if (!(missing ? missing_.insert(node).second : missing_.erase(node) != 0)) return;
-  for (auto& [id, known] : services_) {
-    const auto& tasks = known.view->backends;
-    const bool there = std::any_of(tasks.begin(), tasks.end(),
-                                   [&](const auto& task) { return task.node == node; });
-    if (there) refresh(known);
-  }
+  revisit(node);
+  settle();
 }
 
 void ServiceMap::set_reach(PeerReach reach) {
   const ReachChange change(reach_, reach);
   reach_ = std::move(reach);
-  for (auto& [id, known] : services_) {
-    if (!known.on.empty() && change.affects(*known.view)) refresh(known);
+  for (const NodeId& node : change.nodes()) revisit(node);
+  for (const NetworkId& network : change.networks()) {
+    if (!joined_.contains(network)) continue;
+    for (const ServiceId& id : catalogue_.services_on(network)) {
+      for (const auto& backend : catalogue_.service(id)->backends) revisit(id, backend.task);
+    }
   }
+  settle();
 }
 
 void ServiceMap::join(const NetworkId& network, const std::string& name) {
   const auto [joined, is_new] = joined_.try_emplace(network, name);
-  if (!is_new && joined->second == name) return;
-  joined->second = name;
-  for (auto& [id, known] : services_) {
-    for (const ServiceView::Network& on : known.view->networks) {
-      if (on.id == network) put(on, known);
+  if (is_new) {
+    for (const ServiceId& id : catalogue_.services_on(network)) {
+      const ServiceView& view = *catalogue_.service(id);
+      rebuild(view, *std::ranges::find(view.networks, network, &ServiceView::Network::id));
+    }
+    return;
+  }
+  if (std::exchange(joined->second, name) == name) return;
+  for (auto at = services_.lower_bound({network, {}});
+       at != services_.end() && at->first.first == network; ++at) {
+    for (Record* record : {&at->second.own, &at->second.tasks}) {
+      record->entry.network_name = name;
+      send_record(*record);
     }
   }
 }
 
 void ServiceMap::leave(const NetworkId& network) {
-  if (joined_.erase(network) == 0) return;
-  for (auto& [id, known] : services_) {
-    const auto was = known.on.find(network);
-    if (was == known.on.end()) continue;
-    drop(network, was->second);
-    known.on.erase(was);
+  joined_.erase(network);
+  for (auto at = services_.lower_bound({network, {}});
+       at != services_.end() && at->first.first == network; at = services_.erase(at)) {
+    drop(network, at->second);
   }
 }
 
 bool ServiceMap::has_vips(const NetworkId& network) const { return vips_.contains(network); }
 
-void ServiceMap::refresh(Known& service) {
-  const auto& networks = service.view->networks;
-  std::erase_if(service.on, [&](const auto& item) {
-    const bool stays = std::any_of(networks.begin(), networks.end(),
-                                   [&](const auto& on) { return on.id == item.first; });
-    if (!stays) drop(item.first, item.second);
-    return !stays;
-  });
-  for (const ServiceView::Network& on : networks) {
-    if (joined_.contains(on.id)) put(on, service);
-  }
-}
-
-BackendAddresses ServiceMap::select(const ServiceView& view, const ServiceView::Network& network,
-                                    const OnNetwork& was) const {
-  const bool by_dns = network.vips.empty();
-  std::vector<Ip> in_use;
-  if (by_dns && !was.names.empty()) in_use = was.names.front().ips;
-  for (const auto& [vip, backends] : was.vips) {
-    in_use.insert(in_use.end(), backends->begin(), backends->end());
-  }
-  return select_backends(view, network.id, missing_, reach_, in_use, by_dns);
-}
-
-void ServiceMap::put(const ServiceView::Network& network, Known& service) {
-  const ServiceView& view = *service.view;
-  OnNetwork& was = service.on[network.id];
-  const BackendAddresses tasks = select(view, network, was);
-  OnNetwork now;
-  now.client_affinity = view.client_affinity;
-  // Among the aliases, or an address of a task would be called so too.
-  dns::NameEntry of_tasks{.network = network.id,
-                          .network_name = joined_.at(network.id),
-                          .key = tasks_key(view.id),
-                          .aliases = with_tasks(network.aliases),
-                          .ips = select_backends(view, network.id, missing_).usable};
-  of_tasks.project = tagged_project(network.aliases);
-  of_tasks.service = view.name;
-  of_tasks.aliases.push_back(kTasks + view.name);
-  dns::NameEntry own = of_tasks;
-  own.key = view.id.str();
-  own.aliases = network.aliases;
-  if (network.vips.empty()) {
-    own.aliases.push_back(view.name);
-    own.ips = tasks.usable;
-  } else {
-    own.name = view.name;
-    own.ips = network.vips;
-  }
-  now.names = {std::move(own), std::move(of_tasks)};
-  for (size_t i = 0; i < now.names.size(); ++i) {
-    if (i >= was.names.size() || was.names[i] != now.names[i]) {
-      changes_.names.push_back(now.names[i]);
-    }
-  }
-  for (const Ip& vip : network.vips) {
-    std::vector<Ip> to;
-    if (view.prefers_local) to = local_backends(view, network.id, self_, vip.family());
-    if (to.empty()) {
-      std::ranges::copy_if(tasks.weighted, std::back_inserter(to),
-                           [&vip](const Ip& ip) { return ip.family() == vip.family(); });
-    }
-    const auto before = was.vips.find(vip);
-    const bool is_new = before == was.vips.end();
-    to = keep_places(is_new ? std::vector<Ip>() : *before->second, std::move(to));
-    if (!is_new && *before->second == to && was.client_affinity == now.client_affinity) {
-      now.vips.insert(*before);
+void ServiceMap::drop_obsolete(const ServiceId& service) {
+  const ServiceView* const view = catalogue_.service(service);
+  for (const auto& [network, name] : joined_) {
+    const auto known = services_.find({network, service});
+    if (known == services_.end()) continue;
+    if (!catalogue_.services_on(network).contains(service)) {
+      drop(network, known->second);
+      services_.erase(known);
       continue;
     }
-    const Backends backends = std::make_shared<const std::vector<Ip>>(std::move(to));
-    if (is_new) ++vips_[network.id];
-    now.vips.emplace(vip, backends);
-    changes_.vips.push_back({network.id, vip, backends, tasks.missing, now.client_affinity});
+    const auto& vips = std::ranges::find(view->networks, network, &ServiceView::Network::id)->vips;
+    std::erase_if(known->second.vips, [&](const auto& item) {
+      const bool stays = std::ranges::count(vips, item.first) != 0;
+      if (!stays) drop_vip(known->first.first, item.first, item.second);
+      return !stays;
+    });
   }
-  was.names.clear();
-  std::erase_if(was.vips, [&](const auto& item) { return now.vips.contains(item.first); });
-  drop(network.id, was);
-  was = std::move(now);
 }
 
-void ServiceMap::drop(const NetworkId& network, const OnNetwork& was) {
-  for (const dns::NameEntry& entry : was.names) {
-    changes_.removed_names.emplace_back(network, entry.key);
+void ServiceMap::drop(const NetworkId& network, const OnNetwork& on) {
+  for (const Record* record : {&on.own, &on.tasks}) {
+    changes_.names.emplace_back(dns::RemovedName{network, record->entry.key});
   }
-  for (const auto& [vip, backends] : was.vips) {
-    changes_.vips.push_back({network, vip, nullptr, {}});
-    if (--vips_[network] == 0) vips_.erase(network);
+  for (const auto& [address, vip] : on.vips) drop_vip(network, address, vip);
+}
+
+void ServiceMap::drop_vip(const NetworkId& network, const Ip& address, const Vip& vip) {
+  changes_.vips.push_back({SlotList(vip.list).assign({}), network, address, true});
+  if (--vips_[network] == 0) vips_.erase(network);
+}
+
+void ServiceMap::rebuild(const ServiceView& view, const ServiceView::Network& network) {
+  OnNetwork& on = services_[{network.id, view.id}];
+  on.by_dns = network.vips.empty();
+  on.prefers_local = view.prefers_local;
+  const bool other_affinity =
+      std::exchange(on.client_affinity, view.client_affinity) != view.client_affinity;
+  for (const ServiceView::Backend& backend : view.backends) revisit(view, network.id, on, backend);
+  const std::vector<Ip> missing = on.usable.take().missing;
+  (void)on.listed.take();
+
+  // Among the aliases, or an address of a task would be called so too.
+  Record tasks{{.network = network.id,
+                .network_name = joined_.at(network.id),
+                .key = tasks_key(view.id),
+                .aliases = with_tasks(network.aliases),
+                .project = tagged_project(network.aliases),
+                .service = view.name},
+               counted_addresses(on.listed.selected())};
+  tasks.entry.aliases.push_back(kTasks + view.name);
+  Record own{tasks.entry, {}};
+  own.entry.key = view.id.str();
+  own.entry.aliases = network.aliases;
+  if (on.by_dns) {
+    own.entry.aliases.push_back(view.name);
+    own.addresses = counted_addresses(on.usable.selected());
+  } else {
+    own.entry.name = view.name;
+    for (const Ip& vip : network.vips) ++own.addresses[vip];
   }
+  replace_record(on.own, std::move(own));
+  replace_record(on.tasks, std::move(tasks));
+
+  for (const Ip& address : network.vips) {
+    const auto [vip, is_new] = on.vips.try_emplace(address);
+    if (is_new) ++vips_[network.id];
+    const size_t size = vip->second.list.slots().size();
+    SlotEdit edit = edit_slots(on, address.family(), vip->second, nullptr);
+    if (is_new || other_affinity || edit.size != size || !edit.slots.empty()) {
+      send_vip(network.id, address, on, std::move(edit), missing);
+    }
+  }
+}
+
+void ServiceMap::revisit(const NodeId& node) {
+  for (const auto& [service, task] : catalogue_.backends_on(node)) revisit(service, task);
+}
+
+void ServiceMap::revisit(const ServiceId& service, const TaskId& task) {
+  const ServiceView* const view = catalogue_.service(service);
+  if (view == nullptr) return;
+  const auto backend = view->backends.find(task);
+  const ServiceView::Backend left{.task = task};  // It has no address on any network.
+  for (const ServiceView::Network& network : view->networks) {
+    const auto known = services_.find({network.id, service});
+    if (known == services_.end()) continue;
+    revisit(*view, network.id, known->second, backend == view->backends.end() ? left : *backend);
+    unsettled_.insert(known->first);
+  }
+}
+
+void ServiceMap::revisit(const ServiceView& view, const NetworkId& network, OnNetwork& on,
+                         const ServiceView::Backend& backend) {
+  on.usable.put(view, backend, network, missing_, reach_, on.by_dns);
+  on.listed.put(view, backend, network, missing_);
+  const auto addresses = backend.addresses.find(network);
+  if (backend.node == self_ && addresses != backend.addresses.end()) {
+    on.local[backend.task] = addresses->second;
+  } else {
+    on.local.erase(backend.task);
+  }
+}
+
+void ServiceMap::settle() {
+  for (const Key& key : std::exchange(unsettled_, {})) {
+    OnNetwork& on = services_.at(key);
+    const BackendSelection::Change usable = on.usable.take();
+    if (on.by_dns) edit_record(on.own, usable);
+    edit_record(on.tasks, on.listed.take());
+    for (auto& [address, vip] : on.vips) {
+      const size_t size = vip.list.slots().size();
+      SlotEdit edit = edit_slots(on, address.family(), vip, &usable);
+      if (edit.size == size && edit.slots.empty()) continue;
+      send_vip(key.first, address, on, std::move(edit), usable.missing);
+    }
+  }
+}
+
+void ServiceMap::replace_record(Record& record, Record now) {
+  if (record.entry == now.entry && record.addresses == now.addresses) return;
+  record = std::move(now);
+  send_record(record);
+}
+
+void ServiceMap::send_record(const Record& record) {
+  dns::NameEntry entry = record.entry;
+  for (const auto& [address, count] : record.addresses) entry.ips.push_back(address);
+  changes_.names.emplace_back(std::move(entry));
+}
+
+void ServiceMap::edit_record(Record& record, const BackendSelection::Change& change) {
+  dns::EditedAddresses edit{record.entry.network, record.entry.key, {}, {}};
+  for (const auto& [address, count] : counted_addresses(change.added)) {
+    if ((record.addresses[address] += count) == count) edit.added.push_back(address);
+  }
+  for (const auto& [address, count] : counted_addresses(change.removed)) {
+    if ((record.addresses.at(address) -= count) != 0) continue;
+    record.addresses.erase(address);
+    edit.removed.push_back(address);
+  }
+  if (!edit.added.empty() || !edit.removed.empty()) changes_.names.emplace_back(std::move(edit));
+}
+
+SlotEdit ServiceMap::edit_slots(const OnNetwork& on, Family family, Vip& vip,
+                                const BackendSelection::Change* change) {
+  std::vector<Ip> local;
+  if (on.prefers_local) {
+    for (const auto& [task, addresses] : on.local) {
+      std::ranges::copy_if(addresses, std::back_inserter(local),
+                           [family](const Ip& ip) { return ip.family() == family; });
+    }
+  }
+  const bool was_local = std::exchange(vip.local, !local.empty());
+  if (vip.local) return vip.list.assign(std::move(local));
+  if (was_local || change == nullptr) {
+    return vip.list.assign(weighted_addresses(on.usable.selected(), family));
+  }
+  return vip.list.edit(weighted_addresses(change->added, family),
+                       weighted_addresses(change->removed, family));
+}
+
+void ServiceMap::send_vip(const NetworkId& network, const Ip& address, const OnNetwork& on,
+                          SlotEdit edit, const std::vector<Ip>& missing) {
+  VipChange change{std::move(edit), network, address, false, {}, on.client_affinity};
+  std::ranges::copy_if(missing, std::back_inserter(change.missing), [&change](const Ip& ip) {
+    return std::binary_search(change.left.begin(), change.left.end(), ip);
+  });
+  changes_.vips.push_back(std::move(change));
 }
 
 }  // namespace shoal::worker

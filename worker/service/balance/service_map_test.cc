@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/ports/ports.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -31,7 +33,7 @@ ServiceView::Backend task(const std::string& node, std::initializer_list<const c
 }
 
 // "web" on `front`, with a VIP of each family.
-ServiceView web(std::vector<ServiceView::Backend> backends) {
+ServiceView web(ServiceView::Backends backends) {
   ServiceView out;
   out.id = ServiceId(id_text("web"));
   out.name = "web";
@@ -49,22 +51,22 @@ class Services : public ::testing::Test {
     news.complete = complete;
     news.services = std::move(services);
     news.removed_services = std::move(removed);
-    catalogue_.apply(news);
-    map_.follow(catalogue_, news);
+    map_.follow(catalogue_.apply(news));
     take();
   }
   void take() {
     changes_ = map_.take();
-    for (const auto& [network, key] : changes_.removed_names) {
-      EXPECT_TRUE(names_.remove(network, key));
-    }
-    for (const dns::NameEntry& entry : changes_.names) names_.upsert(entry);
-    for (const VipChange& change : changes_.vips) {
-      if (change.backends) {
-        vips_[{change.network, change.vip}] = *change.backends;
+    for (const dns::NameChange& change : changes_.names) {
+      if (const auto* const removed = std::get_if<dns::RemovedName>(&change)) {
+        EXPECT_TRUE(names_.remove(removed->network, removed->key));
       } else {
-        EXPECT_EQ(vips_.erase({change.network, change.vip}), 1U);
+        names_.apply(change);
       }
+    }
+    for (const VipChange& change : changes_.vips) {
+      EXPECT_TRUE(!change.removed || vips_.contains({change.network, change.vip}));
+      change.apply_to(vips_[{change.network, change.vip}]);
+      if (change.removed) vips_.erase({change.network, change.vip});
     }
   }
   std::vector<Ip> resolve(const std::string& name, const NetworkId& network = kFront) const {
@@ -80,7 +82,7 @@ class Services : public ::testing::Test {
   }
 
   Catalogue catalogue_;
-  ServiceMap map_;
+  ServiceMap map_{catalogue_, NodeId(id_text("a"))};
   ServiceChanges changes_;
   dns::NameTable names_;
   std::map<std::pair<NetworkId, Ip>, std::vector<Ip>> vips_;
@@ -107,7 +109,6 @@ TEST_F(Services, NamesLeadToVipsAndVipsToTasksOfTheirFamily) {
 }
 
 TEST_F(Services, AVipPrefersTheTasksOfThisHostWhileItHasAny) {
-  map_ = ServiceMap(NodeId(id_text("a")));
   map_.join(kFront, "front");
   ServiceView service = web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6", "fd00::6"})});
   service.prefers_local = true;
@@ -246,7 +247,7 @@ TEST_F(Services, AChangeTouchesItsServiceAlone) {
   }
   say(many, {}, true);
   EXPECT_EQ(vips_.size(), 100U);
-  many[7].backends.push_back(task("b", {"10.0.1.6"}));
+  many[7].backends.insert(task("b", {"10.0.1.6"}));
   say({many[7]});
   EXPECT_EQ(changes_.vips.size(), 1U);
   EXPECT_EQ(changes_.names.size(), 1U) << "tasks.s7 alone: the name has the same VIP";
@@ -270,14 +271,137 @@ TEST_F(Services, AServiceMovesBetweenNetworks) {
   EXPECT_EQ(vips_.size(), 1U);
 }
 
-TEST(KeepPlaces, WhoStaysStaysWhereItIs) {
-  const std::vector<Ip> before = ips({"10.0.0.4", "10.0.0.2", "10.0.0.9", "10.0.0.3"});
-  EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.9"})), before);
-  EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.1"})),
-            ips({"10.0.0.4", "10.0.0.2", "10.0.0.1", "10.0.0.3"}));
-  EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3"})), ips({"10.0.0.3", "10.0.0.2"}));
-  EXPECT_EQ(keep_places({}, ips({"10.0.0.2", "10.0.0.2"})).size(), 2U) << "two shares";
-  EXPECT_TRUE(keep_places(before, {}).empty());
+TEST_F(Services, AnAddressOfTwoTasksStaysUntilBothHaveLeft) {
+  map_.join(kFront, "front");
+  ServiceView::Backend twin = task("b", {"10.0.1.5"});
+  twin.task = TaskId(id_text("twin"));
+  say({web({task("a", {"10.0.1.5"}), twin})});
+  say({web({twin})});
+  EXPECT_EQ(resolve("tasks.web"), ips({"10.0.1.5"}));
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.5"}));
+  EXPECT_TRUE(changes_.vips.at(0).left.empty());
+}
+
+// The oracle selects from all backends after every step.
+class RandomServices : public Services {
+ protected:
+  static constexpr uint32_t kServices = 3;
+  static NodeId node(uint64_t number) { return NodeId(id_text(std::string(1, "abcd"[number]))); }
+
+  ServiceView::Backend random_backend(uint32_t service) {
+    const auto number = static_cast<uint32_t>(16 * service + rng_.below(6));
+    return {TaskId(id_text("t" + std::to_string(number))),
+            node(number % 4),
+            {{kFront, {Ip::v4(0x0a000100 + number)}}},
+            static_cast<uint32_t>(1 + rng_.below(3))};
+  }
+
+  Assignments random_update() {
+    const auto number = static_cast<uint32_t>(rng_.below(kServices));
+    const ServiceId id(id_text("s" + std::to_string(number)));
+    Assignments update;
+    const uint64_t choice = rng_.below(10);
+    if (choice == 0) {
+      update.removed_services = {id};
+    } else if (choice < 3) {
+      ServiceView view{id, "s" + std::to_string(number), {}, {{kFront, {}, {}}}};
+      if (rng_.below(4) != 0) view.networks.front().vips = {Ip::v4(0x0a000200 + number)};
+      view.client_affinity = rng_.below(4) == 0;
+      view.prefers_local = rng_.below(4) == 0;
+      for (uint64_t i = rng_.below(5); i > 0; --i) view.backends.insert(random_backend(number));
+      update.services = {view};
+    } else {
+      for (uint64_t i = rng_.below(3); i < 3; ++i) {
+        const ServiceView::Backend backend = random_backend(number);
+        if (std::ranges::count(update.backend_edits, backend.task, &BackendEdit::task) != 0)
+          continue;
+        update.backend_edits.push_back({id, backend.task});
+        if (rng_.below(3) != 0) update.backend_edits.back().backend = backend;
+      }
+    }
+    return update;
+  }
+
+  void step() {
+    const uint64_t choice = rng_.below(20);
+    if (choice == 0 && joined_) {
+      map_.leave(kFront);
+      joined_ = false;
+    } else if (choice < 4) {
+      map_.join(kFront, choice == 1 ? "renamed" : "front");
+      joined_ = true;
+    } else if (choice < 7) {
+      map_.set_missing(node(rng_.below(4)), rng_.below(2) == 0);
+    } else if (choice < 10) {
+      PeerReach reach = map_.reach();
+      reach.overlays.clear();
+      if (rng_.below(8) != 0) reach.overlays[kFront] = PathTransport::kVxlan;
+      reach.paths[{node(rng_.below(4)), PathTransport::kVxlan}] =
+          static_cast<Reachability>(rng_.below(4));
+      map_.set_reach(reach);
+    } else {
+      map_.follow(catalogue_.apply(random_update()));
+    }
+    take();
+  }
+
+  static std::vector<Ip> sorted(std::vector<Ip> list) {
+    std::sort(list.begin(), list.end());
+    return list;
+  }
+
+  void expect_as_selected_from_scratch() {
+    auto in_use = std::exchange(in_use_, {});
+    size_t vips = 0;
+    for (const auto& [id, view] : catalogue_.services()) {
+      if (!joined_) break;
+      const std::vector<Ip>& vip = view->networks.front().vips;
+      const BackendAddresses all = select_backends(*view, kFront, map_.missing());
+      const BackendAddresses now =
+          select_backends(*view, kFront, map_.missing(), map_.reach(), in_use[id], vip.empty());
+      in_use_[id] = now.usable;
+      EXPECT_EQ(resolve("tasks." + view->name), sorted(all.usable));
+      EXPECT_EQ(resolve(view->name), vip.empty() ? sorted(now.usable) : vip);
+      if (vip.empty()) continue;
+      ++vips;
+      std::vector<Ip> local;
+      for (const ServiceView::Backend& each : view->backends) {
+        if (view->prefers_local && each.node == node(0))
+          local.push_back(each.addresses.at(kFront)[0]);
+      }
+      EXPECT_EQ(sorted(vips_.at({kFront, vip[0]})), sorted(local.empty() ? now.weighted : local));
+    }
+    EXPECT_EQ(vips_.size(), vips);
+    EXPECT_EQ(names_.size(), joined_ ? 2 * catalogue_.services().size() : 0);
+  }
+
+  void expect_whole_indexes() {
+    std::map<NodeId, Catalogue::BackendKeys> by_node;
+    std::set<ServiceId> all;
+    size_t backends = 0;
+    for (const auto& [id, view] : catalogue_.services()) {
+      all.insert(id);
+      backends += view->backends.size();
+      for (const ServiceView::Backend& each : view->backends)
+        by_node[each.node].emplace(id, each.task);
+    }
+    for (uint64_t i = 0; i < 4; ++i) EXPECT_EQ(catalogue_.backends_on(node(i)), by_node[node(i)]);
+    EXPECT_EQ(catalogue_.services_on(kFront), all);
+    EXPECT_EQ(catalogue_.backend_count(), backends);
+  }
+
+  SeededRng rng_{67};
+  bool joined_ = false;
+  std::map<ServiceId, std::vector<Ip>> in_use_;
+};
+
+TEST_F(RandomServices, EditsAddUpToTheCompleteSelection) {
+  for (int i = 0; i < 10'000 && !HasFailure(); ++i) {
+    SCOPED_TRACE(i);
+    step();
+    expect_as_selected_from_scratch();
+    expect_whole_indexes();
+  }
 }
 
 }  // namespace

@@ -325,11 +325,11 @@ TEST(FloatingIpWishes, CountTheServicesThatShareAnAddress) {
   web.name = "web";
   web.floating = {shared};
   web.prefers_local = true;
-  web.backends.emplace_back().node = self;
+  web.backends.insert({.node = self});
   manager::ServiceView api;
   api.name = "api";
   api.floating = {shared, single};
-  api.backends.emplace_back().node = peer;
+  api.backends.insert({.node = peer});
   FloatingIpNode node{self, IpWill::kTake, true, true, 2};
   const auto fitness = [&](const Ip& address, const std::set<NodeId>& missing) {
     return floating_ip_wishes({&web, &api}, node, missing).at(address).candidacy.fitness;

@@ -21,7 +21,7 @@ class FloatingIpObstacleTest : public testing::Test {
   FloatingIpObstacleTest() {
     web_.floating = {ip4_, ip6_};
     web_.ports = {{.target = 80, .published = 8080}, {.target = 80, .published = 8081}};
-    web_.backends.emplace_back().node = peer_;
+    web_.backends.insert({.node = peer_});
   }
 
   FloatingIpObstacles found() const { return find_obstacles({&web_}, mesh_, {}, reach_); }
@@ -52,7 +52,7 @@ TEST_F(FloatingIpObstacleTest, OneUsablePathToATaskIsEnough) {
   EXPECT_EQ(fitness(ip4_), kAllPorts) << "an unproven path is no obstacle";
   reach_.paths[{peer_, PathTransport::kVxlan}] = Reachability::kUnreachable;
   EXPECT_EQ(fitness(ip4_), kNoPort);
-  web_.backends.emplace_back().node = reach_.self;
+  web_.backends.insert({TaskId("local"), reach_.self, {}});
   EXPECT_EQ(fitness(ip4_), kAllPorts);
   web_.backends.clear();
   EXPECT_TRUE(found().empty());
@@ -118,11 +118,11 @@ TEST_F(FloatingIpObstacleTest, AHolderWithoutItsDaemonIsOutbidOnceItsTablesAreSt
     return floating_ip_wishes({&web_}, node, {}).at(ip4_).candidacy.fitness > kAllPorts;
   };
   EXPECT_FALSE(is_outbid(holder));
-  web_.backends.front().task = TaskId("first");
+  web_.backends = {{TaskId("first"), peer_, {}}};
   EXPECT_FALSE(is_outbid(holder)) << "a running daemon follows the service";
   liveness.on_member({holder, {}, gossip::MemberState::kFailed}, {});
   EXPECT_FALSE(is_outbid(holder));
-  web_.backends.push_back({TaskId("second"), peer_, {}});
+  web_.backends.insert({TaskId("second"), peer_, {}});
   EXPECT_FALSE(is_outbid(holder)) << "the task that it knows still serves";
   web_.ports.push_back({.target = 80, .published = 8082});
   EXPECT_TRUE(is_outbid(holder));
