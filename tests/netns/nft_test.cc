@@ -189,9 +189,9 @@ TEST_F(Nft, ReloadsTheTablesOfATask) {
   write(vxlan::render_return_tables({"br0", ip("10.0.0.5"), ip("fd00::5")}, gates, true,
                                     vxlan::EgressHook::kMissing));
   write(vxlan::render_dns_table(5300));
-  const std::vector<Ip> backends = {ip("10.0.0.7"), ip("10.0.0.8")};
   std::vector<vxlan::ElementChange> changes;
-  vxlan::add_vip_changes(ip("10.0.0.2"), nullptr, &backends, changes);
+  vxlan::add_vip_changes({ip("10.0.0.2"), {}, 2, {{0, ip("10.0.0.7")}, {1, ip("10.0.0.8")}}},
+                         changes);
   const Bytes vips = vxlan::encode_vip_batch(true, {{Family::kV4, 2}}, changes);
   ASSERT_TRUE(vxlan::NetfilterSocket::open(space())->commit(vips, vxlan::kVipTable).ok());
   const std::string saved = reload();

@@ -37,6 +37,7 @@ class Vips : public ::testing::Test {
     auto started = worker::Balancer::start({});
     ASSERT_TRUE(started.ok()) << started.error().message;
     balancer_ = std::move(*started);
+    slots_.clear();
   }
   static Ip address(int endpoint, Family family = Family::kV4) {
     const std::string tail = std::to_string(endpoint + 9);
@@ -61,9 +62,14 @@ class Vips : public ::testing::Test {
     balancer_->change(std::move(changes), [&] { done.set_value(); });
     done.get_future().get();
   }
+  // The caller must pass the result on, because the next one builds on it.
+  worker::VipChange change_to(const Ip& vip, std::vector<Ip> tasks, std::vector<Ip> missing = {},
+                              bool affinity = false) {
+    return {
+        slots_[vip].assign(std::move(tasks)), network_, vip, false, std::move(missing), affinity};
+  }
   void serve(const Ip& vip, std::vector<Ip> tasks, std::vector<Ip> missing = {}) {
-    change({{network_, vip, std::make_shared<const std::vector<Ip>>(std::move(tasks)),
-             std::move(missing)}});
+    change({change_to(vip, std::move(tasks), std::move(missing))});
   }
   std::vector<Ip> run_tasks(Family family) {
     std::vector<Ip> out;
@@ -156,6 +162,7 @@ class Vips : public ::testing::Test {
   Topology topology_{lab_};
   NetworkId network_;
   std::vector<Task> tasks_;
+  std::map<Ip, worker::SlotList> slots_;  // by VIP, as the balancer has them
   std::unique_ptr<worker::Balancer> balancer_;
   const Ip vip4_ = ip("10.0.1.2");
   const Ip vip6_ = ip("fd00:1::2");

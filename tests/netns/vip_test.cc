@@ -88,9 +88,7 @@ TEST_F(Vips, ANamespaceHasOneTaskAsLongAsThatRuns) {
   lead(2);
   tasks_.clear();
   std::vector<Ip> tasks = run_tasks(Family::kV4);
-  const auto prefer = [&] {
-    change({{network_, vip4_, std::make_shared<const std::vector<Ip>>(tasks), {}, true}});
-  };
+  const auto prefer = [&] { change({change_to(vip4_, tasks, {}, true)}); };
   const auto task_of = [&](int from) {
     std::set<Ip> reached;
     for (int i = 0; i < 20; ++i) {
@@ -261,20 +259,17 @@ TEST_F(Vips, AConnectionBegunToAMissedNodeIsMadeElsewhere) {
 
 TEST_F(Vips, AnotherProcessTakesTheTableOver) {
   const std::vector<Ip> tasks = run_tasks(Family::kV4);
-  const auto served = [&](std::vector<Ip> to) {
-    return VipChange{network_, vip4_, std::make_shared<const std::vector<Ip>>(std::move(to)), {}};
-  };
-  change({served(tasks)});
-  const std::string before = lab_.in("e1", "nft -a list ruleset");
+  serve(vip4_, tasks);
   balancer_.reset();
   EXPECT_TRUE(connect_tcp(1, vip4_)) << "it needs no process";
+  const std::string before = lab_.in("e1", "nft -a list ruleset");
   start();
-  change({served({tasks.rbegin(), tasks.rend()})});
+  serve(vip4_, {tasks.rbegin(), tasks.rend()});
   lead(1);
   EXPECT_EQ(lab_.in("e1", "nft -a list ruleset"), before) << "nothing was to be changed";
   balancer_.reset();
   start();
-  change({served({tasks[1]})});
+  serve(vip4_, {tasks[1]});
   lead(1);
   const auto reached = connect_tcp(1, vip4_);
   ASSERT_TRUE(reached);
@@ -302,7 +297,7 @@ TEST_F(Vips, WhatSomebodyElseChangesIsPutBack) {
 TEST_F(Vips, APassChecksChangedNamespacesAndOneSlice) {
   constexpr size_t kNamespaces = 40;
   const auto engine = std::move(*worker::BalanceEngine::open());
-  const VipChange served{network_, vip4_, std::make_shared<const std::vector<Ip>>(1, address(2))};
+  const VipChange served = change_to(vip4_, {address(2)});
   engine->change(std::span(&served, 1));
   for (size_t i = 0; i < kNamespaces; ++i) {
     const std::string name = "many" + std::to_string(i);
@@ -336,9 +331,9 @@ TEST_F(Vips, AThousandServices) {
   constexpr int kBackends = 10;
   const auto vip_of = [](int i) { return Ip::v4(0x0a010000U + static_cast<uint32_t>(i)); };
   const auto tasks_of = [](int i, int count) {
-    auto out = std::make_shared<std::vector<Ip>>();
+    std::vector<Ip> out;
     for (int k = 0; k < count; ++k) {
-      out->push_back(Ip::v4(0x0a020000U + static_cast<uint32_t>(i * 20 + k)));
+      out.push_back(Ip::v4(0x0a020000U + static_cast<uint32_t>(i * 20 + k)));
     }
     return out;
   };
@@ -346,7 +341,7 @@ TEST_F(Vips, AThousandServices) {
     std::vector<double> costs;
     for (int round = 0; round < 101; ++round) {
       const auto begun = std::chrono::steady_clock::now();
-      change({{network_, vip_of(0), tasks_of(0, kBackends + 1 - round % 2), {}}});
+      change({change_to(vip_of(0), tasks_of(0, kBackends + 1 - round % 2))});
       const std::chrono::duration<double, std::micro> took =
           std::chrono::steady_clock::now() - begun;
       costs.push_back(took.count());
@@ -354,11 +349,10 @@ TEST_F(Vips, AThousandServices) {
     std::nth_element(costs.begin(), costs.begin() + 50, costs.end());
     return costs[50];
   };
-  change({{network_, vip_of(0), tasks_of(0, kBackends), {}}});
+  change({change_to(vip_of(0), tasks_of(0, kBackends))});
   const double alone = cost();
   std::vector<VipChange> all;
-  for (int i = 1; i < kServices; ++i)
-    all.push_back({network_, vip_of(i), tasks_of(i, kBackends), {}});
+  for (int i = 1; i < kServices; ++i) all.push_back(change_to(vip_of(i), tasks_of(i, kBackends)));
   const auto begun = std::chrono::steady_clock::now();
   change(all);
   const std::chrono::duration<double, std::milli> filled = std::chrono::steady_clock::now() - begun;

@@ -128,6 +128,15 @@ Bytes encode_element_dump(std::string_view table, std::string_view map, uint32_t
   return out.take();
 }
 
+Bytes encode_element_request(std::string_view table, const MapElement& element, uint32_t sequence) {
+  NetfilterWriter out;
+  out.begin_table(NFT_MSG_GETSETELEM, NLM_F_ACK, sequence);
+  out.put_string(NFTA_SET_ELEM_LIST_TABLE, table);
+  out.put_string(NFTA_SET_ELEM_LIST_SET, element.map);
+  out.nest(NFTA_SET_ELEM_LIST_ELEMENTS, [&] { put_element(out, {false, element}); });
+  return out.take();
+}
+
 Result<std::vector<MapElement>> parse_elements(ByteView message, std::string_view map) {
   nlmsghdr header{};
   if (message.size() < kHeaders) return data_loss("nfnetlink sent a message without a header");

@@ -36,7 +36,9 @@ Bytes encode_element_batch(std::string_view table, std::span<const ElementChange
 // Asks for every element of a map.
 Bytes encode_element_dump(std::string_view table, std::string_view map, uint32_t sequence,
                           TableFamily family = TableFamily::kInet);
-// The elements of one message (header included) that answers it. kDataLoss when it is none.
+// Asks for one element. The kernel acknowledges it, or answers ENOENT.
+Bytes encode_element_request(std::string_view table, const MapElement& element, uint32_t sequence);
+// The elements of one message (header included) that answers a dump. kDataLoss when it is none.
 Result<std::vector<MapElement>> parse_elements(ByteView message, std::string_view map);
 
 // An element that the rules have added to a set with a timeout.

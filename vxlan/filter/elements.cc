@@ -3,6 +3,7 @@
 #include <linux/netlink.h>
 #include <sys/socket.h>
 
+#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstring>
@@ -16,6 +17,8 @@ namespace {
 // A new socket can send at least this many bytes, whatever net.core.wmem_default is.
 constexpr size_t kSmallMessage = 2048;
 constexpr size_t kReceiveBuffer = 64U << 10;  // more than the kernel puts into one datagram
+
+std::atomic<uint64_t> conntrack_dump_count = 0;
 
 // The errno of an acknowledgement; 0 is one that is good.
 int error_of(ByteView message) {
@@ -150,6 +153,14 @@ Result<std::vector<MapElement>> NetfilterSocket::list(std::string_view table, st
   return out;
 }
 
+Result<bool> NetfilterSocket::contains(std::string_view table, const MapElement& element) {
+  const std::string action = "look up an element in nftables table inet " + std::string(table);
+  SHOAL_TRY(send(encode_element_request(table, element, sequence_++), action));
+  const Status found = read_answers(action);
+  if (!found.ok() && found.error().code != ErrorClass::kNotFound) return found.error();
+  return found.ok();
+}
+
 Result<std::vector<ElementRecord>> NetfilterSocket::records(const TableId& table,
                                                             std::string_view set) {
   std::vector<ElementRecord> out;
@@ -225,19 +236,27 @@ Result<uint64_t> NetfilterSocket::count(std::string_view table, std::string_view
   return packets;
 }
 
-Status NetfilterSocket::forget_answers(const Ip& address, uint8_t protocol) {
+Status NetfilterSocket::forget_answers(const std::set<Ip>& addresses) {
+  if (addresses.empty()) return ok_status();
   for (const LedFlow& flow : SHOAL_TRY(led_flows())) {
-    const bool meant = protocol == 0 || flow.protocol == protocol;
-    if (meant && flow.answered == address) SHOAL_TRY(forget(flow));
+    if (addresses.contains(flow.answered)) SHOAL_TRY(forget(flow));
   }
   return ok_status();
 }
 
+Result<bool> NetfilterSocket::has_flows() {
+  const std::string action = "count conntrack entries";
+  SHOAL_TRY(send(encode_flow_count_request(sequence_++), action));
+  return parse_flow_count(SHOAL_TRY(receive(action))) != 0U;
+}
+
+uint64_t NetfilterSocket::conntrack_dumps() { return conntrack_dump_count; }
+
 Result<std::vector<LedFlow>> NetfilterSocket::flows(bool all) {
   const std::string action = "list conntrack entries";
   std::vector<LedFlow> out;
-  SHOAL_TRY(send(encode_flow_count_request(sequence_++), action));
-  if (parse_flow_count(SHOAL_TRY(receive(action))) == 0U) return out;
+  if (!SHOAL_TRY(has_flows())) return out;
+  ++conntrack_dump_count;
   SHOAL_TRY(dump(encode_flows_dump(all, sequence_++), action, [&](ByteView message) {
     if (auto flow = parse_flow(message); flow && (all || flow->led))
       out.push_back(std::move(*flow));

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -43,6 +44,8 @@ class NetfilterSocket {
   // kNotFound when there is no such table or map.
   Result<std::vector<MapElement>> list(std::string_view table, std::string_view map,
                                        TableFamily family = TableFamily::kInet);
+  // Looks up one element in an inet table. A missing table or set contains nothing.
+  Result<bool> contains(std::string_view table, const MapElement& element);
   // Returns the packets that the elements of a set have counted (nft::Set::counts), by key. It
   // leaves out the elements that have counted none.
   Result<std::map<Bytes, uint64_t>> element_counts(const TableId& table, std::string_view set);
@@ -50,9 +53,12 @@ class NetfilterSocket {
   Result<std::vector<ElementRecord>> records(const TableId& table, std::string_view set);
   // The packets that a counter of that name has seen.
   Result<uint64_t> count(std::string_view table, std::string_view counter);
-  // Forgets the tracked connections that were led to `address`, whoever began them; of one
-  // protocol, or (0) of all.
-  Status forget_answers(const Ip& address, uint8_t protocol = 0);
+  // Deletes the conntrack entries with DNAT to one of these addresses, in one dump.
+  Status forget_answers(const std::set<Ip>& addresses);
+  // Returns whether the namespace may have conntrack entries. It needs no dump.
+  Result<bool> has_flows();
+  // Returns how often this process has dumped conntrack.
+  static uint64_t conntrack_dumps();
   // Connections there that a nat rule led elsewhere, or all; and one of them to forget.
   Result<std::vector<LedFlow>> led_flows() { return flows(false); }
   Result<std::vector<LedFlow>> all_flows() { return flows(true); }

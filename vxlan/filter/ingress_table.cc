@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <set>
 
 #include "vxlan/filter/client_lots.h"
+#include "vxlan/filter/dnat_record.h"
 #include "vxlan/filter/ports_table.h"
 #include "vxlan/filter/reply_routing.h"
 #include "vxlan/model/model.h"
@@ -134,44 +134,31 @@ Chain refusing_chain() {
 
 }  // namespace
 
-std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends) {
-  backends = backends.first(std::min(backends.size(), kMostLots));
-  std::multiset<Ip> unplaced(backends.begin(), backends.end());
-  std::vector<Ip> out(backends.size());
-  std::vector<size_t> vacant;
-  for (size_t i = 0; i < out.size(); ++i) {
-    if (i < before.size() && !unplaced.extract(before[i]).empty()) {
-      out[i] = before[i];
-    } else {
-      vacant.push_back(i);
-    }
-  }
-  auto next = unplaced.begin();
-  for (const size_t i : vacant) out[i] = *next++;
-  return out;
-}
-
 std::vector<Ip> spread_clients(std::span<const Ip> backends) {
   const bool few = backends.size() <= kClientBackends;
   const size_t many = backends.size() <= kManyBackends ? kManyLots : kMostLots;
   return client_lots(few ? kClientLots : many, backends);
 }
 
+MapElement size_element(const IngressLead& lead) {
+  const uint32_t size = lead.by_client ? mark_of(lead.lots.size()) | kByClient
+                                       : mark_of(random_range(lead.lots.size()));
+  return MapElement::make(lead.lots.front().is_v4() ? "size4" : "size6",
+                          Fields().protocol(lead.protocol).port(lead.port), Fields().mark(size));
+}
+
+MapElement lot_element(const IngressLead& lead, size_t index) {
+  return MapElement::make(lead.lots[index].is_v4() ? "lot4" : "lot6",
+                          Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(index)),
+                          Fields().ip(lead.lots[index]).port(lead.target));
+}
+
 std::vector<MapElement> elements_of(const IngressLead& lead) {
   std::vector<MapElement> out;
   if (lead.lots.empty()) return out;
-  const bool v4 = lead.lots.front().is_v4();
   out.reserve(lead.lots.size() + 1);
-  const uint32_t size = lead.by_client ? mark_of(lead.lots.size()) | kByClient
-                                       : mark_of(random_range(lead.lots.size()));
-  out.push_back(MapElement::make(v4 ? "size4" : "size6",
-                                 Fields().protocol(lead.protocol).port(lead.port),
-                                 Fields().mark(size)));
-  for (size_t i = 0; i < lead.lots.size(); ++i) {
-    out.push_back(MapElement::make(
-        v4 ? "lot4" : "lot6", Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),
-        Fields().ip(lead.lots[i]).port(lead.target)));
-  }
+  out.push_back(size_element(lead));
+  for (size_t i = 0; i < lead.lots.size(); ++i) out.push_back(lot_element(lead, i));
   return out;
 }
 
@@ -259,6 +246,7 @@ nft::Transaction render_ingress_table(std::span<const MapElement> elements) {
   table.chains.push_back(
       {"postrouting", Hook{kNat, kPostrouting, kSrcnat - 3}, {drawn, from_loopback}});
   table.chains.push_back(refusing_chain());
+  add_dnat_record(table);
   return Transaction::replacing(std::move(table));
 }
 

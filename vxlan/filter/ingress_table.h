@@ -7,6 +7,7 @@
 //                          routed through kIngressLink
 //     postrouting          what 127.0.0.1 sends there takes the host's address; nothing else does
 //     input                what came to a published port and was not led is refused at once
+//     record_*             note the tasks that this host has forwarded to (dnat_record.h)
 //
 //     map       key                      leads to         elements
 //     size4,6   protocol . port          number           one a port that has backends
@@ -65,10 +66,6 @@ enum class EgressHook : uint8_t { kAvailable, kMissing };
 inline constexpr size_t kMostEvenLots = 64;
 inline constexpr size_t kMostLots = 32768;  // and backends of a port; more get nothing
 
-// Returns the backends in the order of their map elements, and moves as few of `before` as
-// possible. `backends` have one family, and one that is listed twice gets two elements.
-std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends);
-
 // Of a service whose clients each have one backend: so many lots, which leave a few percent of
 // unevenness, for so many backends; with more, kManyLots, and then kMostLots. Most clients move
 // when a service grows beyond such a number.
@@ -83,7 +80,7 @@ struct IngressLead {
   uint8_t protocol = 0;    // IPPROTO_TCP, _UDP, _SCTP
   uint16_t port = 0;       // of the host
   uint16_t target = 0;     // of the tasks
-  std::vector<Ip> lots;    // of spread_lots() or spread_clients()
+  std::vector<Ip> lots;    // the backends, or the result of spread_clients()
   bool by_client = false;  // of the latter
 
   friend auto operator<=>(const IngressLead&, const IngressLead&) = default;
@@ -91,6 +88,9 @@ struct IngressLead {
 
 // Of `size` and `lot`.
 std::vector<MapElement> elements_of(const IngressLead& lead);
+// These return one of those elements. The port must have backends.
+MapElement size_element(const IngressLead& lead);
+MapElement lot_element(const IngressLead& lead, size_t index);
 // What an element of `lot` says; nothing when it is none.
 struct IngressLot {
   uint8_t protocol = 0;

@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <iterator>
 #include <map>
 
 #include "vxlan/filter/client_lots.h"
@@ -22,59 +21,10 @@ std::vector<Ip> backends(uint32_t first, uint32_t count) {
   return out;
 }
 
-size_t differences(const std::vector<Ip>& a, const std::vector<Ip>& b) {
-  size_t out = a.size() > b.size() ? a.size() - b.size() : b.size() - a.size();
-  for (size_t i = 0; i < std::min(a.size(), b.size()); ++i) out += a[i] == b[i] ? 0 : 1;
-  return out;
-}
-
-TEST(IngressLots, AreAsManyForEachBackend) {
-  for (const uint32_t count : {1U, 2U, 7U, 64U, 65U, 100U, 512U, 513U, 5000U}) {
-    std::map<Ip, size_t> lots;
-    for (const Ip& ip : spread_lots({}, backends(1, count))) ++lots[ip];
-    ASSERT_EQ(lots.size(), count);
-    for (const auto& [ip, number] : lots) ASSERT_EQ(number, 1U) << count;
-  }
-  EXPECT_TRUE(spread_lots(backends(1, 3), {}).empty());
-}
-
-TEST(IngressLots, ABackendMoreOrLessMovesNoOthers) {
-  const std::vector<Ip> ten = spread_lots({}, backends(1, 10));
-  EXPECT_EQ(differences(ten, spread_lots(ten, backends(1, 11))), 1U);
-  // The last takes the place of the first.
-  EXPECT_EQ(differences(ten, spread_lots(ten, backends(2, 9))), 2U);
-  const std::vector<Ip> hundred = spread_lots({}, backends(1, 100));
-  EXPECT_EQ(differences(hundred, spread_lots(hundred, backends(1, 101))), 1U);
-}
-
-TEST(IngressLots, AGlobalServiceCostsAboutOneElementChangePerNode) {
-  constexpr uint32_t kNodes = 200;
-  IngressLead lead{6, 8080, 80, {}};
-  std::vector<MapElement> before;
-  std::vector<MapElement> changes;
-  for (uint32_t count = 1; count <= kNodes; ++count) {
-    lead.lots = spread_lots(lead.lots, backends(1, count));
-    std::vector<MapElement> after = elements_of(lead);
-    std::sort(after.begin(), after.end());
-    std::set_symmetric_difference(before.begin(), before.end(), after.begin(), after.end(),
-                                  std::back_inserter(changes));
-    before = std::move(after);
-  }
-  // The size is replaced for each of the first 64 backends, and then at each power of two.
-  EXPECT_LE(changes.size(), kNodes + 2 * (kMostEvenLots + 2));
-}
-
-TEST(IngressLots, ABackendHasLotsForEachOfItsShares) {
+TEST(ClientLots, ABackendHasLotsForEachOfItsShares) {
   const auto part = [](const std::vector<Ip>& lots, const Ip& of) {
     return static_cast<double>(std::ranges::count(lots, of)) / static_cast<double>(lots.size());
   };
-  for (const uint32_t count : {2U, 62U, 63U, 100U}) {
-    std::vector<Ip> shares = backends(1, count);
-    const std::vector<Ip> even = spread_lots({}, shares);
-    const Ip heavy = shares.front();
-    shares.insert(shares.end(), 2, heavy);
-    EXPECT_NEAR(part(spread_lots(even, shares), heavy) * (count + 2), 3, 0.08) << count;
-  }
   const Ip one = Ip::v4(1);
   EXPECT_NEAR(part(spread_clients(std::vector{one, Ip::v4(2), one, one}), one), 0.75, 0.07);
 }
@@ -119,7 +69,7 @@ TEST(ClientLots, TheTableDrawsThemByTheClientsAddress) {
 }
 
 TEST(IngressTable, ABackendIsOneElementAndRulesAreAsManyForAThousand) {
-  const auto elements = elements_of({6, 8080, 80, spread_lots({}, backends(1, 3))});
+  const auto elements = elements_of({6, 8080, 80, backends(1, 3)});
   ASSERT_EQ(elements.size(), 4U);
   EXPECT_EQ(elements[2].key, Fields().protocol(6).port(8080).mark(0x53000001).bytes());
   EXPECT_EQ(elements[2].value, (Bytes{10, 0, 0, 2, 0, 80, 0, 0}));

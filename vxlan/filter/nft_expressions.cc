@@ -98,7 +98,7 @@ class ExpressionWriter {
     load(step.key);
     out_.put_expression("dynset", [&] {
       out_.put_number(NFTA_DYNSET_SREG_KEY, kFirstRegister);
-      out_.put_number(NFTA_DYNSET_OP, NFT_DYNSET_OP_UPDATE);
+      out_.put_number(NFTA_DYNSET_OP, step.refresh ? NFT_DYNSET_OP_UPDATE : NFT_DYNSET_OP_ADD);
       out_.put_string(NFTA_DYNSET_SET_NAME, step.set);
     });
   }

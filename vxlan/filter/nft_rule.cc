@@ -62,6 +62,10 @@ Rule& Rule::update(Key key, std::string_view set) {
   return add(Remember{std::move(key), std::string(set)});
 }
 
+Rule& Rule::add_to(Key key, std::string_view set) {
+  return add(Remember{std::move(key), std::string(set), false});
+}
+
 Rule& Rule::update_map(Blended key, std::string_view map) {
   return add(RememberOriginal{std::move(key), std::string(map)});
 }

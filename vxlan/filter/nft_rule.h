@@ -189,6 +189,7 @@ struct Assign {
 struct Remember {
   Key key;
   std::string set;
+  bool refresh = true;  // restarts the timeout of an element that exists
 };
 struct RememberOriginal {
   Blended key;
@@ -252,6 +253,7 @@ class Rule {
   Rule& set(Field field, Value value);                  // FIELD set VALUE
   Rule& set_from(Field field, Source source);           // FIELD set SOURCE
   Rule& update(Key key, std::string_view set);          // update @SET { A . B }
+  Rule& add_to(Key key, std::string_view set);          // add @SET { A . B }; ends if SET is full
   Rule& count(std::string_view counter);                // counter name COUNTER
   Rule& update_map(Blended key, std::string_view map);  // update @MAP { KEY : KEY's FIELD }
   Rule& notrack();

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstring>
 
+#include "vxlan/filter/dnat_record.h"
 #include "vxlan/filter/nft_encode.h"
 
 namespace shoal::vxlan {
@@ -74,23 +75,39 @@ nft::Table additions(const std::set<VipChain>& chains) {
 
 }  // namespace
 
-void add_vip_changes(const Ip& vip, const std::vector<Ip>* before, const std::vector<Ip>* after,
-                     std::vector<ElementChange>& out) {
-  const Words& words = words_of(vip.family());
-  const size_t had = before == nullptr ? 0 : before->size();
-  const size_t has = after == nullptr ? 0 : after->size();
-  for (size_t i = 0; i < std::max(had, has); ++i) {
-    if (i < had && i < has && (*before)[i] == (*after)[i]) continue;
-    Bytes key = bytes_of(vip);
-    put_count(key, static_cast<uint32_t>(i));
-    if (i < had) out.push_back({false, {words.backend, key, {}, {}}});
-    if (i < has) out.push_back({true, {words.backend, key, {}, bytes_of((*after)[i])}});
+VipSlots slots_between(const Ip& vip, const std::vector<Ip>* before,
+                       const std::span<const Ip>* after) {
+  VipSlots edit{.vip = vip};
+  if (before != nullptr) edit.size_before = before->size();
+  if (after == nullptr) return edit;
+  edit.size = after->size();
+  for (size_t i = 0; i < after->size(); ++i) {
+    const bool same = i < edit.size_before.value_or(0) && (*before)[i] == (*after)[i];
+    if (!same) edit.changed.emplace_back(i, (*after)[i]);
   }
-  if (had == has && (before == nullptr) == (after == nullptr)) return;
-  if (before != nullptr) out.push_back({false, {words.size, bytes_of(vip), {}, {}}});
-  if (after == nullptr) return;
-  ElementChange size{true, {words.size, bytes_of(vip), {}, {}}};
-  put_count(size.element.value, static_cast<uint32_t>(has));
+  return edit;
+}
+
+void add_vip_changes(const VipSlots& edit, std::vector<ElementChange>& out) {
+  const Words& words = words_of(edit.vip.family());
+  const size_t had = edit.size_before.value_or(0);
+  const auto key_of = [&](size_t slot) {
+    Bytes key = bytes_of(edit.vip);
+    put_count(key, static_cast<uint32_t>(slot));
+    return key;
+  };
+  for (const auto& [slot, backend] : edit.changed) {
+    if (slot < had) out.push_back({false, {words.backend, key_of(slot), {}, {}}});
+    out.push_back({true, {words.backend, key_of(slot), {}, bytes_of(backend)}});
+  }
+  for (size_t slot = edit.size.value_or(0); slot < had; ++slot) {
+    out.push_back({false, {words.backend, key_of(slot), {}, {}}});
+  }
+  if (edit.size_before == edit.size) return;
+  if (edit.size_before) out.push_back({false, {words.size, bytes_of(edit.vip), {}, {}}});
+  if (!edit.size) return;
+  ElementChange size{true, {words.size, bytes_of(edit.vip), {}, {}}};
+  put_count(size.element.value, static_cast<uint32_t>(*edit.size));
   out.push_back(std::move(size));
 }
 
@@ -149,6 +166,7 @@ nft::Table render_vip_table(const std::set<VipChain>& chains) {
                   {"prerouting", Hook{kNat, kPrerouting, kDstnat}, pick},
                   {"forward", Hook{kFilter, kForward, 0}, refuse},
                   {std::string(kRefuse), {}, {reset, Rule().reject_port()}}};
+  add_dnat_record(table);
   for (const VipChain& chain : chains) table.chains.push_back(drawing_chain(chain));
   return table;
 }

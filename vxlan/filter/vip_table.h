@@ -8,6 +8,7 @@
 //     refuse        TCP is reset, others get "port unreachable"
 //     prerouting    like output, for packets that the namespace routes, as a VPN gateway does
 //     forward       like unled, for those packets
+//     record_*      note the backends that the namespace has connected to (dnat_record.h)
 //
 // So a service costs a connection three look-ups, however many there are, and another backend costs
 // two elements and, where none of the namespace's services had as many, a chain. Each place is
@@ -20,6 +21,7 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -48,10 +50,21 @@ struct VipChain {
   friend auto operator<=>(const VipChain&, const VipChain&) = default;
 };
 
-// What changes when `vip` had these backends and gets others of its family, each under the number
-// that is its place. None at all and an empty list are different: of the latter the VIP is refused.
-void add_vip_changes(const Ip& vip, const std::vector<Ip>* before, const std::vector<Ip>* after,
-                     std::vector<ElementChange>& out);
+// An edit of the numbered slots that hold a VIP's backends. A size is unset where the VIP does not
+// exist. A VIP of size 0 refuses connections.
+struct VipSlots {
+  Ip vip;
+  std::optional<size_t> size_before;
+  std::optional<size_t> size;
+  std::vector<std::pair<size_t, Ip>> changed;  // These include all slots from `size_before` on.
+
+  bool empty() const { return changed.empty() && size_before == size; }
+};
+
+// Compares two whole lists. A null list stands for a VIP that does not exist.
+VipSlots slots_between(const Ip& vip, const std::vector<Ip>* before,
+                       const std::span<const Ip>* after);
+void add_vip_changes(const VipSlots& edit, std::vector<ElementChange>& out);
 // What elements of kVipMaps say. kDataLoss when they are no such table's.
 Result<std::map<Ip, std::vector<Ip>>> parse_vips(std::span<const MapElement> elements);
 

@@ -12,6 +12,12 @@ namespace {
 
 Ip ip(const std::string& text) { return *Ip::parse(text); }
 
+void add_changes(const Ip& vip, const std::vector<Ip>* before, const std::vector<Ip>* after,
+                 std::vector<ElementChange>& out) {
+  const std::span<const Ip> view = after == nullptr ? std::span<const Ip>() : *after;
+  add_vip_changes(slots_between(vip, before, after == nullptr ? nullptr : &view), out);
+}
+
 // A table that takes changes as the kernel does: nothing twice, nothing that is not there.
 class Elements {
  public:
@@ -47,7 +53,7 @@ TEST(VipTable, ChangesAddUpToWhatIsWanted) {
     for (const Ip& vip : {ip("10.0.0.2"), ip("10.0.0.3")}) {
       std::vector<ElementChange> changes;
       const auto before = held.find(vip);
-      add_vip_changes(vip, before == held.end() ? nullptr : &before->second, &step, changes);
+      add_changes(vip, before == held.end() ? nullptr : &before->second, &step, changes);
       table.take(changes);
       held[vip] = step;
     }
@@ -56,7 +62,7 @@ TEST(VipTable, ChangesAddUpToWhatIsWanted) {
     EXPECT_EQ(*read, held);
   }
   std::vector<ElementChange> changes;
-  for (const auto& [vip, backends] : held) add_vip_changes(vip, &backends, nullptr, changes);
+  for (const auto& [vip, backends] : held) add_changes(vip, &backends, nullptr, changes);
   table.take(changes);
   EXPECT_TRUE(table.list().empty());
 }
@@ -67,17 +73,17 @@ TEST(VipTable, AnotherBackendIsTwoElements) {
   std::vector<Ip> after = before;
   after.push_back(ip("10.0.9.9"));
   std::vector<ElementChange> changes;
-  add_vip_changes(ip("10.0.0.2"), &before, &after, changes);
+  add_changes(ip("10.0.0.2"), &before, &after, changes);
   EXPECT_EQ(std::count_if(changes.begin(), changes.end(), [](const auto& c) { return c.add; }), 2);
   changes.clear();
-  add_vip_changes(ip("10.0.0.2"), &before, &before, changes);
+  add_changes(ip("10.0.0.2"), &before, &before, changes);
   EXPECT_TRUE(changes.empty());
 }
 
 TEST(VipTable, WhatSomebodyElseWroteIsNoTableOfOurs) {
   const std::vector<Ip> backends = {ip("fd00::4"), ip("fd00::5")};
   std::vector<ElementChange> changes;
-  add_vip_changes(ip("fd00::2"), nullptr, &backends, changes);
+  add_changes(ip("fd00::2"), nullptr, &backends, changes);
   std::vector<MapElement> elements;
   for (const ElementChange& change : changes) elements.push_back(change.element);
   ASSERT_TRUE(parse_vips(elements).ok());

@@ -41,13 +41,16 @@ void lead(BalanceEngine& engine, const std::string& path, const NetworkId& netwo
   std::exit(1);
 }
 
+// Returns the edit from the backends of the previous call for this VIP.
+VipChange change_to(const NetworkId& network, const Ip& vip, std::vector<Ip> backends) {
+  static std::map<std::pair<NetworkId, Ip>, SlotList> lists;
+  return {lists[{network, vip}].assign(std::move(backends)), network, vip};
+}
+
 VipChange service(const NetworkId& network, uint32_t number, uint32_t backends) {
   std::vector<Ip> to;
   for (uint32_t i = 0; i < backends; ++i) to.push_back(Ip::v4(0x0a400000U + number * 16 + i));
-  return {network,
-          Ip::v4(0x0a200000U + number),
-          std::make_shared<const std::vector<Ip>>(std::move(to)),
-          {}};
+  return change_to(network, Ip::v4(0x0a200000U + number), std::move(to));
 }
 
 double change(BalanceEngine& engine, const NetworkId& network, uint32_t backends) {
@@ -64,10 +67,7 @@ int run(const std::vector<std::string>& words) {
     std::vector<Ip> backends;
     for (size_t i = 3; i < words.size(); ++i) backends.push_back(need(Ip::parse(words[i])));
     const std::vector<VipChange> changes = {
-        {network_of(1),
-         need(Ip::parse(words[2])),
-         std::make_shared<const std::vector<Ip>>(std::move(backends)),
-         {}}};
+        change_to(network_of(1), need(Ip::parse(words[2])), std::move(backends))};
     engine->change(changes);
     lead(*engine, words[1], network_of(1));
     return 0;

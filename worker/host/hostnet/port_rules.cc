@@ -156,7 +156,7 @@ void PortRules::forget_connections(const vxlan::NamespaceFd& host) {
       log::warn(kComponent, "cannot delete stale conntrack entries error={}", done.error().message);
     }
   };
-  for (const Ip& address : addresses) tell((*opened)->forget_answers(address));
+  tell((*opened)->forget_answers(addresses));
   for (const vxlan::PortForward& forward : begun) {
     tell((*opened)->forget_asked(forward.protocol, forward.host, forward.first, forward.last));
   }

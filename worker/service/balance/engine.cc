@@ -4,7 +4,6 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "vxlan/filter/client_lots.h"
 
 namespace shoal::worker {
 namespace {
@@ -27,13 +26,6 @@ Result<std::unique_ptr<BalanceEngine>> BalanceEngine::open() {
   const std::string boot = SHOAL_TRY(read_file(kBootId));
   return std::unique_ptr<BalanceEngine>(
       new BalanceEngine(SHOAL_TRY(WatchSet::make()), std::hash<std::string>()(boot)));
-}
-
-// The same as long as both are there, also for another process.
-Backends BalanceEngine::backends_for(const Space& space, const Vip& vip) const {
-  if (!vip.client_affinity || !vip.backends || vip.backends->size() < 2) return vip.backends;
-  return std::make_shared<const std::vector<Ip>>(
-      1, vxlan::backend_of(salt_ ^ space.ref.inode, *vip.backends));
 }
 
 Status BalanceEngine::lead(const NamespaceRef& space, std::vector<NetworkId> networks) {
@@ -72,23 +64,29 @@ void BalanceEngine::close_table(Space& space) {
   space.table.reset();
 }
 
-SpaceTable::Vips BalanceEngine::wanted(const Space& space) const {
+// The result points into vips_ and `space`.
+SpaceTable::Vips BalanceEngine::wanted(Space& space) const {
   SpaceTable::Vips out;
-  for (const NetworkId& id : space.networks) {
-    const auto network = networks_.find(id);
-    if (network == networks_.end()) continue;
-    for (const auto& [ip, vip] : network->second) out.emplace(ip, backends_for(space, vip));
+  space.chosen.clear();
+  for (const NetworkId& network : space.networks) {
+    for (const auto& [vip, list] : vips_.on_network(network)) {
+      std::span<const Ip> backends = list.slots();
+      if (list.client_affinity() && !backends.empty()) {
+        backends = {&space.chosen.emplace(vip, list.backend_of(client_of(space))).first->second, 1};
+      }
+      out.emplace(vip, backends);
+    }
   }
   return out;
 }
 
-Result<size_t> BalanceEngine::make(Space& space) {
+Result<size_t> BalanceEngine::make(Space& space, const std::set<Ip>& missing) {
   const SpaceTable::Vips vips = wanted(space);
   if (!space.table && vips.empty()) return size_t{0};
   space.due = true;
   pending_.insert(space.key);
   if (!space.table) SHOAL_TRY(open_table(space));
-  const size_t changed = SHOAL_TRY(space.table->make(vips));
+  const size_t changed = SHOAL_TRY(space.table->make(vips, missing));
   space.due = false;
   if (space.table->is_draining()) draining_.insert(space.key);
   return changed;
@@ -102,42 +100,67 @@ Status BalanceEngine::take_away(Space& space) {
 }
 
 void BalanceEngine::change(std::span<const VipChange> changes) {
-  std::set<NetworkId> networks;
-  for (const VipChange& change : changes) {
-    std::map<Ip, Vip>& vips = networks_[change.network];
-    if (change.backends) {
-      vips.insert_or_assign(change.vip, Vip{change.backends, change.client_affinity});
-    } else {
-      vips.erase(change.vip);
-    }
-    if (vips.empty()) networks_.erase(change.network);
-    networks.insert(change.network);
+  const std::vector<VipEdit> edits = vips_.apply(changes);
+  if (edits.empty()) return;
+  std::map<NetworkId, std::vector<const VipEdit*>> by_network;
+  std::set<Ip> missing;
+  for (const VipEdit& edit : edits) {
+    by_network[edit.network].push_back(&edit);
+    missing.insert(edit.missing.begin(), edit.missing.end());
   }
   for (auto& [key, space] : spaces_) {
-    const bool on = std::any_of(space.networks.begin(), space.networks.end(),
-                                [&](const NetworkId& id) { return networks.contains(id); });
-    if (on) change(space, changes);
+    std::vector<const VipEdit*> here;
+    for (const NetworkId& network : space.networks) {
+      const auto found = by_network.find(network);
+      if (found == by_network.end()) continue;
+      here.insert(here.end(), found->second.begin(), found->second.end());
+    }
+    if (here.empty() || edit_table(space, here, missing).ok()) continue;
+    const Result<size_t> made = make(space, missing);
+    if (made) continue;
+    // The next passes try again, and report the error if it stays.
+    log::debug(kComponent, "cannot update load balancing rules, will retry netns={} error={}",
+               name_of(space.ref), made.error().message);
   }
 }
 
-void BalanceEngine::change(Space& space, std::span<const VipChange> changes) {
-  if (space.table && !space.due) {
-    std::vector<SpaceTable::Change> here;
-    for (const VipChange& change : changes) {
-      const auto on = std::find(space.networks.begin(), space.networks.end(), change.network);
-      if (on == space.networks.end()) continue;
-      const Vip vip{change.backends, change.client_affinity};
-      here.push_back({change.vip, backends_for(space, vip), change.missing});
-    }
-    const Status changed = space.table->change(here);
-    if (space.table->is_draining()) draining_.insert(space.key);
-    if (changed) return;
+// With client affinity, the namespace's table has only one backend of the VIP.
+SpaceTable::Change BalanceEngine::choose(Space& space, const VipEdit& edit) const {
+  const auto held = space.chosen.extract(edit.vip);
+  const std::optional<Ip> before = held ? std::optional(held.mapped()) : std::nullopt;
+  std::optional<Ip> now;
+  if (edit.list != nullptr && !edit.list->slots().empty()) {
+    now = before && !edit.reduced.contains(*before)
+              ? edit.list->backend_of(client_of(space), *before, edit.arrived)
+              : edit.list->backend_of(client_of(space));
+    space.chosen.emplace(edit.vip, *now);
   }
-  const Result<size_t> made = make(space);
-  if (made) return;
-  // It is tried again by the next passes, which also tell if it stays so.
-  log::debug(kComponent, "cannot update load balancing rules, will retry netns={} error={}",
-             name_of(space.ref), made.error().message);
+  SpaceTable::Change change{{.vip = edit.vip}, {}};
+  if (edit.size_before) change.slots.size_before = before ? 1 : 0;
+  if (edit.list != nullptr) change.slots.size = now ? 1 : 0;
+  if (now && now != before) change.slots.changed.emplace_back(0, *now);
+  if (before && now != before) change.left.push_back(*before);
+  return change;
+}
+
+Status BalanceEngine::edit_table(Space& space, std::span<const VipEdit* const> edits,
+                                 const std::set<Ip>& missing) {
+  if (!space.table || space.due) return conflict("the table is not up to date");
+  std::vector<SpaceTable::Change> changes;
+  for (const VipEdit* const edit : edits) {
+    const bool affinity = edit->list ? edit->list->client_affinity() : edit->affinity_before;
+    if (edit->size_before && affinity != edit->affinity_before) {
+      return conflict("the client affinity of a service has changed");
+    }
+    const auto size = edit->list ? std::optional(edit->list->slots().size()) : std::nullopt;
+    changes.push_back(
+        affinity
+            ? choose(space, *edit)
+            : SpaceTable::Change{{edit->vip, edit->size_before, size, edit->slots}, edit->left});
+  }
+  SHOAL_TRY(space.table->change(changes, missing));
+  if (space.table->is_draining()) draining_.insert(space.key);
+  return ok_status();
 }
 
 void BalanceEngine::reset_flows(const LostBackends& lost) {
@@ -147,7 +170,7 @@ void BalanceEngine::reset_flows(const LostBackends& lost) {
       const auto found = lost.find(network);
       if (found != lost.end()) here.insert(found->second.begin(), found->second.end());
     }
-    if (space.table && !here.empty()) space.table->reset_flows(here);
+    if (space.table && !here.empty()) space.table->reset_flows(std::move(here));
   }
 }
 
@@ -159,7 +182,7 @@ Result<size_t> BalanceEngine::check(Space& space) {
   }
   // If the table could not be opened, make() tries again.
   if (!space.table) return space.due ? make(space) : size_t{0};
-  if (!SHOAL_TRY(space.table->look()) && !space.due) return size_t{0};
+  if (!SHOAL_TRY(space.table->was_changed()) && !space.due) return size_t{0};
   const size_t changed = SHOAL_TRY(make(space));
   if (changed > 0) {
     log::info(kComponent,

@@ -20,6 +20,7 @@
 #include "worker/service/balance/departed_backends.h"
 #include "worker/service/balance/ruleset_watch.h"
 #include "worker/service/balance/space_table.h"
+#include "worker/service/balance/vip_lists.h"
 
 namespace shoal::worker {
 
@@ -60,28 +61,26 @@ class BalanceEngine {
     std::optional<SpaceTable> table;  // once there was something to lead to
     bool looked = false;              // for what an earlier process left
     bool due = false;                 // not as it should be
-  };
-
-  struct Vip {
-    Backends backends;
-    bool client_affinity = false;
+    std::map<Ip, Ip> chosen;          // The table's one backend of each VIP with client affinity.
   };
 
   BalanceEngine(WatchSet watches, uint64_t salt) : watches_(std::move(watches)), salt_(salt) {}
-  Backends backends_for(const Space& space, const Vip& vip) const;
-  SpaceTable::Vips wanted(const Space& space) const;
+  uint64_t client_of(const Space& space) const { return salt_ ^ space.ref.inode; }
+  SpaceTable::Vips wanted(Space& space) const;
   Status open_table(Space& space);
   void close_table(Space& space);
-  Result<size_t> make(Space& space);
+  Result<size_t> make(Space& space, const std::set<Ip>& missing = {});
   Result<size_t> check(Space& space);
   Status take_away(Space& space);
-  void change(Space& space, std::span<const VipChange> changes);
+  SpaceTable::Change choose(Space& space, const VipEdit& edit) const;
+  Status edit_table(Space& space, std::span<const VipEdit* const> edits,
+                    const std::set<Ip>& missing);
 
   WatchSet watches_;
   BackgroundCloser closer_;
   std::function<bool()> hurried_;
   const uint64_t salt_;  // of this host's clients: a namespace's inode is another's elsewhere
-  std::map<NetworkId, std::map<Ip, Vip>> networks_;
+  VipLists vips_;
   std::map<std::string, Space> spaces_;  // by device and inode
   RulesetWatch rulesets_;
   ScanRound<std::string> round_;
