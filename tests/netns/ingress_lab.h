@@ -227,8 +227,8 @@ class Ingress : public ::testing::Test {
       service.ports.push_back({protocol, kPublished, kTarget});
     }
     for (const char* const net : {"10.0.0.", "fd00:1::"}) {
-      for (const int task : tasks) service.backends.push_back(address(task, net));
-      for (const int task : missing) service.missing.push_back(address(task, net));
+      for (const int task : tasks) service.backends.insert_sorted(address(task, net));
+      for (const int task : missing) service.missing.insert_sorted(address(task, net));
     }
     state_.services = {std::move(service)};
   }
@@ -238,7 +238,7 @@ class Ingress : public ::testing::Test {
     state.own_gate = worker::OwnGate{mac(host)};
     for (const char* const net : {"10.0.0.", "fd00:1::"}) {
       for (const int number : {4, 5}) {
-        state.neighbours.emplace_back(address(number, net), mac(number));
+        state.neighbours.insert_sorted({address(number, net), mac(number)});
       }
     }
     if (host != 1) {

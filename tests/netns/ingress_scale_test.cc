@@ -24,8 +24,7 @@ class MeshScale : public Ingress {
     publish(tasks);
     IngressState state = state_of(1);
     for (const Ip& backend : service_backends(tasks))
-      state.neighbours.emplace_back(backend, mac(4));
-    std::ranges::sort(state.neighbours);
+      state.neighbours.insert_sorted({backend, mac(4)});
     return state;
   }
 

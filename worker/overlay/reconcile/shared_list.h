@@ -63,6 +63,9 @@ class SharedList {
     size_t item_ = 0;
   };
 
+  using value_type = T;
+  using const_iterator = Iterator;
+
   SharedList() = default;
   SharedList(std::initializer_list<T> items) : SharedList(std::vector<T>(items)) {}
   SharedList(std::vector<T> items) {  // NOLINT(google-explicit-constructor)
@@ -140,24 +143,43 @@ class SharedList {
     }
     std::erase_if(chunks_, [](const auto& chunk) { return chunk->items.empty(); });
   }
+  // These three need a sorted list. The last removes one copy of the item, if there is any.
+  bool contains_sorted(const T& item) const {
+    const Iterator found = lower_bound(item);
+    return found != end() && *found == item;
+  }
+  void insert_sorted(const T& item) { insert(lower_bound(item), item); }
+  void erase_sorted(const T& item) {
+    const Iterator found = lower_bound(item);
+    if (found != end() && *found == item) erase(found);
+  }
   void clear() { *this = SharedList(); }
 
   // Returns the items of the chunks that `other` lacks. Equal items may still be in `other`.
   std::vector<const T*> unshared(const SharedList& other) const {
+    // A few changes leave most chunks at both ends in place.
+    const auto [first, their_first] = std::ranges::mismatch(chunks_, other.chunks_);
+    const auto [last, their_last] =
+        std::mismatch(chunks_.rbegin(), std::make_reverse_iterator(first), other.chunks_.rbegin(),
+                      std::make_reverse_iterator(their_first));
     std::vector<const Chunk*> theirs;
-    theirs.reserve(other.chunks_.size());
-    for (const auto& chunk : other.chunks_) theirs.push_back(chunk.get());
+    for (auto chunk = their_first; chunk != their_last.base(); ++chunk) {
+      theirs.push_back(chunk->get());
+    }
     std::ranges::sort(theirs);
     std::vector<const T*> items;
-    for (const auto& chunk : chunks_) {
-      if (std::ranges::binary_search(theirs, static_cast<const Chunk*>(chunk.get()))) continue;
-      for (const T& item : chunk->items) items.push_back(&item);
+    for (auto chunk = first; chunk != last.base(); ++chunk) {
+      if (std::ranges::binary_search(theirs, static_cast<const Chunk*>(chunk->get()))) continue;
+      for (const T& item : (*chunk)->items) items.push_back(&item);
     }
     return items;
   }
 
   friend bool operator==(const SharedList& a, const SharedList& b) {
-    return a.chunks_ == b.chunks_ || (a.size_ == b.size_ && std::ranges::equal(a, b));
+    if (a.size_ != b.size_) return false;
+    const auto shared =
+        static_cast<size_t>(std::ranges::mismatch(a.chunks_, b.chunks_).in1 - a.chunks_.begin());
+    return std::equal(a.start_of(shared), a.end(), b.start_of(shared));
   }
 
  private:
@@ -168,6 +190,7 @@ class SharedList {
   static auto nth(Vector& vector, size_t index) {
     return vector.begin() + static_cast<std::ptrdiff_t>(index);
   }
+  Iterator start_of(size_t chunk) const { return {&chunks_, chunk, 0}; }
   Iterator position(size_t index) const {
     SHOAL_CHECK(index < size_, "the index is within the list");
     size_t chunk = 0;

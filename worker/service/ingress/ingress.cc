@@ -4,7 +4,6 @@
 
 #include "base/runtime/log.h"
 #include "model/ingress.h"
-#include "worker/service/backends.h"
 
 namespace shoal::worker {
 namespace {
@@ -12,31 +11,6 @@ namespace {
 constexpr char kLog[] = "ingress";
 // An election and a session with its winner.
 constexpr Duration kAttachPatience = std::chrono::seconds(10);
-
-// The first of that family.
-std::optional<Ip> address_of(const std::vector<Prefix>& addresses, Family family) {
-  for (const Prefix& address : addresses) {
-    if (address.ip.family() == family) return address.ip;
-  }
-  return std::nullopt;
-}
-
-// Its number among gates is made of its address: IPv4's, where it has one.
-vxlan::IngressGate gate_of(const std::vector<Ip>& ips, const Mac& mac) {
-  const auto v4 = std::find_if(ips.begin(), ips.end(), [](const Ip& ip) { return ip.is_v4(); });
-  return {v4 == ips.end() ? ips.front() : *v4, mac};
-}
-
-std::vector<Ip> addresses_on(const NodeId& node, const ServiceView& service,
-                             const NetworkId& network) {
-  std::vector<Ip> out;
-  for (const ServiceView::Backend& task : service.backends) {
-    const auto addresses = task.addresses.find(network);
-    if (task.node != node || addresses == task.addresses.end()) continue;
-    out.insert(out.end(), addresses->second.begin(), addresses->second.end());
-  }
-  return out;
-}
 
 bool same(const IngressState& a, const IngressState& b) {
   return a.network == b.network && a.subnets == b.subnets && a.own_gate == b.own_gate &&
@@ -53,7 +27,8 @@ Ingress::Ingress(NodeId self, IngressPorts& ports, Clock& clock, std::unique_ptr
       clock_(clock),
       begun_(clock.now()),
       timer_(std::move(timer)),
-      on_followed_(std::move(on_followed)) {}
+      on_followed_(std::move(on_followed)),
+      services_(std::move(self)) {}
 
 Ingress::~Ingress() { timer_->cancel(); }
 
@@ -64,20 +39,22 @@ NetworkPtr Ingress::network() const {
   return nullptr;
 }
 
-bool Ingress::is_published() const {
-  const auto& services = ports_.catalogue().services();
-  return std::any_of(services.begin(), services.end(),
-                     [](const auto& item) { return !item.second->ports.empty(); });
+void Ingress::follow(const ServiceDelta& delta) {
+  departed_.follow(delta.backends);
+  services_.follow(ports_.catalogue(), delta);
 }
 
 void Ingress::review() {
-  // This includes the cached services, so a task that was replaced while no daemon ran departs too.
-  departed_.follow(ports_.catalogue().services());
+  if (!std::exchange(has_read_catalogue_, true)) {
+    ServiceDelta all;
+    for (const auto& [id, view] : ports_.catalogue().services()) all.services.insert(id);
+    follow(all);
+  }
   const uint64_t round = ports_.catalogue().services_round();
   if (round == 0 && clock_.now() < begun_ + kPatience) {
     return timer_->wake_at(begun_ + kPatience, lifetime_.guard([this] { review(); }));
   }
-  const NetworkPtr wanted = is_published() ? network() : nullptr;
+  const NetworkPtr wanted = services_.any_published() ? network() : nullptr;
   keep_gate(wanted.get());
   bool changed = update_state(wanted);
   if (note_lost()) changed = true;
@@ -99,16 +76,10 @@ void Ingress::review() {
 }
 
 bool Ingress::update_state(const NetworkPtr& wanted) {
-  const auto revision = wanted ? ports_.revision(wanted->id) : IngressPorts::Revision();
-  if (state_ && wanted && wanted == state_network_ && revision == state_revision_) {
-    follow_services(wanted->id, ipv4_only_);
-    const bool changed = state_->services != published_ || state_->complete != ports_.knows_peers();
-    state_->services = published_;
-    state_->complete = ports_.knows_peers();
-    return changed;
+  if (!wanted) {
+    endpoints_.reset();
+    services_.set_network({});
   }
-  state_network_ = wanted;
-  state_revision_ = revision;
   IngressState state = wanted ? state_of(*wanted) : IngressState();
   const bool changed = !state_ || !same(*state_, state);
   state_ = std::move(state);
@@ -118,8 +89,8 @@ bool Ingress::update_state(const NetworkPtr& wanted) {
 bool Ingress::note_lost() {
   const auto exists = [&state = *state_](const NetworkId& network, const Ip& ip) {
     if (network != state.network) return false;
-    return !state.complete ||
-           std::ranges::binary_search(state.neighbours, ip, {}, &Neighbours::value_type::first);
+    const auto found = state.neighbours.lower_bound(ip, &Neighbours::value_type::first);
+    return !state.complete || (found != state.neighbours.end() && found->first == ip);
   };
   const std::set<Ip> lost = departed_.take_lost(ports_.missing(), exists)[state_->network];
   lost_.insert(lost.begin(), lost.end());
@@ -201,107 +172,33 @@ void Ingress::attach_gate(const NetworkId& network) {
 }
 
 IngressState Ingress::state_of(const manager::Network& network) {
-  IngressState out;
-  out.network = network.id;
+  const bool is_new = !endpoints_ || endpoints_->network() != network.id;
+  if (is_new) endpoints_.emplace(network.id);
+  services_.set_network(network.id);
+  const IngressPorts::Revision seen = std::exchange(revision_, ports_.revision(network.id));
+  if (is_new || seen.attachments != revision_.attachments) {
+    endpoints_->set_local(ports_.attachments(network.id), manager::ingress_endpoint_name(self_));
+  }
+  if (is_new || seen.peers != revision_.peers) {
+    for (const auto& [node, ipv4_only] : endpoints_->set_remote(ports_.peers())) {
+      services_.set_ipv4_only(node, ipv4_only);
+    }
+  }
+  if (is_new || seen.reach != revision_.reach) services_.set_reach(ports_.reach());
+  services_.set_missing(ports_.missing());
+
+  IngressState out{.network = network.id,
+                   .neighbours = endpoints_->neighbours(),
+                   .services = services_.update(ports_.catalogue()),
+                   .gates = endpoints_->gates(),
+                   .tasks = endpoints_->tasks(),
+                   .complete = ports_.knows_peers()};
   for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
-  const std::string own = manager::ingress_endpoint_name(self_);
-  const bool has_tunnel = manager::is_encrypted(network.spec) && !manager::is_by_esp(network.spec);
-  for (const Attachment* each : ports_.attachments(network.id)) {
-    const manager::Endpoint& endpoint = each->endpoint;
-    if (endpoint.addresses.empty()) continue;
-    if (endpoint.spec.name == own) {
-      out.own_gate = OwnGate{endpoint.mac, has_tunnel};
-      std::vector<Ip> ips;
-      for (const Prefix& address : endpoint.addresses) ips.push_back(address.ip);
-      out.gates.push_back(gate_of(ips, endpoint.mac));
-      continue;
-    }
-    for (const Prefix& address : endpoint.addresses) {
-      out.neighbours.emplace_back(address.ip, endpoint.mac);
-    }
-    out.tasks.push_back({endpoint.id,
-                         each->space,
-                         {each->ifname, address_of(endpoint.addresses, Family::kV4),
-                          address_of(endpoint.addresses, Family::kV6)}});
+  if (const std::optional<Mac> mac = endpoints_->own_mac()) {
+    const bool tunnel = manager::is_encrypted(network.spec) && !manager::is_by_esp(network.spec);
+    out.own_gate = OwnGate{*mac, tunnel};
   }
-  std::set<NodeId> ipv4_only;
-  for (const EndpointRecord* record : ports_.peers(network.id)) {
-    const EndpointRecord& peer = *record;
-    if (peer.name.starts_with(manager::kIngressEndpointPrefix) && !peer.ips.empty()) {
-      out.gates.push_back(gate_of(peer.ips, peer.mac));
-      const std::string node = peer.name.substr(manager::kIngressEndpointPrefix.size());
-      if (is_id(node) && std::ranges::none_of(peer.ips, &Ip::is_v6)) ipv4_only.emplace(node);
-    } else {
-      for (const Ip& address : peer.ips) out.neighbours.emplace_back(address, peer.mac);
-    }
-  }
-  follow_services(network.id, std::move(ipv4_only));
-  out.services = published_;
-  // Two may say that they have one, for a moment: the first here is as good as the other.
-  std::sort(out.neighbours.begin(), out.neighbours.end());
-  const auto same_ip = [](const auto& a, const auto& b) { return a.first == b.first; };
-  out.neighbours.erase(std::unique(out.neighbours.begin(), out.neighbours.end(), same_ip),
-                       out.neighbours.end());
-  std::sort(out.gates.begin(), out.gates.end());
-  out.complete = ports_.knows_peers();
   return out;
-}
-
-void Ingress::follow_services(const NetworkId& network, std::set<NodeId> ipv4_only) {
-  if (published_on_ != network || missing_ != ports_.missing() || ipv4_only_ != ipv4_only) {
-    for (auto& [id, told] : told_) told = nullptr;
-  }
-  if (const ReachChange change(reach_, ports_.reach()); !change.empty()) {
-    reach_ = ports_.reach();
-    for (auto& [id, told] : told_) {
-      if (told && !told->ports.empty() && change.affects(*told)) told = nullptr;
-    }
-  }
-  published_on_ = network;
-  missing_ = ports_.missing();
-  ipv4_only_ = std::move(ipv4_only);
-  // Side by side: to look up each of a thousand would cost more than all else.
-  auto known = told_.begin();
-  const auto forget = [&] {
-    published_.erase(known->first.view());
-    known = told_.erase(known);
-  };
-  for (const auto& [id, told] : ports_.catalogue().services()) {
-    while (known != told_.end() && known->first < id) forget();
-    if (known == told_.end() || id < known->first) known = told_.emplace_hint(known, id, nullptr);
-    if (known->second != told) publish(*told, network);
-    known->second = told;
-    ++known;
-  }
-  while (known != told_.end()) forget();
-}
-
-void Ingress::publish(const ServiceView& told, const NetworkId& network) {
-  if (told.ports.empty()) return published_.erase(told.id.view());
-  const PublishedServices::Ptr before = published_.find(told.id.view());
-  const auto in_use = before ? std::span<const Ip>(before->backends) : std::span<const Ip>();
-  BackendAddresses tasks = select_backends(told, network, missing_, reach_, in_use);
-  PublishedService made;
-  made.id = told.id.str();
-  made.name = told.name;
-  made.backends = std::move(tasks.weighted);
-  for (const NodeId& node : ipv4_only_) {
-    for (const Ip& ip : addresses_on(node, told, network)) {
-      if (ip.is_v6()) std::erase(made.backends, ip);
-    }
-  }
-  made.missing = std::move(tasks.missing);
-  made.client_affinity = told.client_affinity;
-  made.allowed = told.policy.published;
-  made.audit = told.policy.audit;
-  bool prefers_local = false;
-  for (const manager::ServicePort& port : told.ports) {
-    made.ports.push_back({static_cast<uint8_t>(port.protocol), port.published, port.target,
-                          port.prefer_local, port.address});
-    prefers_local = prefers_local || port.prefer_local;
-  }
-  if (prefers_local) made.local = addresses_on(self_, told, network);
-  published_.put(std::move(made));
 }
 
 std::vector<std::string> Ingress::problems() const {

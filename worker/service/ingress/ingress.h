@@ -3,7 +3,7 @@
 // service publishes.
 //
 // What should be is a function of the catalogue, of what is attached here and of the gates that
-// gossip tells of; review() makes it so, whatever changed.
+// gossip tells of. review() visits only what has changed since the previous call.
 //
 // Thread rule: the strand.
 #pragma once
@@ -23,16 +23,22 @@
 #include "worker/sandbox/state/attachments.h"
 #include "worker/service/balance/departed_backends.h"
 #include "worker/service/ingress/ingress_state.h"
+#include "worker/service/ingress/mesh_endpoints.h"
+#include "worker/service/ingress/mesh_services.h"
 #include "worker/service/peer_reach.h"
 #include "worker/session/catalogue.h"
-#include "worker/session/record.h"
 
 namespace shoal::worker {
 
 // What it asks of the world; everything calls back on the strand, later.
 class IngressPorts {
  public:
-  using Revision = std::pair<uint64_t, uint64_t>;
+  // Each number changes whenever the result of the method does.
+  struct Revision {
+    uint64_t attachments = 0;
+    uint64_t peers = 0;  // Only the endpoints on the network count.
+    uint64_t reach = 0;
+  };
 
   virtual ~IngressPorts() = default;
   // The plane (ingress_plane.h).
@@ -43,15 +49,14 @@ class IngressPorts {
   // strand. attachment() returns null if no endpoint has that name.
   virtual const Attachment* attachment(const std::string& name) const = 0;
   virtual std::vector<const Attachment*> attachments(const NetworkId& network) const = 0;
-  // Changes whenever attachments() or peers() of that network do.
   virtual Revision revision(const NetworkId& network) const = 0;
   // Whether this process has heard by now of the other nodes' endpoints.
   virtual bool knows_peers() const = 0;
   // Nodes that gossip misses.
   virtual const std::set<NodeId>& missing() const = 0;
   virtual const PeerReach& reach() const = 0;
-  // Endpoints of other nodes on that network.
-  virtual std::vector<const EndpointRecord*> peers(const NetworkId& network) const = 0;
+  // Returns the endpoints of other nodes on all networks.
+  virtual const SharedList<RemoteEndpoint>& peers() const = 0;
   virtual void attach(AttachRequest request, std::function<void(Result<Attached>)> done) = 0;
   virtual void detach(const EndpointId& id, std::function<void(Status)> done) = 0;
 };
@@ -73,6 +78,8 @@ class Ingress {
           std::function<void(uint64_t round)> on_followed);
   ~Ingress();
 
+  // Call this for each update that the catalogue has applied, and review() afterwards.
+  void follow(const ServiceDelta& delta);
   // Something changed of what it depends on; at most once a turn of the strand is enough.
   void review();
   // From the plane.
@@ -83,7 +90,6 @@ class Ingress {
   NetworkPtr network() const;
 
  private:
-  bool is_published() const;
   void keep_gate(const manager::Network* wanted);
   void attach_gate(const NetworkId& network);
   // Brings state_ up to date, and returns whether it changed. `wanted` may be null.
@@ -91,9 +97,6 @@ class Ingress {
   IngressState state_of(const manager::Network& network);
   // Puts the lost backends into state_, and returns whether there are new ones.
   bool note_lost();
-  // Makes published_ follow the catalogue.
-  void follow_services(const NetworkId& network, std::set<NodeId> ipv4_only);
-  void publish(const ServiceView& told, const NetworkId& network);
   void passed(uint64_t round, const IngressPass& pass);
   void retry();
 
@@ -106,20 +109,14 @@ class Ingress {
   Lifetime lifetime_;
 
   DepartedBackends departed_;
-  std::set<Ip> lost_;  // until the plane has answered all states
-  PublishedServices published_;
-  // What it follows from: of each service what was told of it, the network that has its tasks'
-  // addresses, and the nodes whose tasks are left out.
-  std::map<ServiceId, ServicePtr> told_;
-  NetworkId published_on_;
-  std::set<NodeId> missing_;
-  PeerReach reach_;
-  std::set<NodeId> ipv4_only_;         // nodes whose kernels have no IPv6
-  std::optional<IngressState> state_;  // as set last
-  NetworkPtr state_network_;  // state_ has the endpoints of this network, as of state_revision_.
-  IngressPorts::Revision state_revision_;
-  uint64_t round_ = 0;  // as told last
-  int passing_ = 0;     // states that the plane was given and did not answer yet
+  std::set<Ip> lost_;                // until the plane has answered all states
+  bool has_read_catalogue_ = false;  // Its cached services are in no ServiceDelta.
+  MeshServices services_;
+  std::optional<MeshEndpoints> endpoints_;  // It is unset while no ingress network is in use.
+  IngressPorts::Revision revision_;         // as of the last state_of()
+  std::optional<IngressState> state_;       // as set last
+  uint64_t round_ = 0;                      // as told last
+  int passing_ = 0;  // states that the plane was given and did not answer yet
   bool changing_gate_ = false;
   // Each attach takes an address, which is quarantined after a failure.
   Backoff attach_backoff_{kRetry, kMaxRetry};

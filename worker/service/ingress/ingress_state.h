@@ -1,8 +1,8 @@
 // IngressState: what a host should have for the ports that services publish on every node, as plain
 // values; IngressPass: what came of it.
 //
-// A state is always everything. Services that did not change are shared between one state and the
-// next, and compared by that: whoever makes a state changes a copy of the last one's.
+// A state is always complete. It shares its unchanged services, and the unchanged parts of its
+// lists, with the previous state. Copying and comparing states therefore skips those parts.
 #pragma once
 
 #include <cstdint>
@@ -36,9 +36,10 @@ struct PublishedService {
   std::string id;
   std::string name;
   std::vector<IngressPort> ports;
-  std::vector<Ip> backends;  // of both families, on the ingress network; once for each share
-  std::vector<Ip> missing;   // those that are left out, as their nodes cannot be reached
-  std::vector<Ip> local;     // those of this host; said only when a port prefers them
+  // These three lists are sorted, and hold addresses of both families on the ingress network.
+  SharedList<Ip> backends;  // An address is listed as often as its weight says.
+  SharedList<Ip> missing;   // These were in use until their nodes became unreachable.
+  SharedList<Ip> local;     // These are on this host. It is empty unless a port prefers them.
   bool client_affinity = false;
   std::optional<std::string> allowed{};  // the label shoal.allow.published
   bool audit = false;
@@ -48,7 +49,7 @@ struct PublishedService {
 using PublishedServices = SharedById<PublishedService>;
 
 // Who has which address; in order, each once.
-using Neighbours = std::vector<std::pair<Ip, Mac>>;
+using Neighbours = SharedList<std::pair<Ip, Mac>>;
 
 // This node's gate: the host itself on the ingress network, where its lease is attached.
 struct OwnGate {
@@ -73,8 +74,8 @@ struct IngressState {
   std::optional<OwnGate> own_gate;  // without: ports are held, and refused
   Neighbours neighbours;            // endpoints of all nodes on that network that are no gates
   PublishedServices services;
-  std::vector<vxlan::IngressGate> gates;  // of all nodes
-  std::vector<IngressTask> tasks;
+  SharedList<vxlan::IngressGate> gates;  // of all nodes, sorted
+  SharedList<IngressTask> tasks;
   // False: this process has just begun and does not know all gates yet. What an earlier one left in
   // tasks' namespaces stays, as answers go by it.
   bool complete = true;

@@ -55,19 +55,15 @@ struct World final : IngressPorts {
     return out;
   }
   Revision revision(const NetworkId&) const override {
-    if (seen != std::pair(attached, records)) ++changes;
-    seen = {attached, records};
-    return {changes, 0};
+    if (seen != std::pair(attached, remotes)) ++changes;
+    seen = {attached, remotes};
+    if (std::exchange(seen_reach, reached) != reached) ++reach_changes;
+    return {changes, changes, reach_changes};
   }
   bool knows_peers() const override { return knowing; }
   const std::set<NodeId>& missing() const override { return missed; }
   const PeerReach& reach() const override { return reached; }
-  std::vector<const EndpointRecord*> peers(const NetworkId&) const override {
-    std::vector<const EndpointRecord*> out;
-    out.reserve(records.size());
-    for (const EndpointRecord& each : records) out.push_back(&each);
-    return out;
-  }
+  const SharedList<RemoteEndpoint>& peers() const override { return remotes; }
   void attach(AttachRequest request, std::function<void(Result<Attached>)> done) override {
     requests.push_back(std::move(request));
     attach_done = std::move(done);
@@ -82,8 +78,10 @@ struct World final : IngressPorts {
   bool knowing = true;
   std::set<NodeId> missed;
   PeerReach reached;
-  std::vector<EndpointRecord> records;
-  mutable std::pair<std::vector<Attachment>, std::vector<EndpointRecord>> seen;  // by revision()
+  SharedList<RemoteEndpoint> remotes;
+  mutable std::pair<std::vector<Attachment>, SharedList<RemoteEndpoint>> seen;  // by revision()
+  mutable PeerReach seen_reach;
+  mutable uint64_t reach_changes = 0;
   mutable uint64_t changes = 0;
   mutable int listings = 0;
   std::vector<IngressState> states;
@@ -115,12 +113,12 @@ class IngressTest : public ::testing::Test {
     service.name = name;
     service.ports = {{80, 8080, manager::Protocol::kTcp, manager::PublishMode::kIngress, {}}};
     for (const std::string& each : backends) {
-      service.backends.push_back({TaskId(each), kSelf, {{kNetwork, {ip(each)}}}});
+      service.backends.insert({TaskId(each), kSelf, {{kNetwork, {ip(each)}}}});
     }
     Assignments news;
     news.services = {service};
     news.services_round = round;
-    world_.known.apply(news);
+    ingress_.follow(world_.known.apply(news));
     ingress_.review();
   }
 
@@ -166,7 +164,7 @@ TEST_F(IngressTest, TheGateIsAttachedAndTheRoundToldWhenItLeads) {
   EXPECT_TRUE(followed_.empty()) << "it leads nothing yet";
   attach_gate();
   EXPECT_EQ(world_.states.back().own_gate, (OwnGate{Mac({2, 0, 0, 0, 0, 2}), false}));
-  EXPECT_EQ(world_.states.back().services.find("web")->backends, std::vector<Ip>{ip("10.0.0.9")});
+  EXPECT_EQ(world_.states.back().services.find("web")->backends, SharedList<Ip>{ip("10.0.0.9")});
   world_.passed({});
   EXPECT_THAT(followed_, ElementsAre(7));
 }
@@ -177,13 +175,12 @@ TEST_F(IngressTest, TheMeshFollowsThePathsAndNeverKeepsADepartedTask) {
     service.backends.clear();
     for (const char node : nodes) {
       const std::string name(1, node);
-      service.backends.push_back(
-          {TaskId(name), NodeId(name), {{kNetwork, {ip("10.0.0." + name)}}}});
+      service.backends.insert({TaskId(name), NodeId(name), {{kNetwork, {ip("10.0.0." + name)}}}});
     }
     Assignments update;
     update.services = {service};
     update.services_round = round;
-    world_.known.apply(update);
+    ingress_.follow(world_.known.apply(update));
     ingress_.review();
   };
   const auto set_path = [&](const char* node, Reachability state) {
@@ -246,6 +243,16 @@ TEST(IngressStart, TheKernelKeepsWhatItHasUntilTheManagersTellOrAreNotThere) {
   }
 }
 
+TEST_F(IngressTest, CachedServicesArePublishedWithoutADelta) {
+  Assignments cached;
+  cached.services = {{.id = ServiceId("web")}};
+  cached.services[0].ports = {{80, 8080}};
+  cached.services[0].backends = {{TaskId("a"), kSelf, {{kNetwork, {ip("10.0.0.8")}}}}};
+  world_.known.apply(cached);
+  ingress_.review();
+  EXPECT_THAT(world_.states.back().services.find("web")->backends, ElementsAre(ip("10.0.0.8")));
+}
+
 TEST_F(IngressTest, AGateInANamespaceOfItsOwnIsMadeAnew) {
   world_.attached = {attachment(manager::ingress_endpoint_name(kSelf), "10.0.0.2")};
   world_.attached.front().space.path = "/run/shoal/shoal-ingress";
@@ -256,8 +263,9 @@ TEST_F(IngressTest, AGateInANamespaceOfItsOwnIsMadeAnew) {
 }
 
 TEST_F(IngressTest, TasksHereAndGatesElsewhereAreTold) {
-  world_.records = {{"ingress-n2", {}, {ip("10.0.0.3")}, Mac({2, 0, 0, 0, 0, 3}), ip("1.1.1.1")},
-                    {"web.2.x", {}, {ip("10.0.0.8")}, Mac({2, 0, 0, 0, 0, 8}), ip("1.1.1.1")}};
+  const NodeId other("n2");
+  world_.remotes = {{kNetwork, {ip("10.0.0.3")}, Mac({2, 0, 0, 0, 0, 3}), {}, other, true},
+                    {kNetwork, {ip("10.0.0.8")}, Mac({2, 0, 0, 0, 0, 8}), {}, other}};
   world_.attached = {attachment("web.1.x", "10.0.0.9")};
   tell(1, "web", {"10.0.0.9"});
   attach_gate();
@@ -277,7 +285,7 @@ TEST_F(IngressTest, EndpointsAreReadOnlyAfterTheyChanged) {
   const int listings = world_.listings;
   ingress_.review();
   tell(2, "web", {"10.0.0.8"});
-  EXPECT_EQ(world_.states.back().services.find("web")->backends, std::vector<Ip>{ip("10.0.0.8")});
+  EXPECT_EQ(world_.states.back().services.find("web")->backends, SharedList<Ip>{ip("10.0.0.8")});
   EXPECT_EQ(world_.listings, listings);
   world_.attached.push_back(attachment("web.1.x", "10.0.0.8"));
   ingress_.review();
@@ -302,7 +310,7 @@ TEST_F(IngressTest, TasksOfNodesThatAreMissedAreLeftOutUnlessAllAre) {
                       {TaskId("b"), NodeId("n2"), {{kNetwork, {ip("10.0.0.9")}}}}};
   Assignments news;
   news.services = {service};
-  world_.known.apply(news);
+  ingress_.follow(world_.known.apply(news));
   ingress_.review();
   const auto led_to = [this] { return world_.states.back().services.find("web")->backends; };
   EXPECT_EQ(led_to().size(), 2U);
@@ -329,11 +337,11 @@ TEST_F(IngressTest, APortThatPrefersThemIsToldOfTheTasksHere) {
     service.ports.front().prefer_local = preferred;
     Assignments news;
     news.services = {service};
-    world_.known.apply(news);
+    ingress_.follow(world_.known.apply(news));
     ingress_.review();
     const PublishedService& told = *world_.states.back().services.find("web");
     EXPECT_EQ(told.ports.front().prefer_local, preferred);
-    EXPECT_EQ(told.local, preferred ? std::vector<Ip>{ip("10.0.0.8")} : std::vector<Ip>());
+    EXPECT_EQ(told.local, preferred ? SharedList<Ip>{ip("10.0.0.8")} : SharedList<Ip>());
     EXPECT_EQ(told.backends.size(), 2U);
     EXPECT_TRUE(told.client_affinity);
   }
@@ -414,7 +422,7 @@ TEST_F(IngressTest, TheGateGoesWithTheLastService) {
   Assignments news;
   news.removed_services = {ServiceId("web")};
   news.services_round = 2;
-  world_.known.apply(news);
+  ingress_.follow(world_.known.apply(news));
   ingress_.review();
   EXPECT_TRUE(world_.attached.empty());
   EXPECT_TRUE(world_.states.back().network.empty());

@@ -19,8 +19,8 @@ Result<uint32_t> read_overlay_mtu(const std::string& run_dir, const NetworkId& n
 bool is_ipv6_subnet(const Prefix& subnet) { return subnet.ip.is_v6(); }
 
 PublishedService without_ipv6_backends(PublishedService service) {
-  for (std::vector<Ip>* ips : {&service.backends, &service.missing, &service.local}) {
-    std::erase_if(*ips, [](const Ip& ip) { return ip.is_v6(); });
+  for (SharedList<Ip>* ips : {&service.backends, &service.missing, &service.local}) {
+    ips->erase_if([](const Ip& ip) { return ip.is_v6(); });
   }
   return service;
 }
@@ -36,10 +36,14 @@ bool Ipv4Fallback::applies() const { return too_narrow_ || !vxlan::kernel_has_ip
 
 IngressState Ipv4Fallback::filtered() {
   IngressState out = state_;
-  if (!applies()) return out;
+  if (!applies() || std::ranges::none_of(out.subnets, is_ipv6_subnet)) return out;
   std::erase_if(out.subnets, is_ipv6_subnet);
-  std::erase_if(out.neighbours, [](const auto& neighbor) { return neighbor.first.is_v6(); });
-  for (IngressTask& task : out.tasks) task.tables.v6.reset();
+  out.neighbours.erase_if([](const auto& neighbor) { return neighbor.first.is_v6(); });
+  out.tasks.clear();
+  for (IngressTask task : state_.tasks) {
+    task.tables.v6.reset();
+    out.tasks.push_back(std::move(task));
+  }
   const auto [before, after] = PublishedServices::between(unfiltered_, state_.services);
   for (const auto& service : before) services_.erase(service->id);
   for (const auto& service : after) services_.put(without_ipv6_backends(*service));

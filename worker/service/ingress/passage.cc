@@ -17,6 +17,7 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/message.h"
 #include "worker/kernel/rule_plan.h"
+#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/reconcile.h"
 
 namespace shoal::worker {
@@ -157,14 +158,11 @@ Status Passage::take_away(const Link& link) {
 // None is removed. A connection may have been led to a task that goes at this moment: without its
 // MAC the client would be told that there is no such host, where asking again helps.
 Status Passage::add_neighbours(const Neighbours& wanted) {
-  Neighbours fresh;
-  std::set_difference(wanted.begin(), wanted.end(), neighbours_.begin(), neighbours_.end(),
-                      std::back_inserter(fresh));
-  neighbours_.clear();
   vxlan::Plan plan;
-  for (const auto& [ip, mac] : fresh) {
-    plan.push_back({vxlan::Place::kOverlay, vxlan::PutNeigh{{kLink, ip, mac}}});
+  for (const auto* const fresh : list_changes(neighbours_, wanted).added) {
+    plan.push_back({vxlan::Place::kOverlay, vxlan::PutNeigh{{kLink, fresh->first, fresh->second}}});
   }
+  neighbours_.clear();
   SHOAL_TRY(vxlan::apply(plan, {.overlay = &*socket_}));
   neighbours_ = wanted;
   return ok_status();
@@ -173,7 +171,7 @@ Status Passage::add_neighbours(const Neighbours& wanted) {
 Result<size_t> Passage::restore_neighbours(int link) {
   constexpr size_t kChecksPerPass = 64;
   for (size_t left = std::min(kChecksPerPass, neighbours_.size()); left > 0; --left) {
-    const auto& [ip, mac] = neighbours_[next_checked_++ % neighbours_.size()];
+    const auto& [ip, mac] = neighbours_.at(next_checked_++ % neighbours_.size());
     if (SHOAL_TRY(has_permanent_neighbour(*socket_, link, ip, mac))) continue;
     SHOAL_TRY(add_neighbours(std::exchange(neighbours_, {})));
     return 1U;

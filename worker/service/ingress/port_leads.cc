@@ -24,42 +24,10 @@ EndpointId holding(uint8_t protocol, uint16_t port, Family family) {
                     std::to_string(port));
 }
 
-std::vector<Ip> of_family(const std::vector<Ip>& ips, Family family) {
-  std::vector<Ip> out;
-  std::copy_if(ips.begin(), ips.end(), std::back_inserter(out),
-               [&](const Ip& ip) { return ip.family() == family; });
-  return out;
-}
-
 // Only this many conflicts are reported one by one, because naming a port's owner scans /proc.
 constexpr size_t kMaxNamedConflicts = 16;
 
-// Returns the backends that one of `ports` ports of a service forwards to.
-std::vector<Ip> backends_of_port(std::vector<Ip> backends, uint16_t port, size_t ports) {
-  // This bounds the elements of a service in one family to about 20 MB of memory on each node.
-  constexpr size_t kMaxServiceLots = 131'072;
-  const size_t limit = std::clamp<size_t>(kMaxServiceLots / ports, 2, vxlan::kMostLots);
-  if (backends.size() <= limit) return backends;
-  std::vector<Ip> out;
-  out.reserve(limit);
-  for (size_t i = 0; i < limit; ++i) out.push_back(backends[(port * limit + i) % backends.size()]);
-  return out;
-}
-
 std::string holder_text(const std::string& service) { return "service \"" + service + "\""; }
-
-// Removals and additions that make `after` of `before`; both in order.
-void add_changes(const std::vector<MapElement>& before, const std::vector<MapElement>& after,
-                 std::vector<ElementChange>& out) {
-  std::vector<MapElement> difference;
-  std::set_difference(before.begin(), before.end(), after.begin(), after.end(),
-                      std::back_inserter(difference));
-  for (MapElement& each : difference) out.push_back({false, std::move(each)});
-  difference.clear();
-  std::set_difference(after.begin(), after.end(), before.begin(), before.end(),
-                      std::back_inserter(difference));
-  for (MapElement& each : difference) out.push_back({true, std::move(each)});
-}
 
 }  // namespace
 
@@ -72,15 +40,16 @@ void PortLeads::want(PublishedServices services) {
       if (found != ports_.end()) gone_.insert(ports_.extract(found));
     }
   }
-  for (const auto& service : after) want_ports(*service);
+  for (const auto& service : after) want_ports(service);
   services_ = std::move(services);
 }
 
-void PortLeads::want_ports(const PublishedService& service) {
-  const auto all = std::make_shared<const std::vector<Ip>>(service.backends);
-  const auto local = std::make_shared<const std::vector<Ip>>(service.local);
+void PortLeads::want_ports(const PublishedServices::Ptr& shared) {
+  const PublishedService& service = *shared;
+  const List all(shared, &service.backends);
+  const List local(shared, &service.local);
   // The earlier lists of backends, and whether a UDP port had each.
-  std::map<std::shared_ptr<const std::vector<Ip>>, bool> earlier;
+  std::map<List, bool> earlier;
   for (const IngressPort& each : service.ports) {
     const Key key{each.protocol, each.published};
     auto known = gone_.extract(key);
@@ -104,17 +73,13 @@ void PortLeads::want_ports(const PublishedService& service) {
     touched_.insert(key);
   }
   for (const auto& [backends, of_udp] : earlier) {
-    if (of_udp) left_.insert(backends->begin(), backends->end());
-    for (const Ip& ip : service.missing) {
-      if (std::ranges::find(*backends, ip) != backends->end()) missed_.insert(ip);
+    for (const Ip* const ip : backends->unshared(service.backends)) {
+      if (service.backends.contains_sorted(*ip)) continue;
+      if (of_udp) left_.insert(*ip);
+      if (service.missing.contains_sorted(*ip)) missed_.insert(*ip);
     }
   }
-  const bool has_udp = std::ranges::count(service.ports, IPPROTO_UDP, &IngressPort::protocol) > 0;
-  for (const Ip& ip : service.backends) {
-    if (has_udp) left_.erase(ip);
-    missed_.erase(ip);
-    lost_.erase(ip);
-  }
+  std::erase_if(lost_, [&](const Ip& ip) { return service.backends.contains_sorted(ip); });
 }
 
 void PortLeads::hold(const Key& key, Port& port) {
@@ -188,7 +153,7 @@ Status PortLeads::hold_all(const vxlan::NamespaceFd& host, bool look) {
 }
 
 void PortLeads::note_udp_backends_gone() {
-  std::set<const std::vector<Ip>*> seen;
+  std::set<const SharedList<Ip>*> seen;
   for (const auto& [key, port] : gone_) {
     if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
     left_.insert(port.backends->begin(), port.backends->end());
@@ -225,28 +190,50 @@ void PortLeads::release(const Key& key) {
   }
 }
 
-std::vector<MapElement> PortLeads::elements_of(const Key& key, Port& port, bool lead) const {
+std::vector<MapElement> PortLeads::Port::all_elements() const {
+  std::vector<MapElement> out = elements;
+  std::ranges::move(backends4.elements(), std::back_inserter(out));
+  std::ranges::move(backends6.elements(), std::back_inserter(out));
+  return out;
+}
+
+std::vector<MapElement> PortLeads::all_elements() const {
   std::vector<MapElement> out;
-  for (const Family family : {Family::kV4, Family::kV6}) {
-    const bool v4 = family == Family::kV4;
-    std::vector<Ip>& lots = v4 ? port.lots4 : port.lots6;
-    std::vector<Ip> backends = of_family(*port.backends, family);
-    if (!port.by_client)
-      backends = backends_of_port(std::move(backends), key.second, port.siblings);
-    lots = port.by_client ? vxlan::spread_clients(backends) : vxlan::spread_lots(lots, backends);
-    if (!lead || (v4 ? port.taken4 : port.taken6)) continue;
-    for (MapElement& each :
-         vxlan::elements_of({key.first, key.second, port.target, lots, port.by_client})) {
-      out.push_back(std::move(each));
+  for (const auto& [key, port] : ports_) {
+    std::ranges::move(port.all_elements(), std::back_inserter(out));
+  }
+  return out;
+}
+
+std::vector<ElementChange> PortLeads::take_changes(bool lead) {
+  std::vector<ElementChange> out;
+  for (const auto& [key, port] : std::exchange(gone_, {})) {
+    add_element_changes(port.all_elements(), {}, out);
+  }
+  // The ports of a service share their lists, so each pair is compared once.
+  std::map<std::pair<List, List>, ListChanges<Ip>> compared;
+  for (const Key& key : std::exchange(touched_, {})) {
+    const auto found = ports_.find(key);
+    if (found == ports_.end()) continue;
+    Port& port = found->second;
+    const auto [changes, is_new] = compared.try_emplace({port.applied, port.backends});
+    if (is_new) changes->second = list_changes(*port.applied, *port.backends);
+    port.applied = port.backends;
+    for (const Family family : {Family::kV4, Family::kV6}) {
+      const bool v4 = family == Family::kV4;
+      const bool open = lead && !(v4 ? port.taken4 : port.taken6);
+      (v4 ? port.backends4 : port.backends6)
+          .update({family, key.first, key.second, port.target, port.siblings, port.by_client, open},
+                  *port.backends, changes->second, out);
     }
+    std::vector<MapElement> elements;
+    if (port.address) elements = vxlan::bound_elements(key.first, key.second, *port.address);
+    // What another program has here is that one's.
+    if (!port.taken4 && !port.taken6) {
+      elements.push_back(vxlan::held_element(key.first, key.second));
+    }
+    add_element_changes(std::exchange(port.elements, elements), elements, out);
   }
-  // What another program has here is that one's.
-  if (!port.taken4 && !port.taken6) out.push_back(vxlan::held_element(key.first, key.second));
-  if (port.address) {
-    std::ranges::move(vxlan::bound_elements(key.first, key.second, *port.address),
-                      std::back_inserter(out));
-  }
-  std::sort(out.begin(), out.end());
   return out;
 }
 
@@ -258,18 +245,8 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
   leads_ = lead;
   for (const auto& [key, port] : gone_) release(key);
   SHOAL_TRY(hold_all(host, look));
-  std::vector<ElementChange> changes;
-  for (const auto& [key, port] : gone_) add_changes(port.elements, {}, changes);
   note_udp_backends_gone();
-  for (const Key& key : touched_) {
-    const auto found = ports_.find(key);
-    if (found == ports_.end()) continue;
-    std::vector<MapElement> elements = elements_of(key, found->second, lead);
-    add_changes(found->second.elements, elements, changes);
-    found->second.elements = std::move(elements);
-  }
-  gone_.clear();
-  touched_.clear();
+  const std::vector<ElementChange> changes = take_changes(lead);
   if (listing_.empty()) SHOAL_TRY(adopt_flows(host));
   if (known_ && changes.empty() && look && !SHOAL_TRY(is_as_believed(host))) {
     log::info(kComponent, "restoring nftables table changed by another process table={}",
@@ -309,7 +286,7 @@ Status PortLeads::adopt_flows(const vxlan::NamespaceFd& host) {
       left_.insert(lot->backend);
     }
   }
-  std::set<const std::vector<Ip>*> seen;
+  std::set<const SharedList<Ip>*> seen;
   for (const auto& [key, port] : ports_) {
     if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
     for (const Ip& ip : *port.backends) left_.erase(ip);
@@ -332,11 +309,9 @@ Status PortLeads::change(const vxlan::NamespaceFd& host,
 
 Status PortLeads::replace(const vxlan::NamespaceFd& host) {
   known_ = false;
-  std::vector<MapElement> all;
-  for (const auto& [key, port] : ports_) {
-    all.insert(all.end(), port.elements.begin(), port.elements.end());
-  }
-  listing_ = SHOAL_TRY(vxlan::run_rules(host, vxlan::render_ingress_table(all), kTables));
+  listing_ =
+      SHOAL_TRY(vxlan::run_rules(host, vxlan::render_ingress_table(all_elements()), kTables));
+  flows_.reset(*SHOAL_TRY(socket(host)));
   known_ = true;
   return ok_status();
 }
@@ -351,10 +326,7 @@ Result<bool> PortLeads::is_as_believed(const vxlan::NamespaceFd& host) {
   // To list ten thousand elements takes long, to ask whether any rule changed does not.
   if (!generation_.moved(*rules_)) return true;
   if (SHOAL_TRY(vxlan::list_rules(host, kTables)) != listing_) return false;
-  std::vector<vxlan::MapElement> wanted;
-  for (const auto& [key, port] : ports_) {
-    for (const MapElement& each : port.elements) wanted.push_back(each);
-  }
+  std::vector<vxlan::MapElement> wanted = all_elements();
   std::vector<vxlan::MapElement> there;
   for (const std::string_view map : vxlan::kIngressMaps) {
     auto elements = SHOAL_TRY(SHOAL_TRY(socket(host))->list(vxlan::kIngressTable, map));
@@ -371,39 +343,33 @@ Result<vxlan::NetfilterSocket*> PortLeads::socket(const vxlan::NamespaceFd& host
 }
 
 void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
-  const std::set<Ip> left = std::exchange(left_, {});
-  const std::set<Ip> missed = std::exchange(missed_, {});
   const std::set<Key> begun = std::exchange(begun_, {});
-  const std::set<Ip> lost = std::exchange(lost_, {});
-  if (left.empty() && missed.empty() && lost.empty() && begun.empty()) return;
+  const vxlan::StaleFlows::Query query{.udp = std::exchange(left_, {}),
+                                       .unsettled = std::exchange(missed_, {}),
+                                       .any = std::exchange(lost_, {}),
+                                       .without_dnat = !begun.empty()};
   const auto opened = socket(host);
   if (!opened.ok()) {
     return log::warn(kComponent, "cannot delete stale conntrack entries error={}",
                      opened.error().message);
   }
-  const auto tell = [](const Status& done) {
-    if (!done.ok() && done.error().code != ErrorClass::kNotFound) {
-      log::warn(kComponent, "cannot delete stale conntrack entries error={}", done.error().message);
-    }
-  };
-  const auto flows = begun.empty() ? (*opened)->led_flows() : (*opened)->all_flows();
-  if (!flows.ok()) return tell(flows.error());
   const auto has_backend = [this](const Key& key, const Ip& ip) {
     const auto port = ports_.find(key);
-    return port != ports_.end() && std::ranges::count(*port->second.backends, ip) != 0;
+    return port != ports_.end() && port->second.backends->contains_sorted(ip);
   };
-  for (const vxlan::LedFlow& flow : *flows) {
-    const bool orphaned = flow.protocol == IPPROTO_UDP && left.contains(flow.answered);
+  const auto is_stale = [&](const vxlan::LedFlow& flow) {
+    const bool orphaned = flow.protocol == IPPROTO_UDP && query.udp.contains(flow.answered);
     // Who waits for an answer of a lost task asks again, and is led to another. So is whoever uses
     // the same port next, for the two minutes that the kernel would remember the first question.
-    const bool waits = !flow.settled && missed.contains(flow.answered);
+    const bool waits = !flow.settled && query.unsettled.contains(flow.answered);
     // Only its first packet could be led.
     const bool early = begun.contains({flow.protocol, flow.port});
-    const bool stale = orphaned || waits || lost.contains(flow.answered);
+    const bool stale = orphaned || waits || query.any.contains(flow.answered);
     // The port's previous owner, such as Swarm's routing mesh, may have translated the flow.
     const bool foreign = early && !has_backend({flow.protocol, flow.port}, flow.answered);
-    if (flow.led ? stale || foreign : early) tell((*opened)->forget(flow));
-  }
+    return flow.led ? stale || foreign : early;
+  };
+  flows_.remove(**opened, query, is_stale, [this] { generation_.count_own_change(); });
 }
 
 Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {

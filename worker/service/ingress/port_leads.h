@@ -7,6 +7,8 @@
 // task. A port that another program has on this host is not led here, and tried again in every full
 // pass, or when has_freed_port() says so.
 //
+// Conntrack is dumped only if this host has forwarded to a backend that left (stale_flows.h).
+//
 // The table has an element for each backend of each port. If a service would need too many, each of
 // its ports gets a different part of the backends.
 //
@@ -23,11 +25,13 @@
 
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/ingress_table.h"
+#include "vxlan/filter/stale_flows.h"
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
 #include "worker/service/ingress/ingress_state.h"
 #include "worker/service/ingress/mesh_faults.h"
+#include "worker/service/ingress/port_backends.h"
 
 namespace shoal::worker {
 
@@ -51,30 +55,35 @@ class PortLeads {
 
  private:
   using Key = std::pair<uint8_t, uint16_t>;  // protocol, port
+  // The ports of a service share such a list. It is never null.
+  using List = std::shared_ptr<const SharedList<Ip>>;
   struct Port {
     std::string owner;  // the service's name
     uint16_t target = 0;
     std::optional<Ip> address;  // as IngressPort's
-    // The ports of a service share this list. It is never null.
-    std::shared_ptr<const std::vector<Ip>> backends = std::make_shared<const std::vector<Ip>>();
-    size_t siblings = 1;     // the number of the service's ports
-    bool by_client = false;  // each client has one of them
+    List backends = std::make_shared<const SharedList<Ip>>();
+    List applied = backends;  // as of the last apply()
+    size_t siblings = 1;      // the number of the service's ports
+    bool by_client = false;   // each client has one of them
     // Of each family: what is led, and why it is not held.
-    std::vector<Ip> lots4;
-    std::vector<Ip> lots6;
+    PortBackends backends4;
+    PortBackends backends6;
     std::optional<Error> taken4;
     std::optional<Error> taken6;
     bool held = false;                        // tried to be
-    std::vector<vxlan::MapElement> elements;  // as the table has them, by order
+    std::vector<vxlan::MapElement> elements;  // of `held`, `bound` and `at`, as the table has them
+
+    std::vector<vxlan::MapElement> all_elements() const;
   };
 
-  void want_ports(const PublishedService& service);
+  void want_ports(const PublishedServices::Ptr& shared);
   void hold(const Key& key, Port& port);
   Status hold_all(const vxlan::NamespaceFd& host, bool look);
   void note_udp_backends_gone();
   void release(const Key& key);
   void relay(const Key& key);
-  std::vector<vxlan::MapElement> elements_of(const Key& key, Port& port, bool lead) const;
+  std::vector<vxlan::ElementChange> take_changes(bool lead);
+  std::vector<vxlan::MapElement> all_elements() const;
   Status replace(const vxlan::NamespaceFd& host);
   Status change(const vxlan::NamespaceFd& host, const std::vector<vxlan::ElementChange>& changes);
   Result<bool> is_as_believed(const vxlan::NamespaceFd& host);
@@ -103,6 +112,7 @@ class PortLeads {
   std::optional<vxlan::NetfilterSocket> socket_;
   std::optional<vxlan::NetlinkMonitor> rules_;
   vxlan::RulesGeneration generation_;
+  vxlan::StaleFlows flows_{vxlan::kIngressTable};
 };
 
 }  // namespace shoal::worker

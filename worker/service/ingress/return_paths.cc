@@ -11,6 +11,7 @@
 #include "vxlan/netlink/marked_route.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/kernel/rule_plan.h"
+#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/service/ingress/gate_routes.h"
 
 namespace shoal::worker {
@@ -90,6 +91,12 @@ std::vector<IngressGate> values_of(const std::map<Ip, IngressGate>& gates) {
   return out;
 }
 
+void note_failure(const IngressTask& task, const Status& done, IngressPass& pass) {
+  if (done.ok() || done.error().code == ErrorClass::kNotFound) return;
+  pass.errors.push_back(done.error().wrap(
+      "cannot configure the routing mesh return path of endpoint " + task.id.str()));
+}
+
 }  // namespace
 
 void ReturnPaths::want(const PublishedServices& services) {
@@ -100,6 +107,7 @@ void ReturnPaths::want(const PublishedServices& services) {
       datagrams_ = datagrams_ || port.protocol != IPPROTO_TCP;
     }
   }
+  if (datagrams_) done_.reset();
   services_ = datagrams_ ? PublishedServices() : services;
 }
 
@@ -131,36 +139,27 @@ Status ReturnPaths::set_up(const IngressTask& task, std::string& listing) {
   return ok_status();
 }
 
-Status ReturnPaths::change_gates(const IngressTask& task, const Gates& now) const {
+Status ReturnPaths::change_gates(const IngressTask& task, const GateChanges& changes) const {
   std::vector<ElementChange> arrivals;
   std::vector<ElementChange> departures;
-  std::vector<IngressGate> added;
-  std::vector<IngressGate> removed;
   const auto add = [&](const IngressGate& gate, bool adding) {
-    (adding ? added : removed).push_back(gate);
     for (auto& each : vxlan::arrival_elements(gate)) {
       arrivals.push_back({adding, std::move(each)});
     }
     departures.push_back({adding, vxlan::departure_element(gate)});
   };
-  for (const auto& [address, gate] : gates_) {
-    const auto found = now.find(address);
-    if (found == now.end() || found->second != gate) add(gate, false);
-  }
-  for (const auto& [address, gate] : now) {
-    const auto found = gates_.find(address);
-    if (found == gates_.end() || found->second != gate) add(gate, true);
-  }
+  for (const IngressGate& gate : changes.removed) add(gate, false);
+  for (const IngressGate& gate : changes.added) add(gate, true);
   const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
   vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open(space.fd));
   if (hook_ == vxlan::EgressHook::kAvailable) {
     SHOAL_TRY(socket.change(vxlan::kIngressTable, departures, vxlan::TableFamily::kNetdev));
   } else {
-    SHOAL_TRY(delete_gate_routes(space.fd, task.tables, removed));
-    SHOAL_TRY(put_gate_routes(space.fd, task.tables, added));
+    SHOAL_TRY(delete_gate_routes(space.fd, task.tables, changes.removed));
+    SHOAL_TRY(put_gate_routes(space.fd, task.tables, changes.added));
     // A socket caches the common route while its gate is gone. On older kernels a new IPv6 rule
     // does not invalidate that cache, but replacing the route does.
-    SHOAL_TRY(put_routes(space.fd, task.tables, values_of(now)));
+    SHOAL_TRY(put_routes(space.fd, task.tables, values_of(gates_)));
   }
   return socket.change(vxlan::kIngressTable, arrivals);
 }
@@ -191,30 +190,40 @@ Status ReturnPaths::look_at(Task& task, IngressPass& pass) {
   return set_up(task.wanted, task.listing);
 }
 
-// What all namespaces have in common. Those that cannot be changed are set up anew.
-void ReturnPaths::follow(const IngressState& state, IngressPass& pass) {
-  Gates gates;
-  for (const IngressGate& gate : state.gates) gates.emplace(gate.address, gate);
-  const bool same = gates == gates_;
-  for (auto task = tasks_.begin(); task != tasks_.end();) {
-    const bool fits = task->second.datagrams == datagrams_;
-    if (same && fits) {
-      ++task;
-      continue;
+// If two gates have one address, the first in the list counts.
+ReturnPaths::GateChanges ReturnPaths::take_gates(const SharedList<IngressGate>& gates) {
+  const ListChanges<IngressGate> listed = list_changes(listed_gates_, gates);
+  std::set<Ip> addresses;
+  for (const IngressGate* const gate : listed.removed) addresses.insert(gate->address);
+  for (const IngressGate* const gate : listed.added) addresses.insert(gate->address);
+  listed_gates_ = gates;
+  GateChanges changes;
+  for (const Ip& address : addresses) {
+    const auto now = gates.lower_bound(address, &IngressGate::address);
+    const bool exists = now != gates.end() && now->address == address;
+    if (const auto held = gates_.find(address); held != gates_.end()) {
+      if (exists && held->second == *now) continue;
+      changes.removed.push_back(held->second);
+      gates_.erase(held);
     }
-    ++pass.ops;
-    const bool changed = fits && change_gates(task->second.wanted, gates).ok();
-    task = changed ? std::next(task) : tasks_.erase(task);
+    if (exists) changes.added.push_back(gates_[address] = *now);
   }
-  gates_ = std::move(gates);
+  return changes;
 }
 
-void ReturnPaths::apply(const IngressState& state, bool look, IngressPass& pass) {
-  const auto judge = [&](const IngressTask& task, const Status& done) {
-    if (done.ok() || done.error().code == ErrorClass::kNotFound) return;
-    pass.errors.push_back(done.error().wrap(
-        "cannot configure the routing mesh return path of endpoint " + task.id.str()));
-  };
+// A namespace that cannot be changed is set up again.
+void ReturnPaths::follow_gates(const IngressState& state, IngressPass& pass) {
+  const GateChanges changes = take_gates(state.gates);
+  const bool same = changes.removed.empty() && changes.added.empty();
+  std::erase_if(tasks_, [&](const auto& item) {
+    const bool fits = item.second.datagrams == datagrams_;
+    if (same && fits) return false;
+    ++pass.ops;
+    return !fits || !change_gates(item.second.wanted, changes).ok();
+  });
+}
+
+void ReturnPaths::follow_tasks(const IngressState& state, IngressPass& pass) {
   std::map<EndpointId, const IngressTask*> wanted;
   for (const IngressTask& task : state.tasks) wanted.emplace(task.id, &task);
   for (auto task = tasks_.begin(); task != tasks_.end();) {
@@ -223,29 +232,34 @@ void ReturnPaths::apply(const IngressState& state, bool look, IngressPass& pass)
       ++task;
       continue;
     }
-    judge(task->second.wanted, take_down(task->second.wanted));
+    note_failure(task->second.wanted, take_down(task->second.wanted), pass);
     task = tasks_.erase(task);
     ++pass.ops;
   }
-  follow(state, pass);
+  follow_gates(state, pass);
   if (state.complete) kept_.clear();
   for (const auto& [id, task] : wanted) {
     if (tasks_.contains(id) || (!state.complete && is_kept(*task))) continue;
     Task made{*task, {}, datagrams_};
     const Status done = set_up(*task, made.listing);
-    judge(*task, done);
+    note_failure(*task, done, pass);
     ++pass.ops;
     // One that is gone is not looked for again.
     if (done.ok() || done.error().code == ErrorClass::kNotFound)
       tasks_.emplace(id, std::move(made));
   }
+  done_ = tasks_.size() == wanted.size() ? std::optional(state.tasks) : std::nullopt;
+}
+
+void ReturnPaths::apply(const IngressState& state, bool look, IngressPass& pass) {
+  if (done_ != state.tasks || listed_gates_ != state.gates) follow_tasks(state, pass);
   if (!look) return;
   auto next = tasks_.upper_bound(looked_);
   const size_t looks = std::max(kLooksPerPass, tasks_.size() / kMaxPassesPerRound);
   for (size_t i = 0; i < std::min(looks, tasks_.size()); ++i, ++next) {
     if (next == tasks_.end()) next = tasks_.begin();
     looked_ = next->first;
-    judge(next->second.wanted, look_at(next->second, pass));
+    note_failure(next->second.wanted, look_at(next->second, pass), pass);
   }
 }
 

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -43,16 +44,26 @@ class ReturnPaths {
   };
   using Gates = std::map<Ip, vxlan::IngressGate>;
 
-  void follow(const IngressState& state, IngressPass& pass);
+  struct GateChanges {
+    std::vector<vxlan::IngressGate> removed;
+    std::vector<vxlan::IngressGate> added;
+  };
+
+  GateChanges take_gates(const SharedList<vxlan::IngressGate>& gates);
+  void follow_gates(const IngressState& state, IngressPass& pass);
+  void follow_tasks(const IngressState& state, IngressPass& pass);
   bool is_kept(const IngressTask& task);
   Status set_up(const IngressTask& task, std::string& listing);
-  Status change_gates(const IngressTask& task, const Gates& now) const;
+  Status change_gates(const IngressTask& task, const GateChanges& changes) const;
   Status put_all_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& tables) const;
   Status take_down(const IngressTask& task) const;
   Status look_at(Task& task, IngressPass& pass);
 
   const vxlan::EgressHook hook_;
   Gates gates_;  // as every namespace has them
+  SharedList<vxlan::IngressGate> listed_gates_;
+  // The tasks of the last state, if all of them were set up.
+  std::optional<SharedList<IngressTask>> done_;
   // Whether a port of UDP or SCTP was ever published: tasks may still answer when none is any more.
   bool datagrams_ = false;
   PublishedServices services_;  // until then
