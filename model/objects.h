@@ -251,6 +251,7 @@ struct NodeDescription {
   GenericResources generic_resources;
   LocalRanges local_ranges;
   Unknown unknown;
+  std::vector<std::string> runtimes{};  // The installed OCI runtimes. 0.3.0 reports none.
 
   friend bool operator==(const NodeDescription&, const NodeDescription&) = default;
 };

@@ -118,6 +118,8 @@ struct TaskSpec {
   std::vector<FileUse> files;
   std::string image_digest;  // the manifest list that `image` is pinned to; empty: not pinned
   Unknown unknown;
+  // The OCI runtime, or empty for each node's default. The leader sets it (model/spec/runtime.h).
+  std::string runtime{};
 
   friend bool operator==(const TaskSpec&, const TaskSpec&) = default;
 };

@@ -6,6 +6,7 @@
 #include "model/container/long_names.h"
 #include "model/ipam/address_space.h"
 #include "model/nat.h"
+#include "model/placement/runtime.h"
 #include "model/port_limits.h"
 #include "model/rules/rules.h"
 #include "model/swarm_vnis.h"
@@ -115,7 +116,10 @@ bool concerns_eviction(const Operation& operation) {
 // It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
 // labels, and VNIs outside Swarm's range.
 // Version 11 brought slot records, evictions that can be undone, and the eviction hold.
+// It also brought the runtimes of services, which an older leader would not place correctly.
 uint32_t version_of(const Operation& operation) {
+  const ServiceSpec* const spec = service_spec_in(operation);
+  if (spec != nullptr && !spec->task.runtime.empty()) return kRuntimesVersion;
   if (records_slots(operation)) return kSlotRecordsVersion;
   if (concerns_eviction(operation)) return kEvictionVersion;
   if (needs_policy_version(operation)) return kPolicyVersion;
@@ -139,7 +143,6 @@ uint32_t version_of(const Operation& operation) {
   if (node != nullptr && node->expected_version != 0) return kDockerApiVersion;
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (has_dns_zone(operation)) return kCaRotationVersion;
-  const ServiceSpec* const spec = service_spec_in(operation);
   if (spec != nullptr && spec->ports.size() > kMaxOlderPorts) return kManyPortsVersion;
   if (uses_registry_fields<CreateService>(operation) ||
       uses_registry_fields<UpdateService>(operation)) {

@@ -12,6 +12,7 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/routes.h"
 #include "manager/security/data_key.h"
+#include "node/config/oci_runtimes.h"
 #include "node/identity/renewal.h"
 #include "node/images/supply_ports.h"
 #include "node/requests/requests.h"
@@ -20,6 +21,7 @@
 #include "node/status/status.h"
 #include "proto/resources.pb.h"
 #include "worker/kernel/guard.h"
+#include "worker/runtime/containerd/runtimes.h"
 #include "worker/runtime/containers.h"
 
 namespace shoal::node {
@@ -87,6 +89,7 @@ Node::Node(Paths paths, Config config, ClientGroup group, MissingFeatures missin
   c.description = diagnose::describe_host(c.missing.names);
   c.description.engine_labels = c.config.labels;
   c.description.generic_resources = c.config.node_generic_resources;
+  c.description.runtimes = worker::usable_runtimes(c.config.runtimes, c.paths.containerd);
   c.keeper = make_certificate_keeper(c);
   c.parts.stopping = c.stopping.get_token();
   c.parts.host_gateway_known = [&c] { return c.host->host_gateway_known(); };
@@ -131,6 +134,21 @@ Status Node::start_host() {
   return ok_status();
 }
 
+// load_config() has checked that the runtime is installed, but it does not know containerd's
+// socket.
+std::string Node::choose_default_runtime() {
+  const Config& config = context_.config;
+  std::string name = config.default_runtime.value_or("");
+  const Result<worker::OciRuntime> runtime = worker::find_runtime(config.runtimes, name);
+  if (!runtime || !config.default_runtime_is_optional) return name;
+  const Status suits = worker::check_cgroups_suit(*runtime, context_.paths.containerd);
+  if (suits) return name;
+  runtime_warning_.raise({"setting-ignored",
+                          "daemon.json: " + ignored_default_runtime(suits.error().message),
+                          "remove the key, or boot the host with cgroups v2"});
+  return "";
+}
+
 // The containers of an earlier daemon keep running, and are adopted.
 void Node::start_containers() {
   Context& c = context_;
@@ -148,6 +166,8 @@ void Node::start_containers() {
       .defaults = {c.config.default_ulimits.value_or(worker::DefaultUlimits()),
                    c.config.default_stop_timeout, c.config.log_driver.value_or(""),
                    c.config.log_opts.value_or(std::map<std::string, std::string>())}};
+  places.runtimes = c.config.runtimes;
+  places.defaults.runtime = choose_default_runtime();
   places.name_defaults = [&c] {
     return c.strand.call(
         [&c] { return c.host ? c.host->name_defaults() : worker::NameDefaults(); });

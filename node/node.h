@@ -6,6 +6,7 @@
 #pragma once
 
 #include "api/backend/lifecycle.h"
+#include "base/runtime/health.h"
 #include "node/context.h"
 #include "node/process/client_group.h"
 
@@ -43,11 +44,13 @@ class Node final : public api::Lifecycle {
 
  private:
   Status start_host();
+  std::string choose_default_runtime();
   void start_containers();
   void add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnoses);
   void schedule_tick();  // on the strand
 
   const ClientGroup group_;
+  health::Source runtime_warning_;
   Context context_;
 };
 

@@ -57,6 +57,13 @@ resources::SystemDescription describe_runtime(const worker::Containers& runtime)
   system.set_containerd_socket(escape_line(places.socket));
   system.set_containerd_namespace(worker::containerd_namespace_of(places.directory));
   system.set_log_driver(places.defaults.log_driver);
+  for (const auto& [name, configured] : places.runtimes) {
+    resources::SystemDescription::Runtime& added = *system.add_runtimes();
+    added.set_name(name);
+    added.set_path(configured.path);
+    added.mutable_arguments()->Assign(configured.arguments.begin(), configured.arguments.end());
+  }
+  system.set_default_runtime(places.defaults.runtime);
   system.set_swap_limit(worker::counts_swap());
   const Result<std::string> apparmor = read_file("/sys/module/apparmor/parameters/enabled");
   system.set_apparmor(apparmor && apparmor->starts_with('Y'));

@@ -5,6 +5,7 @@
 #include "model/command.h"
 #include "model/container/image_name.h"
 #include "model/needed_images.h"
+#include "model/placement/runtime.h"
 #include "model/registry.h"
 #include "model/settings/extensions.h"
 #include "model/settings/message_labels.h"
@@ -138,6 +139,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     return labels.stable ? manager::kStableLabel : manager::first_label_for_newer_nodes(labels);
   }
 
+  bool has_runtime_label() const {
+    return request_.spec().labels().contains(manager::kRuntimeLabel);
+  }
+
   void compare_with(const services::Service& service) {
     const services::TaskSpec& stored = service.spec().task();
     service_ = manager::ServiceId(service.id());
@@ -160,7 +165,7 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     const bool depends_on_versions =
         manager::is_image_id(task().image()) || !newer_label().empty() ||
         has_subpaths_or_plugins(task()) || !task().generic_resources().empty() ||
-        !settings::extensions_in(task()).empty() ||
+        !settings::extensions_in(task()).empty() || has_runtime_label() ||
         (pinned_by_client() &&
          (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
@@ -179,6 +184,12 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     const auto unstable = older_node(nodes, true, manager::kStableSlotsVersion);
     if (const std::string label = unstable ? newer_label() : ""; !label.empty()) {
       return reply_(unimplemented("cannot use label " + label + ", because manager " + *unstable +
+                                  " runs an older shoald: upgrade it first"));
+    }
+    const auto without_runtimes = older_node(nodes, true, manager::kRuntimesVersion);
+    if (without_runtimes && has_runtime_label()) {
+      return reply_(unimplemented(std::string("cannot use label ") + manager::kRuntimeLabel +
+                                  ", because manager " + *without_runtimes +
                                   " runs an older shoald: upgrade it first"));
     }
     const auto without_plugins = older_node(nodes, false, manager::kStableSlotsVersion);

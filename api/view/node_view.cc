@@ -231,6 +231,9 @@ std::string node_text(const common::Node& node) {
     out.append("  - ").append(escape_line(unit.kind() + "=" + value)) += "\n";
   }
   line("Engine Version", host.version());
+  std::string runtimes;
+  for (const std::string& name : host.runtimes()) runtimes += (runtimes.empty() ? "" : ", ") + name;
+  if (!runtimes.empty()) line("Runtimes", runtimes);
   out += labels_text("Engine Labels", map_value(host.engine_labels()));
   return out;
 }

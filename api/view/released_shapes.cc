@@ -60,6 +60,8 @@ Value node_document(const common::Node& node) {
                   {{"Description.TLSInfo", std::nullopt},  // `shoal ca` shows it
                    {"Description.Kernel", description.kernel()},
                    {"Description.Features", list_value(description.features())},
+                   {"Description.Runtimes",
+                    only_if(!description.runtimes().empty(), list_value(description.runtimes()))},
                    {"Description.TunnelKey", to_hex(as_bytes(description.tunnel_key()))},
                    {"Status.Message", node.status().message()},  // also if it is empty
                    {"Status.Addr", addresses.data_path()},       // not the advertised address

@@ -2,6 +2,8 @@
 
 #include <sys/utsname.h>
 
+#include <map>
+
 #include "api/view/api_version.h"
 #include "api/view/node_view.h"
 #include "api/view/swarm_view.h"
@@ -10,6 +12,7 @@
 #include "base/types/time.h"
 #include "base/version/version.h"
 #include "model/container/storage_driver.h"
+#include "model/placement/runtime.h"
 #include "model/settings/generic_resource_codec.h"
 
 namespace shoal::cli {
@@ -52,6 +55,18 @@ Value security_options(const resources::SystemDescription& system, int api_versi
   options.push(only_names ? "seccomp" : "name=seccomp,profile=builtin");
   if (system.cgroup_version() == 2) options.push(only_names ? "cgroupns" : "name=cgroupns");
   return options;
+}
+
+// Docker shows neither the type nor the options of a runtime.
+Value runtimes_info(const resources::SystemDescription& system) {
+  const Value stock = Value::object({{"path", manager::kStockRuntime}});
+  std::map<std::string, Value> sorted{{manager::kRuncShim, stock}, {manager::kStockRuntime, stock}};
+  for (const auto& runtime : system.runtimes()) {
+    Value& shown = sorted[runtime.name()] = Value::object({});
+    if (!runtime.path().empty()) shown.set("path", runtime.path());
+    if (!runtime.arguments().empty()) shown.set("runtimeArgs", list_value(runtime.arguments()));
+  }
+  return Value::Object(sorted.begin(), sorted.end());
 }
 
 Value swarm_info(const resources::SystemDescription& system, const Value& cluster) {
@@ -97,6 +112,8 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
   const Value unknown_commit = Value::object({{"ID", "N/A"}, {"Expected", "N/A"}});
   const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
   const std::string log_driver = system.log_driver().empty() ? "json-file" : system.log_driver();
+  const std::string runtime =
+      system.default_runtime().empty() ? manager::kStockRuntime : system.default_runtime();
   const Value snapshotter = Value::array({"driver-type", "io.containerd.snapshotter.v1"});
   Value info =
       Value::object({{"ID", system.engine_id()},
@@ -147,8 +164,8 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
                      {"Labels", std::move(labels)},
                      {"ExperimentalBuild", false},
                      {"ServerVersion", api::docker::kEngineVersion},
-                     {"Runtimes", Value::object({{"runc", Value::object({{"path", "runc"}})}})},
-                     {"DefaultRuntime", "runc"},
+                     {"Runtimes", runtimes_info(system)},
+                     {"DefaultRuntime", runtime},
                      {"Swarm", swarm_info(system, cluster)},
                      {"LiveRestoreEnabled", true},
                      {"Isolation", ""},
@@ -228,6 +245,9 @@ std::string info_text(const Value& info) {
       for (const Value& manager : *managers) out += "   " + member_text(manager, "Addr") + "\n";
     }
   }
+  out += " Runtimes:";
+  for (const auto& runtime : *info.find("Runtimes")->as_object()) out += " " + runtime.first;
+  out += "\n";
   line("Default Runtime", info, "DefaultRuntime");
   line("Kernel Version", info, "KernelVersion");
   line("Operating System", info, "OperatingSystem");

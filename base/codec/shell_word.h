@@ -14,7 +14,7 @@ inline std::string as_shell_word(const std::string& text) {
     return std::isalnum(each) != 0 ||
            std::string_view("_-./=:").find(static_cast<char>(each)) != std::string_view::npos;
   };
-  if (std::ranges::all_of(text, plain)) return text;
+  if (!text.empty() && std::ranges::all_of(text, plain)) return text;
   std::string out = "'";
   for (const char each : text) out += each == '\'' ? "'\\''" : std::string(1, each);
   return out + "'";

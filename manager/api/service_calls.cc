@@ -10,6 +10,7 @@
 #include "manager/control/slot_volumes.h"
 #include "model/settings/service_table.h"
 #include "model/spec/limits.h"
+#include "model/spec/runtime.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
@@ -33,7 +34,9 @@ Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
     use.set_name(file->name);
     use.set_target(control::target_of(*file, use.target()));
   }
-  return wire::from_wire(asked);
+  ServiceSpec spec = SHOAL_TRY(wire::from_wire(asked));
+  SHOAL_TRY(choose_task_runtime(spec));
+  return spec;
 }
 
 // Refuses a spec whose tasks every node would reject.

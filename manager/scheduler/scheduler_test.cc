@@ -134,6 +134,26 @@ TEST_F(SchedulerTest, PortsOfSctpAreForNodesThatHaveIt) {
   EXPECT_NE(refusal_.find("load the sctp module"), std::string::npos);
 }
 
+TEST_F(SchedulerTest, ATaskRunsOnlyOnNodesWithItsRuntime) {
+  for (const char* name : {"a", "b"}) add_node(name);
+  const auto report = [this](const std::string& name, std::vector<std::string> runtimes) {
+    nodes_[name].description.runtimes = std::move(runtimes);
+    scheduler_.set_node(nodes_[name], {});
+  };
+  report("b", {"runc"});
+  Service web = service("web");
+  web.spec.task.runtime = "crun";
+  EXPECT_EQ(place(web, 1), "");
+  EXPECT_EQ(refusal_,
+            "no suitable node (runtime crun not available on 1 node; shoald is too old for runtime "
+            "crun on 1 node): install the runtime, add it to runtimes and restart shoald; upgrade "
+            "shoald");
+  report("b", {"crun", "runc"});
+  EXPECT_EQ(place(web, 2), "b2");
+  web.spec.task.runtime = "runc";
+  EXPECT_EQ(place(web, 2), "a2") << "an older node has runc";
+}
+
 TEST_F(SchedulerTest, SpreadsOverTheValuesOfALabelFirst) {
   add_node("a", "east");
   add_node("b", "east");

@@ -19,7 +19,7 @@ extern const Codec kNetworkMode, kNetworkDisabled, kPortBindings, kPublishAll, k
 extern const Codec kLinks, kMacAddress, kExtraHosts;
 // host_codecs.cc
 extern const Codec kMemorySwap, kPidsLimit, kUlimitList, kCapabilityList, kDeviceList;
-extern const Codec kSecurityOptions, kMaskedPathList, kReadonlyPathList;
+extern const Codec kSecurityOptions, kMaskedPathList, kReadonlyPathList, kOciRuntime;
 // task_codecs.cc
 extern const Codec kPrivileges, kOtherSecurityOptions, kHostNamespace, kHostLines;
 extern const Codec kStopGracePeriod;

@@ -4,6 +4,7 @@
 #include "model/settings/service_shapes.h"
 #include "model/spec/container_checks.h"
 #include "model/spec/mount_rules.h"
+#include "model/spec/runtime.h"
 
 namespace shoal::settings {
 namespace {
@@ -298,16 +299,17 @@ constexpr Setting kContainerRows[] = {
     {.field = "health.none", .codec = &kNoHealthcheck, .flag = "--no-healthcheck",
      .service_flag = "--no-healthcheck", .help = "Disable the health check of the image"},
 
-    // Shoal has no choice to offer for these settings. The client writes the ID file.
+    // Except for the runtime, Shoal has no choice to offer here. The client writes the ID file.
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.ContainerIDFile",
      .flag = "--cidfile", .help = "Write the container's ID to a new file"},
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.Isolation",
      .flag = "--isolation", .help = "Isolation technology", .choices = "default",
      .refusal = "invalid isolation on Linux: expected default"},
-    {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.Runtime",
-     .flag = "--runtime", .help = "OCI runtime", .choices = "runc io.containerd.runc.v2",
-     .refusal = "unknown or invalid runtime name: the only runtime is runc",
-     .default_text = "runc"},
+    {.field = "client_settings", .codec = &kOciRuntime, .json = "HostConfig.Runtime",
+     .service_json = "TaskTemplate.ContainerSpec.Runtime", .flag = "--runtime",
+     .service_flag = "--runtime",
+     .help = "OCI runtime, such as crun or nvidia (default: the daemon's default-runtime)",
+     .check = checked<check_runtime>, .shape = &shapes::kPlainText, .extension = true},
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.UsernsMode",
      .flag = "--userns", .help = "User namespace", .choices = "host",
      .refusal = "invalid user namespace mode: expected host"},

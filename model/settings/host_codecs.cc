@@ -1,9 +1,11 @@
 // The codecs of a container's limits, and of its access to the host.
 #include "base/codec/option_text.h"
 #include "model/container/protected_paths.h"
+#include "model/placement/runtime.h"
 #include "model/settings/access_flags.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_values.h"
+#include "model/spec/runtime.h"
 
 namespace shoal::settings {
 namespace {
@@ -144,6 +146,21 @@ Value write_readonly_paths(const Writing& writing) {
   return has_default_paths(spec) ? texts_value(kReadOnlyPaths) : Value();
 }
 
+Status read_oci_runtime(const Reading& reading) {
+  set_runtime(reading.in.string(), spec_of(reading.message));
+  return ok_status();
+}
+
+Value write_oci_runtime(const Writing& writing) {
+  const std::string name = runtime_of(spec_of(writing.message));
+  return name.empty() && writing.form != Form::kService ? manager::kStockRuntime : name;
+}
+
+Status set_oci_runtime(const FlagValue& value) {
+  set_runtime(value.text, spec_of(value.message));
+  return ok_status();
+}
+
 }  // namespace
 
 constexpr Codec kMemorySwap{read_plain, write_memory_swap, FlagKind::kValue, set_memory_swap};
@@ -156,5 +173,6 @@ constexpr Codec kDeviceList{read_devices, write_devices, FlagKind::kList, add_de
 constexpr Codec kSecurityOptions{read_plain, write_plain, FlagKind::kList, add_security_flag};
 constexpr Codec kMaskedPathList{read_plain, write_masked_paths};
 constexpr Codec kReadonlyPathList{read_plain, write_readonly_paths};
+constexpr Codec kOciRuntime{read_oci_runtime, write_oci_runtime, FlagKind::kText, set_oci_runtime};
 
 }  // namespace shoal::settings

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "model/near_miss.h"
+#include "model/placement/runtime.h"
 #include "model/policy/label_text.h"
 #include "model/policy/networks.h"
 #include "model/policy/rules.h"
@@ -216,6 +217,12 @@ Status read_bind(const Label& label, const ServiceSpec& spec, ServiceLabels& out
   return ok_status();
 }
 
+Status read_runtime_label(const Label& label, const ServiceSpec&, ServiceLabels& out) {
+  SHOAL_TRY(valid_if(check_runtime_name(label.second).ok()));
+  out.runtime = label.second;
+  return ok_status();
+}
+
 struct LabelRow {
   const char* key;
   const char* valid_values;
@@ -242,6 +249,7 @@ constexpr LabelRow kLabelRows[] = {
     {kTrafficLabel, "local or cluster", read_traffic, check_balanced},
     {kAffinityLabel, "client or none", read_affinity, check_balanced},
     {kBindLabel, "one IP address of the nodes, such as 127.0.0.1", read_bind, check_bind},
+    {kRuntimeLabel, "the name of an OCI runtime, such as crun or nvidia", read_runtime_label},
 };
 
 const LabelRow* find_label_row(std::string_view key) {

@@ -17,6 +17,7 @@ inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
 inline constexpr char kDataNodesLabel[] = "shoal.data-nodes";
 inline constexpr char kFloatingLabel[] = "shoal.floating";
+inline constexpr char kRuntimeLabel[] = "shoal.runtime";
 // `service ps` prints this many characters of a task's ID.
 inline constexpr size_t kShortTaskId = 12;
 
@@ -37,6 +38,8 @@ struct ServiceLabels {
   bool client_affinity = false;
   // The address that a published port listens on, by the port's number.
   std::map<uint16_t, Ip> bind_addresses;
+  // The tasks' OCI runtime. The leader copies it to TaskSpec::runtime when it stores the spec.
+  std::string runtime;
 
   bool releases(const TaskId& task) const;
 };

@@ -12,6 +12,7 @@ std::string mount_key(const Message& mount);
 std::string port_key(const Message& port);
 
 // clang-format off
+inline constexpr Shape kPlainText{};
 inline constexpr Shape kOptionalFlag{"", kFlag, kPointer};
 inline constexpr Shape kOptionalInt{"", kInt, kPointer};
 inline constexpr Shape kKeptUint{"", kUint, kKeep};

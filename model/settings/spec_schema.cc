@@ -28,7 +28,7 @@ constexpr std::pair<std::string_view, std::string_view> kMemberOrder[] = {
      "Image Labels Command Args Hostname Env Dir User Groups Privileges Init StopSignal TTY "
      "OpenStdin ReadOnly Mounts StopGracePeriod Healthcheck Hosts DNSConfig Secrets Configs "
      "Isolation Sysctls CapabilityAdd CapabilityDrop Ulimits OomScoreAdj Devices Privileged "
-     "ShmSize SecurityOpt PidMode IpcMode"},
+     "ShmSize SecurityOpt PidMode IpcMode Runtime"},
     {"Healthcheck", "Test Interval Timeout StartPeriod StartInterval Retries"},
     {"Resources", "Limits Reservations"},
     {"Limits", "NanoCPUs MemoryBytes Pids"}};

@@ -8,6 +8,7 @@
 #include "model/spec/container_rules.h"
 #include "model/spec/log_config.h"
 #include "model/spec/mount_rules.h"
+#include "model/spec/runtime.h"
 #include "proto/services.pb.h"
 
 namespace shoal {
@@ -120,6 +121,7 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
   service.spec.name = context.service_name;
   spec.set_name(manager::name_of(service, context.task));
   spec.set_image(task.image);
+  if (!task.runtime.empty()) set_runtime(task.runtime, spec);
   SHOAL_TRY(expand_templates(spec, template_data(context, spec.name())));
   // The managers start another task in its place; until then its log is there.
   spec.clear_restart();

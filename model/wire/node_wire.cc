@@ -1,3 +1,4 @@
+#include "model/placement/runtime.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 
@@ -86,6 +87,7 @@ common::NodeDescription to_wire(const NodeDescription& description) {
   *out.mutable_generic_resources() = to_wire(description.generic_resources);
   for (const Prefix& each : description.local_ranges.subnets) out.add_local_subnets(each.str());
   for (const Prefix& each : description.local_ranges.pools) out.add_local_pools(each.str());
+  for (const std::string& name : description.runtimes) out.add_runtimes(name);
   put_unknown(description.unknown, out);
   return out;
 }
@@ -131,6 +133,9 @@ Result<NodeDescription> from_wire(const common::NodeDescription& description) {
     return parsed;
   };
   out.local_ranges = {prefixes(description.local_subnets()), prefixes(description.local_pools())};
+  for (const std::string& name : description.runtimes()) {
+    if (check_runtime_name(name) && out.runtimes.size() < kMaxList) out.runtimes.push_back(name);
+  }
   out.unknown = SHOAL_TRY(unknown_of(description));
   return out;
 }

@@ -234,6 +234,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
   out.set_image(spec.image);
   out.set_image_digest(spec.image_digest);
   out.set_container(spec.container);
+  out.set_runtime(spec.runtime);
   out.set_reserved_nano_cpus(spec.reserved.nano_cpus);
   out.set_reserved_memory(spec.reserved.memory);
   *out.mutable_generic_resources() = to_wire(spec.reserved.generic);
@@ -262,6 +263,7 @@ Result<TaskSpec> from_wire(const services::TaskSpec& spec) {
   out.image = SHOAL_TRY(text(spec.image(), "the image", kMaxText));
   out.image_digest = SHOAL_TRY(text(spec.image_digest(), "the image digest", kMaxText));
   out.container = SHOAL_TRY(text(spec.container(), "the container", kMaxContainer));
+  out.runtime = SHOAL_TRY(text(spec.runtime(), "the runtime", kMaxUnknown));
   if (spec.reserved_nano_cpus() < 0 || spec.reserved_memory() < 0) {
     return invalid_argument("a reservation must not be negative");
   }

@@ -14,6 +14,7 @@
 #include "node/config/docker_keys.h"
 #include "node/config/docker_values.h"
 #include "node/config/engine_description.h"
+#include "node/config/oci_runtimes.h"
 #include "node/config/registries.h"
 #include "node/config/runtime_keys.h"
 #include "node/config/value_errors.h"
@@ -372,7 +373,7 @@ const std::vector<Key>& keys() {
 // Every release of Docker adds keys, so a daemon.json may hold one that Shoal does not know. A key
 // that resembles a known one is a mistake, which dockerd refuses too.
 Result<IgnoredKey> ignored_key(const Value& value, std::string_view name, Dialect dialect) {
-  std::vector<std::string_view> names;
+  std::vector<std::string_view> names{kRuntimesKey, kDefaultRuntimeKey};
   bool only_for_toml = false;
   for (const Key& key : keys()) {
     if (dialect == Dialect::kShoal || key.docker) names.push_back(key.name);
@@ -397,6 +398,7 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
   Config out;
   Table said = root;
   if (dialect == Dialect::kDocker) SHOAL_TRY(adapt_docker_values(said, out));
+  SHOAL_TRY(take_runtimes(said, dialect, out));
   for (const auto& [name, value] : said) {
     const auto known = std::find_if(keys().begin(), keys().end(),
                                     [&name = name](const Key& key) { return key.name == name; });
@@ -436,65 +438,6 @@ Result<std::optional<HostPort>> parse_metrics_addr(std::string_view text) {
   if (address && address->port != 0 && !address->ip.is_multicast()) return std::optional(*address);
   return invalid_argument("invalid address " + told(text) +
                           ": expected IP:PORT, such as \"127.0.0.1:9323\" or \"[::]:9323\"");
-}
-
-std::vector<std::string> fixed_differences(const Config& running, const Config& wanted) {
-  std::vector<std::string> out;
-  if (running.state_dir != wanted.state_dir) out.emplace_back("state-dir");
-  if (running.run_dir != wanted.run_dir) out.emplace_back("run-dir");
-  if (running.socket != wanted.socket) out.emplace_back("socket");
-  if (running.group != wanted.group) out.emplace_back("group");
-  if (running.resolv_conf != wanted.resolv_conf) out.emplace_back("resolv-conf");
-  if (running.containerd != wanted.containerd) out.emplace_back("containerd");
-  if (running.containers_dir != wanted.containers_dir) out.emplace_back("containers-dir");
-  if (running.log_format != wanted.log_format) out.emplace_back("log-format");
-  if (running.metrics_addr != wanted.metrics_addr) out.emplace_back("metrics-addr");
-  if (running.docker_plugin_socket != wanted.docker_plugin_socket) {
-    out.emplace_back("docker-plugin-socket");
-  }
-  if (running.dockerd_socket != wanted.dockerd_socket) out.emplace_back("dockerd-socket");
-  if (running.ip_forward != wanted.ip_forward) out.emplace_back("ip-forward");
-  if (running.allow_direct_routing != wanted.allow_direct_routing) {
-    out.emplace_back("allow-direct-routing");
-  }
-  if (running.bridge_accept_fwmark != wanted.bridge_accept_fwmark) {
-    out.emplace_back("bridge-accept-fwmark");
-  }
-  if (running.encryption_rekey != wanted.encryption_rekey) out.emplace_back("encryption-rekey");
-  if (running.data_plane_hold != wanted.data_plane_hold) out.emplace_back("data-plane-hold");
-  if (running.detection_time != wanted.detection_time) out.emplace_back("detection-time");
-  if (running.overlay_fast_path != wanted.overlay_fast_path) out.emplace_back("overlay-fast-path");
-  if (running.bridge != wanted.bridge) out.emplace_back("bridge");
-  if (running.bip != wanted.bip) out.emplace_back("bip");
-  if (running.bip6 != wanted.bip6) out.emplace_back("bip6");
-  if (running.fixed_cidr != wanted.fixed_cidr) out.emplace_back("fixed-cidr");
-  if (running.fixed_cidr_v6 != wanted.fixed_cidr_v6) out.emplace_back("fixed-cidr-v6");
-  if (running.default_gateway != wanted.default_gateway) out.emplace_back("default-gateway");
-  if (running.default_gateway_v6 != wanted.default_gateway_v6)
-    out.emplace_back("default-gateway-v6");
-  if (running.mtu != wanted.mtu) out.emplace_back("mtu");
-  if (running.icc != wanted.icc) out.emplace_back("icc");
-  if (running.ip_masq != wanted.ip_masq) out.emplace_back("ip-masq");
-  if (running.ipv6 != wanted.ipv6) out.emplace_back("ipv6");
-  if (running.ip != wanted.ip) out.emplace_back("ip");
-  if (running.insecure_registries != wanted.insecure_registries) {
-    out.emplace_back("insecure-registries");
-  }
-  if (running.registry_mirrors != wanted.registry_mirrors) out.emplace_back("registry-mirrors");
-  if (running.node_generic_resources != wanted.node_generic_resources) {
-    out.emplace_back("node-generic-resources");
-  }
-  if (running.http_proxy != wanted.http_proxy || running.https_proxy != wanted.https_proxy ||
-      running.no_proxy != wanted.no_proxy) {
-    out.emplace_back("proxies");
-  }
-  if (running.log_driver != wanted.log_driver) out.emplace_back("log-driver");
-  if (running.log_opts != wanted.log_opts) out.emplace_back("log-opts");
-  if (running.default_ulimits != wanted.default_ulimits) out.emplace_back("default-ulimits");
-  if (running.default_stop_timeout != wanted.default_stop_timeout) {
-    out.emplace_back("default-stop-timeout");
-  }
-  return out;
 }
 
 }  // namespace shoal::node

@@ -18,6 +18,7 @@
 #include "vxlan/filter/host_table.h"
 #include "worker/host/local/pools.h"
 #include "worker/runtime/container_defaults.h"
+#include "worker/runtime/oci_runtime.h"
 
 namespace shoal::node {
 
@@ -73,6 +74,10 @@ struct Config {
   std::optional<uint32_t> default_stop_timeout;  // seconds
   std::optional<std::string> log_driver;         // the default of containers
   std::optional<std::map<std::string, std::string>> log_opts;
+  worker::OciRuntimes runtimes;
+  std::optional<std::string> default_runtime;
+  // runc replaces a default that cannot run on this host. 0.3.0 ignored the key in a daemon.json.
+  bool default_runtime_is_optional = false;
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error

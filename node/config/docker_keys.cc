@@ -11,7 +11,7 @@ constexpr std::string_view kUnappliedKeys =
     "cdi-spec-dirs cgroup-parent cpu-rt-period cpu-rt-runtime data-root debug"
     " default-cgroupns-mode default-ipc-mode default-shm-size exec-opts hosts init init-path"
     " max-concurrent-downloads max-concurrent-uploads max-download-attempts"
-    " nri-opts runtimes shutdown-timeout storage-driver storage-opts"
+    " nri-opts shutdown-timeout storage-driver storage-opts"
     " swarm-raft-election-tick swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify";
 
 constexpr std::string_view kInertKeys =
@@ -30,8 +30,7 @@ constexpr std::string_view kInertKeys =
 
 // With these values, dockerd does what Shoal does.
 constexpr std::pair<std::string_view, std::string_view> kMatchingValues[] = {
-    {"default-ipc-mode", "private"}, {"default-runtime", "io.containerd.runc.v2"},
-    {"default-runtime", "runc"},     {"default-shm-size", "64M"},
+    {"default-ipc-mode", "private"}, {"default-shm-size", "64M"},
     {"seccomp-profile", "builtin"},  {"seccomp-profile", "unconfined"},
     {"storage-driver", "overlay2"},  {"storage-driver", "overlayfs"}};
 
@@ -53,7 +52,6 @@ constexpr KeyReason kUnnecessaryKeys[] = {
 
 constexpr KeyReason kSecurityKeys[] = {
     {"authorization-plugins", "no plugin authorizes requests to the daemon"},
-    {"default-runtime", "containers run with runc, without that runtime's isolation"},
     {"no-new-privileges", "containers lack this protection, so setuid programs gain privileges"},
     {"rootless", "containers lack this protection, because the daemon runs as root"},
     {"seccomp-profile", "containers lack this profile's protection and use the built-in profile"},

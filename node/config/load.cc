@@ -5,8 +5,10 @@
 #include "base/runtime/standard_streams.h"
 #include "model/rules/rules.h"
 #include "model/spec/log_config.h"
+#include "node/config/oci_runtimes.h"
 #include "node/config/syntax.h"
 #include "node/config/value_errors.h"
+#include "worker/runtime/containerd/runtimes.h"
 #include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::node {
@@ -21,6 +23,23 @@ Status check_log_defaults(const Config& config) {
   containers::ContainerSpec sample;
   return worker::complete_log_settings({{}, {}, driver, config.log_opts.value_or(LogOptions())},
                                        sample);
+}
+
+void check_runtimes_installed(Config& config) {
+  constexpr char kRemedy[] = "; install it, or give its absolute path, and restart shoald";
+  for (const auto& [name, runtime] : config.runtimes) {
+    const Status installed = worker::check_installed(runtime);
+    if (installed || name == config.default_runtime) continue;
+    config.notes.push_back("runtime " + told(name) +
+                           " is unavailable: " + installed.error().message + kRemedy);
+  }
+  const auto chosen = worker::find_runtime(config.runtimes, config.default_runtime.value_or(""));
+  const Status installed = chosen ? worker::check_installed(*chosen) : Status(chosen.error());
+  if (installed) return;
+  const std::string reason = "the default runtime " + told(*config.default_runtime) +
+                             " is unavailable: " + installed.error().message + kRemedy;
+  if (config.default_runtime_is_optional) return ignore_default_runtime(reason, config);
+  config.notes.push_back(reason);
 }
 
 }  // namespace
@@ -46,6 +65,7 @@ Result<Config> load_config(const std::string& path) {
     config->log_driver.reset();
     config->log_opts.reset();
   }
+  check_runtimes_installed(*config);
   return config;
 }
 

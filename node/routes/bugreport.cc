@@ -94,6 +94,7 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   add("insecure-registries", started.insecure_registries);
   add("registry-mirrors", without_paths(started.registry_mirrors));
   add("default-stop-timeout", started.default_stop_timeout);
+  add("default-runtime", started.default_runtime);
   add("log-level", current.log_level);
   add("advertise-addr", current.advertise_addr);
   add("data-path-addr", current.data_path_addr);

@@ -41,7 +41,7 @@ set(suites control_socket demotion dns_upstreams
     cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
     evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
-    image_supply sites docker_agents maintenance node_removal partition rounds gossip quickstart)
+    image_supply oci_runtime sites docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})

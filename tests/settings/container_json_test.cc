@@ -56,7 +56,7 @@ TEST(CreateInput, IgnoredTuningGivesWarnings) {
 
 TEST(CreateInput, RefusalsNameTheField) {
   const std::pair<const char*, const char*> cases[] = {
-      {R"("Runtime": "runsc")", "HostConfig.Runtime"},
+      {R"("Runtime": 1)", "HostConfig.Runtime"},
       {R"("DeviceRequests": [{"Count": -1}])", "--device"},
       {R"("StorageOpt": {"size": "1G"})", "HostConfig.StorageOpt"},
       {R"("Memory": "1g")", "HostConfig.Memory: expected a number"},

@@ -153,7 +153,7 @@ std::vector<ContainerSample> container_samples() {
       {"--no-healthcheck", R"(["NONE"])", "true", kAccepted, "Healthcheck.Test"},
       {"HostConfig.ContainerIDFile", R"("/run/web.id")", "/run/web.id"},
       {"HostConfig.Isolation", R"("default")", "default"},
-      {"HostConfig.Runtime", R"("io.containerd.runc.v2")", "io.containerd.runc.v2"},
+      {"HostConfig.Runtime", R"("nvidia")", "nvidia"},
       {"HostConfig.UsernsMode", R"("host")", "host"},
       {"HostConfig.VolumeDriver", R"("local")", "local"},
       {"HostConfig.VolumeDriver", R"("rexray")", "rexray"},

@@ -22,9 +22,10 @@ using testing::IsEmpty;
 constexpr char kAllExtensions[] =
     R"("Devices":[{"PathOnHost":"/dev/zero","PathInContainer":"/dev/z","CgroupPermissions":"rwm"}],
        "Privileged":true,"ShmSize":1048576,"SecurityOpt":["systempaths:unconfined"],
-       "PidMode":"host","IpcMode":"host",)";
+       "PidMode":"host","IpcMode":"host","Runtime":"crun",)";
 constexpr char kNoExtensions[] =
-    R"("Devices":[],"Privileged":false,"ShmSize":0,"SecurityOpt":[],"PidMode":"","IpcMode":"",)";
+    R"("Devices":[],"Privileged":false,"ShmSize":0,"SecurityOpt":[],"PidMode":"","IpcMode":"",
+       "Runtime":"",)";
 
 class ServiceExtensions : public testing::Test {
  protected:
@@ -72,7 +73,8 @@ TEST_F(ServiceExtensions, AnUpdateThatOmitsThemKeepsThem) {
   EXPECT_EQ(cli::restore_spec(spec()).json(), before);
   EXPECT_EQ(send(R"("User":"u","Privileges":{"NoNewPrivileges":true},)"), "replaced");
   EXPECT_THAT(extensions_in(spec().task()),
-              ElementsAre("ShmSize", "Privileged", "Devices", "SecurityOpt", "PidMode", "IpcMode"));
+              ElementsAre("ShmSize", "Privileged", "Devices", "SecurityOpt", "PidMode", "IpcMode",
+                          "Runtime"));
   EXPECT_EQ(shown("SecurityOpt"), R"(["systempaths:unconfined"])");
 }
 
@@ -110,6 +112,7 @@ TEST_F(ServiceExtensions, FlagsAddReplaceAndRemoveThem) {
                                         "--shm-size=1m",
                                         "--pid=host",
                                         "--ipc=host",
+                                        "--runtime=crun",
                                         "--security-opt-add=apparmor=one",
                                         "--security-opt-add=no-new-privileges:true"};
   EXPECT_EQ(type(all), "replaced");
@@ -122,7 +125,7 @@ TEST_F(ServiceExtensions, FlagsAddReplaceAndRemoveThem) {
   EXPECT_EQ(shown("Devices"),
             R"([{"PathOnHost":"/dev/null","PathInContainer":"/dev/z","CgroupPermissions":"rwm"}])");
   type({"--device-rm=/dev/z", "--privileged=false", "--shm-size=0", "--pid=private", "--ipc", "",
-        "--security-opt-rm=apparmor"});
+        "--security-opt-rm=apparmor", "--runtime", ""});
   EXPECT_THAT(extensions_in(spec().task()), IsEmpty());
   EXPECT_THAT(extensions_in(cli::restore_spec(spec())), IsEmpty());
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/spec/runtime.h"
 #include "worker/runtime/container.h"
 
 namespace shoal::worker {
@@ -14,6 +15,7 @@ void apply_defaults(const ContainerDefaults& defaults, containers::ContainerSpec
     added.set_soft(limit.soft);
     added.set_hard(limit.hard);
   }
+  if (runtime_of(spec).empty()) set_runtime(defaults.runtime, spec);
   // A task without a timeout has a service whose grace period is 10 seconds.
   if (defaults.stop_timeout && !spec.has_stop_timeout() && !is_task_spec(spec)) {
     spec.set_stop_timeout(*defaults.stop_timeout);

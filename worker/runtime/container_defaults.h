@@ -21,6 +21,7 @@ struct ContainerDefaults {
   std::optional<uint32_t> stop_timeout;  // seconds
   std::string log_driver{};              // Empty means json-file.
   std::map<std::string, std::string> log_options{};
+  std::string runtime{};  // Empty means runc.
 };
 
 }  // namespace shoal::worker

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "model/spec/runtime.h"
 #include "worker/runtime/apply_defaults.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/bind_source.h"
@@ -13,6 +14,7 @@
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/resource_update.h"
+#include "worker/runtime/containerd/runtimes.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/logs/log_settings.h"
@@ -95,6 +97,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
   apply_defaults(places_.defaults, spec);
+  SHOAL_TRY(find_runtime(places_.runtimes, runtime_of(spec)));
   SHOAL_TRY(complete_log_settings(places_.defaults, spec));
   SHOAL_TRY(links_.resolve(spec));
   const ContainerPtr of = SHOAL_TRY(table_.reserve(std::move(spec)));

@@ -9,6 +9,7 @@
 //     DIRECTORY/ID/log/     log log.1 ...                written by shoal-log
 //     DIRECTORY/ID/io/      pipes of its input and output (log_pipes.h), and of execs
 //     DIRECTORY/ID/removed  a marker: the container's removal has begun
+//     DIRECTORY/runtimes/   see containerd/runtimes.h
 //     DIRECTORY/volumes/    see volumes.h
 //
 // Its paths are given to containerd, which must see them as this process does.

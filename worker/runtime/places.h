@@ -7,6 +7,7 @@
 #include "base/types/result.h"
 #include "worker/runtime/container_defaults.h"
 #include "worker/runtime/images/registry_settings.h"
+#include "worker/runtime/oci_runtime.h"
 #include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::worker {
@@ -24,6 +25,7 @@ struct RuntimePlaces {
   ContainerDefaults defaults{};
   // Returns the current settings of the configuration, and may block. It may be empty.
   std::function<NameDefaults()> name_defaults{};
+  OciRuntimes runtimes{};
 
   // Returns `response` once its client can open the pipes that it names.
   template <typename Response>

@@ -74,7 +74,7 @@ void compare_members(const Value& before, const Value& after, std::vector<std::s
       }
     } else if (key == "Mode") {
       add(mode_change(old_value, new_value));
-    } else if (key != "ForceUpdate" && key != "Runtime" && key != "Isolation") {
+    } else if (key != "ForceUpdate" && key != "Isolation") {
       const auto* const known =
           std::ranges::find(kMemberWords, key, [](const auto& row) { return row.first; });
       add(known == std::end(kMemberWords) ? words_of(key) : known->second);

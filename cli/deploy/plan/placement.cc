@@ -8,6 +8,7 @@
 #include "cli/deploy/plan/draft.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
+#include "model/placement/runtime.h"
 #include "model/settings/service_labels.h"
 
 namespace shoal::cli::deploy {
@@ -19,6 +20,11 @@ constexpr char kChooseNode[] = "add node.hostname==NAME to deploy.placement.cons
 bool is_available(const manager::Node& node) {
   return node.status.state == manager::NodeState::kReady &&
          node.spec.availability == manager::Availability::kActive;
+}
+
+std::string named_runtime(const Value& spec) {
+  const std::string set = text_at(spec, "TaskTemplate.ContainerSpec.Runtime");
+  return set.empty() ? entry_at(spec, "Labels", manager::kRuntimeLabel) : set;
 }
 
 // A job has no update order, and cannot be stable.
@@ -205,7 +211,8 @@ class Group {
     std::string chosen;
     for (const manager::Node& node : facts_.nodes) {
       const auto runs = [&](const Draft* member) {
-        return manager::supports_platform(node.description, member->image.platforms);
+        return manager::supports_platform(node.description, member->image.platforms) &&
+               manager::has_runtime(node.description, named_runtime(member->service.spec));
       };
       const bool fits = is_available(node) && allows(node.id.str());
       if (!fits || !std::ranges::all_of(members_, runs)) continue;

@@ -142,7 +142,8 @@ constexpr SettingRow kContainerSettings[] = {
     {"privileged", "Privileged"},
     {"shm_size", "ShmSize", as_bytes_count},
     {"pid", "PidMode", as_namespace},
-    {"ipc", "IpcMode", as_namespace}};
+    {"ipc", "IpcMode", as_namespace},
+    {"runtime", "Runtime"}};
 
 // A later row wins over an earlier one.
 constexpr SettingRow kTaskSettings[] = {
@@ -370,7 +371,8 @@ void translate_settings(Draft& draft) {
                      {"Privileged", false},
                      {"ShmSize", 0},
                      {"PidMode", ""},
-                     {"IpcMode", ""}}));
+                     {"IpcMode", ""},
+                     {"Runtime", ""}}));
   copy_settings(draft, kContainerSettings, "", joined({kContainerPath, "."}));
   copy_settings(draft, kTaskSettings, "", "TaskTemplate.");
   put(spec, "EndpointSpec.Mode", at(draft.source, "deploy.endpoint_mode"));

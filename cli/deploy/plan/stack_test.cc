@@ -110,7 +110,7 @@ TEST(ComposeTranslation, CreatesOnlyTheHostPathsThatComposeWould) {
 TEST(ComposeTranslation, AlwaysSendsTheSettingsThatAnUpdateWouldKeep) {
   const Stack stack = translated(project_with(R"({"a": {}})"));
   for (const char* key :
-       {"Devices", "Privileged", "ShmSize", "SecurityOpt", "PidMode", "IpcMode"}) {
+       {"Devices", "Privileged", "ShmSize", "SecurityOpt", "PidMode", "IpcMode", "Runtime"}) {
     EXPECT_FALSE(at(at(stack.services[0].spec, kContainerPath), key).is_null()) << key;
   }
 }
@@ -129,14 +129,14 @@ TEST(ComposeTranslation, ListsAllRefusalsByName) {
   for (const std::string& refusal : translated(recorded_project("refused")).refusals) {
     keys.push_back(refusal.substr(0, refusal.find(": ")));
   }
-  EXPECT_THAT(keys,
-              ElementsAre("networks.lan", "networks.outside", "secrets.missing", "secrets.unset",
-                          "services.a.build.ssh", "services.a.cpu_shares",
-                          "services.a.networks.lan.ipv4_address", "services.a.ports",
-                          "services.a.ports", "services.a.post_start", "services.a.runtime",
-                          "services.b.deploy.resources.reservations.devices", "services.b.devices",
-                          "services.b.labels", "services.b.network_mode", "services.b.pid",
-                          "services.b.volumes_from"));
+  EXPECT_THAT(
+      keys,
+      ElementsAre("networks.lan", "networks.outside", "secrets.missing", "secrets.unset",
+                  "services.a.build.ssh", "services.a.cpu_shares",
+                  "services.a.networks.lan.ipv4_address", "services.a.ports", "services.a.ports",
+                  "services.a.post_start", "services.b.deploy.resources.reservations.devices",
+                  "services.b.devices", "services.b.labels", "services.b.network_mode",
+                  "services.b.pid", "services.b.volumes_from"));
 }
 
 TEST(ComposeTranslation, RefusesUnknownKeysAndWhatTheManagersWouldRefuse) {

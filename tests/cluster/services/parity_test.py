@@ -132,6 +132,7 @@ SHARED = [[
     both("--privileged", "HostConfig.Privileged", SPEC + "Privileged", True),
     both("--pid host", "HostConfig.PidMode", SPEC + "PidMode", "host"),
     both("--ipc host", "HostConfig.IpcMode", SPEC + "IpcMode", "host"),
+    both("--runtime runc", "HostConfig.Runtime", SPEC + "Runtime", "runc"),
 ]]
 
 # Docker's services do not have these options either.
@@ -181,14 +182,15 @@ RUN_ONLY = [[
     Option("--annotation note=kept", {"HostConfig.Annotations": {"note": "kept"}}),
     Option("--volumes-from own0:ro", {"HostConfig.VolumesFrom": ["own0:ro"]},
            probe="grep -c ' /data ' /proc/mounts", output="1"),
-    Option("--isolation default --runtime runc --userns host --volume-driver local",
-           {"HostConfig.Isolation": "default", "HostConfig.Runtime": "runc",
-            "HostConfig.UsernsMode": "host", "HostConfig.VolumeDriver": "local"}),
+    Option("--isolation default --userns host --volume-driver local",
+           {"HostConfig.Isolation": "default", "HostConfig.UsernsMode": "host",
+            "HostConfig.VolumeDriver": "local"}),
 ]]
 
 # Each row has the flags of `run`, the flags of `service create` if they differ, and the error.
 INVALID = [
     ("--stop-signal BOGUS", "", "Invalid signal: BOGUS"),
+    ("--runtime /bin/sh", "", "unknown or invalid runtime name"),
     ("--cap-add FLY", "", "unknown capability"),
     ("--workdir srv", "", "absolute path"),
     ("--ulimit files=1", "", "invalid ulimit type"),

@@ -404,6 +404,12 @@ Error start_error(const Error& error) {
     if (at != text.npos) text = text.substr(at + std::string_view(before).size());
   }
   if (text.ends_with(": unknown")) text.resize(text.size() - std::string_view(": unknown").size());
+  // These are crun's messages for a command that cannot run.
+  if (text.find("executable file `") != text.npos || text.find("open executable: ") != text.npos) {
+    return invalid_argument(text).because(text.ends_with("No such file or directory")
+                                              ? ErrorReason::kCommandNotFound
+                                              : ErrorReason::kCommandNotExecutable);
+  }
   const bool users = text.starts_with("exec") || text.find("no such file") != text.npos;
   const Error out{users ? ErrorClass::kInvalidArgument : error.code, text};
   const auto says = [&text](const char* words) { return text.find(words) != text.npos; };

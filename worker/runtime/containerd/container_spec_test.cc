@@ -267,6 +267,9 @@ TEST(StartError, HasTheReasonThatDecidesTheExitCode) {
   EXPECT_EQ(reason("exec: \"/x\": permission denied"), ErrorReason::kCommandNotExecutable);
   EXPECT_EQ(reason("exec: \"/etc\": is a directory"), ErrorReason::kCommandIsDirectory);
   EXPECT_EQ(reason("error mounting \"proc\": permission denied"), ErrorReason::kStartDenied);
+  EXPECT_EQ(reason("executable file `x` not found in $PATH: No such file or directory: unknown"),
+            ErrorReason::kCommandNotFound);
+  EXPECT_EQ(reason("open executable: Permission denied"), ErrorReason::kCommandNotExecutable);
   EXPECT_EQ(reason("cannot allocate memory"), ErrorReason::kNone);
 }
 

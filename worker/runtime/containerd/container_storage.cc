@@ -5,6 +5,8 @@
 #include "base/runtime/log.h"
 #include "model/container/image_name.h"
 #include "model/container/project.h"
+#include "model/placement/runtime.h"
+#include "model/spec/runtime.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/container_project.h"
@@ -14,6 +16,7 @@
 #include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/leftovers.h"
+#include "worker/runtime/containerd/runtimes.h"
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/images/image_root.h"
 
@@ -68,7 +71,11 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   made.set_id(of->id());
   (*made.mutable_labels())["shoal.name"] = spec.name();
   made.set_image(SHOAL_TRY(whole_image_name(image.image.name())));
-  made.mutable_runtime()->set_name("io.containerd.runc.v2");
+  // Each start sends the runtime again. 0.3.0 does not, and uses this copy after a downgrade.
+  const OciRuntime runtime = SHOAL_TRY(find_runtime(places_.runtimes, runtime_of(spec)));
+  *made.mutable_runtime() = SHOAL_TRY(prepare_shim(runtime, places_.directory, false));
+  // A start could not remove the options of another shim.
+  if (made.runtime().name() != manager::kRuncShim) made.mutable_runtime()->clear_options();
   *made.mutable_spec() = host_.oci_spec_of(record, process, "", of);
   made.set_snapshotter(kSnapshotter);
   made.set_snapshot_key(of->id());

@@ -5,11 +5,13 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "model/spec/runtime.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/docker_socket.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/host_shutdown.h"
+#include "worker/runtime/containerd/runtimes.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containerd/timestamps.h"
 #include "worker/runtime/lifecycle/rules.h"
@@ -75,16 +77,22 @@ Result<uint32_t> TaskSteps::create(const ContainerPtr& of) {
   }
   if (rootfs.empty()) rootfs = SHOAL_TRY(snapshot_mounts(containerd_, of->id()));
   request.mutable_rootfs()->Assign(rootfs.begin(), rootfs.end());
-  if (systemd_scope_of(of->spec(), of->id(), runs_systemd())) {
-    containerd::RuncOptions options;
-    options.set_systemd_cgroup(true);
-    request.mutable_options()->set_type_url("containerd.runc.v1.Options");
-    request.mutable_options()->set_value(options.SerializeAsString());
-  }
+  const std::string name = runtime_of(of->spec());
+  const OciRuntime runtime = SHOAL_TRY(find_runtime(places_.runtimes, name));
+  const bool in_slice = systemd_scope_of(of->spec(), of->id(), runs_systemd()).has_value();
+  const auto shim = SHOAL_TRY(prepare_shim(runtime, places_.directory, in_slice));
+  request.set_runtime_path(shim.name());
+  if (shim.has_options()) *request.mutable_options() = shim.options();
   SHOAL_TRY(streams_.connect(of, request));
   const auto created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
   volumes_.unpin(of);
-  if (!created) return start_error(created.error());
+  if (!created) {
+    // containerd's message for a missing runtime reads like that for a missing command.
+    const Status installed = check_installed(runtime);
+    if (installed || lifecycle::is_transient(created.error())) return start_error(created.error());
+    return invalid_argument("cannot use runtime " + name + ": " + installed.error().message +
+                            "; install it, or create the container with another runtime");
+  }
   ContainerHost::restore_tmpfs_modes(of, created->pid());
   return created->pid();
 }
