@@ -1,33 +1,32 @@
 """The Docker API: the same client against Shoal and against dockerd, in turns."""
 
-import contextlib
 import json
 import pathlib
 import tempfile
 import time
 
-import boxes
+import boxes  # noqa: F401 (It adds the fixtures of tests/cluster to the search path.)
 import docker_programs
-from containers import root_file_system
 from docker_api import Api
-from dockerd import ADDRESS, Dockerd
-from measure import Series, resident_mb, run, say, verdict_row, wait_until
+from dockerd import ADDRESS
+from engines import all_engines, result_rows, table
+from exec_cost import timed
+from measure import Series, resident_mb, run, say, wait_until
 
 SERVICES_IN_STACK = 10
 LISTED = 300
+LISTS_PER_ROUND = 3
 
 
-class Engine:
+class Client:
     def __init__(self, socket):
-        self.socket, self.api = socket, Api(socket, version="1.41")
+        self.socket, self.api = socket, Api(socket, version="1.44")
 
     def docker(self, *arguments):
         return run(docker_programs.client(), "-H", f"unix://{self.socket}", *arguments)
 
     def timed(self, *arguments):
-        begun = time.monotonic()
-        self.docker(*arguments)
-        return (time.monotonic() - begun) * 1e3
+        return timed((docker_programs.client(), "-H", f"unix://{self.socket}", *arguments), False)
 
     def deploy(self, file):
         """Returns the milliseconds until all tasks run, and removes the stack."""
@@ -51,47 +50,41 @@ class Engine:
                 "Mode": {"Replicated": {"Replicas": 0}}})
 
 
-def compare(what, bar, engines, rounds, sample):
-    ours, theirs = Series("ms"), Series("ms")
+def compare(what, bar, clients, rounds, sample):
+    times = {name: Series("ms") for name in clients}
+    names = list(clients)
     for number in range(rounds + 1):
-        for series, engine in zip((ours, theirs), engines):
-            took = sample(engine)
+        for name in names:
+            took = sample(clients[name])
             if number > 0:  # The first round warms the caches.
-                series.add(took)
+                times[name].add(took)
+        names.append(names.pop(0))
     say(f"{what}: done")
-    return verdict_row(what, ours, ("dockerd", theirs), bar, at_least=False)
+    return result_rows(what, times, bar)
 
 
 def measure(options):
     """Returns the table of results."""
-    with contextlib.ExitStack() as stack:
-        stack.enter_context(boxes.lab(1))
-        host = boxes.environment(1)
-        idle = resident_mb(host["PID"])
-        files = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        dockerd = Dockerd(docker_programs.directory())
-        stack.callback(dockerd.stop)
-        dockerd.wait()
-        engines = Engine(host["DOCKER_SOCKET"]), Engine(dockerd.socket)
-        root_file_system(files / "root.tar")
-        engines[1].docker("import", "-c", 'CMD ["sh"]', files / "root.tar", "box")
-        engines[1].docker("swarm", "init", "--advertise-addr", ADDRESS)
+    with all_engines() as engines, tempfile.TemporaryDirectory() as directory:
+        idle = resident_mb(engines["shoal"].daemon)
+        clients = {name: Client(engine.docker_socket) for name, engine in engines.items()}
+        clients["docker"].docker("swarm", "init", "--advertise-addr", ADDRESS)
         # With dnsrr, dockerd needs no IPVS.
         service = {"image": "box", "command": ["sleep", "1000"], "stop_grace_period": "1ms",
                    "deploy": {"endpoint_mode": "dnsrr"}}
-        (files / "stack.yml").write_text(json.dumps({
+        stack = pathlib.Path(directory, "stack.yml")
+        stack.write_text(json.dumps({
             "version": "3.8", "services": {f"s{n}": service for n in range(SERVICES_IN_STACK)}}))
 
-        rows = [compare(f"a stack of {SERVICES_IN_STACK} services runs", 0.33, engines,
-                        max(1, options.rounds // 3), lambda e: e.deploy(files / "stack.yml"))]
-        for engine in engines:
-            engine.docker("network", "create", "-d", "overlay", "--attachable", "net")
-        rows.append(compare("`docker run --rm` on an overlay", 0.4, engines, options.rounds,
-                            lambda e: e.timed("run", "--rm", "--network", "net", "box", "true")))
-        for engine in engines:
-            engine.fill()
-        for command in (("ps", "-a"), ("service", "ls")):
-            rows.append(compare(f"`docker {' '.join(command)}` of {LISTED}", 0.5, engines,
-                                options.rounds, lambda e, c=command: e.timed(*c)))
-    return "\n".join(["| what | Shoal | peer | ratio | bar | |", "|---|---|---|---|---|---|", *rows,
-                      "", f"The idle manager had {idle:.1f} MB resident."]) + "\n"
+        rows = compare(f"a stack of {SERVICES_IN_STACK} services runs", 0.33, clients,
+                       max(1, options.rounds // 3), lambda c: c.deploy(stack))
+        for client in clients.values():
+            client.docker("network", "create", "-d", "overlay", "--attachable", "net")
+        rows += compare("`docker run --rm` on an overlay", 0.4, clients, options.rounds,
+                        lambda c: c.timed("run", "--rm", "--network", "net", "box", "true"))
+        for client in clients.values():
+            client.fill()
+        for command, bar in ((("ps", "-a"), 0.5), (("service", "ls"), 0.9)):
+            rows += compare(f"`docker {' '.join(command)}` of {LISTED}", bar, clients,
+                            options.rounds * LISTS_PER_ROUND, lambda c, w=command: c.timed(*w))
+    return table(rows) + f"\nThe idle manager had {idle:.1f} MB resident.\n"

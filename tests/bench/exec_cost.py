@@ -4,22 +4,18 @@
 belongs to containerd and to runc. `docker exec` also enters it, through Shoal's Docker API.
 """
 
-import contextlib
-import json
 import os
 import pathlib
 import pty
 import subprocess
-import tempfile
 import time
 
-import boxes
 import docker_programs
-from containers import root_file_system
-from dockerd import Dockerd
-from measure import Series, program, ratio, run, say, verdict_row, wait_until
+from engines import all_engines, detail_row, result_rows, table
+from measure import Series, ratio, say, verdict_row, wait_until
 
 TARGET = 0.7
+CRUN_TARGET = 0.5
 EXECS_PER_ROUND = 3
 HEALTH_ROUNDS, HEALTH_SECONDS = 5, 2
 TICK_MS = 1000 / os.sysconf("SC_CLK_TCK")
@@ -40,22 +36,6 @@ def cpu_ms(pid):
     """Returns the CPU time of a process and of the children that it has reaped."""
     clock = (~pid << 3) | 2  # This is what clock_getcpuclockid(3) returns.
     return time.clock_gettime(clock) * 1e3 + sum(map(int, stat_fields(pid)[13:15])) * TICK_MS
-
-
-class Engine:
-    """A command line, with the daemon and the containerd behind it."""
-
-    def __init__(self, client, daemon, containerd):
-        self.client, self.daemon, self.containerd = client, daemon, containerd
-
-    def start(self, name, *flags):
-        """Starts a container, and returns its ID and its process ID."""
-        run(*self.client, "run", "-d", "--name", name, *flags, "box", "sleep", "1000000")
-        container = json.loads(run(*self.client, "inspect", name))[0]
-        return container["Id"], container["State"]["Pid"]
-
-    def remove(self, name):
-        run(*self.client, "rm", "-f", name, check=False)
 
 
 def timed(command, terminal):
@@ -86,33 +66,31 @@ def in_turns(commands, rounds, terminal=False):
     return times
 
 
-def other_clients(socket, container, pid):
+def other_clients(engine, container, pid):
     """Returns further commands that run `true` in Shoal's container."""
     words = pathlib.Path(f"/proc/{parent(pid)}/cmdline").read_text().split("\0")
     namespace = words[words.index("-namespace") + 1]
     return {
-        "docker exec": (docker_programs.client(), "-H",
-                        f"unix://{boxes.environment(1)['DOCKER_SOCKET']}", "exec", container,
-                        "true"),
-        "ctr task exec": ("ctr", "-a", socket, "-n", namespace, "task", "exec",
+        "docker exec": (docker_programs.client(), "-H", f"unix://{engine.docker_socket}", "exec",
+                        container, "true"),
+        "ctr task exec": ("ctr", "-a", engine.containerd_socket, "-n", namespace, "task", "exec",
                           "--exec-id", "floor", container, "true"),
         "runc exec": ("runc", "--root", f"/run/containerd/runc/{namespace}", "exec",
                       container, "true"),
     }
 
 
-def exec_rows(engines, socket, rounds):
-    container, pid = engines["shoal"].start("target")
-    engines["docker"].start("target")
+def exec_rows(engines, rounds):
+    started = {name: engine.start("target") for name, engine in engines.items()}
     rows = []
     for flags in ((), ("-i",), ("-t",), ("-it",)):
         commands = {name: (*engine.client, "exec", *flags, "target", "true")
                     for name, engine in engines.items()}
-        others = {} if flags else other_clients(socket, container, pid)
+        others = {} if flags else other_clients(engines["shoal"], *started["shoal"])
         times = in_turns({**commands, **others}, rounds, terminal="t" in "".join(flags))
         what = "`" + " ".join(("exec", *flags, "CONTAINER", "true")) + "`"
-        rows.append(verdict_row(what, times["shoal"], ("Docker", times["docker"]), TARGET,
-                                at_least=False))
+        rows += result_rows(what, times, TARGET)
+        rows.append(detail_row("with crun", times["crun"], times["docker"]))
         rows += [f"| (`{name}` in Shoal's container) | {times[name].text()} | "
                  f"| {ratio(times[name], times['docker'])[0]:.2f} | | |" for name in others]
         say(f"{what}: done")
@@ -126,9 +104,9 @@ def health_usage(engine, pid):
 
 
 def health_rows(engines):
-    """Both engines run their checks at the same time."""
+    """All engines run their checks at the same time."""
     pids = {name: engine.start("checked", *HEALTH_FLAGS)[1] for name, engine in engines.items()}
-    parts = ("in all", "the daemon", "containerd", "the shim, runc and the command")
+    parts = ("in all", "the daemon", "containerd", "the shim, the runtime and the command")
     cpu = {name: [Series("ms") for _ in parts] for name in engines}
 
     def usage():
@@ -144,41 +122,18 @@ def health_rows(engines):
             checks, *used = (a - b for a, b in zip(after, before[name]))
             for series, value in zip(cpu[name], (sum(used), *used)):
                 series.add(value / checks)
-    whole, *shares = zip(parts, cpu["shoal"], cpu["docker"])
-    return [verdict_row("CPU time of a health check", whole[1], ("Docker", whole[2]), TARGET,
-                        at_least=False),
-            *(f"| ({part}) | {ours.text()} | Docker {theirs.text()} "
-              f"| {ratio(ours, theirs)[0]:.2f} | | |" for part, ours, theirs in shares)]
 
+    def shares(name):
+        return [detail_row(*each) for each in zip(parts[1:], cpu[name][1:], cpu["docker"][1:])]
 
-@contextlib.contextmanager
-def both_engines():
-    """Yields the engines by name, and the socket of Shoal's containerd."""
-    with contextlib.ExitStack() as stack:
-        socket = stack.enter_context(boxes.lab(1))
-        host = boxes.environment(1)
-        dockerd = Dockerd(docker_programs.directory())
-        stack.callback(dockerd.stop)
-        dockerd.wait()
-        files = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        docker = (docker_programs.client(), "--config", files, "-H", f"unix://{dockerd.socket}")
-        root_file_system(files / "root.tar")
-        run(*docker, "import", files / "root.tar", "box")
-        engines = {
-            "shoal": Engine((program("shoal"), "--socket", host["SOCKET"]), int(host["PID"]),
-                            int(run("pgrep", "-f", f"^containerd .*{socket}"))),
-            "docker": Engine(docker, dockerd.process.pid,
-                             int(run("pgrep", "-P", dockerd.process.pid, "containerd"))),
-        }
-        for engine in engines.values():
-            for name in ("target", "checked"):
-                stack.callback(engine.remove, name)
-        yield engines, socket
+    whole = {name: series[0] for name, series in cpu.items()}
+    return [*result_rows("CPU time of a health check", whole, TARGET), *shares("shoal"),
+            verdict_row("CPU time of a health check with crun", whole["crun"],
+                        ("Docker with runc", whole["docker"]), CRUN_TARGET, at_least=False),
+            *shares("crun")]
 
 
 def measure(options):
     """Returns the table of results."""
-    with both_engines() as (engines, socket):
-        rows = exec_rows(engines, socket, options.rounds * EXECS_PER_ROUND) + health_rows(engines)
-    return "\n".join(["| what | Shoal | peer | ratio | bar | |", "|---|---|---|---|---|---|",
-                      *rows]) + "\n"
+    with all_engines(crun=True) as engines:
+        return table(exec_rows(engines, options.rounds * EXECS_PER_ROUND) + health_rows(engines))

@@ -2,8 +2,9 @@
 
 import shlex
 
-from exec_cost import both_engines, in_turns
-from measure import run, verdict_row
+from engines import all_engines, result_rows, table
+from exec_cost import in_turns
+from measure import run
 
 TARGET = 0.3
 LINES = 1_000_000
@@ -17,7 +18,7 @@ def write_lines(engine):
 
 def measure(options):
     """Returns the table of results."""
-    with both_engines() as (engines, _):
+    with all_engines() as engines:
         try:
             for engine in engines.values():
                 run(*engine.client, "create", "--name", "writer", "--network", "none", "box",
@@ -31,6 +32,5 @@ def measure(options):
         finally:
             for engine in engines.values():
                 engine.remove("writer")
-    row = verdict_row(f"start a container that logs {LINES:,} lines, and wait for it",
-                      times["shoal"], ("Docker", times["docker"]), TARGET, at_least=False)
-    return f"| what | Shoal | peer | ratio | bar | |\n|---|---|---|---|---|---|\n{row}\n"
+    what = f"start a container that logs {LINES:,} lines, and wait for it"
+    return table(result_rows(what, times, TARGET))

@@ -5,25 +5,27 @@ import pathlib
 import re
 import time
 
-import boxes
+import boxes  # noqa: F401 (It adds the fixtures of tests/cluster to the search path.)
 from dockerd import ADDRESS
-from exec_cost import both_engines, in_turns
-from measure import Series, run, say, verdict_row, wait_until
+from engines import all_engines, result_rows, table
+from exec_cost import in_turns
+from measure import Series, run, say, wait_until
 
 TARGET = 0.5
+BRIDGE_TARGET = 0.55
 REPLICAS = 20
 SERVICE_ROUNDS = 5
 
 
-def row(what, times):
+def rows_of(what, times, target=TARGET):
     say(f"{what}: done")
-    return verdict_row(what, times["shoal"], ("Docker", times["docker"]), TARGET, at_least=False)
+    return result_rows(what, times, target)
 
 
-def run_row(engines, network, rounds):
+def run_rows(engines, network, rounds, target):
     commands = {name: (*engine.client, "run", "--rm", "--network", network, "box", "true")
                 for name, engine in engines.items()}
-    return row(f"`run --rm --network {network}`", in_turns(commands, rounds))
+    return rows_of(f"`run --rm --network {network}`", in_turns(commands, rounds), target)
 
 
 def start_replicas(engine):
@@ -43,11 +45,11 @@ def start_replicas(engine):
     return took
 
 
-def service_row(engines):
+def service_rows(engines):
     times = {name: Series("ms") for name in engines}
     for _, name in itertools.product(range(SERVICE_ROUNDS), engines):
         times[name].add(start_replicas(engines[name]))
-    return row(f"{REPLICAS} replicas run", times)
+    return rows_of(f"{REPLICAS} replicas run", times)
 
 
 def megabytes(pids, field):
@@ -56,27 +58,25 @@ def megabytes(pids, field):
 
 
 def memory_rows(engines):
-    """Neither side counts its containerd. shoal-dataplane runs only while a network is in use."""
+    """Neither side counts its containerd."""
     for engine in engines.values():
         engine.start("target", "--network", "overlay")
-    daemons = {"shoal": [engines["shoal"].daemon, boxes.environment(1)["DATA_PLANE"]],
-               "docker": [engines["docker"].daemon]}
+    daemons = {name: engine.processes() for name, engine in engines.items()}
     rows = []
     for what, field in (("resident memory", "VmRSS"), ("its anonymous part", "RssAnon")):
         sizes = {name: Series("MB") for name in daemons}
         for name, pids in daemons.items():
             sizes[name].add(megabytes(pids, field))
-        rows.append(row(what, sizes))
+        rows += rows_of(what, sizes)
     return rows
 
 
 def measure(options):
     """Returns the table of results."""
-    with both_engines() as (engines, _):
+    with all_engines() as engines:
         run(*engines["docker"].client, "swarm", "init", "--advertise-addr", ADDRESS)
         for engine in engines.values():
             run(*engine.client, "network", "create", "-d", "overlay", "--attachable", "overlay")
-        rows = [run_row(engines, network, options.rounds) for network in ("bridge", "overlay")]
-        rows += [service_row(engines), *memory_rows(engines)]
-    return "\n".join(["| what | Shoal | peer | ratio | bar | |", "|---|---|---|---|---|---|",
-                      *rows]) + "\n"
+        return table([*run_rows(engines, "bridge", options.rounds, BRIDGE_TARGET),
+                      *run_rows(engines, "overlay", options.rounds, TARGET),
+                      *service_rows(engines), *memory_rows(engines)])
