@@ -8,6 +8,7 @@
 #include <array>
 #include <compare>
 #include <cstdint>
+#include <cstring>
 #include <functional>
 #include <span>
 #include <string>
@@ -52,8 +53,12 @@ class StrongId {
   std::string_view view() const { return {text_.data(), size_}; }
   bool empty() const { return size_ == 0; }
 
-  // The order of the texts.
-  friend auto operator<=>(const StrongId&, const StrongId&) = default;
+  // The order of the texts. The default comparison would take one step for each character.
+  friend std::strong_ordering operator<=>(const StrongId& a, const StrongId& b) {
+    const int order = std::memcmp(a.text_.data(), b.text_.data(), kMostText);
+    return order != 0 ? order <=> 0 : a.size_ <=> b.size_;
+  }
+  friend bool operator==(const StrongId&, const StrongId&) = default;
 
  private:
   static constexpr size_t kMostText = 31;
