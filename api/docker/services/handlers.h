@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/docker/exchange.h"
+#include "api/docker/services/document_cache.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::api::docker::swarm_services {
@@ -12,7 +13,7 @@ namespace shoal::api::docker::swarm_services {
 using FilterList = google::protobuf::RepeatedPtrField<resources::Filter>;
 
 // service_reads.cc
-Status list_services(Exchange& exchange);
+Status list_services(Exchange& exchange, DocumentCache& cache);
 Status inspect_service(Exchange& exchange);
 // Returns the service that the route's {id} names.
 Result<control::InspectServiceResponse> find_service(Exchange& exchange);

@@ -88,6 +88,7 @@ Status NetworkDirectory::show_targets(Value& owner) {
   for (Value& attachment : *attachments->mutable_array()) {
     const std::string target = target_in(attachment);
     if (!is_predefined_network(target)) continue;
+    ++shown_targets_;
     SHOAL_TRY(load());
     for (const auto& [id, network] : networks_) {
       if (network.spec().name() == target) put_member(&attachment, "Target", id);

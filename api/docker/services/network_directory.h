@@ -18,6 +18,8 @@ class NetworkDirectory {
   // Replaces the name of a predefined network with its ID, which differs from node to node. `owner`
   // is an object that may have the member Networks.
   Status show_targets(Value& owner);
+  // Counts the names that show_targets() has looked up.
+  size_t shown_targets() const { return shown_targets_; }
   // Returns nullptr if no network has this ID.
   Result<const common::Network*> find(const std::string& id);
   // The same for an attachment whose Target is an ID.
@@ -29,6 +31,7 @@ class NetworkDirectory {
 
   Exchange& exchange_;
   bool loaded_ = false;
+  size_t shown_targets_ = 0;
   std::map<std::string, common::Network> networks_;  // by ID
 };
 

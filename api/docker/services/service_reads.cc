@@ -1,10 +1,12 @@
 // Lists and inspects services.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "api/docker/services/handlers.h"
 #include "api/docker/services/network_directory.h"
 #include "api/view/service_documents.h"
+#include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker::swarm_services {
@@ -19,6 +21,24 @@ Result<Value> service_document(const control::ServiceState& state, const cli::Vi
       SHOAL_TRY(networks.show_targets(*owner));
   }
   return out;
+}
+
+// The text of a document needs far less memory than its tree.
+Status append_service(const control::ServiceState& state, bool with_status,
+                      NetworkDirectory& networks, DocumentCache& cache, std::string& body) {
+  const std::string& id = state.service().id();
+  std::string source = settings::deterministic_bytes(state);
+  if (!cache.append_to(body, id, source)) {
+    const size_t shown = networks.shown_targets();
+    std::string text = SHOAL_TRY(service_document(state, state.vips(), networks)).json();
+    body += text;
+    // The ID of a predefined network is not in `source`, and changes if the network is recreated.
+    if (networks.shown_targets() == shown) cache.store(id, std::move(source), std::move(text));
+  }
+  if (!with_status) return ok_status();
+  body.back() = ',';  // It was the document's closing brace.
+  body.append(R"("ServiceStatus":)").append(cli::docker_service_status(state).json()).append("}");
+  return ok_status();
 }
 
 // A 0.1.0 leader lists services without their virtual IPs.
@@ -64,10 +84,11 @@ Result<control::InspectServiceResponse> find_service(Exchange& exchange) {
   return not_found("service " + exchange.id().substr(0, 128) + " not found");
 }
 
-Status list_services(Exchange& exchange) {
+Status list_services(Exchange& exchange, DocumentCache& cache) {
   resources::FindServicesRequest request;
   request.mutable_list()->set_details(true);
   SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  const bool is_complete = request.filters().empty();
   const bool containers = take_runtime_filters(*request.mutable_filters());
   control::ListServicesResponse list =
       SHOAL_TRY(exchange.call(rpc::kFindServices, std::move(request)));
@@ -75,13 +96,14 @@ Status list_services(Exchange& exchange) {
   if (!list.details()) SHOAL_TRY(add_missing_vips(exchange, list));
   const bool with_status = exchange.query_bool("status");
   NetworkDirectory networks(exchange);
-  // The text of a document needs far less memory than its tree.
   std::string body = "[";
+  std::set<std::string> ids;
   for (const control::ServiceState& state : list.services()) {
-    Value document = SHOAL_TRY(service_document(state, state.vips(), networks));
-    if (with_status) document.set("ServiceStatus", cli::docker_service_status(state));
-    body.append(body.size() > 1 ? "," : "").append(document.json());
+    if (body.size() > 1) body += ',';
+    SHOAL_TRY(append_service(state, with_status, networks, cache, body));
+    ids.insert(state.service().id());
   }
+  if (is_complete) cache.retain(ids);
   return exchange.respond(200, "application/json", body.append("]\n"));
 }
 
