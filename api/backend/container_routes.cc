@@ -1,5 +1,8 @@
 // The routes of containers, images and volumes. They run on the runtime's thread pool because they
 // block.
+#include <atomic>
+#include <utility>
+
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/backend/runtime_calls.h"
@@ -80,11 +83,9 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
   LogSender(Containers& runtime, const containers::LogsRequest& request, StreamPtr stream)
       : runtime_(runtime), request_(request), stream_(std::move(stream)) {}
 
-  void next(Duration delay) {
-    const auto step = [self = shared_from_this()] { self->write(); };
-    const bool taken =
-        delay == Duration::zero() ? runtime_.crew().post(step) : runtime_.crew().after(delay, step);
-    if (!taken) stream_->finish(stopping_error());
+  void next() {
+    if (runtime_.crew().post([self = shared_from_this()] { self->write(); })) return;
+    stream_->finish(stopping_error());
   }
 
  private:
@@ -96,7 +97,7 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
       view_ = std::move(*view);
       if (request_.announce()) {
         return stream_->write(containers::LogsResponse(),
-                              [self = shared_from_this()] { self->next({}); });
+                              [self = shared_from_this()] { self->next(); });
       }
     }
     containers::LogsResponse response;
@@ -107,12 +108,35 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
       auto lines = view_->reader().read();
       more = !lines.empty();
       for (auto& line : lines) add(line, response);
-      if (!more && runs) return next(kLookAtLog);
+      if (!more && runs) return pause();
     }
     if (response.lines().empty()) return stream_->finish(ok_status());
     response.set_tag(view_->tag());
     response.set_details(view_->details());
-    stream_->write(response, [self = shared_from_this()] { self->next({}); });
+    stream_->write(response, [self = shared_from_this()] { self->next(); });
+  }
+
+  // The log is polled. The container's exit ends the pause early, because `run` waits for the end
+  // of the log.
+  void pause() {
+    const bool is_first = !std::exchange(watches_exit_, true);
+    const auto self = shared_from_this();
+    paused_ = true;
+    if (!runtime_.crew().after(kLookAtLog, [self] { self->resume(); })) resume();
+    if (!is_first) return;
+    containers::WaitRequest wait;
+    wait.set_container(request_.container());
+    const std::weak_ptr<LogSender> weak = self;
+    runtime_.wait(
+        wait,
+        [weak](const Result<containers::WaitResponse>&) {
+          if (const auto alive = weak.lock()) alive->resume();
+        },
+        [weak] { return weak.expired(); });
+  }
+
+  void resume() {
+    if (paused_.exchange(false)) next();
   }
 
   bool is_past_until() const {
@@ -132,6 +156,8 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
   const containers::LogsRequest& request_;
   const StreamPtr stream_;
   std::unique_ptr<worker::LogView> view_;
+  bool watches_exit_ = false;
+  std::atomic<bool> paused_ = false;
 };
 
 }  // namespace
@@ -163,7 +189,7 @@ void add_container_routes(Routes& routes, Containers& runtime) {
     if (!runtime.crew().post(job)) reply(stopping_error());
   });
   routes.add_stream(rpc::kLogs, [&runtime](const auto& request, const StreamPtr& stream) {
-    std::make_shared<LogSender>(runtime, request, stream)->next({});
+    std::make_shared<LogSender>(runtime, request, stream)->next();
   });
 
   // The runtime records an attach that names a container. It passes every request on to

@@ -269,7 +269,8 @@ Result<containers::UpdateResponse> Containers::update(const containers::UpdateRe
   return containers::UpdateResponse();
 }
 
-void Containers::wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done) {
+void Containers::wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done,
+                      std::function<bool()> is_abandoned) {
   const Done<int32_t> answer = [done = std::move(done)](const Result<int32_t>& code) {
     if (!code) return done(code.error());
     containers::WaitResponse response;
@@ -282,7 +283,7 @@ void Containers::wait(const containers::WaitRequest& request, Done<containers::W
     return code ? answer(*code) : answer(found.error());
   }
   if (!request.exec().empty()) return execs_.processes().wait(*found, request.exec(), answer);
-  driver_.request(*found, lifecycle::Wait{}, {.done = answer, .waits = true});
+  driver_.request(*found, lifecycle::Wait{}, {answer, {}, true, std::move(is_abandoned)});
 }
 
 Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t> done,

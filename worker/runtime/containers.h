@@ -95,7 +95,9 @@ class Containers {
   Result<containers::UnpauseResponse> unpause(const containers::UnpauseRequest& request);
   Result<containers::UpdateResponse> update(const containers::UpdateRequest& request);
   // Answers once the container has ended and, with auto_remove, has been removed. May block.
-  void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done);
+  // `is_abandoned` is as for wait_for(), and may be empty.
+  void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done,
+            std::function<bool()> is_abandoned = {});
   // Returns when the wait is registered. `done` then receives the exit code, possibly before the
   // return. It may be dropped once `is_abandoned`, which must not block, returns true.
   Status wait_for(const streams::WaitForRequest& request, Done<int32_t> done,
