@@ -9,8 +9,8 @@
 #include "base/types/check.h"
 #include "diagnose/observe/live_swarm.h"
 #include "node/config/default_bridge.h"
+#include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
-#include "worker/overlay/attach/host_route_watch.h"
 #include "worker/overlay/worker.h"
 #include "worker/sandbox/external/mount_watch.h"
 
@@ -61,7 +61,10 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   SHOAL_TRY(worker::LocalDirectory::prepare(paths.state_dir));
   const worker::LocalDirectory::Loaded loaded =
       SHOAL_TRY(worker::LocalDirectory::load(paths.state_dir));
-  const std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
+  // An unused default bridge of the previous daemon must not make the new one avoid its subnet.
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  const std::vector<Prefix> routes =
+      SHOAL_TRY(vxlan::dump_destinations(socket, worker::kDefaultBridgeInterface));
   std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
   part->beside_swarm_ = diagnose::has_hosted_swarm(paths.state_dir, 0);

@@ -341,7 +341,12 @@ Result<Link> find_link_with_address(NetlinkSocket& socket, const Ip& ip) {
   return not_found("no interface on this host has the address " + ip.str());
 }
 
-Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket) {
+Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket, std::string_view except_link) {
+  std::optional<uint32_t> except;
+  if (!except_link.empty()) {
+    const Result<Link> link = get_link(socket, std::string(except_link));
+    if (link) except = static_cast<uint32_t>(link->index);
+  }
   std::vector<Prefix> values;
   for (const uint8_t family : route_families()) {
     const size_t before = values.size();
@@ -359,6 +364,7 @@ Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket) {
               (route.rtm_flags & RTM_F_CLONED) != 0) {
             return;
           }
+          if (except && attributes.number<uint32_t>(RTA_OIF) == except) return;
           values.push_back(Prefix{*destination, route.rtm_dst_len});
         },
         [&] { values.resize(before); }));

@@ -24,8 +24,10 @@ Result<NamespaceState> dump_marked(NetlinkSocket& socket);
 Result<Link> find_link_with_address(NetlinkSocket& socket, const Ip& ip);
 // What the main table sends somewhere: destinations of unicast routes of both families, without
 // default routes. Those through bridges of ours count: no overlay has a route in a host's
-// namespace, and none is to be drawn over a network that a host has for itself.
-Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket);
+// namespace, and none is to be drawn over a network that a host has for itself. Routes
+// through the interface `except_link` are left out.
+Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket,
+                                              std::string_view except_link = "");
 // One link by name, or kNotFound.
 Result<Link> get_link(NetlinkSocket& socket, const std::string& name);
 // One link by index, or kNotFound.

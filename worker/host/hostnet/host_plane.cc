@@ -3,6 +3,7 @@
 #include "base/runtime/log.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/host_engine.h"
+#include "worker/host/local/predefined.h"
 #include "worker/kernel/plane_loop.h"
 
 namespace shoal::worker {
@@ -50,7 +51,7 @@ void HostPlane::check_host_namespace(NamespaceRef ref,
 
 void HostPlane::host_routes(std::function<void(Result<std::vector<Prefix>>)> done) {
   impl_->loop->post([done = std::move(done)](HostEngine& engine) {
-    done(vxlan::dump_destinations(engine.socket()));
+    done(vxlan::dump_destinations(engine.socket(), kDefaultBridgeInterface));
   });
 }
 

@@ -55,7 +55,7 @@ class HostPlane {
                        std::function<void(Result<NamespaceRef>)> done);
   // kInvalidArgument when it is not this host's own.
   void check_host_namespace(NamespaceRef ref, std::function<void(Result<NamespaceRef>)> done);
-  // What the host's own networking uses, bridges of ours too.
+  // What the host's own networking uses, bridges of ours too, except for the default bridge.
   void host_routes(std::function<void(Result<std::vector<Prefix>>)> done);
 
  private:

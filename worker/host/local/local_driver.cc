@@ -218,7 +218,7 @@ void LocalNetworks::unplumb(const Attachment& record, std::function<void()> done
     gwbridge_.withdraw(endpoint.id);
     gwbridge_.serve_plugin(record.space, needs_gwbridge(record.space));
   }
-  if (endpoint.network_id == default_bridge_ && --on_default_bridge_ == 0) note_networks();
+  if (endpoint.network_id == default_bridge_) leave_default_bridge();
   refresh_kernel([this, id = endpoint.id, key = space_key(record.space),
                   done = std::move(done)](const HostPass&) {
     // prepare_network() relies on the lease being free as soon as this pass has ended.

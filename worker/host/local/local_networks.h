@@ -157,6 +157,7 @@ class LocalNetworks final : private NetworkDriver {
   bool renew_default_bridge(std::vector<Prefix> avoid);
   void review_default_bridge(std::function<void()> done);
   void prepare_network(const NetworkId& network, std::function<void()> done);
+  void leave_default_bridge();
   bool is_made(const manager::Network& network) const;
 
   void take_ports_again(std::function<void()> done);
@@ -230,8 +231,10 @@ class LocalNetworks final : private NetworkDriver {
   NetworkId default_bridge_;                           // not in the book while there is none
   std::optional<manager::NetworkSpec> wanted_bridge_;  // as the settings were at the start
   std::string bridge_problem_;                         // why it is not so; empty: it is
-  // Endpoints that the kernel should have on it: without one it is not made.
+  // Endpoints that the kernel should have on it.
   size_t on_default_bridge_ = 0;
+  bool bridge_lingers_ = false;  // Its last endpoint left less than Gwbridge::kLinger ago.
+  const std::unique_ptr<Timer> linger_timer_ = ports_.make_timer();
   // The desired kernel state of each plumbed endpoint.
   std::map<EndpointId, std::shared_ptr<const HostEndpoint>> wanted_;
   std::shared_ptr<const HostNetworks> wanted_networks_ = std::make_shared<const HostNetworks>();

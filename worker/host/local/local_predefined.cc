@@ -1,11 +1,14 @@
 // LocalNetworks: the networks that every host has; see predefined.h.
 //
-// The default bridge is in the kernel while somebody is on it: a host that does not use it has no
-// interface, rule or forwarding for it. Its subnets are drawn at the first start and kept; when
-// nobody is on it and something else of the host has them by now, or no pool has, they are drawn
-// anew. It becomes what the configuration said at the start as soon as nobody is on it. Where that
-// cannot be it stays as it was, or away, and that is a problem: the rest of the host needs none.
+// The default bridge is in the kernel while it has an endpoint, and for ten more seconds, so that a
+// series of short containers does not create and remove it each time. A host that does not use it
+// has no interface, rule or forwarding for it. Its subnets are drawn at the first start and kept;
+// when nobody is on it and something else of the host has them by now, or no pool has, they are
+// drawn anew. It becomes what the configuration said at the start as soon as nobody is on it. Where
+// that cannot be it stays as it was, or away, and that is a problem: the rest of the host needs
+// none.
 #include <algorithm>
+#include <utility>
 
 #include "base/runtime/log.h"
 #include "base/types/check.h"
@@ -118,11 +121,27 @@ void LocalNetworks::review_default_bridge(std::function<void()> done) {
     std::vector<Prefix> avoid = ports_.cluster_subnets();
     if (routes) avoid.insert(avoid.end(), routes->begin(), routes->end());
     if (!renew_default_bridge(avoid)) return done();
+    if (std::exchange(bridge_lingers_, false)) {
+      note_networks();
+      refresh_kernel([](const HostPass&) {});
+    }
     save_networks(lifetime_.guard([done](const Status& saved) {
       if (!saved)
         log::error(kLog, "cannot persist the predefined networks error={}", saved.error().message);
       done();
     }));
+  }));
+}
+
+// The caller refreshes the kernel. A bridge that waits for a new configuration does not linger.
+void LocalNetworks::leave_default_bridge() {
+  if (--on_default_bridge_ > 0) return;
+  bridge_lingers_ = bridge_problem_.empty();
+  if (!bridge_lingers_) return note_networks();
+  linger_timer_->wake_at(ports_.clock.now() + Gwbridge::kLinger, lifetime_.guard([this] {
+    if (!std::exchange(bridge_lingers_, false) || on_default_bridge_ > 0) return;
+    note_networks();
+    refresh_kernel([](const HostPass&) {});
   }));
 }
 
@@ -148,7 +167,7 @@ void LocalNetworks::check_namespace(const AttachRequest& request, const std::str
 
 // Whether the kernel should hold anything of it.
 bool LocalNetworks::is_made(const manager::Network& network) const {
-  if (network.id == default_bridge_) return on_default_bridge_ > 0;
+  if (network.id == default_bridge_) return on_default_bridge_ > 0 || bridge_lingers_;
   // What plugins make is theirs.
   return !is_plugin(network.spec.driver) && book_->driver(network.id).gives_addresses();
 }

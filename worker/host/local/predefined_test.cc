@@ -65,6 +65,23 @@ TEST_F(PredefinedTest, TheDefaultBridgeIsInTheKernelWhileSomebodyIsOnIt) {
   start();
   EXPECT_THAT(*kernel_.state.networks, SizeIs(1));
   detach("api");
+  loop_.advance(Gwbridge::kLinger / 2);
+  EXPECT_THAT(*kernel_.state.networks, SizeIs(1)) << "the next container finds the bridge";
+  EXPECT_TRUE(attach("bridge", "api", "/api").ok());
+  loop_.advance(Gwbridge::kLinger);
+  EXPECT_THAT(*kernel_.state.networks, SizeIs(1));
+  detach("api");
+  loop_.advance(Gwbridge::kLinger);
+  EXPECT_THAT(*kernel_.state.networks, IsEmpty());
+}
+
+TEST_F(PredefinedTest, AnUnusedDefaultBridgeLeavesTheKernelWhenItChangesItsSubnet) {
+  ASSERT_TRUE(attach("bridge", "web", "/web").ok());
+  detach("web");
+  kernel_.routes = {*Prefix::parse("172.17.3.0/24")};
+  local_->configure(settings_);
+  loop_.run();
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix.str(), "172.18.0.0/16");
   EXPECT_THAT(*kernel_.state.networks, IsEmpty());
 }
 
