@@ -12,6 +12,8 @@ bare namespace on every host. The chosen scenarios follow, and the overlay is re
   single     the only manager is killed and restarted
   storm      in a lab of its own, 1,000 simulated workers join real managers and lose the leader
 
+With --rollout, the cluster only starts and updates a global service with a published port.
+
 The command fails if a scenario does not converge, if the managers or gossip declare a healthy node
 down at any time, or if anything is leaked. All daemons share this machine's CPUs, so the times are
 upper bounds for separate hosts. The lab is named by SHOAL_LAB, or else `scale`.
@@ -28,6 +30,7 @@ import subprocess
 import sys
 import time
 
+import scale_rollout
 import scale_storm
 from measure import REPO, run, say
 from scale_checks import DownWatch, Inventory
@@ -362,10 +365,17 @@ def main():
     parser.add_argument("--peers", type=int, default=HOSTS,
                         help="endpoints to which each endpoint sends (default: all)")
     parser.add_argument("--logs", type=pathlib.Path, help="keep the daemons' logs there")
+    parser.add_argument("--rollout", action="store_true",
+                        help="instead of the scenarios, start and update a global service")
+    parser.add_argument("--deadline", type=int, default=600,
+                        help="seconds after which --rollout removes the lab (default 600)")
     options = parser.parse_args()
     if not MANAGERS < options.hosts <= HOSTS:
         parser.error(f"--hosts must be from {MANAGERS + 1} to {HOSTS}, not {options.hosts}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # This removes the lab.
+    if options.rollout:
+        print(scale_rollout.measure(options.hosts, MANAGERS, options.deadline, options.logs))
+        return
     print(measure(None, options.hosts, options.scenarios, options.peers, options.logs))
 
 

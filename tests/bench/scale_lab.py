@@ -7,9 +7,11 @@ import os
 import pathlib
 import re
 import shutil
+import socket
 import statistics
 import time
 
+from gossip import inside
 from lab_hosts import shoal_binary
 from measure import LAB, run
 
@@ -57,9 +59,12 @@ def converge_each(what, hosts, problem, seconds=CONVERGE_SECONDS):
 class Host:
     def __init__(self, lab, number):
         self.lab, self.name = lab, f"h{number}"
-        self.env = dict(re.findall(r"^(\w+)=(.*)$", lab("env", self.name), re.M))
+        self.read_env()
         self.log = pathlib.Path(self.env["LOG"])
         self.pid = int(self.env["PID"])
+
+    def read_env(self):
+        self.env = dict(re.findall(r"^(\w+)=(.*)$", self.lab("env", self.name), re.M))
 
     def __repr__(self):
         return self.name
@@ -80,6 +85,19 @@ class Host:
     def proc(self, path):
         return pathlib.Path(f"/proc/{self.pid}/{path}")
 
+    def page(self, port):
+        """Returns the body that the host's own port serves, or the error."""
+        try:
+            with inside(self.env["NETNS"]):
+                client = socket.socket()
+            with client, client.makefile("rb") as reply:
+                client.settimeout(3)
+                client.connect((self.env["ADDRESS"], port))
+                client.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                return reply.read().partition(b"\r\n\r\n")[2].decode().strip()
+        except OSError as error:
+            return str(error)
+
     def cpu_seconds(self):
         return time.clock_gettime(~self.pid << 3 | 2)
 
@@ -94,9 +112,10 @@ class Host:
 class ScaleLab:
     """Hosts whose daemons run with the default settings. They have not joined a cluster yet."""
 
-    def __init__(self, containerd=None, logs=None):
-        self.shoal, self.logs = shoal_binary(), logs
-        self.environment = {"SHOAL_LAB": "scale", **os.environ}
+    def __init__(self, containerd=None, logs=None, environment=None):
+        self.environment = {"SHOAL_LAB": "scale", **os.environ, **(environment or {})}
+        programs = self.environment.get("SHOAL_BIN_DIR")
+        self.shoal, self.logs = f"{programs}/shoal" if programs else shoal_binary(), logs
         if containerd:
             self.environment["SHOAL_LAB_CONTAINERD"] = str(containerd)
         self.hosts, self.managers = [], []
@@ -151,21 +170,21 @@ class ScaleLab:
                 return host
         raise Failure("the cluster has no leader")
 
-    def wait_ready(self, hosts, manager=None):
+    def wait_ready(self, hosts, manager=None, seconds=CONVERGE_SECONDS):
         """A leader shows a node as ready only after the node has registered with that leader."""
         def not_ready():
             nodes = self.nodes(manager)
             return [host for host in hosts if nodes.get(host.name, {}).get("Status") != "Ready"]
 
-        converge("the nodes are ready", not_ready)
+        converge("the nodes are ready", not_ready, seconds)
 
-    def wait_members(self, hosts):
+    def wait_members(self, hosts, seconds=CONVERGE_SECONDS):
         """Waits until gossip on each of the hosts shows exactly these hosts as alive."""
         def differences(host):
             alive = {row["Hostname"] for row in host.status()["Members"] if row["State"] == "alive"}
             return sorted((alive | {host.name}) ^ {other.name for other in hosts})[:5]
 
-        converge_each("gossip agrees on the members", hosts, differences)
+        converge_each("gossip agrees on the members", hosts, differences, seconds)
 
 
 class Meter:
