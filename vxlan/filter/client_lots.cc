@@ -1,5 +1,6 @@
 #include "vxlan/filter/client_lots.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -28,7 +29,8 @@ Weighed weigh(std::span<const Ip> backends) {
   return out;
 }
 
-Ip heaviest(uint64_t client, const Weighed& backends) {
+// Returns the highest weight and its backend.
+std::pair<uint64_t, Ip> heaviest(uint64_t client, const Weighed& backends) {
   const std::pair<uint64_t, Ip>* best = nullptr;
   uint64_t most = 0;
   for (const auto& backend : backends) {
@@ -37,13 +39,13 @@ Ip heaviest(uint64_t client, const Weighed& backends) {
     best = &backend;
     most = weight;
   }
-  return best->second;
+  return {most, best->second};
 }
 
 }  // namespace
 
 Ip backend_of(uint64_t client, std::span<const Ip> backends) {
-  return heaviest(mix(client), weigh(backends));
+  return heaviest(mix(client), weigh(backends)).second;
 }
 
 std::vector<Ip> client_lots(size_t lots, std::span<const Ip> backends) {
@@ -51,8 +53,28 @@ std::vector<Ip> client_lots(size_t lots, std::span<const Ip> backends) {
   if (backends.empty()) return out;
   const Weighed weighed = weigh(backends);
   out.reserve(lots);
-  for (size_t lot = 0; lot < lots; ++lot) out.push_back(heaviest(mix(lot), weighed));
+  for (size_t lot = 0; lot < lots; ++lot) out.push_back(heaviest(mix(lot), weighed).second);
   return out;
+}
+
+std::vector<std::pair<uint32_t, Ip>> moved_lots(std::span<const Ip> lots,
+                                                std::span<const Ip> backends,
+                                                const std::set<Ip>& changed) {
+  const Weighed all = weigh(backends);
+  Weighed challengers;
+  std::map<Ip, Weighed> unchanged;
+  for (const auto& share : all) {
+    (changed.contains(share.second) ? challengers : unchanged[share.second]).push_back(share);
+  }
+  std::vector<std::pair<uint32_t, Ip>> moved;
+  for (uint32_t lot = 0; lot < lots.size(); ++lot) {
+    const uint64_t client = mix(lot);
+    const auto holder = unchanged.find(lots[lot]);
+    auto best = heaviest(client, holder == unchanged.end() ? all : holder->second);
+    if (!challengers.empty()) best = std::max(best, heaviest(client, challengers));
+    if (best.second != lots[lot]) moved.emplace_back(lot, best.second);
+  }
+  return moved;
 }
 
 }  // namespace shoal::vxlan

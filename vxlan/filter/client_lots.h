@@ -7,7 +7,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/types/ip.h"
@@ -20,5 +22,11 @@ Ip backend_of(uint64_t client, std::span<const Ip> backends);
 
 // Which backend each of so many groups of clients has.
 std::vector<Ip> client_lots(size_t lots, std::span<const Ip> backends);
+// Returns the groups that move to another backend, in ascending order. `lots` is an earlier result
+// of client_lots(), and only the backends in `changed` have gained or lost shares since. Only the
+// groups of those backends are weighed against all `backends`, which must not be empty.
+std::vector<std::pair<uint32_t, Ip>> moved_lots(std::span<const Ip> lots,
+                                                std::span<const Ip> backends,
+                                                const std::set<Ip>& changed);
 
 }  // namespace shoal::vxlan

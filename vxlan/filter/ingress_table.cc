@@ -134,10 +134,14 @@ Chain refusing_chain() {
 
 }  // namespace
 
+size_t client_lot_count(size_t backends) {
+  if (backends == 0) return 0;
+  if (backends <= kClientBackends) return kClientLots;
+  return backends <= kManyBackends ? kManyLots : kMostLots;
+}
+
 std::vector<Ip> spread_clients(std::span<const Ip> backends) {
-  const bool few = backends.size() <= kClientBackends;
-  const size_t many = backends.size() <= kManyBackends ? kManyLots : kMostLots;
-  return client_lots(few ? kClientLots : many, backends);
+  return client_lots(client_lot_count(backends.size()), backends);
 }
 
 MapElement size_element(const IngressLead& lead) {

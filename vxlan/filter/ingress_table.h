@@ -73,6 +73,7 @@ inline constexpr size_t kClientLots = 1024;
 inline constexpr size_t kClientBackends = 128;
 inline constexpr size_t kManyLots = 4096;
 inline constexpr size_t kManyBackends = 512;
+size_t client_lot_count(size_t backends);  // It is 0 without backends.
 std::vector<Ip> spread_clients(std::span<const Ip> backends);
 
 // A published port in one family.

@@ -227,7 +227,7 @@ TEST(PortBackends, ChangesAddUpToTheCompleteTable) {
     if (step % 10 == 0) {
       table.spec.target = static_cast<uint16_t>(80 + random() % 2);
       table.spec.open = random() % 6 != 0;
-      table.spec.by_client = random() % 12 == 0;
+      table.spec.by_client = random() % 5 == 0;
       table.spec.siblings = random() % 3 == 0 ? 131'072 / kLimitOfAWideService : 1;
     }
     table.update(backends);

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
+
+#include "vxlan/filter/client_lots.h"
 
 namespace shoal::worker {
 namespace {
@@ -40,10 +43,15 @@ size_t PortBackends::max_slots() const {
   return std::clamp<size_t>(kMaxServiceLots / spec_.siblings, 2, vxlan::kMostLots);
 }
 
-void PortBackends::rebuild(const SharedList<Ip>& backends) {
-  std::vector<Ip> wanted;
-  std::ranges::copy_if(backends, std::back_inserter(wanted),
+std::vector<Ip> PortBackends::usable(const SharedList<Ip>& backends) const {
+  std::vector<Ip> out;
+  std::ranges::copy_if(backends, std::back_inserter(out),
                        [this](const Ip& ip) { return spec_.open && ip.family() == spec_.family; });
+  return out;
+}
+
+void PortBackends::rebuild(const SharedList<Ip>& backends) {
+  std::vector<Ip> wanted = usable(backends);
   lead_ = {spec_.protocol, spec_.port, spec_.target, {}, spec_.by_client};
   const size_t limit = max_slots();
   has_all_ = !spec_.by_client && wanted.size() <= limit;
@@ -62,9 +70,7 @@ void PortBackends::rebuild(const SharedList<Ip>& backends) {
   lead_.lots = slots_.slots();
 }
 
-void PortBackends::edit(std::vector<Ip> added, std::vector<Ip> removed,
-                        std::vector<vxlan::ElementChange>& out) {
-  const SlotEdit edit = slots_.edit(std::move(added), std::move(removed));
+void PortBackends::apply(const SlotEdit& edit, std::vector<vxlan::ElementChange>& out) {
   const auto touched_elements = [&](size_t tail) {
     std::vector<vxlan::MapElement> elements;
     if (!lead_.lots.empty()) elements.push_back(vxlan::size_element(lead_));
@@ -88,7 +94,14 @@ void PortBackends::update(const Spec& spec, const SharedList<Ip>& backends,
     std::vector<Ip> removed = in_family(changes.removed, spec.family);
     if (!spec.open || (added.empty() && removed.empty())) return;
     if (has_all_ && lead_.lots.size() + added.size() - removed.size() <= max_slots()) {
-      return edit(std::move(added), std::move(removed), out);
+      return apply(slots_.edit(std::move(added), std::move(removed)), out);
+    }
+    const std::vector<Ip> wanted = usable(backends);
+    if (spec.by_client && vxlan::client_lot_count(wanted.size()) == lead_.lots.size()) {
+      std::set<Ip> changed(added.begin(), added.end());
+      changed.insert(removed.begin(), removed.end());
+      const auto size = static_cast<uint32_t>(lead_.lots.size());
+      return apply({size, vxlan::moved_lots(lead_.lots, wanted, changed)}, out);
     }
   }
   std::vector<vxlan::MapElement> before = elements();

@@ -1,9 +1,9 @@
 // PortBackends holds the elements of the `size` and `lot` maps (vxlan/filter/ingress_table.h) for
 // one published port in one address family, and computes how they change.
 //
-// A change of backends visits only the changed ones. Two kinds of ports are computed in full
-// instead: those with client affinity, and those that can have only a part of their service's
-// backends. Pure.
+// A change of backends visits only the changed ones. With client affinity it also visits each hash
+// bucket once. A port that can have only a part of its service's backends is computed in full.
+// Pure.
 #pragma once
 
 #include <cstddef>
@@ -43,8 +43,9 @@ class PortBackends {
 
  private:
   size_t max_slots() const;
+  std::vector<Ip> usable(const SharedList<Ip>& backends) const;
   void rebuild(const SharedList<Ip>& backends);
-  void edit(std::vector<Ip> added, std::vector<Ip> removed, std::vector<vxlan::ElementChange>& out);
+  void apply(const SlotEdit& edit, std::vector<vxlan::ElementChange>& out);
 
   Spec spec_;
   vxlan::IngressLead lead_;  // as the kernel has it
