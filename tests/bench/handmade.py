@@ -3,6 +3,7 @@ namespace with bridge and VXLAN device, a veth to the endpoint's namespace), ent
 
 import contextlib
 
+from lab_hosts import read_env
 from measure import Place, run
 
 VNI, PORT = 77, 4790
@@ -12,11 +13,15 @@ def names(host):
     return f"shoalb-ov{host}", f"shoalb-ep{host}"
 
 
+def host_namespace(host: int) -> str:
+    return read_env(host)["NETNS"].rsplit("/", 1)[1]
+
+
 def remove():
     for host in (1, 2):
         for namespace in names(host):
             run("ip", "netns", "del", namespace, check=False)
-        run("ip", "-n", f"shoal-h{host}", "link", "del", "hbvx", check=False)
+        run("ip", "-n", host_namespace(host), "link", "del", "hbvx", check=False)
 
 
 def build(host, underlay):
@@ -27,7 +32,7 @@ def build(host, underlay):
     run(
         "ip",
         "-n",
-        f"shoal-h{host}",
+        host_namespace(host),
         "link",
         "add",
         "hbvx",
@@ -42,7 +47,7 @@ def build(host, underlay):
         "nolearning",
         "proxy",
     )
-    run("ip", "-n", f"shoal-h{host}", "link", "set", "hbvx", "netns", overlay)
+    run("ip", "-n", host_namespace(host), "link", "set", "hbvx", "netns", overlay)
     run("ip", "-n", overlay, "link", "add", "br0", "type", "bridge")
     run(
         "ip",
@@ -110,8 +115,9 @@ def build(host, underlay):
 
 
 @contextlib.contextmanager
-def overlay(underlay):
-    """Two endpoint places; `underlay` maps host number to its address."""
+def overlay():
+    """Yields the places of two endpoints."""
+    underlay = {host: read_env(host)["ADDRESS"] for host in (1, 2)}
     remove()
     try:
         yield [build(host, underlay) for host in (1, 2)]

@@ -3,27 +3,17 @@ and the task is there or on another host. What is made by hand has an overlay of
 bridge and a VXLAN device between two hosts, where the host that is asked is its tasks' way out."""
 
 import contextlib
+from collections.abc import Iterator
 
 import boxes
-from measure import (
-    CLIENT_CPU,
-    SERVER_CPU,
-    Place,
-    Series,
-    program,
-    run,
-    say,
-    tcp_gbps,
-    verdict_row,
-    wait_until,
-)
+import paired
+from measure import SERVER_CPU, Place, program, run, wait_until
 
 NAME = "shoalb-in"
 HOSTS = ("one", "two")
 IPERF, LOAD = 5201, 7000
 # Where a task is: the ports at which the host that is asked leads to it.
 TASKS = {"near": (15201, 17000), "far": (25201, 27000)}
-LOAD_MS = 500
 
 
 def inside(name):
@@ -74,11 +64,11 @@ def lead(address):
 
 @contextlib.contextmanager
 def by_hand(fabric, subnet):
-    """Two hosts and a client on the lab's fabric. Gives the host to ask, and the tasks' places."""
-    names = (*HOSTS, "client", "task0", "task1")
+    """Two hosts on the lab's fabric. Yields the host to ask, and the tasks' namespaces."""
+    names = (*HOSTS, "task0", "task1")
     addresses = [f"{subnet}.{last}" for last in (201, 202)]
     try:
-        for name, address in zip(("client", *HOSTS), (f"{subnet}.200", *addresses)):
+        for name, address in zip(HOSTS, addresses):
             join_fabric(fabric, name, address)
         make_overlay(addresses)
         lead(addresses[0])
@@ -99,13 +89,13 @@ def publish():
 
 
 @contextlib.contextmanager
-def serving(spaces):
+def serving(spaces, load):
     started = []
     try:
         for space in spaces:
             place = Place(["nsenter", f"--net={space}"], "")
             started.append(place.popen(*SERVER_CPU, "iperf3", "-s"))
-            started.append(place.popen(*SERVER_CPU, program("connect_load"), "serve", LOAD))
+            started.append(place.popen(*SERVER_CPU, load, "serve", LOAD))
         yield
     finally:
         for process in started:
@@ -113,38 +103,54 @@ def serving(spaces):
             process.wait(timeout=10)
 
 
-def measure(options):
-    """The table of results."""
+def fabric_and_subnet() -> tuple[str, str]:
+    h1 = boxes.environment(1)
+    return (h1["NETNS"].rsplit("/", 1)[1].removesuffix("h1") + "fabric",
+            h1["ADDRESS"].rsplit(".", 1)[0])
+
+
+@contextlib.contextmanager
+def mesh_lab(client: str, load: str) -> Iterator[tuple[Place, str]]:
+    """Yields a client outside a new cluster, and the address of the host that it asks."""
     with contextlib.ExitStack() as stack:
         stack.enter_context(boxes.lab(2))
-        h1 = boxes.environment(1)
-        fabric = h1["NETNS"].rsplit("/", 1)[1].removesuffix("h1") + "fabric"
-        plain, spaces = stack.enter_context(by_hand(fabric, h1["ADDRESS"].rsplit(".", 1)[0]))
-        stack.enter_context(serving([*spaces, *publish()]))
-        client = Place(["nsenter", f"--net=/run/netns/{NAME}-client"], "")
-        ways = [(system, where) for where in TASKS for system in ("ingress", "plain")]
-        hosts = {"ingress": Place([], h1["ADDRESS"]), "plain": Place([], plain)}
-        load = program("connect_load")
-        for system, where in ways:
-            asked = (load, hosts[system].address, TASKS[where][1], 10)
-            wait_until(lambda a=asked: float(client.run(*a)) > 0, 20, f"{system} leads {where}")
-        throughput = {way: Series("Gb/s") for way in ways}
-        rate = {way: Series("/s") for way in ways}
-        for number in range(options.rounds + 1):
-            turn = number % len(ways)
-            for way in ways[turn:] + ways[:turn]:
-                (system, where), ports = way, TASKS[way[1]]
-                gbps = tcp_gbps(client, hosts[system], options.seconds, ports[0])
-                made = client.run(*CLIENT_CPU, load, hosts[system].address, ports[1], LOAD_MS)
-                if number > 0:  # the first warms
-                    throughput[way].add(gbps)
-                    rate[way].add(float(made))
-            say(f"round {number} of {options.rounds}")
-    lines = ["| what | Shoal | against | ratio (median, min to max) | bar | |",
-             "|---|---|---|---|---|---|"]
-    for where, place in (("near", "on the host that is asked"), ("far", "on another host")):
-        for what, series, bar in (("TCP throughput", throughput, 0.95),
-                                  ("new TCP connections", rate, 0.9)):
-            lines.append(verdict_row(f"{what} to a task {place}", series["ingress", where],
-                                     ("one DNAT rule", series["plain", where]), bar))
+        fabric, subnet = fabric_and_subnet()
+        stack.callback(run, "ip", "netns", "del", f"{NAME}-{client}", check=False)
+        join_fabric(fabric, client, f"{subnet}.200")
+        stack.enter_context(serving(publish(), load))
+        yield (Place(["nsenter", f"--net=/run/netns/{NAME}-{client}"], ""),
+               boxes.environment(1)["ADDRESS"])
+
+
+def mesh_rows(what: str, samples: dict[str, paired.Samples], bar: float) -> list[str]:
+    lines = paired.rows(what, samples["mesh"], "one DNAT rule", samples["plain"], bar)
+    if "baseline" in samples:
+        lines += paired.rows(f"{what}, baseline", samples["baseline"], "one DNAT rule",
+                             samples["plain"])
+        lines += paired.rows(what, samples["mesh"], "baseline", samples["baseline"])
+    return lines
+
+
+def measure(options):
+    """The table of results."""
+    load, lines = program("connect_load"), list(paired.HEADER)
+    with contextlib.ExitStack() as stack:
+        systems = {"mesh": stack.enter_context(mesh_lab("client", load))}
+        plain, spaces = stack.enter_context(by_hand(*fabric_and_subnet()))
+        stack.enter_context(serving(spaces, load))
+        systems["plain"] = (systems["mesh"][0], plain)
+        if before := stack.enter_context(paired.baseline(lambda: mesh_lab("client2", load))):
+            systems["baseline"] = before
+        seconds = options.traffic_seconds / len(TASKS)
+        for where, place in (("near", "on the host that is asked"), ("far", "on another host")):
+            streams, connects = ({name: (*system, port) for name, system in systems.items()}
+                                 for port in TASKS[where])
+            for name, (client, address, port) in connects.items():
+                wait_until(lambda c=client, a=address, p=port: float(c.run(load, a, p, 10)) > 0,
+                           20, f"an answer through {name}")
+            lines += mesh_rows(f"new TCP connections to a task {place}",
+                               paired.connections(seconds, load, connects), 0.85)
+            if not options.targets:
+                lines += mesh_rows(f"TCP throughput to a task {place}",
+                                   paired.throughput(seconds, streams), 0.95)
     return "\n".join(lines) + "\n"

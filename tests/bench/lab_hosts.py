@@ -32,6 +32,23 @@ def endpoint(number, name, network="shop"):
     return Place([LAB, "exec", f"h{number}", "--", "nsenter", f"--net=/run/netns/{name}"], address)
 
 
+def endpoint_pair(network: str) -> list[Place]:
+    """Attaches a namespace on h1 and one on h2. Their places are quick to enter, and do not depend
+    on SHOAL_LAB, but have none of their hosts' mounts."""
+    places = []
+    for number in (1, 2):
+        name = f"{network}{number}"
+        address = endpoint(number, name, network).address
+        root = f"/proc/{read_env(number)['PID']}/root"
+        places.append(Place(["nsenter", f"--net={root}/run/netns/{name}"], address))
+    return places
+
+
+def host_place(number: int) -> Place:
+    environment = read_env(number)
+    return Place(["nsenter", f"--net={environment['NETNS']}"], environment["ADDRESS"])
+
+
 @contextlib.contextmanager
 def lab(hosts, *flags):
     run(LAB, "down", check=False)

@@ -5,12 +5,16 @@ import json
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 
 import docker_peer
 import handmade
-from lab_hosts import endpoint, entry, host, lab, read_env, shoal_binary
-from measure import (HERE, Place, Series, ratio, resident_mb, run, say, servers, tcp_gbps,
-                     tcp_latency_us, wait_until)
+import paired
+from lab_hosts import (endpoint, endpoint_pair, entry, host, host_place, lab, read_env,
+                       shoal_binary)
+from measure import (HERE, Place, Series, resident_mb, run, servers, tcp_latency_us, verdict_row,
+                     wait_until)
+from tunnel import RANGE_HEADER, rounds
 
 
 class Poller:
@@ -40,43 +44,50 @@ class Poller:
         self.process.wait(timeout=30)
 
 
-def data_path(options, swarm):
-    """Throughput and latency between endpoints on two hosts, every system once per round."""
-    systems = {
-        "host": [
-            Place(["nsenter", f"--net=/run/netns/shoal-h{i}"], f"192.168.90.{10 + i}")
-            for i in (1, 2)
-        ],
-        "shoal": [endpoint(1, "dp1"), endpoint(2, "dp2")],
-    }
-    if swarm:
-        pids = [swarm.container(i, f"dp{i}", "peernet") for i in (1, 2)]
-        systems["docker"] = [swarm.place(i, f"dp{i}", pid) for i, pid in zip((1, 2), pids)]
-    with handmade.overlay(
-        {1: "192.168.90.11", 2: "192.168.90.12"}
-    ) as places, contextlib.ExitStack() as stack:
-        systems["vxlan"] = places
-        throughput = {name: Series("Gb/s") for name in systems}
-        latency = {name: Series("us") for name in systems}
+@contextlib.contextmanager
+def overlay_lab() -> Iterator[list[Place]]:
+    with lab(2):
+        wait_until(lambda: "alive" in host(2, "shoal", "status", "--json"), 30, "the lab")
+        yield endpoint_pair("shop")
+
+
+def data_path(options, swarm, ours):
+    """Returns the rows for throughput and latency between endpoints on two hosts."""
+    with contextlib.ExitStack() as stack:
+        systems = {"shoal": ours, "vxlan": stack.enter_context(handmade.overlay())}
+        if before := stack.enter_context(paired.baseline(overlay_lab)):
+            systems["baseline"] = before
+        if swarm:
+            pids = [swarm.container(i, f"dp{i}", "peernet") for i in (1, 2)]
+            systems["docker"] = [swarm.place(i, f"dp{i}", pid) for i, pid in zip((1, 2), pids)]
+        if not options.targets:
+            systems["host"] = [host_place(number) for number in (1, 2)]
         for _, server in systems.values():
             stack.enter_context(servers(server))
-        for client, server in systems.values():
-            tcp_gbps(client, server, 1)  # warm: caches, neighbours, windows
-        for number in range(options.rounds):
-            # A different order each round: what ran just before must not always be the same.
-            names = list(systems)[number % len(systems):] + list(systems)[: number % len(systems)]
-            for name in names:
-                throughput[name].add(tcp_gbps(*systems[name], options.seconds))
-            for name in names:
-                latency[name].add(tcp_latency_us(*systems[name], 1))
-            say(
-                f"round {number + 1}: "
-                + ", ".join(
-                    f"{n} {throughput[n].samples[-1]:.1f} Gb/s {latency[n].samples[-1]:.1f} us"
-                    for n in systems
-                )
-            )
-    return throughput, latency
+        throughput = paired.throughput(options.traffic_seconds, {
+            name: (client, server.address, 5201) for name, (client, server) in systems.items()})
+        latency = {} if options.targets else rounds(
+            options, systems, lambda client, server, _: tcp_latency_us(client, server, 1), "us")
+    what, vxlan = "TCP throughput, one stream", "hand-built VXLAN"
+    lines = paired.rows(what, throughput["shoal"], vxlan, throughput["vxlan"], 0.97)
+    if before:
+        lines += paired.rows(f"{what}, baseline", throughput["baseline"], vxlan,
+                             throughput["vxlan"])
+        lines += paired.rows(what, throughput["shoal"], "baseline", throughput["baseline"])
+    if swarm:
+        lines += paired.rows(what, throughput["shoal"], "Docker overlay", throughput["docker"], 1.05)
+    if options.targets:
+        return lines
+    rate, peer_rate = Series("kHz"), Series("kHz")
+    rate.samples = [1e3 / s for s in latency["shoal"].samples]
+    peer_rate.samples = [1e3 / s for s in latency["vxlan"].samples]
+    lines += ["", *RANGE_HEADER,
+              verdict_row("TCP request/response rate", rate, (vxlan, peer_rate), 0.97)]
+    if swarm:
+        lines.append(verdict_row("TCP one-way latency", latency["shoal"],
+                                 ("Docker overlay", latency["docker"]), 1.0, at_least=False))
+    return [*lines, "| (host to host, no overlay) | "
+            f"| {throughput['host'].rate.text()}, {latency['host'].text()} | | | |"]
 
 
 def control_path(options, swarm):
@@ -127,50 +138,8 @@ def verdict(value, bar, at_least):
     return "met" if (value >= bar if at_least else value <= bar) else "MISSED"
 
 
-def report(throughput, latency, control, resident):
-    lines = [
-        "| what | Shoal | against | ratio (median, min to max) | bar | |",
-        "|---|---|---|---|---|---|",
-    ]
-
-    def row(what, ours, peer_name, peer, bar, at_least):
-        middle, low, high = ratio(ours, peer)
-        sign = ">=" if at_least else "<="
-        lines.append(
-            f"| {what} | {ours.text()} | {peer_name} {peer.text()} "
-            f"| {middle:.3f} ({low:.3f} to {high:.3f}) "
-            f"| {sign} {bar} | {verdict(middle, bar, at_least)} |"
-        )
-
-    row(
-        "TCP throughput, one stream",
-        throughput["shoal"],
-        "hand-built VXLAN",
-        throughput["vxlan"],
-        0.97,
-        True,
-    )
-    if "docker" in throughput:
-        row(
-            "TCP throughput, one stream",
-            throughput["shoal"],
-            "Docker overlay",
-            throughput["docker"],
-            1.05,
-            True,
-        )
-    rate, peer_rate = Series("kHz"), Series("kHz")
-    rate.samples = [1e3 / s for s in latency["shoal"].samples]
-    peer_rate.samples = [1e3 / s for s in latency["vxlan"].samples]
-    row("TCP request/response rate", rate, "hand-built VXLAN", peer_rate, 0.97, True)
-    if "docker" in latency:
-        row(
-            "TCP one-way latency", latency["shoal"], "Docker overlay", latency["docker"], 1.0, False
-        )
-    lines.append(
-        "| (host to host, no overlay) | "
-        f"| {throughput['host'].text()}, {latency['host'].text()} | | | |"
-    )
+def control_rows(control, resident):
+    lines = []
     ours, resolved, theirs, theirs_resolved = control
     for what, series, peer, bars in (
         ("attach at the command line", ours, theirs, ((50, 20),)),
@@ -196,14 +165,14 @@ def report(throughput, latency, control, resident):
         f"| {shoald:.1f} MB | {peer_text} "
         f"| {quotient} | <= 40 MB | {verdict(shoald, 40, False)} |"
     )
-    return "\n".join(lines) + "\n"
+    return lines
 
 
 def measure(options):
     with contextlib.ExitStack() as stack:
-        swarm = None if options.skip_docker else stack.enter_context(docker_peer.swarm())
-        stack.enter_context(lab(2))
-        wait_until(lambda: "alive" in host(2, "shoal", "status", "--json"), 30, "the lab")
-        throughput, latency = data_path(options, swarm)
-        control = control_path(options, swarm)
-        return report(throughput, latency, control, memory(options, swarm))
+        alone = options.skip_docker or options.targets
+        swarm = None if alone else stack.enter_context(docker_peer.swarm())
+        lines = data_path(options, swarm, stack.enter_context(overlay_lab()))
+        if not options.targets:
+            lines += control_rows(control_path(options, swarm), memory(options, swarm))
+    return "\n".join([*paired.HEADER, *lines]) + "\n"

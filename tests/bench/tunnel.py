@@ -8,13 +8,17 @@ import os
 import re
 import shutil
 import subprocess
+from collections.abc import Iterator
 
 import handmade
-from measure import (CLIENT_CPU, Place, Series, ratio, run, say, servers, tcp_gbps,
-                     tcp_latency_us, verdict_row)
+import lab_hosts
+import paired
+from handmade import host_namespace as host
+from measure import (CLIENT_CPU, Place, Series, go_first, program, ratio, run, say, servers,
+                     tcp_gbps, tcp_latency_us, verdict_row)
 
-FABRIC = "shoal-fabric"
-UNDERLAY = {1: "192.168.90.11", 2: "192.168.90.12"}
+RANGE_HEADER = ("| what | Shoal | against | ratio (median, min to max) | bar | |",
+                "|---|---|---|---|---|---|")
 PLAIN = ("hand-built VXLAN", "clear overlay")
 UDP_PRECISION, UDP_LEAST = 0.15, 1e6  # where the search for a rate ends: a part of it; bit/s
 
@@ -23,16 +27,13 @@ def ip(*words):
     run("ip", *" ".join(words).split())
 
 
-def host(number):
-    return f"shoal-h{number}"
-
-
 def wireguard(stack):
     """Its interfaces are the endpoints': it carries packets and knows no overlays."""
     keys = [run("wg", "genkey").strip() for _ in (1, 2)]
     public = [subprocess.run(["wg", "pubkey"], input=key, capture_output=True, text=True,
                              check=True).stdout.strip() for key in keys]
     for number in (1, 2):
+        peer = lab_hosts.host_place(3 - number).address
         enter = ["nsenter", f"--net=/run/netns/{host(number)}"]
         name = f"shoalbwg{number}"
         node = subprocess.Popen([*enter, "wireguard-go", "-f", name], stdout=subprocess.DEVNULL,
@@ -46,7 +47,7 @@ def wireguard(stack):
         # Not put first: beside a client that sends all it can, nothing else would get through.
         subprocess.run([*enter, "wg", "set", name, "private-key", "/dev/stdin",
                         "listen-port", "51820", "peer", public[2 - number], "allowed-ips",
-                        "10.79.0.0/24", "endpoint", f"{UNDERLAY[3 - number]}:51820"],
+                        "10.79.0.0/24", "endpoint", f"{peer}:51820"],
                        input=keys[number - 1], text=True, check=True)
         ip("-n", host(number), f"addr add 10.79.0.{number}/24 dev {name}")
         ip("-n", host(number), f"link set {name} mtu 1420 up")
@@ -83,17 +84,18 @@ def rate_khz(client, server, seconds):
 @contextlib.contextmanager
 def loss():
     """One packet in a hundred, each by itself as on a wire, and not the 64 KB of a super-frame."""
+    fabric = host(1).removesuffix("h1") + "fabric"
     offloads = ("tx-udp-segmentation", "tx-udp_tnl-segmentation", "tx-udp_tnl-csum-segmentation")
     for number in (1, 2):
         for offload in offloads:
             run("ip", "netns", "exec", host(number), "ethtool", "-K", "eth0", offload, "off")
     table = ("table bridge loss { chain forward { type filter hook forward priority 0; "
              "numgen random mod 100 == 0 drop; }; }")
-    run("ip", "netns", "exec", FABRIC, "nft", table)
+    run("ip", "netns", "exec", fabric, "nft", table)
     try:
         yield
     finally:
-        run("ip", "netns", "exec", FABRIC, "nft", "delete", "table", "bridge", "loss")
+        run("ip", "netns", "exec", fabric, "nft", "delete", "table", "bridge", "loss")
         for number in (1, 2):
             for offload in offloads:
                 run("ip", "netns", "exec", host(number), "ethtool", "-K", "eth0", offload, "on")
@@ -109,11 +111,9 @@ def rounds(options, systems, measure, unit="Gb/s"):
     return series
 
 
-def report(what, series, bar, wireguard_bar=None):
+def report(what, series, bar):
     theirs = series.get("wireguard-go")
-    if theirs and wireguard_bar:
-        yield verdict_row(what, series["tunnel"], ("wireguard-go", theirs), wireguard_bar)
-    elif theirs:
+    if theirs:
         yield (f"| {what} | {series['tunnel'].text()} | wireguard-go {theirs.text()} "
                f"| {ratio(series['tunnel'], theirs)[0]:.1f} | | |")
     for name in PLAIN:
@@ -123,11 +123,11 @@ def report(what, series, bar, wireguard_bar=None):
                f"| {'met' if middle >= bar else 'MISSED'} |")
 
 
-def peers(program):
+def peers():
     """A thousand nodes that start at once, and then rest. The others run on the same core: what
     they need for their half of each handshake is in the time, not in what the node is said to
     use."""
-    text = run(*CLIENT_CPU, program, 1000, 30)
+    text = run(*CLIENT_CPU, program("tunnel_peers"), 1000, 30)
     say(text.strip())
     seconds, used, idle = (float(word) for word in re.search(
         r"seconds (\S+) cpu (\S+)\nidle \d+ percent (\S+)", text).groups())
@@ -138,25 +138,59 @@ def peers(program):
            f"| {'met' if idle < 1 else 'MISSED'} |")
 
 
-def measure(options, encrypted, clear):
-    """Lines of a table. `encrypted` and `clear`: an endpoint on each host, of such an overlay."""
+@contextlib.contextmanager
+def tunnel_lab() -> Iterator[list[list[Place]]]:
+    """Yields the endpoints of an encrypted overlay, and those of a clear one."""
+    with lab_hosts.lab(2):
+        lab_hosts.host(1, "shoal", "network", "create", "--attachable", "-o", "encrypted", "sealed")
+        pairs = [lab_hosts.endpoint_pair(network) for network in ("sealed", "shop")]
+        for number in (1, 2):  # as plain VXLAN does, which is computed within client and server
+            go_first(lab_hosts.read_env(number)["PID"])
+        yield pairs
+
+
+def stream_rows(options, systems: dict[str, list[Place]]) -> list[str]:
+    samples = paired.throughput(options.traffic_seconds, {
+        name: (client, server.address, 5201) for name, (client, server) in systems.items()})
+    what, (vxlan, clear) = "TCP, one stream", PLAIN
+    lines = paired.rows(what, samples["tunnel"], clear, samples[clear], 0.6)
+    if vxlan in samples:
+        lines += paired.rows(what, samples["tunnel"], vxlan, samples[vxlan], 0.42)
+    if "baseline" in samples:
+        lines += paired.rows(f"{what}, baseline", samples["baseline"], "its clear overlay",
+                             samples["clear baseline"])
+        lines += paired.rows(what, samples["tunnel"], "baseline", samples["baseline"])
+    return lines
+
+
+def other_rows(options, systems: dict[str, list[Place]]) -> Iterator[str]:
+    if "wireguard-go" in systems:  # It is too slow for the short rounds of stream_rows().
+        pair = {name: systems[name] for name in ("tunnel", "wireguard-go")}
+        series = rounds(options, pair, tcp_gbps)
+        yield verdict_row("TCP, one stream", series["tunnel"],
+                          ("wireguard-go", series["wireguard-go"]), 12)
+    yield from report("UDP, 1,400 B, none lost", rounds(
+        options, {name: systems[name] for name in ("tunnel", *PLAIN)}, udp_gbps), 0.3)
+    # A rate, so that more is better here too.
+    yield from report("TCP, request and response", rounds(options, systems, rate_khz, "kHz"), 0.67)
+    with loss():
+        yield from report("TCP, 1 % of packets lost", rounds(options, systems, tcp_gbps), 0.4)
+
+
+def measure(options):
     with contextlib.ExitStack() as stack:
-        by_hand = stack.enter_context(handmade.overlay(UNDERLAY))
-        systems = {"tunnel": encrypted, **dict(zip(PLAIN, (by_hand, clear)))}
+        systems = dict(zip(("tunnel", PLAIN[1]), stack.enter_context(tunnel_lab())))
+        before = dict(zip(("baseline", "clear baseline"),
+                          stack.enter_context(paired.baseline(tunnel_lab)) or ()))
+        if not options.targets:
+            systems[PLAIN[0]] = stack.enter_context(handmade.overlay())
+        for _, server in (systems | before).values():
+            stack.enter_context(servers(server))
+        lines = [*paired.HEADER, *stream_rows(options, systems | before)]
+        if options.targets:
+            return "\n".join(lines) + "\n"
         if shutil.which("wireguard-go") and shutil.which("wg"):
             systems["wireguard-go"] = wireguard(stack)
-        for _, server in systems.values():
-            stack.enter_context(servers(server))
-        for client, server in systems.values():
-            tcp_gbps(client, server, 1)  # warm: caches, neighbours, windows
-        lines = ["| what | tunnel | against | ratio (median, min to max) | bar | |",
-                 "|---|---|---|---|---|---|"]
-        lines += report("TCP, one stream", rounds(options, systems, tcp_gbps), 0.42, 12)
-        lines += report("UDP, 1,400 B, none lost", rounds(
-            options, {name: systems[name] for name in ("tunnel", *PLAIN)}, udp_gbps), 0.3)
-        # A rate, so that more is better here too.
-        lines += report("TCP, request and response",
-                        rounds(options, systems, rate_khz, "kHz"), 0.67)
-        with loss():
-            lines += report("TCP, 1 % of packets lost", rounds(options, systems, tcp_gbps), 0.4)
-    return lines
+            stack.enter_context(servers(systems["wireguard-go"][1]))
+        lines += ["", *RANGE_HEADER, *other_rows(options, systems)]
+    return "\n".join([*lines, *peers()]) + "\n"
