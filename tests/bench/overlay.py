@@ -75,7 +75,8 @@ def data_path(options, swarm, ours):
                              throughput["vxlan"])
         lines += paired.rows(what, throughput["shoal"], "baseline", throughput["baseline"])
     if swarm:
-        lines += paired.rows(what, throughput["shoal"], "Docker overlay", throughput["docker"], 1.05)
+        lines += paired.rows(what, throughput["shoal"], "Docker overlay", throughput["docker"],
+                             1.05)
     if options.targets:
         return lines
     rate, peer_rate = Series("kHz"), Series("kHz")
