@@ -124,8 +124,11 @@ class GrowingCluster : public BackendEdits {
     const ServiceId web = create(spec_of("web"));
     std::vector<TaskReport> reports = place_many(web, size);
     task_ = reports.front().id;
+    const TaskId other = reports.back().id;
     tell('a', std::move(reports));
     advance(seconds(1));
+    clear();
+    stop(other);  // The allocator sorts the memory that the set-up has freed.
     clear();
   }
 
