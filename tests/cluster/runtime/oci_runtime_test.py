@@ -95,6 +95,8 @@ class Crun(Configured, OneHostTest):
     def test_input_output_and_exit_codes(self):
         self.configure("h1", self.RUNTIMES, "crun")
         self.assertEqual(self.script("echo in | shoal run --rm -i box cat"), "in\n")
+        self.shoal("run", "--rm", "--tmpfs", "/t:exec", "box", "sh", "-c",
+                   "cp /bin/busybox /t/true && /t/true")
         for command, code in ((("sh", "-c", "exit 7"), 7), (("nope",), 127), (("/etc",), 126),
                               (("/etc/passwd",), 126)):
             done = self.shoal("run", "--rm", "box", *command, check=False)

@@ -33,8 +33,11 @@ std::vector<std::string> tmpfs_options_of(const containers::Mount& mount) {
   std::to_chars(mode.data(), mode.data() + 15, mount.tmpfs_mode() ? mount.tmpfs_mode() : 01777, 8);
   std::vector<std::string> out = {"nosuid", "nodev", "noexec", std::string("mode=") + mode.data()};
   if (mount.tmpfs_bytes() > 0) out.push_back("size=" + std::to_string(mount.tmpfs_bytes()));
-  // A later option overrides an earlier one.
-  out.insert(out.end(), mount.tmpfs_options().begin(), mount.tmpfs_options().end());
+  // A later option overrides an earlier one. crun 1.8 would keep "noexec" in spite of "exec".
+  for (const std::string& option : mount.tmpfs_options()) {
+    std::erase(out, "no" + option);
+    out.push_back(option);
+  }
   return out;
 }
 

@@ -42,15 +42,17 @@ json::object process_of(const OciProcess& process) {
     limits.emplace_back(
         json::object{{"type", limit.type}, {"soft", limit.soft}, {"hard", limit.hard}});
   }
-  return {{"terminal", process.terminal},
-          {"user", std::move(user)},
-          {"args", strings(process.args)},
-          {"env", strings(process.env)},
-          {"cwd", process.cwd},
-          {"capabilities", std::move(capabilities)},
-          {"rlimits", std::move(limits)},
-          {"noNewPrivileges", process.no_new_privileges},
-          {"apparmorProfile", process.apparmor_profile}};
+  json::object out{{"terminal", process.terminal},
+                   {"user", std::move(user)},
+                   {"args", strings(process.args)},
+                   {"env", strings(process.env)},
+                   {"cwd", process.cwd},
+                   {"capabilities", std::move(capabilities)},
+                   {"rlimits", std::move(limits)},
+                   {"noNewPrivileges", process.no_new_privileges}};
+  // crun refuses an empty name.
+  if (!process.apparmor_profile.empty()) out["apparmorProfile"] = process.apparmor_profile;
+  return out;
 }
 
 json::object mount_of(const OciMount& mount) {

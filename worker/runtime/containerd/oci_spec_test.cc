@@ -54,6 +54,7 @@ TEST(OciSpec, HasNamespacesOfItsOwnAndHidesTheHost) {
   container.hostname = "web";
   const json::value spec = spec_of(container);
   EXPECT_EQ(at(spec, "/hostname"), "\"web\"");
+  EXPECT_EQ(at(spec, "/process/apparmorProfile"), "absent");
   EXPECT_EQ(at(spec, "/linux/namespaces/4"), R"({"type":"network"})");
   EXPECT_THAT(at(spec, "/linux/maskedPaths"), HasSubstr("/proc/kcore"));
   EXPECT_THAT(at(spec, "/linux/seccomp/defaultAction"), HasSubstr("ERRNO"));
