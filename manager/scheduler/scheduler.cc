@@ -1,12 +1,11 @@
 #include "manager/scheduler/scheduler.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "model/command.h"
 #include "model/node_conditions.h"
-#include "model/placement/constraint.h"
 #include "model/placement/platform.h"
+#include "model/placement/runtime.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -40,44 +39,6 @@ bool is_hung(const Node& node) {
   });
 }
 
-// Nodes with one value of a label, or all that are left under the innermost.
-struct Scheduler::Branch {
-  // The least is taken first. The flag is set if the node is not sound.
-  using Place = std::tuple<bool, size_t, size_t, NodeId, Load*>;
-  struct Choice {
-    std::pair<bool, size_t> penalty;  // the place's flag, and how recently the slot failed there
-    Branch* leaf = nullptr;           // null: no node is suitable
-    std::set<Place>::iterator place;
-  };
-
-  Branch* parent = nullptr;
-  size_t tasks = 0;  // of the service
-  std::map<std::string, Branch> values;
-  std::set<Place> places;
-
-  // Returns the place with the least penalty. Among equal ones, the spread decides.
-  Choice choose(std::span<const NodeId> avoided) {
-    Choice best;
-    for (auto place = places.begin(); place != places.end(); ++place) {
-      const auto newer = std::ranges::find(avoided.rbegin(), avoided.rend(), std::get<3>(*place));
-      const std::pair penalty(std::get<bool>(*place), static_cast<size_t>(avoided.rend() - newer));
-      if (best.leaf == nullptr || penalty < best.penalty) best = {penalty, this, place};
-      if (penalty.second == 0) break;
-    }
-    size_t fewest = 0;
-    for (auto& [value, branch] : values) {
-      const Choice choice = branch.choose(avoided);
-      if (choice.leaf == nullptr) continue;
-      if (best.leaf == nullptr ||
-          std::tie(choice.penalty, branch.tasks) < std::tie(best.penalty, fewest)) {
-        best = choice;
-        fewest = branch.tasks;
-      }
-    }
-    return best;
-  }
-};
-
 size_t Scheduler::Load::active_tasks(const ServiceId& service) const {
   const auto all = of_service.find(service);
   if (all == of_service.end()) return 0;
@@ -85,13 +46,44 @@ size_t Scheduler::Load::active_tasks(const ServiceId& service) const {
   return all->second - (leaving == stopping.end() ? 0 : std::min(leaving->second, all->second));
 }
 
+std::optional<WallTime> Scheduler::Load::failing_until(const ServiceId& service,
+                                                       WallTime now) const {
+  const auto found = failures.find(service);
+  if (found == failures.end() || found->second.size() < kMostFailures) return std::nullopt;
+  const WallTime until = found->second.front() + kFailuresWithin;
+  return until >= now ? std::optional(until) : std::nullopt;
+}
+
+void Scheduler::note_change(Load& load) {
+  const Node& node = load.node;
+  changes_.erase(load.changed_at);
+  load.changed_at = ++sequence_;
+  changes_.emplace_hint(changes_.end(), load.changed_at, node.id);
+  if (load.rank) least_loaded_.erase(*load.rank);
+  load.rank.reset();
+  if (node.status.state != NodeState::kReady || node.spec.availability != Availability::kActive ||
+      (!node.status.message.empty() && is_impaired(node))) {
+    return;
+  }
+  load.rank.emplace(load.tasks - load.stopping_tasks, node.id);
+  least_loaded_.insert(*load.rank);
+}
+
 void Scheduler::set_node(const Node& node, const Resources& capacity) {
   Load& load = loads_[node.id];
   load.node = node;
   load.capacity = capacity;
+  note_change(load);
 }
 
-void Scheduler::remove_node(const NodeId& id) { loads_.erase(id); }
+void Scheduler::remove_node(const NodeId& id) {
+  const auto removed = loads_.extract(id);
+  if (removed.empty()) return;
+  changes_.erase(removed.mapped().changed_at);
+  if (removed.mapped().rank) least_loaded_.erase(*removed.mapped().rank);
+  rankings_.clear();
+  uses_.clear();
+}
 
 const Node* Scheduler::node(const NodeId& id) const {
   const auto found = loads_.find(id);
@@ -109,6 +101,12 @@ void Scheduler::put(Load& load, const Service& service, const TaskSpec& spec) {
       load.ports.emplace(port.protocol, port.published);
     }
   }
+  note_change(load);
+}
+
+void Scheduler::remove_service(const ServiceId& service) {
+  on_swarm_scope_.erase(service);
+  drop_ranking(service);
 }
 
 void Scheduler::set_uses_swarm_scope(const ServiceId& service, bool uses) {
@@ -139,6 +137,7 @@ void Scheduler::remove_task(const NodeId& node, const Service& service, const Ta
     const auto held = load.ports.find({port.protocol, port.published});
     if (port.mode == PublishMode::kHost && held != load.ports.end()) load.ports.erase(held);
   }
+  note_change(load);
 }
 
 void Scheduler::count_stopping(const NodeId& node, const ServiceId& service, bool stopping) {
@@ -152,6 +151,7 @@ void Scheduler::count_stopping(const NodeId& node, const ServiceId& service, boo
     --found->second.stopping_tasks;
     if (--count->second == 0) counts.erase(count);
   }
+  note_change(found->second);
 }
 
 void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallTime now) {
@@ -161,10 +161,10 @@ void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallT
   std::erase_if(times, [&](WallTime time) { return time + kFailuresWithin < now; });
   if (times.size() == kMostFailures) times.erase(times.begin());
   times.push_back(now);
+  note_change(found->second);
 }
 
-std::optional<Scheduler::Obstacle> Scheduler::lacks_resources(const Load& load,
-                                                              const Resources& wanted) {
+std::optional<Obstacle> Scheduler::lacks_resources(const Load& load, const Resources& wanted) {
   const Resources& has = load.capacity;
   const auto lacks = [](const std::string& amount) {
     return Obstacle{"less than " + amount + " left to reserve", "reserve less or add a node"};
@@ -195,9 +195,7 @@ std::optional<GenericResources> Scheduler::assign(const NodeId& node, const Task
   return load.generic.choose(load.node.description.generic_resources, spec.reserved.generic);
 }
 
-std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
-                                                      const TaskSpec& spec) const {
-  const Node& node = load.node;
+std::optional<Obstacle> Scheduler::excludes(const Node& node, const TaskSpec& spec) {
   if (is_daemon_down(node)) return Obstacle{"shoald is down", "see `shoal node ls`"};
   if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
@@ -220,6 +218,20 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
   if (!supports_platform(node.description, spec.placement.platforms)) {
     return Obstacle{"unsupported platform", "use an image that is built for the node's platform"};
   }
+  if (!has_runtime(node.description, spec.runtime)) {
+    const std::string runtime = "runtime " + printable(spec.runtime);
+    return node.description.runtimes.empty()
+               ? Obstacle{"shoald is too old for " + runtime, "upgrade shoald"}
+               : Obstacle{runtime + " not available",
+                          "install the runtime, add it to runtimes and restart shoald"};
+  }
+  return std::nullopt;
+}
+
+std::optional<Obstacle> Scheduler::why_not(const Load& load, const Service& service,
+                                           const TaskSpec& spec) const {
+  const Node& node = load.node;
+  if (auto obstacle = excludes(node, spec)) return obstacle;
   if (auto obstacle = lacks_resources(load, spec.reserved)) return obstacle;
   const auto own = load.of_service.find(service.id);
   const uint32_t limit = spec.placement.most_per_node;
@@ -281,57 +293,93 @@ std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
   return why_not(found->second, service, spec).value_or(Obstacle()).reason;
 }
 
+template <typename Test>
+NodeId Scheduler::try_least_loaded(const Service& service, const TaskSpec& spec, const Test& test) {
+  size_t tried = 0;
+  for (const auto& [tasks, id] : least_loaded_) {
+    if (++tried > kMaxTriedNodes) break;
+    ++visited_nodes_;
+    const Load& load = loads_.at(id);
+    if (test(load) && !why_not(load, service, spec)) return id;
+  }
+  return {};
+}
+
+void Scheduler::drop_ranking(const ServiceId& service) {
+  const auto dropped = rankings_.extract(service);
+  if (!dropped.empty()) uses_.erase(dropped.mapped().used_at);
+}
+
+Scheduler::Ranked& Scheduler::ranked(const Service& service, const TaskSpec& spec) {
+  const bool on_swarm_scope = on_swarm_scope_.contains(service.id);
+  const auto [found, fresh] = rankings_.try_emplace(service.id);
+  Ranked& out = found->second;
+  uses_.erase(out.used_at);
+  if (fresh || out.spec != spec || out.ports != service.spec.ports ||
+      out.on_swarm_scope != on_swarm_scope) {
+    out = {spec, service.spec.ports, on_swarm_scope};
+    for (const std::string& text : spec.placement.spread) {
+      if (auto label = spread_label(text)) out.spread.push_back(*std::move(label));
+    }
+  }
+  while (!uses_.empty() && rankings_.size() * loads_.size() > kMaxRankedNodes) {
+    drop_ranking(uses_.begin()->second);
+  }
+  out.used_at = ++sequence_;
+  uses_.emplace(out.used_at, service.id);
+  return out;
+}
+
+const Ranking& Scheduler::update(Ranked& ranked, const Service& service, WallTime now) {
+  const auto rank = [&](const NodeId& id) {
+    ++visited_nodes_;
+    const Load& load = loads_.at(id);
+    const std::optional<WallTime> failing = load.failing_until(service.id, now);
+    if (failing) ranked.failing.emplace(*failing, id);
+    std::vector<std::string> groups;
+    groups.reserve(ranked.spread.size());
+    for (const NodeLabel& label : ranked.spread) groups.push_back(label.group_of(load.node));
+    ranked.ranking.set({failing || is_impaired(load.node), load.active_tasks(service.id),
+                        load.tasks - load.stopping_tasks, id},
+                       std::move(groups), why_not(load, service, ranked.spec));
+  };
+  while (!ranked.failing.empty() && ranked.failing.begin()->first < now) {
+    rank(ranked.failing.extract(ranked.failing.begin()).value().second);
+  }
+  for (auto change = changes_.upper_bound(ranked.ranked_at); change != changes_.end(); ++change) {
+    rank(change->second);
+  }
+  ranked.ranked_at = sequence_;
+  return ranked.ranking;
+}
+
+bool Scheduler::has_room(const Service& service, const TaskSpec& spec, WallTime now) {
+  return !try_least_loaded(service, spec, [](const Load&) { return true; }).empty() ||
+         update(ranked(service, spec), service, now).has_suitable_node();
+}
+
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
                                    WallTime now, std::span<const Avoided> avoided) {
-  std::vector<NodeLabel> labels;
-  for (const std::string& text : spec.placement.spread) {
-    if (auto label = spread_label(text)) labels.push_back(*std::move(label));
-  }
-  const auto place_of = [&](Load& load) {
-    const auto failures = load.failures.find(service.id);
-    const bool failing = failures != load.failures.end() &&
-                         failures->second.size() == kMostFailures &&
-                         failures->second.front() + kFailuresWithin >= now;
-    return Branch::Place(failing || is_impaired(load.node), load.active_tasks(service.id),
-                         load.tasks - load.stopping_tasks, load.node.id, &load);
-  };
-
-  Branch root;
-  std::map<Obstacle, size_t> obstacles;
-  for (auto& [id, load] : loads_) {
-    const Branch::Place place = place_of(load);
-    Branch* branch = &root;
-    for (const NodeLabel& label : labels) {
-      Branch& inner = branch->values[label.group_of(load.node)];
-      inner.parent = branch;
-      inner.tasks += std::get<1>(place);
-      branch = &inner;
-    }
-    if (const auto obstacle = why_not(load, service, spec)) {
-      ++obstacles[*obstacle];
-    } else {
-      branch->places.insert(place);
-    }
-  }
-
   Placed placed;
+  Ranked* own = spec.placement.spread.empty() ? nullptr : &ranked(service, spec);
   for (size_t i = 0; i < count; ++i) {
-    const Branch::Choice choice =
-        root.choose(avoided.empty() ? std::span<const NodeId>() : std::span(avoided[i]));
-    if (choice.leaf == nullptr) break;
-    std::set<Branch::Place>& places = choice.leaf->places;
-    Load& load = *std::get<Load*>(*choice.place);
-    places.erase(choice.place);
-    put(load, service, spec);
-    placed.nodes.push_back(load.node.id);
-    for (Branch* branch = choice.leaf; branch != nullptr; branch = branch->parent) ++branch->tasks;
-    if (const auto obstacle = why_not(load, service, spec)) {
-      ++obstacles[*obstacle];
-    } else {
-      places.insert(place_of(load));
+    const auto failed_on = avoided.empty() ? std::span<const NodeId>() : std::span(avoided[i]);
+    const auto cannot_be_beaten = [&](const Load& load) {
+      return load.active_tasks(service.id) == 0 && !load.failing_until(service.id, now) &&
+             std::ranges::count(failed_on, load.node.id) == 0;
+    };
+    NodeId node = own == nullptr ? try_least_loaded(service, spec, cannot_be_beaten) : NodeId();
+    if (node.empty()) {
+      if (own == nullptr) own = &ranked(service, spec);
+      node = update(*own, service, now).best(failed_on);
     }
+    if (node.empty()) {
+      placed.refusal = explain(own->ranking.obstacles());
+      break;
+    }
+    put(loads_.at(node), service, spec);
+    placed.nodes.push_back(node);
   }
-  if (placed.nodes.size() < count) placed.refusal = explain(obstacles);
   return placed;
 }
 
