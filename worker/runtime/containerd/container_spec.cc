@@ -49,6 +49,8 @@ OciMount oci_mount_of(const containers::Mount& mount) {
   } else {
     const std::string& recursive = mount.bind_recursive();
     out.options = {recursive == "disabled" ? "bind" : "rbind", bind_propagation_of(mount)};
+    // crun 1.8 makes a bind recursive if its propagation is.
+    if (recursive == "disabled" && out.options[1].starts_with('r')) out.options[1].erase(0, 1);
     // "ro" alone leaves the mounts below the source writable.
     if (mount.read_only() && recursive != "writable") out.options.emplace_back("rro");
   }
