@@ -41,8 +41,9 @@ class Predefined(ClusterTest):
         self.assertEqual(self.lab.json("h1", "network", "ls", "--no-trunc", "--json"), rows)
 
     def test_the_default_bridge_has_addresses_a_way_out_and_no_names(self):
+        wait_until(lambda: "shoal0" not in self.picture(), "an earlier test's bridge is removed")
+        wait_until(lambda: "table" not in self.picture(), "its tables are removed")
         before = self.picture()
-        self.assertNotIn("shoal0", before)
         web = Workload(self, "h1", "web").attach("bridge", "-p", "8080:80")
         client = Workload(self, "h1", "client")
         self.refused(2, "user-defined", "attach", "bridge", "--netns", client.netns, "--name", "x",
