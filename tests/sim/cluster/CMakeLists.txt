@@ -3,11 +3,11 @@ shoal_library(cluster_sim_fakes SHELL FOLDERS engine fakes
 shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.cc
   DEPS cluster_sim_fakes worker_dataplane_process)
 
-# Every mangled name in link_hooks.cc is redirected to that file.
+# Every symbol that is named in link_hooks.cc is redirected to that file.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS link_hooks.cc)
 file(READ link_hooks.cc hooks)
 string(REGEX REPLACE "\"\n +\"" "" hooks "${hooks}")
-string(REGEX MATCHALL "_ZN[A-Za-z0-9_]+" symbols "${hooks}")
+string(REGEX MATCHALL "(_ZN|crypto_)[A-Za-z0-9_]+" symbols "${hooks}")
 list(TRANSFORM symbols PREPEND LINKER:--wrap=)
 target_link_options(cluster_sim_runs INTERFACE ${symbols})
 shoal_executable(cluster_sim SOURCES link_hooks.cc DEPS cluster_sim_runs)
@@ -18,6 +18,8 @@ function(cluster_sim_test name label)
 endfunction()
 cluster_sim_test(cluster_sim unit --seeds 100 --coverage)
 cluster_sim_test(cluster_sim_large slow --seed 1001 --seeds 40 --max-hosts 50)
+cluster_sim_test(cluster_sim_1000_hosts slow --scenario large-cluster --hosts 1000)
+set_tests_properties(cluster_sim_1000_hosts PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)
 file(GLOB groups CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${groups})
 foreach(group IN LISTS groups)
@@ -26,7 +28,7 @@ foreach(group IN LISTS groups)
   string(REGEX MATCHALL "{\"[a-z0-9-]+" names "${text}")
   list(TRANSFORM names REPLACE "[{\"]" "")
   set(seeds 10)
-  if(group MATCHES "bounds.cc$")
+  if(group MATCHES "(bounds|scale).cc$")
     set(seeds 1)  # A busy leader is as expensive to simulate as to run.
   endif()
   foreach(scenario IN LISTS names)

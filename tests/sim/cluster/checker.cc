@@ -207,7 +207,7 @@ std::string Checker::unrest_of(const manager::Store& store, const manager::Servi
           .append(name)
           .append(" fails on " + host_name(host));
     }
-    const std::vector<Ip>& backends = cluster_.machine(host).kernel.backends.at(port);
+    const std::vector<Ip> backends = cluster_.machine(host).kernel.backends(port);
     if (std::set(backends.begin(), backends.end()).size() != wanted) {
       return host_name(host) + " does not use every task of " + name;
     }

@@ -10,12 +10,8 @@ constexpr uint64_t kPacketsPerRequest = 5;
 
 // Returns the host that the kernel of `from` sends a remote address to.
 std::optional<HostIndex> next_hop(Cluster& cluster, HostIndex from, const Ip& address) {
-  const auto& remote = cluster.machine(from).kernel.remote;
-  const auto entry = remote.find(address);
-  for (HostIndex host = 0; entry != remote.end() && host < cluster.size(); ++host) {
-    if (cluster.machine(host).node.id == entry->second) return host;
-  }
-  return std::nullopt;
+  const std::optional<NodeId> node = cluster.machine(from).kernel.node_of(address);
+  return node ? cluster.network().host_of(*node) : std::nullopt;
 }
 
 bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
@@ -28,12 +24,16 @@ bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
 }  // namespace
 
 std::string send_request(Cluster& cluster, HostIndex host, uint16_t port) {
-  KernelTables& kernel = cluster.machine(host).kernel;
-  const auto published = kernel.backends.find(port);
-  if (published == kernel.backends.end() || !kernel.ingress_address) return "the port is closed";
-  const std::vector<Ip>& backends = published->second;
+  const KernelTables& kernel = cluster.machine(host).kernel;
+  if (!kernel.ports.contains(port) || !kernel.ingress_address) return "the port is closed";
+  const std::vector<Ip> backends = kernel.backends(port);
   if (backends.empty()) return "the port has no backend";
-  const Ip& backend = backends[cluster.world().rng().below(backends.size())];
+  return send_request_to(cluster, host, backends[cluster.world().rng().below(backends.size())]);
+}
+
+std::string send_request_to(Cluster& cluster, HostIndex host, const Ip& backend) {
+  KernelTables& kernel = cluster.machine(host).kernel;
+  if (!kernel.ingress_address) return "the port is closed";
   if (serves(cluster, host, backend)) return "";
   const std::optional<HostIndex> target = next_hop(cluster, host, backend);
   if (!target) return "no route to " + backend.str();

@@ -12,6 +12,8 @@ namespace shoal::cluster_sim {
 
 // Returns an empty string if one request to that host's port succeeds, and otherwise the reason.
 std::string send_request(Cluster& cluster, HostIndex host, uint16_t port);
+// The same for a request that the host's load balancer has given to that backend.
+std::string send_request_to(Cluster& cluster, HostIndex host, const Ip& backend);
 
 // Sends ten requests a second for the rest of the run.
 class Load {

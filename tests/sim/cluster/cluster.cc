@@ -41,7 +41,7 @@ void work_in_background(const std::shared_ptr<Process>& process, const KernelTab
 }  // namespace
 
 Cluster::Cluster(World& world, const ClusterShape& shape)
-    : world_(world), network_(world, shape.hosts) {
+    : world_(world), shape_(shape), network_(world, shape.hosts) {
   const auto cluster = random_id<ClusterId>(world.rng());
   for (HostIndex host = 0; host < shape.hosts; ++host) {
     Machine& machine = hosts_.emplace_back(network_, host).machine;
@@ -55,7 +55,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape)
       const auto place = other == host ? machine.managers.begin() : machine.managers.end();
       machine.managers.insert(place, {address_of(other), kClusterPort});
     }
-    network_.host(host).certificate = {true, machine.node.id, cluster, machine.node.spec.role};
+    network_.certify(host, {true, machine.node.id, cluster, machine.node.spec.role});
   }
 }
 

@@ -19,6 +19,7 @@ struct ClusterShape {
   size_t managers = 1;  // These are the first hosts.
   Duration warm_up{};   // See Containerd::warm_up.
   bool path_checks = false;
+  size_t join_batch = 1;  // This many workers join concurrently.
 };
 
 class Cluster {
@@ -32,6 +33,7 @@ class Cluster {
   World& world() const { return world_; }
   Network& network() { return network_; }
   HostIndex size() const { return static_cast<HostIndex>(hosts_.size()); }
+  const ClusterShape& shape() const { return shape_; }
   Machine& machine(HostIndex host) { return hosts_.at(host).machine; }
   // Every manager reports each entry that it applies.
   void watch_store(ManagerDaemon::OnApplied on_applied) { on_applied_ = std::move(on_applied); }
@@ -69,6 +71,7 @@ class Cluster {
   void end_daemon(HostIndex host, bool power_failure);
 
   World& world_;
+  const ClusterShape shape_;
   Network network_;
   std::deque<Host> hosts_;
   ManagerDaemon::OnApplied on_applied_;

@@ -5,6 +5,9 @@
 //   - The log goes to the run's trace.
 //   - Health warnings belong to the simulated process that raises them.
 //   - Each list that the Store returns costs CPU time for each of its objects.
+//   - X25519 is an exclusive or. The beacons of 1,000 hosts need a million key agreements.
+#include <algorithm>
+#include <functional>
 #include <vector>
 
 #include "base/runtime/health.h"
@@ -45,6 +48,20 @@ void set_health(health::Source*, std::vector<HealthWarning>) asm(
 void set_health(health::Source* source, std::vector<HealthWarning> warnings) {
   if (Process* const process = Process::running())
     process->set_warnings(source, std::move(warnings));
+}
+
+constexpr size_t kKeyBytes = 32;
+
+int public_key(uint8_t*, const uint8_t*) asm("__wrap_crypto_scalarmult_curve25519_base");
+int public_key(uint8_t* out, const uint8_t* secret) {
+  std::copy_n(secret, kKeyBytes, out);
+  return 0;
+}
+
+int shared_key(uint8_t*, const uint8_t*, const uint8_t*) asm("__wrap_crypto_scalarmult_curve25519");
+int shared_key(uint8_t* out, const uint8_t* secret, const uint8_t* peer) {
+  std::transform(secret, secret + kKeyBytes, peer, out, std::bit_xor<uint8_t>());
+  return 0;
 }
 
 template <typename List>

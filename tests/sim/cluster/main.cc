@@ -10,6 +10,7 @@
 #include <iostream>
 #include <optional>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -22,13 +23,15 @@ namespace shoal::cluster_sim {
 namespace {
 
 // A run that takes this many seconds of real time is stuck.
-constexpr unsigned kRunTimeout = 900;
+constexpr unsigned kRunTimeout = 1800;
+constexpr size_t kDefaultHosts = 40;
 
 struct Options {
   uint64_t seed = 1;
   uint64_t seeds = 1;
   size_t max_hosts = 8;
   std::string scenario;
+  size_t hosts = 0;
   size_t calibrate = 0;
   bool trace = false;
   bool coverage = false;
@@ -39,13 +42,18 @@ struct Outcome {
   std::string digest;
 };
 
+Report run_one(World& world, const Options& options, const Scenario* scenario) {
+  if (scenario == nullptr) return run_random(world, options.max_hosts);
+  if (scenario->run != nullptr) return scenario->run(world);
+  return scenario->run_on(world, options.hosts != 0 ? options.hosts : kDefaultHosts);
+}
+
 // Returns lines that begin with a letter for their kind.
 std::string run_and_encode(const Options& options, uint64_t seed, const Scenario* scenario) {
   std::ostringstream out;
   World world(seed, options.trace);
   try {
-    const Report report =
-        scenario != nullptr ? scenario->run(world) : run_random(world, options.max_hosts);
+    const Report report = run_one(world, options, scenario);
     for (const std::string& violation : report.violations) out << 'V' << violation << '\n';
     for (const auto& [name, count] : report.seen) out << 'S' << count << ' ' << name << '\n';
     out << 'D' << std::hex << world.digest() << '\n';
@@ -104,9 +112,10 @@ bool check_coverage(const std::map<std::string, uint64_t>& seen) {
 }
 
 bool run_seeds(const Options& options, const Scenario* scenario) {
-  const std::string command = scenario != nullptr
-                                  ? "cluster_sim --scenario " + options.scenario
-                                  : "cluster_sim --max-hosts " + std::to_string(options.max_hosts);
+  std::string command = scenario != nullptr
+                            ? "cluster_sim --scenario " + options.scenario
+                            : "cluster_sim --max-hosts " + std::to_string(options.max_hosts);
+  if (options.hosts != 0) command += " --hosts " + std::to_string(options.hosts);
   std::map<std::string, uint64_t> seen;
   uint64_t failed = 0;
   for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
@@ -144,6 +153,9 @@ int run(int argc, char** argv) {
   auto* const script = app.add_option("--scenario", options.scenario, "Run a scripted scenario")
                            ->check(CLI::IsMember(names))
                            ->excludes(hosts, coverage);
+  app.add_option("--hosts", options.hosts, "Size of the scenario large-cluster (default 40)")
+      ->check(CLI::Range(10, 2000))
+      ->needs(script);
   app.add_option("--calibrate", options.calibrate,
                  "Print the work of a cluster with this many hosts")
       ->check(CLI::Range(4, 200))
@@ -157,6 +169,10 @@ int run(int argc, char** argv) {
     return EXIT_SUCCESS;
   }
   const auto found = std::ranges::find(scenarios(), options.scenario, &Scenario::name);
+  if (options.hosts != 0 && found->run_on == nullptr) {
+    throw std::invalid_argument("the scenario " + options.scenario +
+                                " has a fixed size: omit --hosts");
+  }
   return run_seeds(options, found == scenarios().end() ? nullptr : &*found) ? EXIT_SUCCESS
                                                                             : EXIT_FAILURE;
 }

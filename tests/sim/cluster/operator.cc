@@ -14,6 +14,7 @@ using commands::Request;
 using manager::Store;
 
 constexpr Duration kRetryInterval = 200ms;
+constexpr size_t kMaxHostsOfDefaultSubnet = 60;
 
 bool is_transient(const Error& error) {
   return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
@@ -76,22 +77,36 @@ void Operator::form_cluster() {
         store, {.id = first.cluster, .root_certificate = "unused", .root_key = "unused"}, node,
         draw);
   }));
-  for (HostIndex host = 1; host < cluster_.size(); ++host) {
-    const Machine& machine = cluster_.machine(host);
-    must(submit("join " + host_name(host),
-                [&machine](const Store& store, const Request&, Draw draw) {
-                  return commands::create_node(store, machine.node, draw);
-                }));
-    if (machine.is_manager()) join_manager(host);
-    cluster_.start_daemon(host);
+  for (HostIndex host = 1; host < cluster_.size();) {
+    const size_t batch = cluster_.machine(host).is_manager() ? 1 : cluster_.shape().join_batch;
+    const auto end = static_cast<HostIndex>(std::min<size_t>(host + batch, cluster_.size()));
+    join(std::exchange(host, end), end);
   }
   require(cluster_.world().run_until(30s, [this] { return cluster_.all_ready(); }),
           "the nodes do not become ready");
-  must(create_network("net"));
+  const bool large = cluster_.size() > kMaxHostsOfDefaultSubnet;
+  must(
+      create_network("net", large ? std::optional(*Prefix::parse("10.200.0.0/16")) : std::nullopt));
   network_ = (*cluster_.leader()->store().find_network("net"))->id;
   must(submit("create the ingress network", [](const Store& store, const Request&, Draw draw) {
     return commands::create_ingress(store, draw);
   }));
+}
+
+void Operator::join(HostIndex first, HostIndex end) {
+  std::vector<Outcome> outcomes;
+  for (HostIndex host = first; host < end; ++host) {
+    outcomes.push_back(
+        submit("join " + host_name(host),
+               [&machine = cluster_.machine(host)](const Store& store, const Request&, Draw draw) {
+                 return commands::create_node(store, machine.node, draw);
+               }));
+  }
+  for (HostIndex host = first; host < end; ++host) {
+    must(outcomes.at(host - first));
+    if (cluster_.machine(host).is_manager()) join_manager(host);
+    cluster_.start_daemon(host);
+  }
 }
 
 void Operator::join_manager(HostIndex host) {
@@ -169,10 +184,12 @@ Operator::Outcome Operator::set_availability(HostIndex host, manager::Availabili
                 });
 }
 
-Operator::Outcome Operator::create_network(const std::string& name) {
+Operator::Outcome Operator::create_network(const std::string& name, std::optional<Prefix> subnet) {
+  manager::NetworkSpec spec{.name = name};
+  if (subnet) spec.subnets = {{.subnet = subnet}};
   return submit("create the network " + name,
-                [name](const Store& store, const Request& request, Draw draw) {
-                  return commands::create_network_once(store, request, {.name = name}, draw);
+                [spec](const Store& store, const Request& request, Draw draw) {
+                  return commands::create_network_once(store, request, spec, draw);
                 });
 }
 

@@ -42,7 +42,8 @@ class Operator {
   Outcome scale(const std::string& service, uint32_t replicas);
   Outcome remove(const std::string& service);
   Outcome set_availability(HostIndex host, manager::Availability availability);
-  Outcome create_network(const std::string& name);
+  // The default subnet is too small for a task on each host of a large cluster.
+  Outcome create_network(const std::string& name, std::optional<Prefix> subnet = {});
 
   // Runs the world until the request has ended.
   Status wait(const Outcome& outcome);
@@ -56,6 +57,7 @@ class Operator {
   Outcome submit(const std::string& what, const Build& build);
   void attempt(const Outcome& outcome, const manager::control::Request& request,
                const Build& build);
+  void join(HostIndex first, HostIndex end);
   void join_manager(HostIndex host);
 
   Cluster& cluster_;

@@ -14,6 +14,7 @@ std::span<const Scenario> scenarios() {
              eviction_scenarios(),
              paths_scenarios(),
              runtime_scenarios(),
+             scale_scenarios(),
              stalls_scenarios(),
              placement_scenarios(),
              witness_scenarios(),

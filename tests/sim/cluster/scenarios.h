@@ -12,7 +12,9 @@ namespace shoal::cluster_sim {
 struct Scenario {
   std::string_view name;
   // Throws SetUpFailed, also if the scenario's control fails: the same steps without the fault.
-  Report (*run)(World& world);
+  Report (*run)(World& world) = nullptr;
+  // A scenario that works with any number of hosts has this function instead.
+  Report (*run_on)(World& world, size_t hosts) = nullptr;
 };
 
 std::span<const Scenario> scenarios();

@@ -60,7 +60,11 @@ class WorkerDaemon final : public node::GossipSigns,
     set_worker(&worker_);
     const WorkerFiles& files = machine.worker_files;
     worker_.membership().allow(session_.identity_guard().standing().may_gossip);
-    worker_.start(files.records, files.cluster, files.cache);
+    if (std::optional<worker::CachedCluster> cache = files.load_cache()) {
+      worker_.start(files.records, std::move(cache->cluster), std::move(cache->assignments));
+    } else {
+      worker_.start(files.records, std::nullopt, {});
+    }
     if (machine.checks_paths) start_path_checks();
     beacons_.review(true);
     worker_.assignments().subscribe(

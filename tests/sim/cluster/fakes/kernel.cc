@@ -2,9 +2,31 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 #include <utility>
 
+#include "worker/overlay/reconcile/list_changes.h"
+
 namespace shoal::cluster_sim {
+
+std::optional<NodeId> KernelTables::node_of(const Ip& address) const {
+  const auto key_of = [](const worker::RemoteEndpoint& each) {
+    return std::tie(each.network, each.ips.front());
+  };
+  const auto key = std::tie(ingress_network, address);
+  const auto found = remote.lower_bound(key, key_of);
+  if (found != remote.end() && key_of(*found) == key) return found->node;
+  const auto left = leftovers.find(address);
+  return left == leftovers.end() ? std::nullopt : std::optional(left->second);
+}
+
+std::vector<Ip> KernelTables::backends(uint16_t port) const {
+  std::vector<Ip> out;
+  const auto found = ports.find(port);
+  if (found != ports.end())
+    std::ranges::copy_if(found->second, std::back_inserter(out), &Ip::is_v4);
+  return out;
+}
 
 void FakeKernel::pass(Job then) {
   process_.work(Work::kKernelPass, [this, then = std::move(then)] { process_.post(then); });
@@ -25,19 +47,22 @@ void FakeKernel::set_state(worker::WorkerState state,
 }
 
 worker::PassResult FakeKernel::apply(const worker::WorkerState& state) {
-  // An incomplete state removes nothing that an earlier daemon left.
+  const auto [removed, added] = worker::list_changes(tables_.remote, state.remote);
+  Process::charge(Work::kObject, removed.size() + added.size());
+  for (const worker::RemoteEndpoint* const remote : removed) {
+    for (const Ip& address : remote->ips) tables_.leftovers[address] = remote->node;
+  }
+  tables_.remote = state.remote;
   if (state.complete) {
-    tables_.remote.clear();
+    tables_.leftovers.clear();
     tables_.ingress_address.reset();
   }
-  for (const worker::RemoteEndpoint& remote : state.remote) {
-    for (const Ip& address : remote.ips) tables_.remote[address] = remote.node;
-  }
-  Process::charge(Work::kObject, tables_.remote.size());
   worker::PassResult result;
   for (const worker::LocalEndpoint& local : state.local) {
     result.attached[local.id] = {local.ifname.empty() ? "eth0" : local.ifname, 1450};
-    if (local.gate) tables_.ingress_address = local.addresses.front().ip;
+    if (!local.gate) continue;
+    tables_.ingress_network = local.network;
+    tables_.ingress_address = local.addresses.front().ip;
   }
   for (const worker::DepartedEndpoint& departed : state.departed)
     result.departed.insert(departed.id);
@@ -50,11 +75,10 @@ void FakeKernel::set_ingress(worker::IngressState state,
   awaiting_ingress_.push_back(std::move(done));
   if (awaiting_ingress_.size() > 1) return;
   pass([this] {
-    tables_.backends.clear();
+    tables_.ports.clear();
     for (const auto& service : worker::PublishedServices::between({}, ingress_.services).after) {
       for (const worker::IngressPort& port : service->ports) {
-        std::ranges::copy_if(service->backends,
-                             std::back_inserter(tables_.backends[port.published]), &Ip::is_v4);
+        tables_.ports[port.published] = service->backends;
       }
     }
     for (const auto& each : std::exchange(awaiting_ingress_, {})) each({});

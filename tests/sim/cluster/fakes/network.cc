@@ -21,6 +21,17 @@ std::optional<HostIndex> Network::host_at(const Ip& address) const {
   return address.is_v4() && host < hosts_.size() ? std::optional(host) : std::nullopt;
 }
 
+void Network::certify(HostIndex host, const manager::Caller& certificate) {
+  hosts_.at(host).certificate = certificate;
+  const bool added = by_probe_mac_.emplace(worker::probe_mac(certificate.node), host).second;
+  SHOAL_CHECK(added, "two hosts have the same probe MAC");
+}
+
+std::optional<HostIndex> Network::host_probed_at(const Mac& probe_mac) const {
+  const auto found = by_probe_mac_.find(probe_mac);
+  return found == by_probe_mac_.end() ? std::nullopt : std::optional(found->second);
+}
+
 bool Network::passes(HostIndex from, HostIndex to, uint16_t port) const {
   if (!hosts_.at(from).powered || !hosts_.at(to).powered) return false;
   return from == to ||

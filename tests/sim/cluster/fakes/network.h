@@ -2,6 +2,7 @@
 // Delays, loss and partitions come from the gossip simulator's Net.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -12,6 +13,7 @@
 #include "model/security/policy.h"
 #include "tests/sim/cluster/engine/process.h"
 #include "tests/sim/gossip/net.h"
+#include "worker/overlay/paths/probe_target.h"
 
 namespace shoal::manager {
 class DispatcherServer;
@@ -47,7 +49,12 @@ class Network {
   World& world() const { return world_; }
   size_t size() const { return hosts_.size(); }
   Sockets& host(HostIndex index) { return hosts_.at(index); }
+  void certify(HostIndex host, const manager::Caller& certificate);
   std::optional<HostIndex> host_at(const Ip& address) const;
+  std::optional<HostIndex> host_of(const NodeId& node) const {
+    return host_probed_at(worker::probe_mac(node));
+  }
+  std::optional<HostIndex> host_probed_at(const Mac& probe_mac) const;
 
   // Whether packets of that port can travel in this direction. Single packets may still be lost.
   bool passes(HostIndex from, HostIndex to, uint16_t port) const;
@@ -64,6 +71,7 @@ class Network {
   World& world_;
   gossip::sim::Net net_;
   std::vector<Sockets> hosts_;
+  std::map<Mac, HostIndex> by_probe_mac_;
   std::set<std::pair<HostIndex, uint16_t>> blocked_ports_;
 };
 

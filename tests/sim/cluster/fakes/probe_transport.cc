@@ -50,15 +50,13 @@ std::shared_ptr<void> FakeProbeTransport::listen(Strand& /*strand*/,
 void FakeProbeTransport::send(const NetworkId& network, ByteView frame, bool /*tcp*/) {
   Process::charge(Work::kPacket);
   const worker::ProbeFrame probe = worker::decode_probe(frame, true).value_or(worker::ProbeFrame());
-  for (HostIndex host = 0; host < network_.size(); ++host) {
-    Network::Sockets& sockets = network_.host(host);
-    if (worker::probe_mac(sockets.certificate.node) != probe.to) continue;
-    const auto delay = network_.transit(process_.host(), host, kDataPort, frame.size());
-    if (!delay) return;
-    process_.world().after(*delay, [&sockets, network, probe] {
-      if (sockets.probes != nullptr) sockets.probes->arrive(network, probe);
-    });
-  }
+  const std::optional<HostIndex> host = network_.host_probed_at(probe.to);
+  if (!host) return;
+  const auto delay = network_.transit(process_.host(), *host, kDataPort, frame.size());
+  if (!delay) return;
+  process_.world().after(*delay, [&sockets = network_.host(*host), network, probe] {
+    if (sockets.probes != nullptr) sockets.probes->arrive(network, probe);
+  });
 }
 
 void FakeProbeTransport::arrive(const NetworkId& network, const worker::ProbeFrame& frame) {

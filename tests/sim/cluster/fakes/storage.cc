@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "manager/wire/store_wire.h"
+#include "worker/assignments/cache_log.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -93,6 +94,14 @@ Status StoreMachine::restore(raft::Index index,
   return ok_status();
 }
 
+std::optional<worker::CachedCluster> WorkerFiles::load_cache() const {
+  if (cache.empty()) return std::nullopt;
+  Result<worker::CachedCluster> loaded = worker::decode_cache(cache, "the cache");
+  SHOAL_CHECK(loaded.ok(), "the assignment cache does not load");
+  worker::apply_cache_changes(worker::decode_cache_log(cache_log, cache), loaded->assignments);
+  return std::move(*loaded);
+}
+
 void WorkerDisk::write(bool synced, Job change, Done done) {
   const Job complete = [change = std::move(change), done = std::move(done)] {
     change();
@@ -123,19 +132,23 @@ void WorkerDisk::save_epoch(uint64_t epoch, Done done) {
 
 void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
                               Done done) {
-  worker::Assignments cache{.complete = true};
-  for (const auto& network : content.networks) cache.networks.push_back(*network);
-  for (const auto& service : content.services) cache.services.push_back(*service);
-  cache.endpoints = std::move(content.endpoints);
-  cache.nodes = std::move(content.nodes);
-  Process::charge(Work::kObject, cache.networks.size() + cache.services.size() +
-                                     cache.endpoints.size() + cache.nodes.size());
+  Process::charge(Work::kObject, content.networks.size() + content.services.size() +
+                                     content.endpoints.size() + content.nodes.size());
   write(
       true,
-      [this, cluster = std::move(cluster), cache = std::move(cache)] {
-        files_.cluster = cluster;
+      [this, cache = worker::encode_cache(cluster, content, [] {})] {
         files_.cache = cache;
+        files_.cache_log = worker::begin_cache_log(cache);
       },
+      std::move(done));
+}
+
+void WorkerDisk::log_cluster_changes(std::vector<worker::Assignments> changes, Done done) {
+  const Bytes records = worker::encode_cache_changes(changes);
+  Process::charge(Work::kByte, records.size());
+  write(
+      true,
+      [&log = files_.cache_log, records] { log.insert(log.end(), records.begin(), records.end()); },
       std::move(done));
 }
 

@@ -11,6 +11,7 @@
 #include "tests/fakes/raft_fakes.h"
 #include "tests/sim/cluster/fakes/device.h"
 #include "worker/overlay/ports.h"
+#include "worker/session/wire.h"
 
 namespace shoal::cluster_sim {
 
@@ -24,9 +25,13 @@ struct ManagerFiles {
 };
 
 struct WorkerFiles {
+  // Returns nothing if the assignment cache was never written.
+  std::optional<worker::CachedCluster> load_cache() const;
+
   worker::OverlayRecords records;
-  std::optional<worker::ClusterInfo> cluster;
-  worker::Assignments cache;
+  // These are encoded as on a real disk, which also keeps a large cluster small.
+  Bytes cache;
+  Bytes cache_log;
 };
 
 // The Raft tests' log store, whose operations complete when the disk says so.
@@ -92,6 +97,7 @@ class WorkerDisk final : public worker::Disk {
   void save_epoch(uint64_t epoch, Done done) override;
   void save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
                     Done done) override;
+  void log_cluster_changes(std::vector<worker::Assignments> changes, Done done) override;
 
  private:
   void write(bool synced, Job change, Done done);

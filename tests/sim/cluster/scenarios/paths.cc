@@ -8,7 +8,7 @@ constexpr ClusterShape kCheckedCluster{.hosts = 4, .managers = 1, .path_checks =
 constexpr HostIndex kFarHost = 2;
 
 // Returns the number of backends to which the first host forwards the web port.
-size_t backends_in_use(Run& run) { return run.cluster.machine(0).kernel.backends[kWebPort].size(); }
+size_t backends_in_use(Run& run) { return run.cluster.machine(0).kernel.backends(kWebPort).size(); }
 
 bool uses_within(Run& run, Duration timeout, size_t backends) {
   return run.world.run_until(timeout, [&] { return backends_in_use(run) == backends; });

@@ -38,6 +38,7 @@ std::vector<Scenario> bounds_scenarios();
 std::vector<Scenario> eviction_scenarios();
 std::vector<Scenario> paths_scenarios();
 std::vector<Scenario> runtime_scenarios();
+std::vector<Scenario> scale_scenarios();
 std::vector<Scenario> stalls_scenarios();
 std::vector<Scenario> placement_scenarios();
 std::vector<Scenario> witness_scenarios();
