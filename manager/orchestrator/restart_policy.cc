@@ -87,7 +87,11 @@ const Task* last_to_end(const Service& service, const Slot& slot) {
 bool was_stopped_by_update(const Service& service, const Slot& slot, const Task& task) {
   if (is_wanted(task) || task.created_at >= service.updated_at) return false;
   if (service.update.state == UpdateState::kRollingBack) return true;
-  const bool restored = service.update.state == UpdateState::kRolledBack ||
+  // The successor remains as evidence after a later change of the spec has replaced `previous`.
+  const bool had_successor = std::ranges::any_of(slot.tasks, [&task](const Task* other) {
+    return other->revision != task.revision && is_older(task, *other);
+  });
+  const bool restored = had_successor || service.update.state == UpdateState::kRolledBack ||
                         (service.previous && service.previous->task != service.spec.task);
   return restored && !slot.evicted.contains(&task) &&
          task.status.at < service.updated_at + kMaxStopTime;

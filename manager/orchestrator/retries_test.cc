@@ -110,6 +110,22 @@ TEST_F(RetriesTest, GivingUpAReadyTaskDoesNotShortenTheRestartDelay) {
   EXPECT_EQ(newest().attempt, 1U);
 }
 
+TEST_F(RetriesTest, ATaskThatAnUndoneUpdateStoppedIsReplacedAfterAnotherChange) {
+  web_.task.restart.condition = RestartCondition::kNone;
+  start();
+  slow_to_stop_ = true;
+  release();
+  pass();
+  ASSERT_EQ(count("r1 running/shutdown"), 1U);
+  web_.task.image.pop_back();
+  change();
+  web_.update.parallelism = 2;
+  change();
+  slow_to_stop_ = false;
+  pass(5);
+  EXPECT_EQ(serving().size(), 1U);
+}
+
 TEST_F(RetriesTest, ASuccessorWaitsUntilItsOnlyNodeIsSound) {
   web_.task.placement.constraints = {"node.hostname==h2"};
   for (const ServiceMode mode : {ServiceMode::kReplicated, ServiceMode::kGlobal}) {
