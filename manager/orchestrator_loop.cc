@@ -64,6 +64,8 @@ void OrchestratorLoop::stop() {
 }
 
 void OrchestratorLoop::publish_warnings() {
+  if (std::exchange(warnings_version_, core_.warnings_version()) == core_.warnings_version())
+    return;
   std::vector<HealthWarning> warnings = core_.warnings();
   if (warnings == warnings_) return;
   warnings_ = warnings;

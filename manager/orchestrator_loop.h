@@ -37,6 +37,7 @@ class OrchestratorLoop {
   std::unique_ptr<Timer> catch_up_timer_;
   health::Source health_;
   std::vector<HealthWarning> warnings_;  // that health_ has
+  uint64_t warnings_version_ = 0;
   bool turning_ = false;
   bool stopped_ = false;
   Lifetime lifetime_;

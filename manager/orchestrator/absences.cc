@@ -5,22 +5,33 @@
 namespace shoal::manager {
 
 void Absences::note(const Node& node, WallTime now) {
+  held_.erase(node.id);
   if (node.status.state == NodeState::kDown) {
     Absence& absence = nodes_[node.id];
-    if (absence.returned_at) absence = {.was_held = absence.was_held};
+    if (returned_.erase(node.id) != 0) absence = {};
+    if (is_held(node)) {
+      held_.insert(node.id);
+      doubted_.insert(node.id);
+    }
     // A held node that is heard again stays in doubt until it has reported its tasks.
-    absence.was_held = is_held(node) || (absence.was_held && is_cut_off(node));
+    if (!is_cut_off(node)) doubted_.erase(node.id);
   } else if (const auto found = nodes_.find(node.id); found != nodes_.end()) {
-    if (found->second.returned_at) return;
+    if (!returned_.insert(node.id).second) return;
     found->second.returned_at = now;
-    if (found->second.was_held) last_return_ = now;
+    if (doubted_.contains(node.id)) last_return_ = now;
   }
 }
 
+void Absences::forget(const NodeId& node) {
+  nodes_.erase(node);
+  for (std::set<NodeId>* part : {&held_, &doubted_, &returned_}) part->erase(node);
+}
+
 void Absences::expire(WallTime now) {
-  std::erase_if(nodes_, [now](const auto& item) {
-    return item.second.returned_at && *item.second.returned_at + kExtraTaskOverlap <= now;
-  });
+  for (auto next = returned_.begin(); next != returned_.end();) {
+    const NodeId node = *next++;
+    if (*nodes_.at(node).returned_at + kExtraTaskOverlap <= now) forget(node);
+  }
 }
 
 std::optional<WallTime> Absences::orphaned_at(const NodeId& node, WallTime now) {
@@ -40,8 +51,8 @@ WallTime Absences::reports_by(const NodeId& node) const {
 
 std::map<NodeId, WallTime> Absences::doubted(WallTime now) const {
   std::map<NodeId, WallTime> out;
-  for (const auto& [node, absence] : nodes_) {
-    if (!absence.was_held) continue;
+  for (const NodeId& node : doubted_) {
+    const Absence& absence = nodes_.at(node);
     out[node] =
         absence.returned_at ? *absence.returned_at + kExtraTaskOverlap : now + kOrphanedAfter;
   }

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "model/objects.h"
 
@@ -22,14 +23,15 @@ inline constexpr Duration kExtraTaskOverlap = std::chrono::seconds(5);
 class Absences {
  public:
   void note(const Node& node, WallTime now);
-  void forget(const NodeId& node) { nodes_.erase(node); }
+  void forget(const NodeId& node);
 
   bool empty() const { return nodes_.empty(); }
   // Forgets the returns that no longer matter.
   void expire(WallTime now);
   // Returns nothing unless the node is down. The time counts from the first call.
   std::optional<WallTime> orphaned_at(const NodeId& node, WallTime now);
-  // These two are Surroundings::reports_by and doubted.
+  // These three are Surroundings::held, reports_by and doubted.
+  const std::set<NodeId>& held() const { return held_; }
   WallTime reports_by(const NodeId& node) const;
   std::map<NodeId, WallTime> doubted(WallTime now) const;
   // Returns when a held node last came back.
@@ -39,10 +41,13 @@ class Absences {
   struct Absence {
     std::optional<WallTime> since;
     std::optional<WallTime> returned_at;
-    bool was_held = false;
   };
 
   std::map<NodeId, Absence> nodes_;
+  // These three are parts of nodes_, which may be most of the cluster.
+  std::set<NodeId> held_;
+  std::set<NodeId> doubted_;
+  std::set<NodeId> returned_;
   WallTime last_return_;
 };
 

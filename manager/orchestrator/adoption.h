@@ -10,7 +10,7 @@
 
 namespace shoal::manager {
 
-// `tasks` are all tasks of the service, oldest first. The plan is empty unless it adopts a task.
+// `tasks` are those of the plan, oldest first. The plan is empty unless it adopts a task.
 ServicePlan plan_adoption(const Service& service, std::span<const Task* const> tasks,
                           const Surroundings& around);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/slots.h"
 #include "model/rules/service_rules.h"
 #include "model/settings/service_labels.h"
@@ -34,9 +35,27 @@ std::vector<Census> take_census(const Service& service, const std::vector<const 
   return slots;
 }
 
+}  // namespace
+
+std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
+                                     std::span<const Task* const> tasks) {
+  if (service.is_global() || tasks.size() != 1) return std::nullopt;
+  const Task& task = *tasks.front();
+  if (!is_pending(task) || task.desired != TaskState::kRunning ||
+      task.revision != service.revision || !task.move_to.empty() ||
+      store.slot_records().contains({service.spec.name, task.slot})) {
+    return std::nullopt;
+  }
+  return SlotKind{.replica = true, .backlog = true, .pending = reason_to_wait(task)};
+}
+
 // This follows plan_tasks(): the highest numbers go first, and pending tasks go before others
 // unless the slots are stable.
-std::vector<TaskId> find_surplus(const Service& service, const std::vector<Census>& slots) {
+std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks) {
+  if (service.is_global()) return {};
+  const std::vector<Census> slots = take_census(service, tasks);
+  const auto is_lone = [](const Census& slot) { return slot.lone != nullptr; };
+  if (static_cast<size_t>(std::ranges::count_if(slots, is_lone)) <= kBacklogWindow) return {};
   const bool stable = parse_slot_labels(service.spec).stable;
   auto count = static_cast<size_t>(std::ranges::count(slots, true, &Census::counts));
   std::vector<TaskId> surplus;
@@ -47,33 +66,6 @@ std::vector<TaskId> find_surplus(const Service& service, const std::vector<Censu
     if (surplus.size() == kBacklogWindow) break;
   }
   return surplus;
-}
-
-}  // namespace
-
-Backlog split_backlog(const Service& service, std::vector<const Task*> tasks, Rng& rng) {
-  Backlog backlog;
-  backlog.tasks = std::move(tasks);
-  if (service.is_global() || backlog.tasks.size() <= kBacklogWindow) return backlog;
-  const std::vector<Census> slots = take_census(service, backlog.tasks);
-  const auto is_lone = [](const Census& slot) { return slot.lone != nullptr; };
-  const auto lone = static_cast<size_t>(std::ranges::count_if(slots, is_lone));
-  if (lone <= kBacklogWindow) return backlog;
-  backlog.surplus = find_surplus(service, slots);
-  if (!backlog.surplus.empty()) {
-    backlog.tasks.clear();
-    return backlog;
-  }
-  backlog.parked.resize(slots.size());
-  backlog.parked_count = lone - kBacklogWindow;
-  size_t position = rng.below(lone);
-  for (size_t number = 0; number < slots.size(); ++number) {
-    if (is_lone(slots[number])) backlog.parked[number] = position++ % lone >= kBacklogWindow;
-  }
-  std::erase_if(backlog.tasks, [&parked = backlog.parked](const Task* task) {
-    return task->slot < parked.size() && parked[task->slot];
-  });
-  return backlog;
 }
 
 }  // namespace shoal::manager

@@ -1,29 +1,27 @@
 // A service may have 100,000 pending tasks, but a plan must be far shorter than a Raft heartbeat.
 //
-// Pending tasks that are alone in their slots are all alike. A plan therefore sees only a window of
-// them, and the others are parked. The window moves, so each task gets its turn. Parked tasks that
-// are no longer wanted are removed without a plan. This is pure, and linear in the tasks.
+// The backlog consists of the pending tasks that are alone in their slots. They are all alike, so
+// even a plan of all slots sees only a window of them (slot_index.h). Those that are no longer
+// wanted are removed without a plan. These functions are pure.
 #pragma once
 
-#include <cstdint>
+#include <optional>
+#include <span>
 #include <vector>
 
-#include "base/ports/ports.h"
-#include "model/services.h"
+#include "manager/orchestrator/plan_tasks.h"
+#include "manager/store/store.h"
 
 namespace shoal::manager {
 
 inline constexpr size_t kBacklogWindow = 2000;
 
-struct Backlog {
-  std::vector<const Task*> tasks;  // to be planned
-  std::vector<bool> parked;        // by the number of the slot
-  size_t parked_count = 0;
-  // Remove these first. There are at most kBacklogWindow, and the other fields are then empty.
-  std::vector<TaskId> surplus;
-};
+// `tasks` are those of one slot. Returns nothing unless the slot belongs to the backlog.
+std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
+                                     std::span<const Task* const> tasks);
 
-// `tasks` are all tasks of the service. `rng` is used only if tasks are parked.
-Backlog split_backlog(const Service& service, std::vector<const Task*> tasks, Rng& rng);
+// `tasks` are all tasks of the service. Returns at most kBacklogWindow tasks to remove, and none if
+// the backlog fits into one plan.
+std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks);
 
 }  // namespace shoal::manager

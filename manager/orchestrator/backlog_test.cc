@@ -60,14 +60,28 @@ TEST_F(BacklogTest, EachSlotGetsOneTaskAndScalingBackKeepsThoseThatRun) {
 TEST_F(BacklogTest, APlanSeesOneWindowOfThePendingTasks) {
   start();
   scale(kMany);
-  std::set<const Task*> seen;
-  for (int plans = 0; plans < 100; ++plans) {
-    const Backlog backlog = split_backlog(service(), store_.tasks_of(service().id), rng_);
-    ASSERT_EQ(backlog.tasks.size(), kBacklogWindow + 3);
-    ASSERT_EQ(backlog.parked_count, kMany - kBacklogWindow - 3);
-    seen.insert(backlog.tasks.begin(), backlog.tasks.end());
+  SlotIndex index;
+  for (const Task* task : tasks()) index.note(*task, false);
+  while (!index.stale().empty()) {
+    const SlotKey key = *index.stale().begin();
+    index.file(key, {backlog_kind(store_, service(), index.tasks_of(store_, key)), {}});
   }
-  EXPECT_EQ(seen.size(), kMany);
+  const SlotView view = index.wide_view(store_);
+  EXPECT_EQ(view.tasks.size(), kBacklogWindow + 3);
+  EXPECT_EQ(view.parked.replicas, kMany - kBacklogWindow - 3);
+}
+
+TEST_F(BacklogTest, EachPendingTaskOfAJobGetsItsTurn) {
+  web_.mode = ServiceMode::kReplicatedJob;
+  web_.replicas = kMany;
+  create(web_);
+  settle();
+  set_availability("h1", Availability::kPause);
+  settle();
+  const auto names_the_pause = [](const Task* task) {
+    return task->status.message.find("pause") != std::string::npos;
+  };
+  EXPECT_EQ(std::ranges::count_if(tasks(), names_the_pause), kMany - 3);
 }
 
 TEST_F(BacklogTest, StableSlotsGoFromTheHighestNumber) {

@@ -186,16 +186,19 @@ void UnknownPolicyNames::load(const Store& store) {
   refresh(store);
 }
 
-void UnknownPolicyNames::applied(const Store& store, const std::vector<Change>& changes) {
+bool UnknownPolicyNames::applied(const Store& store, const std::vector<Change>& changes) {
   bool changed = false;
   for (const Change& change : changes) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
+      // The progress of an update changes no name or rule.
+      if (!change.removed && service->version != service->spec_version) continue;
       changed = note(*service, change.removed) || changed;
     } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
       changed = note(*endpoint, change.removed) || changed;
     }
   }
   if (changed) refresh(store);
+  return changed;
 }
 
 bool UnknownPolicyNames::note(const Service& service, bool removed) {

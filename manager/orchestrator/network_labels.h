@@ -35,7 +35,8 @@ std::vector<HealthWarning> network_label_warnings(const Store& store, const Serv
 class UnknownPolicyNames {
  public:
   void load(const Store& store);
-  void applied(const Store& store, const std::vector<Change>& changes);
+  // Returns whether the warnings may have changed.
+  bool applied(const Store& store, const std::vector<Change>& changes);
   const std::vector<HealthWarning>& warnings() const { return warnings_; }
 
  private:

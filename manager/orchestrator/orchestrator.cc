@@ -2,18 +2,15 @@
 
 #include <algorithm>
 #include <array>
-#include <functional>
+#include <utility>
 
-#include "manager/orchestrator/backlog.h"
 #include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
-#include "manager/orchestrator/surroundings.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/swarm_scope.h"
-#include "model/node_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -24,61 +21,13 @@ bool is_same_ground(const Node& a, const Node& b) {
          a.addresses == b.addresses && a.raft_id == b.raft_id;
 }
 
-// A task of a former revision holds the host-mode ports that the service had then. A change of
-// these ports also changes TaskSpec::force.
-std::shared_ptr<const Service> with_ports_of(const Store& store, const Task& task,
-                                             std::shared_ptr<const Service> service) {
-  const TaskSpec& own = *service->task_of(task.revision);
-  if (own.force == service->spec.task.force && task.status.ports.empty()) return service;
-  if (task.revision == service->revision) return service;
-  const bool previous = service->previous && service->previous->task == own;
-  // An empty report is ambiguous if the task may have more ports than a report can carry.
-  const Node* node = store.node(task.node_id);
-  const bool has_none = task.status.state == TaskState::kRunning && node != nullptr &&
-                        node->description.state_version >= kServiceUpdatesVersion &&
-                        store.check_version(kServiceUpdatesVersion).ok() &&
-                        service->spec.ports.size() <= kMaxReportedPorts;
-  if (!previous && !has_none && task.status.ports.empty()) return service;
-  const auto former = std::make_shared<Service>();
-  former->id = service->id;
-  former->spec.ports = previous ? service->previous->ports : task.status.ports;
-  return former;
-}
-
-// Returns how many of the first tasks one command can carry.
-size_t tasks_that_fit(const std::vector<PlacedTask>& tasks) {
-  constexpr size_t kMaxResourceBytes = size_t{256} << 10;
-  constexpr size_t kFramingBytes = 16;
-  size_t count = 0;
-  for (size_t bytes = 0; count < tasks.size() && bytes < kMaxResourceBytes; ++count) {
-    for (const GenericResource& unit : tasks[count].generic_resources) {
-      bytes += unit.kind.size() + unit.name.size() + kFramingBytes;
-    }
-  }
-  return std::min(count, kMaxTasksAtOnce);
-}
-
-// Returns true if the list was too long for one command.
-template <typename Item>
-bool truncate(std::vector<Item>& list) {
-  if (list.size() <= kMaxTasksAtOnce) return false;
-  list.resize(kMaxTasksAtOnce);
-  return true;
-}
-
-// The next plan finds whatever is left out here. A task may rely on the end of another one, so
-// nothing starts until all stops fit.
-void fit_into_one_command(ServicePlan& plan) {
-  const bool stops_left = truncate(plan.stop);
-  const bool removals_left = truncate(plan.remove);
-  const bool adoptions_left = truncate(plan.adopt);
-  truncate(plan.start);
-  truncate(plan.forget);
-  truncate(plan.cancel_moves);
-  if (!stops_left && !removals_left && !adoptions_left) return;
-  plan.interim = true;
-  plan.start.clear();
-  plan.update.reset();
+// Each step of an update may change its message, which decides nothing about a slot.
+bool differs_only_in_message(const Service& before, Service after) {
+  after.version = before.version;
+  after.update.message = before.update.message;
+  after.update.summary = before.update.summary;
+  after.update.stop_first_reason = before.update.stop_first_reason;
+  return after == before;
 }
 
 UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
@@ -99,11 +48,27 @@ UpdateService rollback_of(const Store& store, const Service& service, const Task
 void Orchestrator::become_leader() {
   step_down();
   leading_ = true;
-  unknown_names_.load(store_);
-  for (const Node* node : store_.nodes()) note_node(*node, false, WallTime());
-  for (const Service* service : store_.services()) note_service(*service);
+  rules_ = current_rules();
+  board_.load();
   for (const Node* node : store_.nodes()) {
-    for (const Task* task : store_.tasks_of_node(node->id)) recount(task->id);
+    absences_.note(*node, WallTime());
+    scheduler_.set_node(*node, {node->description.nano_cpus, node->description.memory});
+  }
+  for (const Service* service : store_.services()) {
+    note_service(*service);
+    std::vector<const Task*> tasks = store_.tasks_of(service->id);
+    std::ranges::sort(tasks, {}, &Task::slot);  // The index is built fastest in this order.
+    SlotIndex& slots = services_.at(service->id).slots;
+    for (const Task* task : tasks) slots.note(*task, false);
+  }
+  for (const Node* node : store_.nodes()) {
+    for (const Task* task : store_.tasks_of_node(node->id)) {
+      recount(task->id, task->service_id);
+      if (services_.contains(task->service_id)) continue;
+      SlotIndex& slots = services_[task->service_id].slots;
+      for (const Task* left : store_.tasks_of(task->service_id)) slots.note(*left, false);
+      agenda_.wake(task->service_id);
+    }
   }
 }
 
@@ -111,91 +76,115 @@ void Orchestrator::step_down() {
   leading_ = false;
   scheduler_ = Scheduler();
   loads_.clear();
-  services_.clear();
   pace_.clear();
   absences_ = {};
+  services_.clear();
+  global_services_.clear();
+  agenda_ = {};
   waiting_.clear();
-  in_flight_ = 0;
+  board_.clear();
   unfinished_ = false;
-  dirty_.clear();
+  in_flight_ = 0;
   proposed_.clear();
-  later_.clear();
-  later_by_service_.clear();
-  warnings_.clear();
-  unknown_names_ = {};
-}
-
-std::vector<HealthWarning> Orchestrator::warnings() const {
-  std::vector<HealthWarning> out = unknown_names_.warnings();
-  for (const auto& [id, own] : warnings_) out.insert(out.end(), own.begin(), own.end());
-  return out;
-}
-
-void Orchestrator::look_at_all() {
-  for (const auto& [id, service] : services_) dirty_.insert(id);
-}
-
-void Orchestrator::look_later(const ServiceId& service, WallTime time) {
-  const auto [known, fresh] = later_by_service_.try_emplace(service, time);
-  if (!fresh) {
-    if (known->second <= time) return;
-    later_.erase({known->second, service});
-    known->second = time;
-  }
-  later_.emplace(time, service);
 }
 
 std::optional<WallTime> Orchestrator::next_deadline() const {
-  if (unfinished_) return WallTime();
-  if (later_.empty()) return std::nullopt;
-  return later_.begin()->first;
+  return unfinished_ ? WallTime() : agenda_.next_deadline();
 }
 
-void Orchestrator::note_service(const Service& service) {
-  services_[service.id] = std::make_shared<const Service>(service);
-  scheduler_.set_uses_swarm_scope(service.id, uses_swarm_scope(store_, service));
-  dirty_.insert(service.id);
+Orchestrator::Rules Orchestrator::current_rules() const {
+  static_assert(kServiceUpdatesVersion == kStableSlotsVersion &&
+                kEvictionVersion == kSlotRecordsVersion);
+  const auto knows = [this](uint32_t version) { return store_.check_version(version).ok(); };
+  const Cluster* cluster = store_.cluster();
+  return {cluster == nullptr ? std::nullopt : cluster->settings.task_history,
+          knows(kAddressReuseVersion), knows(kServiceUpdatesVersion), knows(kEvictionVersion)};
 }
 
 void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
   if (!leading_) return;
-  unknown_names_.applied(store_, changes);
+  board_.applied(changes);
+  bool rules_may_differ = false;
   for (const Change& change : changes) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
-      if (change.removed) {
-        services_.erase(service->id);
-        scheduler_.set_uses_swarm_scope(service->id, false);
-        dirty_.insert(service->id);
-      } else {
-        note_service(*service);
-      }
+      change.removed ? note_removal(service->id) : note_service(*service);
     } else if (const auto* task = std::get_if<Task>(&change.object)) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
-      note_node(*node, change.removed, now);
+      note_node(node->id, change.removed ? nullptr : node, now);
+      rules_may_differ = true;
+    } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
+      if (change.removed) waiting_.network_changed(endpoint->network_id);
+    } else if (const auto* network = std::get_if<Network>(&change.object)) {
+      waiting_.network_changed(network->id);
     } else if (const auto* record = std::get_if<SlotRecord>(&change.object)) {
-      if (const Service* owner = store_.service_named(record->service)) dirty_.insert(owner->id);
+      const Service* owner = store_.service_named(record->service);
+      if (owner == nullptr) continue;
+      services_[owner->id].slots.touch({record->slot, NodeId()});
+      agenda_.wake(owner->id);
     } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
       if (change.removed || file->superseded) continue;
-      for (const Service* user : users_of_other_data(store_, *file)) dirty_.insert(user->id);
+      for (const Service* user : users_of_other_data(store_, *file)) agenda_.wake(user->id);
+    } else if (std::holds_alternative<Cluster>(change.object)) {
+      rules_may_differ = true;
     }
+  }
+  if (!rules_may_differ || current_rules() == rules_) return;
+  rules_ = current_rules();
+  for (auto& [id, tracked] : services_) {
+    touch_all_slots(tracked, false);
+    agenda_.wake(id);
   }
 }
 
-void Orchestrator::note_node(const Node& node, bool removed, WallTime now) {
-  absences_.note(node, now);
-  if (removed) {
-    absences_.forget(node.id);
-    scheduler_.remove_node(node.id);
-    return look_at_all();
+void Orchestrator::touch_all_slots(Tracked& tracked, bool with_backlog) {
+  tracked.slots.touch_all(with_backlog);
+  if (!tracked.service || !tracked.service->is_global()) return;
+  for (const Node* node : store_.nodes()) tracked.slots.touch({0, node->id});
+}
+
+void Orchestrator::note_service(const Service& service) {
+  Tracked& tracked = services_[service.id];
+  const auto before = std::exchange(tracked.service, std::make_shared<const Service>(service));
+  agenda_.wake(service.id);
+  if (before && differs_only_in_message(*before, service)) return;
+  scheduler_.set_uses_swarm_scope(service.id, uses_swarm_scope(store_, service));
+  if (service.is_global()) global_services_.insert(service.id);
+  touch_all_slots(tracked, !before || before->revision != service.revision);
+  board_.note_spec(service.id);
+}
+
+void Orchestrator::note_removal(const ServiceId& id) {
+  Tracked& tracked = services_[id];
+  tracked.service.reset();
+  touch_all_slots(tracked, true);
+  scheduler_.remove_service(id);
+  global_services_.erase(id);
+  waiting_.remove(id);
+  board_.remove(id);
+  agenda_.wake(id);
+}
+
+void Orchestrator::note_node(const NodeId& id, const Node* after, WallTime now) {
+  const Node* before = scheduler_.node(id);
+  if (before == nullptr || after == nullptr || !is_same_ground(*before, *after)) {
+    for (const Task* task : store_.tasks_of_node(id)) {
+      services_[task->service_id].slots.touch(SlotIndex::key_of(*task));
+      agenda_.wake(task->service_id);
+    }
+    for (const ServiceId& service : global_services_) {
+      services_.at(service).slots.touch({0, id});
+      agenda_.wake(service);
+    }
+    waiting_.node_changed(before, after);
+    board_.note_node(before, after);
   }
-  const Node* before = scheduler_.node(node.id);
-  const bool same = before != nullptr && is_same_ground(*before, node);
-  scheduler_.set_node(node, {node.description.nano_cpus, node.description.memory});
-  if (same) return;
-  look_at_all();
-  // Also at services that are gone.
-  for (const Task* task : store_.tasks_of_node(node.id)) dirty_.insert(task->service_id);
+  if (after == nullptr) {
+    absences_.forget(id);
+    return scheduler_.remove_node(id);
+  }
+  absences_.note(*after, now);
+  scheduler_.set_node(*after, {after->description.nano_cpus, after->description.memory});
 }
 
 void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
@@ -204,267 +193,39 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
   if (failed && loads_.node_of(task.id) != nullptr) {
     scheduler_.note_failure(task.node_id, task.service_id, now);
   }
-  recount(task.id);
-  dirty_.insert(task.service_id);
+  const bool took_room = loads_.takes_room(task.id);
+  recount(task.id, task.service_id);
+  const bool only_progress = !removed && task.desired == TaskState::kRunning &&
+                             (state == TaskState::kStarting || state == TaskState::kRunning);
+  if (!only_progress && (took_room || loads_.takes_room(task.id))) {
+    waiting_.room_changed(task.node_id);
+  }
+  services_[task.service_id].slots.note(task, removed);
+  agenda_.wake(task.service_id);
 }
 
-// Makes the scheduler's counts follow what the store says of a task.
-void Orchestrator::recount(const TaskId& id) {
+void Orchestrator::recount(const TaskId& id, const ServiceId& service) {
   pace_.recount(id);
-  const Task* task = store_.task(id);
-  const bool there = task != nullptr && task->status.state != TaskState::kPending &&
-                     !task->node_id.empty() && !task->is_over();
-  if (!there) return loads_.remove(id);
-  const NodeId* counted = loads_.node_of(id);
-  if (counted != nullptr && *counted == task->node_id) return loads_.set_desired(id, task->desired);
-  loads_.remove(id);
-  const auto known = services_.find(task->service_id);
-  const TaskSpec* spec =
-      known == services_.end() ? nullptr : known->second->task_of(task->revision);
-  if (spec == nullptr) {
-    // The task of a removed service holds its generic resources until it has exited.
-    if (task->generic_resources.empty()) return;
-    const auto removed = std::make_shared<const Service>(Service{.id = task->service_id});
-    return loads_.add(
-        {id, task->node_id, task->slot, removed, {0, 0, task->generic_resources}, task->desired});
-  }
-  loads_.add({id,
-              task->node_id,
-              task->slot,
-              with_ports_of(store_, *task, known->second),
-              {spec->reserved.nano_cpus, spec->reserved.memory, task->generic_resources},
-              task->desired});
-}
-
-ReportTasks Orchestrator::orphans(const ServiceId& id, std::span<const Task* const> tasks,
-                                  WallTime now) {
-  ReportTasks out;
-  if (absences_.empty()) return out;
-  for (const Task* task : tasks) {
-    if (task->is_over() || is_pending(*task)) continue;
-    const std::optional<WallTime> due = absences_.orphaned_at(task->node_id, now);
-    if (!due) continue;
-    if (*due > now) {
-      look_later(id, *due);
-    } else if (out.node.empty() || out.node == task->node_id) {
-      out.node = task->node_id;
-      out.reports.push_back(
-          {task->id,
-           {TaskState::kOrphaned, now, {}, "its node has been down for 24 hours", 0, {}}});
-      if (out.reports.size() == kMaxTasksAtOnce) break;
-    }
-  }
-  keep_stable_addresses(store_, out);
-  return out;
-}
-
-ChangeTasks Orchestrator::forget_left_over(const ServiceId& id) const {
-  ChangeTasks change;
-  change.service = id;
-  // A task may have started just before its service was removed.
-  const auto removed = store_.removed_services().find(id);
-  if (removed != store_.removed_services().end() &&
-      store_.service_named(removed->second.spec.name) == nullptr) {
-    const SlotHomes homes(store_, removed->second, summarize_);
-    change.slots = records_that_fit(homes.changed_records());
-  }
-  for (const Task* task : store_.tasks_of(id)) {
-    const bool gone = task->is_over() || store_.node(task->node_id) == nullptr;
-    if (gone && change.forget.size() < kMaxTasksAtOnce) change.forget.push_back(task->id);
-  }
-  return change;
-}
-
-void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
-  if (!store_.slot_records_of(service.spec.name).empty()) {
-    last_homes_.erase(service.spec.name);
-  }
-  if (store_.check_version(kSlotRecordsVersion)) return;
-  for (const auto& [slot, own] : homes.all()) {
-    last_homes_[service.spec.name][slot] = own.front().node;
-  }
-  if (last_homes_.size() <= services_.size() + kMaxRememberedServices) return;
-  std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
-}
-
-// The more tasks wait, the more rarely they are tried, so that trying takes a bounded share of
-// time.
-void Orchestrator::retry_pending(const ServiceId& id, size_t tasks, WallTime now) {
-  waiting_.insert(id);
-  const size_t factor = std::max<size_t>(1, tasks * waiting_.size() / kRetriesPerSecond);
-  look_later(id, now + kPendingAgain * static_cast<int64_t>(factor));
-}
-
-void Orchestrator::place(const Planning& planning, const ServicePlan& plan, ChangeTasks& change) {
-  const auto& [service, planned, homes, around, now] = planning;
-  const std::vector<NewTask>& fresh = plan.create;
-  std::set<TaskId> ending(change.stop.begin(), change.stop.end());
-  ending.insert(change.remove.begin(), change.remove.end());
-  const std::set<TaskId> starting(change.start.begin(), change.start.end());
-  std::vector<PlacedTask> tasks;
-  for (const Task* task : planned) {
-    if (!is_pending(*task) || !is_wanted(*task) || task->revision != service.revision ||
-        ending.contains(task->id)) {
-      continue;
-    }
-    const bool ready = task->desired == TaskState::kReady && !starting.contains(task->id);
-    tasks.push_back({task->id, task->slot, task->attempt, task->node_id, {}, {}, ready, {}});
-  }
-  if (fresh.size() > kMaxTasksAtOnce) dirty_.insert(service.id);
-  for (const NewTask& task : std::span(fresh).first(std::min(fresh.size(), kMaxTasksAtOnce))) {
-    std::array<uint8_t, 16> random;
-    rng_.fill(random);
-    const TaskId id = TaskId::from_random(random);
-    tasks.push_back({id, task.slot, task.attempt, task.node, {}, {}, task.ready, task.note});
-  }
-  if (tasks.empty()) return;
-  // A pending replica must not take the room that an old task leaves to its successor.
-  std::ranges::stable_partition(tasks, &PlacedTask::ready);
-  const auto former = last_homes_.find(service.spec.name);
-  Placer placer({store_, scheduler_, loads_, services_.at(service.id), planned, homes,
-                 former == last_homes_.end() ? nullptr : &former->second, now});
-  change.create = placer.place(std::move(tasks));
-  for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
-       change.create.pop_back()) {
-    loads_.remove(change.create.back().id);
-    dirty_.insert(service.id);
-  }
-  if (pace_.admit(plan, around.held, now, change.create)) {
-    look_later(service.id, now + (plan.extra_slots.empty() ? kPacedAgain : kPendingAgain));
-  }
-  if (placer.leaves_pending()) {
-    retry_pending(service.id, planned.size() + around.parked_count, now);
-  }
-  for (const HealthWarning& warning : placer.warnings()) warnings_[service.id].push_back(warning);
-}
-
-std::optional<Operation> Orchestrator::plan(const ServiceId& id, std::vector<const Task*> tasks,
-                                            WallTime now) {
-  if (ReportTasks lost = orphans(id, tasks, now); !lost.reports.empty()) {
-    return Operation(std::move(lost));
-  }
-  const Service* service = store_.service(id);
-  warnings_.erase(id);
-  waiting_.erase(id);
-  if (service == nullptr) {
-    ChangeTasks change = forget_left_over(id);
-    if (change.forget.empty() && change.slots.empty()) return std::nullopt;
-    return Operation(std::move(change));
-  }
-  if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
-    if (*due <= now) return Operation(file_update_of(*service));
-    look_later(id, *due);
-  }
-  Backlog backlog = split_backlog(*service, std::move(tasks), rng_);
-  if (!backlog.surplus.empty()) {
-    return Operation(ChangeTasks{.service = id, .remove = std::move(backlog.surplus)});
-  }
-  const SlotHomes homes(store_, *service, backlog.tasks, summarize_);
-  remember_homes(*service, homes);
-  Rooms rooms(store_, scheduler_, loads_, *service, homes);
-  const ContainerSummary container = summarize_(service->spec.task);
-  Surroundings around = surroundings_of(store_, *service, homes, rooms);
-  around.reports_by = std::bind_front(&Absences::reports_by, &absences_);
-  around.doubted = absences_.doubted(now);
-  around.allows_extras = service->spec.mode == ServiceMode::kReplicated && !homes.stable() &&
-                         !container.has_writable_mount;
-  // When one held node returns, the others are usually heard within two rounds. Until then, their
-  // extra tasks would only burden it.
-  const WallTime settled = absences_.last_return() + store_.cluster()->heartbeat_period * 2;
-  if (around.allows_extras && !around.held.empty() && settled > now) {
-    around.allows_extras = false;
-    look_later(id, settled);
-  }
-  around.parked = std::move(backlog.parked);
-  around.parked_count = backlog.parked_count;
-  ServicePlan plan = plan_tasks(*service, backlog.tasks, around, now);
-  auto warnings = service_warnings(store_, *service, homes, container);
-  if (const GenericResources ignored = unreserved_(service->spec.docker_form); !ignored.empty()) {
-    warnings.push_back(unreserved_warning(*service, ignored));
-  }
-  if (const std::string setting = unapplied_log_(service->spec); !setting.empty()) {
-    warnings.push_back(unapplied_log_warning(*service, setting));
-  }
-  if (!plan.undrained.empty()) {
-    warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
-  }
-  if (!warnings.empty()) warnings_[id] = std::move(warnings);
-  if (plan.look_again) look_later(id, *plan.look_again);
-  if (!plan.roll_back.empty()) return Operation(rollback_of(store_, *service, plan.roll_back));
-  const std::vector<TaskId>& released = homes.released_tasks();
-  plan.forget.insert(plan.forget.end(), released.begin(), released.end());
-  // A node that is removed takes its slot along.
-  for (const Task* task : backlog.tasks) {
-    if (service->is_global() && store_.node(task->node_id) == nullptr) {
-      plan.forget.push_back(task->id);
-    }
-  }
-  fit_into_one_command(plan);
-  if (plan.cancel_moves.empty()) {
-    return carry_out({*service, backlog.tasks, homes, around, now}, std::move(plan));
-  }
-  MoveTasks cancel;
-  for (const TaskId& task : plan.cancel_moves) cancel.moves.push_back({task, NodeId()});
-  return Operation(std::move(cancel));
-}
-
-std::optional<Operation> Orchestrator::carry_out(const Planning& planning, ServicePlan plan) {
-  const auto& [service, tasks, homes, around, now] = planning;
-  ChangeTasks change;
-  change.service = service.id;
-  change.revision = service.revision;
-  change.start = std::move(plan.start);
-  change.adopt = std::move(plan.adopt);
-  change.stop = std::move(plan.stop);
-  change.remove = std::move(plan.remove);
-  change.forget = std::move(plan.forget);
-  change.keep = std::move(plan.keep);
-  change.update = std::move(plan.update);
-  change.slots = records_that_fit(homes.changed_records());
-  for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
-  for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
-  for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
-  if (!plan.interim) place(planning, plan, change);
-  change.evict = take_revocable(service, tasks, around, change.stop);
-  const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
-                       change.forget.empty() && change.start.empty() && change.adopt.empty() &&
-                       !change.update && change.slots.empty() && change.evict.empty() &&
-                       change.keep.empty();
-  if (!nothing) return Operation(std::move(change));
-  const Endpoint* unused = homes.unused_endpoint(tasks);
-  if (unused == nullptr) return std::nullopt;
-  look_later(service.id, now + kRefusedAgain);  // There may be more.
-  return Operation(DetachEndpoint{unused->id, unused->node_id});
+  const auto known = services_.find(service);
+  loads_.recount(store_, id, known == services_.end() ? nullptr : known->second.service);
 }
 
 std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
   std::vector<Proposal> proposals;
   if (!leading_) return proposals;
-  while (!later_.empty() && later_.begin()->first <= now) {
-    dirty_.insert(later_.begin()->second);
-    later_by_service_.erase(later_.begin()->second);
-    later_.erase(later_.begin());
-  }
+  agenda_.wake_due(now);
   absences_.expire(now);
-  // The services take turns, so a large one delays each of the others by at most one plan.
-  std::vector<ServiceId> due;
-  for (const ServiceId& id : dirty_) {
-    if (!proposed_.contains(id)) due.push_back(id);
-  }
-  std::ranges::rotate(due, std::ranges::upper_bound(due, last_planned_));
   unfinished_ = false;
-  const size_t nodes = due.empty() ? 0 : store_.nodes().size();
-  size_t work = 0;
-  for (const ServiceId& id : due) {
-    if (in_flight_ >= kMaxTasksAtOnce) break;  // answered() makes room.
-    unfinished_ = work >= kWorkPerSlice;
+  work_ = 0;
+  const size_t visited = scheduler_.visited_nodes();
+  // answered() makes room for more tasks in flight.
+  for (size_t turns = agenda_.ready(); turns > 0 && in_flight_ < kMaxTasksAtOnce; --turns) {
+    unfinished_ = work_ + scheduler_.visited_nodes() - visited >= kWorkPerSlice;
     if (unfinished_) break;
-    std::vector<const Task*> tasks = store_.tasks_of(id);
-    work += tasks.size() + nodes + kWorkPerPlan;
-    last_planned_ = id;
-    dirty_.erase(id);
-    auto operation = plan(id, std::move(tasks), now);
+    const ServiceId id = agenda_.take();
+    auto operation = plan(id, now);
     if (!operation) continue;
+    agenda_.hold(id);
     std::vector<TaskId>& changed = proposed_[id];
     if (const auto* change = std::get_if<ChangeTasks>(&*operation)) {
       for (const PlacedTask& task : change->create) changed.push_back(task.id);
@@ -479,19 +240,218 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
 }
 
 void Orchestrator::answered(const ServiceId& service, bool accepted, WallTime now) {
-  const auto found = proposed_.find(service);
-  if (found == proposed_.end()) return;  // of an earlier term
+  const auto proposal = proposed_.extract(service);
+  if (proposal.empty()) return;  // of an earlier term
   // What it did is known by now; what it did not is not counted any more.
-  bool waits = false;
-  for (const TaskId& id : found->second) {
-    recount(id);
-    const Task* task = store_.task(id);  // pending: there was no address for it
-    waits = waits || (task != nullptr && is_pending(*task));
+  std::set<NodeId> released;
+  for (const TaskId& id : proposal.mapped()) {
+    const NodeId node = loads_.takes_room(id) ? *loads_.node_of(id) : NodeId();
+    recount(id, service);
+    if (!node.empty() && (!accepted || loads_.node_of(id) == nullptr)) released.insert(node);
   }
-  if (waits && !waiting_.contains(service)) retry_pending(service, found->second.size(), now);
-  in_flight_ -= found->second.size();
-  proposed_.erase(found);
-  if (!accepted) look_later(service, now + kRefusedAgain);
+  for (const NodeId& node : released) waiting_.room_released(node, now + kRefusedAgain);
+  in_flight_ -= proposal.mapped().size();
+  agenda_.release(service);
+  if (!accepted) agenda_.wake_at(service, now + kRefusedAgain);
+}
+
+Decision::Context Orchestrator::context_of(const Service& service, WallTime now) {
+  return {store_, scheduler_, loads_, absences_, summarize_, service, now};
+}
+
+std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallTime now) {
+  Tracked& tracked = services_.at(service.id);
+  const bool parks = can_park_slots(store_, service, summarize_(service.spec.task));
+  if (std::exchange(tracked.parks, parks) != parks) tracked.slots.touch_all(false);
+  return decide(context_of(service, now), tracked.slots, parks);
+}
+
+ServicePlan Orchestrator::preview(const ServiceId& service, Scope scope, WallTime now) {
+  absences_.expire(now);
+  if (scope == Scope::kIncremental) return decide_for(*store_.service(service), now)->plan;
+  return decide_completely(context_of(*store_.service(service), now))->plan;
+}
+
+std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
+  Tracked& tracked = services_[id];
+  SlotIndex& slots = tracked.slots;
+  work_ += kWorkPerPlan + slots.stale().size();
+  const Service* service = store_.service(id);
+  if (service == nullptr) return plan_removed(id, tracked, now);
+  if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
+    if (*due <= now) return Operation(file_update_of(*service));
+    agenda_.wake_at(id, *due);
+  }
+  if (slots.may_have_surplus(service->spec.replicas)) {
+    work_ += slots.size();
+    std::vector<TaskId> surplus = find_surplus(*service, store_.tasks_of(id));
+    if (!surplus.empty())
+      return Operation(ChangeTasks{.service = id, .remove = std::move(surplus)});
+  }
+  slots.adapt_window();
+  const std::unique_ptr<Decision> decision = decide_for(*service, now);
+  work_ += decision->tasks.size();
+  if (ReportTasks lost = orphans(id, decision->tasks, now); !lost.reports.empty()) {
+    return Operation(std::move(lost));
+  }
+  remember_homes(*service, decision->homes);
+  waiting_.update(*service, *decision, now);
+  const ServicePlan& plan = decision->plan;
+  if (plan.look_again) agenda_.wake_at(id, *plan.look_again);
+  std::vector<HealthWarning> warnings;
+  if (!plan.undrained.empty()) {
+    warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
+  }
+  std::optional<Operation> operation = carry_out(*service, *decision, now, warnings);
+  board_.update(*service, decision->homes, summarize_(service->spec.task), std::move(warnings));
+  return operation;
+}
+
+ReportTasks Orchestrator::orphans(const ServiceId& id, std::span<const Task* const> tasks,
+                                  WallTime now) {
+  ReportTasks out;
+  if (absences_.empty()) return out;
+  for (const Task* task : tasks) {
+    if (task->is_over() || is_pending(*task)) continue;
+    const std::optional<WallTime> due = absences_.orphaned_at(task->node_id, now);
+    if (!due) continue;
+    if (*due > now) {
+      agenda_.wake_at(id, *due);
+    } else if (out.node.empty() || out.node == task->node_id) {
+      out.node = task->node_id;
+      out.reports.push_back(
+          {task->id,
+           {TaskState::kOrphaned, now, {}, "its node has been down for 24 hours", 0, {}}});
+      if (out.reports.size() == kMaxTasksAtOnce) break;
+    }
+  }
+  keep_stable_addresses(store_, out);
+  return out;
+}
+
+std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked& tracked,
+                                                    WallTime now) {
+  const std::vector<const Task*> tasks = left_over_tasks(store_, absences_, tracked.slots, now);
+  work_ += tasks.size();
+  if (const auto due = tracked.slots.next_deadline()) agenda_.wake_at(id, *due);
+  if (tracked.slots.size() == 0) services_.erase(id);
+  if (ReportTasks lost = orphans(id, tasks, now); !lost.reports.empty()) {
+    return Operation(std::move(lost));
+  }
+  ChangeTasks change{.service = id};
+  // A task may have started just before its service was removed.
+  const auto removed = store_.removed_services().find(id);
+  if (removed != store_.removed_services().end() &&
+      store_.service_named(removed->second.spec.name) == nullptr &&
+      !can_park_slots(store_, removed->second, summarize_(removed->second.spec.task))) {
+    const SlotHomes homes(store_, removed->second, summarize_);
+    change.slots = records_that_fit(homes.changed_records());
+  }
+  for (const Task* task : tasks) {
+    const bool gone = task->is_over() || store_.node(task->node_id) == nullptr;
+    if (gone && change.forget.size() < kMaxTasksAtOnce) change.forget.push_back(task->id);
+  }
+  if (change.forget.empty() && change.slots.empty()) return std::nullopt;
+  return Operation(std::move(change));
+}
+
+void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
+  if (!store_.slot_records_of(service.spec.name).empty()) {
+    last_homes_.erase(service.spec.name);
+  }
+  if (store_.check_version(kSlotRecordsVersion)) return;
+  for (const auto& [slot, own] : homes.all()) {
+    last_homes_[service.spec.name][slot] = own.front().node;
+  }
+  if (last_homes_.size() <= services_.size() + kMaxRememberedServices) return;
+  std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
+}
+
+std::optional<Operation> Orchestrator::carry_out(const Service& service, Decision& decision,
+                                                 WallTime now,
+                                                 std::vector<HealthWarning>& warnings) {
+  ServicePlan& plan = decision.plan;
+  if (!plan.roll_back.empty()) return Operation(rollback_of(store_, service, plan.roll_back));
+  const std::vector<TaskId>& released = decision.homes.released_tasks();
+  plan.forget.insert(plan.forget.end(), released.begin(), released.end());
+  // A node that is removed takes its slot along.
+  for (const Task* task : decision.tasks) {
+    if (service.is_global() && store_.node(task->node_id) == nullptr) {
+      plan.forget.push_back(task->id);
+    }
+  }
+  fit_into_one_command(plan);
+  if (!plan.cancel_moves.empty()) {
+    MoveTasks cancel;
+    for (const TaskId& task : plan.cancel_moves) cancel.moves.push_back({task, NodeId()});
+    return Operation(std::move(cancel));
+  }
+  ChangeTasks change;
+  change.service = service.id;
+  change.revision = service.revision;
+  change.start = std::move(plan.start);
+  change.adopt = std::move(plan.adopt);
+  change.stop = std::move(plan.stop);
+  change.remove = std::move(plan.remove);
+  change.forget = std::move(plan.forget);
+  change.keep = std::move(plan.keep);
+  change.update = std::move(plan.update);
+  change.slots = records_that_fit(decision.homes.changed_records());
+  for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
+  for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
+  for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
+  if (!plan.interim) place(service, decision, now, change, warnings);
+  change.evict = take_revocable(service, decision.tasks, decision.around, change.stop);
+  const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
+                       change.forget.empty() && change.start.empty() && change.adopt.empty() &&
+                       !change.update && change.slots.empty() && change.evict.empty() &&
+                       change.keep.empty();
+  if (!nothing) return Operation(std::move(change));
+  const Endpoint* unused = decision.homes.unused_endpoint(decision.tasks);
+  if (unused == nullptr) return std::nullopt;
+  agenda_.wake_at(service.id, now + kRefusedAgain);  // There may be more.
+  return Operation(DetachEndpoint{unused->id, unused->node_id});
+}
+
+void Orchestrator::place(const Service& service, const Decision& decision, WallTime now,
+                         ChangeTasks& change, std::vector<HealthWarning>& warnings) {
+  const ServicePlan& plan = decision.plan;
+  const std::vector<NewTask>& fresh = plan.create;
+  std::set<TaskId> ending(change.stop.begin(), change.stop.end());
+  ending.insert(change.remove.begin(), change.remove.end());
+  const std::set<TaskId> starting(change.start.begin(), change.start.end());
+  std::vector<PlacedTask> tasks;
+  for (const Task* task : decision.tasks) {
+    if (!is_pending(*task) || !is_wanted(*task) || task->revision != service.revision ||
+        ending.contains(task->id)) {
+      continue;
+    }
+    const bool ready = task->desired == TaskState::kReady && !starting.contains(task->id);
+    tasks.push_back({task->id, task->slot, task->attempt, task->node_id, {}, {}, ready, {}});
+  }
+  if (fresh.size() > kMaxTasksAtOnce) agenda_.wake(service.id);
+  for (const NewTask& task : std::span(fresh).first(std::min(fresh.size(), kMaxTasksAtOnce))) {
+    std::array<uint8_t, 16> random;
+    rng_.fill(random);
+    const TaskId id = TaskId::from_random(random);
+    tasks.push_back({id, task.slot, task.attempt, task.node, {}, {}, task.ready, task.note});
+  }
+  if (tasks.empty()) return;
+  // A pending replica must not take the room that an old task leaves to its successor.
+  std::ranges::stable_partition(tasks, &PlacedTask::ready);
+  const auto former = last_homes_.find(service.spec.name);
+  Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
+                 decision.homes, former == last_homes_.end() ? nullptr : &former->second, now});
+  change.create = placer.place(std::move(tasks));
+  for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
+       change.create.pop_back()) {
+    loads_.remove(change.create.back().id);
+    agenda_.wake(service.id);
+  }
+  if (pace_.admit(plan, decision.around.held, now, change.create)) {
+    agenda_.wake_at(service.id, now + (plan.extra_slots.empty() ? kPacedAgain : kExtraTasksAgain));
+  }
+  warnings.insert(warnings.end(), placer.warnings().begin(), placer.warnings().end());
 }
 
 }  // namespace shoal::manager

@@ -5,8 +5,11 @@
 //
 // Contract with the shell: propose each of take_proposals(), and tell answered() of it, also when
 // it was refused; call again after applied(), and at next_deadline(). One owner; no thread rule
-// inside. Memory and time follow the tasks that change; a node that comes or goes has all services
-// looked at.
+// inside.
+//
+// A change wakes only the services that it can affect, and their plans see only the slots that need
+// something (decision.h). Pending tasks are tried again on the events that can help them. ADR 0033
+// lists what still takes linear time.
 #pragma once
 
 #include <map>
@@ -14,35 +17,26 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "base/types/health_warning.h"
-#include "manager/orchestrator/absences.h"
-#include "manager/orchestrator/network_labels.h"
-#include "manager/orchestrator/plan_tasks.h"
-#include "manager/orchestrator/rooms.h"
-#include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/agenda.h"
+#include "manager/orchestrator/command_limits.h"
+#include "manager/orchestrator/decision.h"
 #include "manager/orchestrator/start_pace.h"
-#include "manager/orchestrator/task_loads.h"
-#include "manager/scheduler/scheduler.h"
-#include "manager/store/store.h"
-#include "model/command.h"
+#include "manager/orchestrator/wait_list.h"
+#include "manager/orchestrator/warning_board.h"
 
 namespace shoal::manager {
 
-// The limit of each list in a command, which keeps a log entry far below Raft's limit. No plan
-// begins while the commands that await their answers have this many tasks.
-inline constexpr size_t kMaxTasksAtOnce = 2000;
-// When tasks that found no place or address are tried again without any news.
-inline constexpr Duration kPendingAgain = std::chrono::seconds(1);
 // After a proposal that was refused or lost.
 inline constexpr Duration kRefusedAgain = std::chrono::milliseconds(100);
 // After replacements had to wait for the nodes to start earlier ones.
 inline constexpr Duration kPacedAgain = std::chrono::milliseconds(250);
-// Without any news, about this many pending tasks of all services are tried in a second at most.
-inline constexpr size_t kRetriesPerSecond = 20'000;
+// After extra tasks found no node with room to spare.
+inline constexpr Duration kExtraTasksAgain = std::chrono::seconds(1);
 // One call of take_proposals() begins no further plan once it has looked at this many tasks and
 // nodes. Each plan also counts as kWorkPerPlan of them.
 inline constexpr size_t kWorkPerSlice = 5000;
@@ -57,10 +51,8 @@ class Orchestrator {
     Operation operation;
   };
 
-  // Returns the generic resources in a ServiceSpec::docker_form that release 0.2.0 stored.
-  using FindUnreserved = std::function<GenericResources(const std::string&)>;
-  // Returns a phrase for a log setting that only the docker_form has, or an empty string.
-  using FindUnappliedLog = std::function<std::string(const ServiceSpec&)>;
+  using FindUnreserved = WarningBoard::FindUnreserved;
+  using FindUnappliedLog = WarningBoard::FindUnappliedLog;
 
   // `rng` draws ids of tasks.
   Orchestrator(
@@ -70,8 +62,7 @@ class Orchestrator {
       : store_(store),
         rng_(rng),
         summarize_(std::move(summarize)),
-        unreserved_(std::move(unreserved)),
-        unapplied_log_(std::move(unapplied_log)) {}
+        board_(store, agenda_, std::move(unreserved), std::move(unapplied_log)) {}
 
   // The store holds all that was acknowledged. Also after it was replaced.
   void become_leader();
@@ -85,54 +76,64 @@ class Orchestrator {
   // It lies in the past if take_proposals() has left work for its next slice.
   std::optional<WallTime> next_deadline() const;
   // Returns the warnings about all services, as of the last take_proposals().
-  std::vector<HealthWarning> warnings() const;
+  std::vector<HealthWarning> warnings() const { return board_.all(); }
+  // It grows whenever warnings() changes.
+  uint64_t warnings_version() const { return board_.version(); }
+
+  // Returns the plan that an existing service would get now, and carries nothing out. kComplete
+  // plans all slots from the store alone, and must decide the same.
+  enum class Scope { kIncremental, kComplete };
+  ServicePlan preview(const ServiceId& service, Scope scope, WallTime now);
 
  private:
-  // What the steps of one plan share.
-  struct Planning {
-    const Service& service;
-    std::span<const Task* const> tasks;  // without the parked ones
-    const SlotHomes& homes;
-    const Surroundings& around;
-    WallTime now;
+  struct Tracked {
+    std::shared_ptr<const Service> service;  // null: removed, but it may still have tasks
+    SlotIndex slots;
+    bool parks = false;  // the last result of can_park_slots()
   };
+  // What the plans of all services read from the cluster: the task history limit, and which
+  // commands the managers know.
+  using Rules = std::tuple<std::optional<uint32_t>, bool, bool, bool>;
 
-  void look_at_all();
-  void look_later(const ServiceId& service, WallTime time);
+  Rules current_rules() const;
+  void touch_all_slots(Tracked& tracked, bool with_backlog);
   void note_service(const Service& service);
-  void note_node(const Node& node, bool removed, WallTime now);
+  void note_removal(const ServiceId& id);
+  void note_node(const NodeId& id, const Node* after, WallTime now);
   void note_task(const Task& task, bool removed, WallTime now);
-  void recount(const TaskId& id);
-  std::optional<Operation> plan(const ServiceId& id, std::vector<const Task*> tasks, WallTime now);
-  std::optional<Operation> carry_out(const Planning& planning, ServicePlan plan);
+  void recount(const TaskId& id, const ServiceId& service);
+
+  Decision::Context context_of(const Service& service, WallTime now);
+  std::unique_ptr<Decision> decide_for(const Service& service, WallTime now);
+  std::optional<Operation> plan(const ServiceId& id, WallTime now);
+  std::optional<Operation> plan_removed(const ServiceId& id, Tracked& tracked, WallTime now);
   // Of one node; no reports when no task of the service is due.
   ReportTasks orphans(const ServiceId& id, std::span<const Task* const> tasks, WallTime now);
-  ChangeTasks forget_left_over(const ServiceId& id) const;
-  void place(const Planning& planning, const ServicePlan& plan, ChangeTasks& change);
-  void retry_pending(const ServiceId& id, size_t tasks, WallTime now);
+  // These two add to `warnings`.
+  std::optional<Operation> carry_out(const Service& service, Decision& decision, WallTime now,
+                                     std::vector<HealthWarning>& warnings);
+  void place(const Service& service, const Decision& decision, WallTime now, ChangeTasks& change,
+             std::vector<HealthWarning>& warnings);
   void remember_homes(const Service& service, const SlotHomes& homes);
 
   const Store& store_;
   Rng& rng_;
   const SummarizeContainer summarize_;
-  const FindUnreserved unreserved_;
-  const FindUnappliedLog unapplied_log_;
   bool leading_ = false;
   Scheduler scheduler_;
   TaskLoads loads_{scheduler_};
   StartPace pace_{store_, loads_};
   Absences absences_;
-  std::unordered_map<ServiceId, std::shared_ptr<const Service>> services_;
-  std::set<ServiceId> dirty_;
-  ServiceId last_planned_;
-  bool unfinished_ = false;      // The last slice ended before all services had their turn.
-  std::set<ServiceId> waiting_;  // These have pending tasks.
-  size_t in_flight_ = 0;         // the tasks in proposed_
+  Rules rules_;
+  std::unordered_map<ServiceId, Tracked> services_;
+  std::set<ServiceId> global_services_;
+  Agenda agenda_;
+  WaitList waiting_{store_, agenda_};
+  WarningBoard board_;
+  size_t work_ = 0;          // of the current slice, without the scheduler's
+  bool unfinished_ = false;  // The last slice ended before all services had their turn.
+  size_t in_flight_ = 0;     // the tasks in proposed_
   std::map<ServiceId, std::vector<TaskId>> proposed_;  // and the tasks they place or stop
-  std::set<std::pair<WallTime, ServiceId>> later_;
-  std::unordered_map<ServiceId, WallTime> later_by_service_;
-  std::map<ServiceId, std::vector<HealthWarning>> warnings_;
-  UnknownPolicyNames unknown_names_;
   // The newest home of each slot, by the service's name. It stands in for the slot records while a
   // manager is too old for them.
   std::map<std::string, std::map<uint32_t, NodeId>> last_homes_;

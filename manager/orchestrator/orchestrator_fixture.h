@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "manager/orchestrator/orchestrator.h"
+#include "manager/orchestrator/oracle_fixture.h"
 #include "manager/store/revocable.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/store_fixture.h"
@@ -61,6 +61,10 @@ class OrchestratorTest : public StoreTest {
   size_t propose() {
     size_t count = 0;
     for (;; ++count) {
+      // A plan of all slots does not treat a large backlog as the orchestrator does.
+      if (store_.task_count() < kBacklogWindow) {
+        EXPECT_EQ(compare_plans(store_, orchestrator_, now_), "");
+      }
       auto proposals = orchestrator_.take_proposals(now_);
       if (proposals.empty()) return count;
       EXPECT_LT(count, 50U) << "it never comes to rest";
@@ -117,7 +121,11 @@ class OrchestratorTest : public StoreTest {
   NodeId rejecting_;           // all its tasks, as one without their image does
   bool slow_to_stop_ = false;  // No task stops while this is set.
   SeededRng rng_{5};
-  Orchestrator orchestrator_{store_, rng_, summarize};
+  size_t summaries_ = 0;  // Each plan asks for at least one.
+  Orchestrator orchestrator_{store_, rng_, [this](const TaskSpec& task) {
+                               ++summaries_;
+                               return summarize(task);
+                             }};
 };
 
 }  // namespace shoal::manager

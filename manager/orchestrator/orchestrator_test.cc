@@ -111,7 +111,7 @@ TEST_F(OrchestratorTest, WhatNoNodeCanTakeSaysSoAndIsPlacedLater) {
   EXPECT_EQ(running(), (Nodes{{"h2", 2}}));
 }
 
-TEST_F(OrchestratorTest, ExhaustedAddressesAreTriedAgainWithTime) {
+TEST_F(OrchestratorTest, TasksWithoutAnAddressWaitWithoutATimer) {
   CreateNetwork small = network_op("small");
   small.spec.subnets.push_back({prefix("172.30.0.0/29"), {}, {}, {}, {}});
   apply(small);
@@ -124,7 +124,7 @@ TEST_F(OrchestratorTest, ExhaustedAddressesAreTriedAgainWithTime) {
   size_t placed = 0;
   for (const auto& [node, count] : running()) placed += count;
   EXPECT_EQ(placed, 4U);
-  EXPECT_TRUE(orchestrator_.next_deadline().has_value());
+  EXPECT_FALSE(orchestrator_.next_deadline().has_value());
 }
 
 TEST_F(OrchestratorTest, AnUpdateReplacesTheTasksOneByOne) {

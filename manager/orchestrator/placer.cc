@@ -21,9 +21,16 @@ constexpr size_t kMaxAvoidedNodes = 8;
 }  // namespace
 
 bool cannot_be_prepared(const Task& pending) {
-  const std::string& message = pending.status.message;
-  return is_pending(pending) &&
-         (message.ends_with(kOlderDaemon) || message.find(kNoAddress) != std::string::npos);
+  return lacks_address(pending) ||
+         (is_pending(pending) && pending.status.message.ends_with(kOlderDaemon));
+}
+
+bool lacks_address(const Task& task) {
+  return is_pending(task) && task.status.message.find(kNoAddress) != std::string::npos;
+}
+
+std::string reason_to_wait(const Task& pending) {
+  return lacks_address(pending) ? std::string(kNoAddress) : pending.status.message;
 }
 
 Placer::Placer(Context context) : context_(std::move(context)), service_(*context_.service) {
@@ -169,7 +176,6 @@ void Placer::settle(PlacedTask task) {
     context_.loads.add({task.id, task.node, task.slot, context_.service, std::move(reserved),
                         task.ready ? TaskState::kReady : TaskState::kRunning});
   } else {
-    leaves_pending_ = true;
     const Task* before = context_.store.task(task.id);
     if (before != nullptr && before->status.message == task.message) return;
   }

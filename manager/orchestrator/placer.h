@@ -21,6 +21,10 @@ namespace shoal::manager {
 // Returns true if a pending ready task has a suitable node, but cannot be prepared while the old
 // task runs. Either that node's shoald is too old, or a network has no address left.
 bool cannot_be_prepared(const Task& pending);
+// Returns true if the task is pending because a network has no address left.
+bool lacks_address(const Task& task);
+// Returns the message of a pending task, without the figures that a full network reports.
+std::string reason_to_wait(const Task& pending);
 
 class Placer {
  public:
@@ -29,7 +33,7 @@ class Placer {
     Scheduler& scheduler;
     TaskLoads& loads;
     std::shared_ptr<const Service> service;
-    std::span<const Task* const> tasks;  // of the service; pending ones may be missing
+    std::span<const Task* const> tasks;  // of the slots that the plan has seen
     const SlotHomes& homes;
     // The nodes of the slots of an earlier service with the same name. May be null.
     const std::map<uint32_t, NodeId>* former_homes = nullptr;
@@ -41,7 +45,6 @@ class Placer {
   // `tasks` have their IDs. PlacedTask::node is set only for a global service. Returns the tasks
   // that have a node now, or a new reason to stay pending.
   std::vector<PlacedTask> place(std::vector<PlacedTask> tasks);
-  bool leaves_pending() const { return leaves_pending_; }
   // About the stable slots that wait for their nodes.
   const std::vector<HealthWarning>& warnings() const { return warnings_; }
 
@@ -72,7 +75,6 @@ class Placer {
   std::map<SlotKey, Earlier> earlier_;
   std::vector<PlacedTask> changed_;
   std::vector<HealthWarning> warnings_;
-  bool leaves_pending_ = false;
 };
 
 }  // namespace shoal::manager

@@ -60,8 +60,8 @@ void plan_drain(const Service& service, const Surroundings& around, const Slots&
   const std::set<TaskId> stopped(plan.stop.begin(), plan.stop.end());
   const bool others_serve = std::ranges::any_of(slots, [&](const auto& item) {
     const Slot& slot = item.second;
-    return serves(slot.fresh) ||
-           (serves(slot.old) && !slot.draining && !stopped.contains(slot.old->id));
+    return serves(slot.fresh) || (serves(slot.old) && !slot.draining &&
+                                  (slot.weight > 1 || !stopped.contains(slot.old->id)));
   });
   for (const auto& [key, slot] : slots) {
     if (!slot.draining || serves(slot.fresh)) continue;
@@ -102,6 +102,10 @@ bool plan_rebalance(const Service& service, const Surroundings& around, const Sl
     marked.push_back(&slot);
   }
   if (!since || !plan.cancel_moves.empty()) return since.has_value();
+  if (around.parked.narrow) {
+    plan.needs_all_slots = true;
+    return true;
+  }
 
   const UpdateConfig& how = service.spec.update;
   std::vector<const Slot*> due;

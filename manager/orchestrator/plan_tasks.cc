@@ -8,6 +8,7 @@
 #include "manager/orchestrator/adoption.h"
 #include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/extra_tasks.h"
+#include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/plan_moves.h"
 #include "manager/orchestrator/plan_update.h"
 #include "manager/orchestrator/replacer.h"
@@ -78,11 +79,16 @@ void choose_slots(const Service& service, const Surroundings& around,
     for (const NodeId& node : wanted) slots.try_emplace({0, node});
     return;
   }
+  const Parked& parked = around.parked;
   const size_t replicas =
-      service.spec.replicas - std::min<size_t>(around.parked_count, service.spec.replicas);
+      service.spec.replicas - std::min<size_t>(parked.replicas, service.spec.replicas);
+  if (parked.narrow) {
+    plan.needs_all_slots = slots.size() != replicas;
+    return;
+  }
   const auto add = [&](uint32_t number) {
-    const bool parked = number < around.parked.size() && around.parked[number];
-    if (!parked) slots.try_emplace({number, NodeId()});
+    if (number < parked.numbers.size() && parked.numbers[number]) return;
+    slots.try_emplace({number, NodeId()});
   };
   const size_t limit = std::min(replicas, slots.size() + kMaxNewSlots);
   if (parse_slot_labels(service.spec).stable) {
@@ -252,6 +258,25 @@ void hold_back(const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& pla
   }
 }
 
+// Completes the slots that the service is to have.
+void set_up_slots(const Service& service, const Surroundings& around, SlotFinder& found,
+                  ServicePlan& plan) {
+  // The next task of a stable slot can take over the addresses only from one that has ended.
+  const bool prepares = around.upgraded && !parse_slot_labels(service.spec).stable;
+  for (auto& [key, slot] : found.slots) {
+    slot.key = key;
+    slot.prepares = prepares;
+    const auto weight = around.parked.weights.find(key);
+    if (weight != around.parked.weights.end()) slot.weight = weight->second;
+    if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
+    // A ready task may have been given the room of any task of its slot on the same node.
+    if (slot.ready != nullptr && found.holders.contains({key, slot.ready->node_id})) {
+      slot.leaves = true;
+    }
+  }
+  if (stops_first(service)) hold_back(found.occupied, found.slots, plan);
+}
+
 // Forgets the oldest ended tasks of a slot. As in Swarm, the limit includes the live tasks.
 void trim_history(const Service& service, const Surroundings& around, const Slot& slot,
                   bool rebalancing, ServicePlan& plan) {
@@ -289,6 +314,24 @@ void trim_earlier_runs(const Surroundings& around, const SlotFinder& found, Serv
   }
 }
 
+std::vector<const Task*> oldest_first(std::span<const Task* const> tasks) {
+  std::vector<const Task*> ordered(tasks.begin(), tasks.end());
+  std::ranges::sort(ordered, [](const Task* a, const Task* b) { return is_older(*a, *b); });
+  return ordered;
+}
+
+// Returns true if the slot's next step depends on other slots, or on the room of a certain node.
+bool depends_on_others(const Service& service, const Slot& slot) {
+  if (slot.draining || (slot.old != nullptr && !slot.old->move_to.empty())) return true;
+  if (slot.ready != nullptr && (slot.is_inhabited() || is_pending(*slot.ready))) return true;
+  if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
+    return service.is_global() || slot.old != nullptr;
+  }
+  // The restart window of a task on a down node moves with the time.
+  return !slot.is_inhabited() && slot.last != nullptr && !slot.last->is_over() &&
+         service.spec.task.restart.window != Duration();
+}
+
 }  // namespace
 
 bool stops_first(const Service& service) {
@@ -300,30 +343,20 @@ bool stops_first(const Service& service) {
 
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now) {
-  std::vector<const Task*> ordered(tasks.begin(), tasks.end());
-  std::ranges::sort(ordered, [](const Task* a, const Task* b) { return is_older(*a, *b); });
+  const std::vector<const Task*> ordered = oldest_first(tasks);
   ServicePlan plan = plan_adoption(service, ordered, around);
+  plan.needs_all_slots = around.parked.narrow && !plan.adopt.empty();
   if (!plan.adopt.empty() || plan_returns(service, ordered, around, now, plan)) return plan;
 
   SlotFinder found(service, around, now, plan);
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
   choose_slots(service, around, found.occupied, slots, plan);
-  // The next task of a stable slot can take over the addresses only from one that has ended.
-  const bool prepares = around.upgraded && !parse_slot_labels(service.spec).stable;
-  for (auto& [key, slot] : slots) {
-    slot.key = key;
-    slot.prepares = prepares;
-    if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
-    // A ready task may have been given the room of any task of its slot on the same node.
-    if (slot.ready != nullptr && found.holders.contains({key, slot.ready->node_id})) {
-      slot.leaves = true;
-    }
-  }
-  if (stops_first(service)) hold_back(found.occupied, slots, plan);
+  if (plan.needs_all_slots) return plan;
+  set_up_slots(service, around, found, plan);
 
   Replacer replacer(service, around, slots, found.occupied, plan);
-  fill(service, slots, around.parked_count, now, replacer, plan);
+  fill(service, slots, around.parked.replicas, now, replacer, plan);
   bool rebalancing = false;
   if (!service.is_job()) {
     rebalancing = plan_rebalance(service, around, slots, now, replacer, plan);
@@ -335,6 +368,44 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);
   trim_earlier_runs(around, found, plan);
   return plan;
+}
+
+SlotDigest digest_slot(const Service& service, std::span<const Task* const> tasks,
+                       const Surroundings& around, WallTime now) {
+  const std::vector<const Task*> ordered = oldest_first(tasks);
+  ServicePlan plan = plan_adoption(service, ordered, around);
+  if (!plan.adopt.empty() || plan_returns(service, ordered, around, now, plan)) {
+    return {std::nullopt, plan.look_again};
+  }
+
+  SlotFinder found(service, around, now, plan);
+  for (const Task* task : ordered) found.add(*task);
+  Slots& slots = found.slots;
+  if (service.is_global()) choose_slots(service, around, found.occupied, slots, plan);
+  set_up_slots(service, around, found, plan);
+
+  Replacer replacer(service, around, slots, found.occupied, plan);
+  SlotKind kind{.frees_room = replacer.frees_room()};
+  bool open = false;
+  if (!slots.empty()) {
+    const Slot& slot = slots.begin()->second;
+    const auto serves = [](const Task* task) {
+      return task != nullptr && is_serving(task->status);
+    };
+    kind.replica = true;
+    kind.serves = serves(slot.fresh) || serves(slot.old);
+    if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
+      kind.pending = reason_to_wait(*slot.fresh);
+      kind.lost = slot.lost;
+    }
+    fill(service, slots, 0, now, replacer, plan);
+    open = !digest_update(service, around, slots, now, replacer, plan, kind) ||
+           depends_on_others(service, slot);
+    replacer.finish();
+    trim_history(service, around, slot, false, plan);
+  }
+  if (open || plan.changes_anything()) return {std::nullopt, plan.look_again};
+  return {std::move(kind), plan.look_again};
 }
 
 }  // namespace shoal::manager

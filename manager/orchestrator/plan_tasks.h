@@ -25,6 +25,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "model/services.h"
@@ -35,6 +36,17 @@ namespace shoal::manager {
 inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
 // One plan adds at most this many slots. The next plan adds more.
 inline constexpr size_t kMaxNewSlots = 2000;
+
+using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a global service
+
+// The slots that are left out of a plan (slot_index.h).
+struct Parked {
+  std::map<SlotKey, size_t> weights;  // These slots stand for so many, including themselves.
+  size_t replicas = 0;                // the slots left out that the service is to have
+  // A narrow plan cannot add or remove slots, among other steps, and sets needs_all_slots instead.
+  bool narrow = false;
+  std::vector<bool> numbers;  // the slots left out, unless the plan is narrow
+};
 
 // Whether the successor of a task can be placed.
 struct Room {
@@ -86,9 +98,7 @@ struct Surroundings {
   // The nodes that are or were held, with the times until which their tasks keep their extra ones.
   std::map<NodeId, WallTime> doubted = {};
   bool allows_extras = false;  // The service's tasks can run twice without harm to their data.
-  // The slots that are left out of the plan, by number, and their count (backlog.h).
-  std::vector<bool> parked = {};
-  size_t parked_count = 0;
+  Parked parked = {};
 
   bool may_stay(const Task& task) const {
     return keeps(task.node_id, task.revision) && supplies(task);
@@ -124,10 +134,48 @@ struct ServicePlan {
   std::set<uint32_t> lost_slots;       // Their next task replaces one on a down node.
   std::set<uint32_t> extra_slots;      // Their next task is an extra one, which may be left out.
   bool interim = false;                // No task may be placed until the next plan.
+  bool needs_all_slots = false;        // The plan was narrow, and is void.
+
+  bool changes_anything() const {
+    return !create.empty() || !start.empty() || !stop.empty() || !remove.empty() ||
+           !forget.empty() || update || !roll_back.empty() || !adopt.empty() ||
+           !cancel_moves.empty() || !keep.empty();
+  }
 };
 
-// `tasks`: all of the service, in any order.
+// `tasks` are those of all slots that are not parked, in any order.
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
+                       const Surroundings& around, WallTime now);
+
+// Everything that the rules for other slots and for the service read from a slot that needs
+// nothing by itself. A rule that reads more must add a field here, or ask for all slots.
+struct SlotKind {
+  bool replica = false;     // The service is to have this slot.
+  bool backlog = false;     // See backlog.h.
+  bool serves = false;      // A drain may rely on it.
+  bool frees_room = false;  // It has a surplus task.
+  bool lost = false;        // See ServicePlan::lost_slots.
+  // The next eight describe its part in a running update.
+  bool failed = false;
+  bool busy = false;      // It counts against the parallelism.
+  bool resting = false;   // It only waits for the delay.
+  bool waits = false;     // The update cannot end yet.
+  bool explains = false;  // The update's message may name it.
+  bool due = false;       // It waits for its turn, which the next two help to decide.
+  bool retried = false;
+  bool runs = false;
+  std::optional<std::string> pending = {};  // why its task is pending
+
+  friend auto operator<=>(const SlotKind&, const SlotKind&) = default;
+};
+
+struct SlotDigest {
+  std::optional<SlotKind> kind;   // Nothing: every plan must see the slot.
+  std::optional<WallTime> until;  // when time alone changes the digest
+};
+
+// Applies the rules of plan_tasks() to the tasks of one slot. The service must not be a job.
+SlotDigest digest_slot(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now);
 
 }  // namespace shoal::manager

@@ -21,10 +21,6 @@ bool is_rolling_back(const Service& service) {
   return service.update.state == UpdateState::kRollingBack;
 }
 
-const UpdateConfig& config_of(const Service& service) {
-  return is_rolling_back(service) ? service.spec.rollback : service.spec.update;
-}
-
 // An update that resumes an earlier one takes over the tasks that have neither run nor ended yet.
 bool is_of_update(const Service& service, const Task& task) {
   if (task.revision != service.revision) return false;
@@ -125,7 +121,8 @@ class Updater {
         plan_(plan),
         how_(config_of(service)),
         back_(is_rolling_back(service)),
-        stops_first_(stops_first(service)) {}
+        stops_first_(stops_first(service)),
+        all_slots_(slots.size() + around.parked.replicas) {}
 
   void run() {
     size_t failures = 0;
@@ -133,10 +130,11 @@ class Updater {
     for (const auto& [key, slot] : slots_) {
       const Task* task = first_failure(service_, slot);
       if (task == nullptr) continue;
-      ++failures;
+      failures += slot.weight;
       if (failed == nullptr || task->status.at > failed->status.at) failed = task;
     }
-    if (failed != nullptr && exceeds_failure_ratio(how_, failures, slots_.size())) {
+    if (failed != nullptr && exceeds_failure_ratio(how_, failures, all_slots_)) {
+      if (around_.parked.narrow) plan_.needs_all_slots = true;  // to name the latest failure
       return fail(*failed);
     }
     for (const auto& [key, slot] : slots_) {
@@ -154,6 +152,19 @@ class Updater {
     status.completed_at = now_;
     status.summary.clear();
     report(std::move(status), back_ ? "rollback completed" : "update completed");
+  }
+
+  bool digest(const Slot& slot, SlotKind& kind) {
+    if (!slot.paused) assess(slot);
+    kind.failed = first_failure(service_, slot) != nullptr;
+    kind.busy = busy_ != 0;
+    kind.resting = resting_ != 0;
+    kind.waits = waits_;
+    kind.explains = !waits_for_.empty();
+    kind.due = !due_.empty();
+    kind.retried = kind.due && ended_in_update(service_, *slot.last);
+    kind.runs = kind.due && slot.runs();
+    return given_up_ == nullptr;
   }
 
  private:
@@ -199,15 +210,15 @@ class Updater {
     // An added replica takes no turn, but the update ends only when that replica runs too.
     const bool added = replaced_task(service_, slot) == nullptr;
     const auto hold_up = [&] {
-      busy_ += added ? 0 : 1;
+      busy_ += added ? 0 : slot.weight;
       waits_ = true;
     };
     if (outcome != nullptr && !stopping) {
       const bool ran = outcome->status.running_at != WallTime();
       const WallTime since = ran ? outcome->status.running_at : outcome->status.at;
       if (!added && is_ahead(plan_, since + how_.delay, now_)) {
-        ++busy_;
-        ++resting_;
+        busy_ += slot.weight;
+        resting_ += slot.weight;
       }
       if (!outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_)) waits_ = true;
     } else if (task != nullptr && is_pending(*task)) {
@@ -215,7 +226,7 @@ class Updater {
       const bool blocked =
           outdated && around_.room(*slot.old, nullptr).kind == Room::Kind::kAfterStop;
       if (blocked || around_.lacks_node(*task)) {
-        ++stalled_;
+        stalled_ += slot.weight;
       } else {
         hold_up();
       }
@@ -283,7 +294,7 @@ class Updater {
       return std::tuple(slot->ready == nullptr, ended_in_update(service_, *slot->last),
                         slot->runs());
     });
-    const size_t limit = how_.parallelism == 0 ? slots_.size() : how_.parallelism;
+    const size_t limit = how_.parallelism == 0 ? all_slots_ : how_.parallelism;
     // Docker's client only looks at the nodes that have a new task. It would report success during
     // the delay if it did not see the next one.
     bool announce = service_.is_global() && resting_ >= limit;
@@ -303,6 +314,8 @@ class Updater {
         replacer_.prepare(*slot, attempt);
       }
       announce = false;
+      // The turn would now pass to the slots that this one stands for.
+      if (slot->weight > 1 && busy_ < limit) plan_.needs_all_slots = true;
     }
   }
 
@@ -315,6 +328,7 @@ class Updater {
   const UpdateConfig& how_;
   const bool back_;
   const bool stops_first_;
+  const size_t all_slots_;
 
   std::vector<const Slot*> due_;    // whose old task may be replaced now
   size_t busy_ = 0;                 // slots that count against the parallelism
@@ -357,10 +371,23 @@ void begin(const Service& service, const Slots& slots, bool upgraded, WallTime n
 
 }  // namespace
 
+const UpdateConfig& config_of(const Service& service) {
+  return is_rolling_back(service) ? service.spec.rollback : service.spec.update;
+}
+
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan) {
   if (!is_under_way(service.update)) return begin(service, slots, around.upgraded, now, plan);
   Updater(service, around, slots, now, replacer, plan).run();
+}
+
+bool digest_update(const Service& service, const Surroundings& around, const Slots& slots,
+                   WallTime now, Replacer& replacer, ServicePlan& plan, SlotKind& kind) {
+  if (is_under_way(service.update)) {
+    return Updater(service, around, slots, now, replacer, plan).digest(slots.begin()->second, kind);
+  }
+  begin(service, slots, around.upgraded, now, plan);
+  return true;
 }
 
 bool is_record_of_update(const Service& service, const Slot& slot, const Task& task) {

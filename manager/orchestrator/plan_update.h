@@ -13,9 +13,17 @@ namespace shoal::manager {
 // The update's message names a task that takes longer than this to start or to stop.
 inline constexpr Duration kSlowStep = std::chrono::seconds(30);
 
+// Returns the settings of the update or the rollback that the service is in.
+const UpdateConfig& config_of(const Service& service);
+
 // Replaces the tasks of other revisions, and keeps the update's status.
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan);
+
+// Is plan_update() for the one slot of a digest, which gets no turn. It sets the slot's part in the
+// update in `kind`. Returns false if `kind` cannot express that part.
+bool digest_update(const Service& service, const Surroundings& around, const Slots& slots,
+                   WallTime now, Replacer& replacer, ServicePlan& plan, SlotKind& kind);
 
 // Returns true if the running update still reads this ended task. A slot has at most three.
 bool is_record_of_update(const Service& service, const Slot& slot, const Task& task);

@@ -35,6 +35,8 @@ class Replacer {
   // Stops the old tasks whose successors serve, and removes the ready tasks that no step needed.
   void finish();
 
+  // Returns true if a slot has a surplus task, whose room another slot can wait for.
+  bool frees_room() const { return frees_room_; }
   // Why replace() fell back to stop-first. Empty: it did not.
   const std::string& stop_first_reason() const { return stop_first_reason_; }
 
@@ -47,7 +49,7 @@ class Replacer {
   ServicePlan& plan_;
   const bool stops_first_;
   const bool stable_;
-  bool frees_room_ = false;  // A slot has a surplus task, whose room another slot can wait for.
+  bool frees_room_ = false;
   std::set<const Task*> needed_;
   std::string stop_first_reason_;
 };

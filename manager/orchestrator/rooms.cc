@@ -11,10 +11,7 @@ std::string Rooms::obstacle_on(const NodeId& node) const {
 }
 
 bool Rooms::has_room() {
-  if (!has_room_) {
-    has_room_ = std::ranges::any_of(
-        store_.nodes(), [this](const Node* node) { return obstacle_on(node->id).empty(); });
-  }
+  if (!has_room_) has_room_ = scheduler_.has_room(service_, service_.spec.task, now_);
   return *has_room_;
 }
 
@@ -36,6 +33,7 @@ bool Rooms::shares_resources(const Task& ready) const {
 }
 
 Room Rooms::for_successor(const Task& old, const Task* ready) {
+  was_asked_ = true;
   if (ready != nullptr && !is_pending(*ready)) {
     if (ready->node_id != old.node_id) return {};
     std::string reason = loads_.without({&ready->id, 1}, [&] { return obstacle_on(old.node_id); });

@@ -13,14 +13,21 @@ namespace shoal::manager {
 
 class Rooms {
  public:
-  Rooms(const Store& store, const Scheduler& scheduler, TaskLoads& loads, const Service& service,
-        const SlotHomes& homes)
-      : store_(store), scheduler_(scheduler), loads_(loads), service_(service), homes_(homes) {}
+  Rooms(const Store& store, Scheduler& scheduler, TaskLoads& loads, const Service& service,
+        const SlotHomes& homes, WallTime now)
+      : store_(store),
+        scheduler_(scheduler),
+        loads_(loads),
+        service_(service),
+        homes_(homes),
+        now_(now) {}
 
   // These three are Surroundings::room, room_at_target and lacks_node.
   Room for_successor(const Task& old, const Task* ready);
   Room::Kind at_target(const Task& task);
   bool lacks_node(const Task& pending);
+  // Returns true if the plan depends on the room for a successor.
+  bool was_asked() const { return was_asked_; }
 
  private:
   std::string obstacle_on(const NodeId& node) const;
@@ -29,10 +36,12 @@ class Rooms {
   bool has_room();
 
   const Store& store_;
-  const Scheduler& scheduler_;
+  Scheduler& scheduler_;
   TaskLoads& loads_;
   const Service& service_;
   const SlotHomes& homes_;
+  const WallTime now_;
+  bool was_asked_ = false;
   std::optional<bool> has_room_;
   // The ready task that may start beside its old task. It does not count on the node yet.
   std::map<NodeId, const Task*> promised_;

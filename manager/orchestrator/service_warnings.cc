@@ -33,11 +33,9 @@ void warn_of_left_data(const Service& service, const SlotHomes& homes,
                      homes.release_command(left)});
 }
 
-// A worker of 0.2.0 runs such a task, and keeps its log on the host.
 const Node* node_ignoring_log_settings(const Store& store, const Service& service,
                                        const ContainerSummary& container) {
-  constexpr uint32_t kLogDriversVersion = 10;
-  if (container.log_driver.empty() && !container.has_log_options) return nullptr;
+  if (!has_log_settings(container)) return nullptr;
   for (const Task* task : store.tasks_of(service.id)) {
     const Node* node = task->desired <= TaskState::kRunning ? store.node(task->node_id) : nullptr;
     if (node != nullptr && node->description.state_version < kLogDriversVersion) return node;

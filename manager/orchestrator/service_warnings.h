@@ -12,6 +12,13 @@ namespace shoal::manager {
 // A warning names this many slots of a service. `service ps` shows all of them.
 inline constexpr size_t kMaxSlotsInWarning = 3;
 
+// An older worker runs a task with log settings, but keeps its log on the host.
+inline constexpr uint32_t kLogDriversVersion = 10;
+
+inline bool has_log_settings(const ContainerSummary& container) {
+  return !container.log_driver.empty() || container.has_log_options;
+}
+
 std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
                                             const SlotHomes& homes,
                                             const ContainerSummary& container);

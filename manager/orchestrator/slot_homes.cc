@@ -129,6 +129,15 @@ std::vector<Home> SlotHomes::left_behind(uint32_t slot) const {
   return out;
 }
 
+bool SlotHomes::has_remote_home() const {
+  return std::ranges::any_of(homes_, [this](const auto& item) {
+    const auto& [slot, homes] = item;
+    const auto current = current_nodes_.find(slot);
+    return current == current_nodes_.end() || homes.size() > 1 ||
+           homes.front().node != current->second;
+  });
+}
+
 std::string SlotHomes::node_name(const Home& home) const {
   return home.hostname.empty() ? store_.node_name(home.node) : printable(home.hostname);
 }

@@ -36,7 +36,7 @@ class SlotHomes {
  public:
   SlotHomes(const Store& store, const Service& service, const SummarizeContainer& summarize)
       : SlotHomes(store, service, store.tasks_of(service.id), summarize) {}
-  // `tasks` are those of the service. Pending tasks that are alone in their slots may be missing.
+  // `tasks` are those of the slots that are not parked. A slot with a home is never parked.
   SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
             const SummarizeContainer& summarize);
 
@@ -47,6 +47,8 @@ class SlotHomes {
   std::span<const Home> of(uint32_t slot) const;
   // Returns the homes that the slot has left, and that are not released.
   std::vector<Home> left_behind(uint32_t slot) const;
+  // Returns true if a slot has a home on which its task is not.
+  bool has_remote_home() const;
   // Names the home's node, also after its removal.
   std::string node_name(const Home& home) const;
   // A host that is restored, or that leaves and joins, is a new node with the old hostname. Returns

@@ -13,8 +13,6 @@
 
 namespace shoal::manager {
 
-using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a global service
-
 inline SlotKey key_of(const Service& service, const Task& task) {
   return service.is_global() ? SlotKey(0, task.node_id) : SlotKey(task.slot, NodeId());
 }
@@ -30,6 +28,7 @@ inline bool is_pending(const Task& task) { return task.status.state == TaskState
 
 struct Slot {
   SlotKey key;
+  size_t weight = 1;  // the slots that it stands for (Parked::weights)
   // Is to run until it is replaced: it is of another revision, or has to move to another node.
   const Task* old = nullptr;
   const Task* fresh = nullptr;       // is to run, of the wanted revision

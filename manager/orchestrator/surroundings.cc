@@ -72,36 +72,45 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
   around.room = std::bind_front(&Rooms::for_successor, &rooms);
   around.room_at_target = std::bind_front(&Rooms::at_target, &rooms);
   around.lacks_node = std::bind_front(&Rooms::lacks_node, &rooms);
-  for (const Node* node : store.nodes()) {
+  return around;
+}
+
+void describe_nodes(const Store& store, const Service& service, const SlotHomes& homes,
+                    std::span<const Task* const> tasks, std::span<const NodeId> slots,
+                    Surroundings& around) {
+  around.eligible.clear();
+  for (auto* nodes : {&around.cut_off, &around.hung, &around.draining, &around.paused}) {
+    nodes->clear();
+  }
+  std::set<NodeId> inhabited;
+  for (const Task* task : tasks) {
+    const Node* node = store.node(task->node_id);
+    if (node == nullptr) continue;
     const Availability availability = node->spec.availability;
     if (is_cut_off(*node)) around.cut_off.insert(node->id);
-    if (is_hung(*node)) around.hung.insert(node->id);
-    if (is_held(*node)) around.held.insert(node->id);
+    if (!node->status.message.empty() && is_hung(*node)) around.hung.insert(node->id);
     const bool serves = !is_lost(*node) && !is_held(*node);
     if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.
     if (homes.stable() && (availability == Availability::kPause || is_cut_off(*node))) {
       around.paused.insert(node->id);
     }
+    if (slots.empty() || task->is_over() || task->desired != TaskState::kRunning) continue;
+    if (!around.strands(*task)) inhabited.insert(node->id);
   }
-  if (!service.is_global()) return around;
-  std::set<NodeId> inhabited;
-  for (const Task* task : store.tasks_of(service.id)) {
-    if (task->is_over() || task->desired != TaskState::kRunning) continue;
-    if (!around.strands(*task)) inhabited.insert(task->node_id);
-  }
-  for (const Node* node : store.nodes()) {
+  for (const NodeId& id : slots) {
+    const Node* node = store.node(id);
+    if (node == nullptr) continue;
     // Whether it has room is looked at when the task is placed there.
     const bool open =
         node->status.state == NodeState::kReady && node->spec.availability == Availability::kActive;
-    if ((open || inhabited.contains(node->id)) && around.keeps(node->id, service.revision)) {
-      around.eligible.push_back(node->id);
+    if ((open || inhabited.contains(id)) && around.keeps(id, service.revision)) {
+      around.eligible.push_back(id);
       if (node->spec.availability == Availability::kPause || is_cut_off(*node)) {
-        around.paused.insert(node->id);
+        around.paused.insert(id);
       }
     }
   }
-  return around;
 }
 
 }  // namespace shoal::manager

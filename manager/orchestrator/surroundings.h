@@ -12,4 +12,10 @@ namespace shoal::manager {
 Surroundings surroundings_of(const Store& store, const Service& service, const SlotHomes& homes,
                              Rooms& rooms);
 
+// Replaces the sets of nodes in `around`. They then cover only the nodes of `tasks`, and `slots`,
+// which are the slots of a global service that the plan sees.
+void describe_nodes(const Store& store, const Service& service, const SlotHomes& homes,
+                    std::span<const Task* const> tasks, std::span<const NodeId> slots,
+                    Surroundings& around);
+
 }  // namespace shoal::manager

@@ -4,6 +4,35 @@
 #include <utility>
 
 namespace shoal::manager {
+namespace {
+
+// A task of a former revision holds the host-mode ports that the service had then. A change of
+// these ports also changes TaskSpec::force.
+std::shared_ptr<const Service> with_ports_of(const Store& store, const Task& task,
+                                             std::shared_ptr<const Service> service) {
+  const TaskSpec& own = *service->task_of(task.revision);
+  if (own.force == service->spec.task.force && task.status.ports.empty()) return service;
+  if (task.revision == service->revision) return service;
+  const bool previous = service->previous && service->previous->task == own;
+  // An empty report is ambiguous if the task may have more ports than a report can carry.
+  const Node* node = store.node(task.node_id);
+  const bool has_none = task.status.state == TaskState::kRunning && node != nullptr &&
+                        node->description.state_version >= kServiceUpdatesVersion &&
+                        store.check_version(kServiceUpdatesVersion).ok() &&
+                        service->spec.ports.size() <= kMaxReportedPorts;
+  if (!previous && !has_none && task.status.ports.empty()) return service;
+  const auto former = std::make_shared<Service>();
+  former->id = service->id;
+  former->spec.ports = previous ? service->previous->ports : task.status.ports;
+  return former;
+}
+
+}  // namespace
+
+bool needs_room(const Resources& reserved, const std::vector<ServicePort>& ports) {
+  return reserved != Resources() ||
+         std::ranges::count(ports, PublishMode::kHost, &ServicePort::mode) != 0;
+}
 
 void TaskLoads::clear() {
   keys_.clear();
@@ -20,6 +49,13 @@ bool TaskLoads::is_to_run(const TaskId& id) const {
   const auto key = keys_.find(id);
   if (key == keys_.end()) return false;
   return std::ranges::find(groups_.at(key->second), id, &Load::id)->desired == TaskState::kRunning;
+}
+
+bool TaskLoads::takes_room(const TaskId& id) const {
+  const auto key = keys_.find(id);
+  if (key == keys_.end()) return false;
+  const Load& load = *std::ranges::find(groups_.at(key->second), id, &Load::id);
+  return needs_room(load.reserved, load.service->spec.ports);
 }
 
 size_t TaskLoads::count_on(const NodeId& node) const {
@@ -59,6 +95,31 @@ void TaskLoads::remove(const TaskId& id) {
 
 void TaskLoads::set_desired(const TaskId& id, TaskState desired) {
   edit(id, [desired](Group& /*group*/, Group::iterator load) { load->desired = desired; });
+}
+
+void TaskLoads::recount(const Store& store, const TaskId& id,
+                        const std::shared_ptr<const Service>& service) {
+  const Task* task = store.task(id);
+  const bool there = task != nullptr && task->status.state != TaskState::kPending &&
+                     !task->node_id.empty() && !task->is_over();
+  if (!there) return remove(id);
+  const NodeId* counted = node_of(id);
+  if (counted != nullptr && *counted == task->node_id) return set_desired(id, task->desired);
+  remove(id);
+  const TaskSpec* spec = service ? service->task_of(task->revision) : nullptr;
+  if (spec == nullptr) {
+    // The task of a removed service holds its generic resources until it has exited.
+    if (task->generic_resources.empty()) return;
+    const auto removed = std::make_shared<const Service>(Service{.id = task->service_id});
+    return add(
+        {id, task->node_id, task->slot, removed, {0, 0, task->generic_resources}, task->desired});
+  }
+  add({id,
+       task->node_id,
+       task->slot,
+       with_ports_of(store, *task, service),
+       {spec->reserved.nano_cpus, spec->reserved.memory, task->generic_resources},
+       task->desired});
 }
 
 void TaskLoads::hide(std::span<const TaskId> tasks, bool hidden) {

@@ -12,8 +12,12 @@
 #include <vector>
 
 #include "manager/scheduler/scheduler.h"
+#include "manager/store/store.h"
 
 namespace shoal::manager {
+
+// Returns true if such a task can keep the tasks of other services from its node.
+bool needs_room(const Resources& reserved, const std::vector<ServicePort>& ports);
 
 class TaskLoads {
  public:
@@ -36,11 +40,15 @@ class TaskLoads {
   const NodeId* node_of(const TaskId& id) const;
   // Returns true if the task counts, and its desired state is running.
   bool is_to_run(const TaskId& id) const;
+  // Returns true if the task counts, and needs_room() holds for it.
+  bool takes_room(const TaskId& id) const;
   size_t count_on(const NodeId& node) const;
   void add(Load load);
   // These two ignore a task that does not count.
   void remove(const TaskId& id);
   void set_desired(const TaskId& id, TaskState desired);
+  // Follows what the store says of the task. `service` is null if the task's service was removed.
+  void recount(const Store& store, const TaskId& id, const std::shared_ptr<const Service>& service);
 
   // Returns what `ask` returns while `tasks` do not count.
   template <typename Ask>

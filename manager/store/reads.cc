@@ -80,6 +80,16 @@ std::vector<SubnetUsage> Store::usage(const NetworkId& id, WallTime now) const {
   return it == networks_.end() ? std::vector<SubnetUsage>() : it->second.addresses.usage(now);
 }
 
+std::optional<WallTime> Store::next_quarantine_end(const NetworkId& id, WallTime now) const {
+  std::optional<WallTime> first;
+  const NetworkState* state = find_state(id);
+  if (state == nullptr) return first;
+  for (const auto& [ip, until] : state->addresses.quarantined()) {
+    if (until > now) first = std::min(until, first.value_or(until));
+  }
+  return first;
+}
+
 const Endpoint* Store::endpoint(const EndpointId& id) const {
   const auto it = endpoints_.find(id);
   return it == endpoints_.end() ? nullptr : &it->second;

@@ -80,6 +80,8 @@ class Store {
   Result<const Network*> find_network(std::string_view text) const;
   std::vector<const Network*> networks() const;  // by name
   std::vector<SubnetUsage> usage(const NetworkId& id, WallTime now) const;
+  // Returns the first time after `now` at which an address of the network leaves its quarantine.
+  std::optional<WallTime> next_quarantine_end(const NetworkId& id, WallTime now) const;
 
   const Endpoint* endpoint(const EndpointId& id) const;
   // By name in `network`, then id, then unique prefix of an id. With an empty `network` the name

@@ -8,7 +8,7 @@
 #include <sstream>
 #include <utility>
 
-#include "manager/orchestrator/orchestrator.h"
+#include "manager/orchestrator/oracle_fixture.h"
 #include "tests/sim/orchestrator/fake_nodes.h"
 #include "tests/sim/orchestrator/rules.h"
 #include "tests/sim/orchestrator/workload.h"
@@ -109,12 +109,18 @@ void Simulation::change_leader() {
 }
 
 void Simulation::collect_proposals() {
+  if (const std::string text = compare_plans(store_, orchestrator_, now()); !text.empty()) {
+    report_.fail("an incremental plan differs from the complete one", {now(), "", text});
+  }
   const size_t known = in_flight_.size();
   for (Orchestrator::Proposal& proposal : orchestrator_.take_proposals(now())) {
     const Duration latency = fault(10) ? kSlowCommit : Duration();
     if (latency != Duration()) report_.log({now(), "", "a proposal is slow"});
     in_flight_.push_back({std::move(proposal), {}, now() + latency});
   }
+  const std::string missed =
+      in_flight_.empty() ? find_missed_work(store_, orchestrator_, now()) : "";
+  if (!missed.empty()) report_.fail("the orchestrator misses a wake-up", {now(), "", missed});
   std::set<NodeId> contested;
   for (const InFlight& flight : in_flight_) {
     const auto* change = std::get_if<ChangeTasks>(&flight.proposal.operation);

@@ -1,7 +1,8 @@
 // Runs the real store and orchestrator in virtual time, with fake nodes (fake_nodes.h) and random
 // operations (workload.h). The seed also chooses the faults: proposals that are slow or refused,
-// and leader changes. The rules (rules.h) judge every proposal. After each burst of operations the
-// cluster must come to rest, and in the end the removal of all services must leave nothing.
+// and leader changes. The rules (rules.h) judge every proposal, and every incremental plan must
+// equal a plan of all slots. After each burst of operations the cluster must come to rest, and in
+// the end the removal of all services must leave nothing.
 #pragma once
 
 #include <cstddef>

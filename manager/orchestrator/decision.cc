@@ -1,0 +1,176 @@
+#include "manager/orchestrator/decision.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "manager/orchestrator/plan_update.h"
+#include "manager/orchestrator/surroundings.h"
+
+namespace shoal::manager {
+namespace {
+
+Surroundings leaders_surroundings(const Decision::Context& context, const SlotHomes& homes,
+                                  Rooms& rooms) {
+  Surroundings around = surroundings_of(context.store, context.service, homes, rooms);
+  around.reports_by = std::bind_front(&Absences::reports_by, &context.absences);
+  around.held = context.absences.held();
+  around.doubted = context.absences.doubted(context.now);
+  return around;
+}
+
+// The slot stays open once `time` has come.
+void park_until(SlotDigest& digest, WallTime time, WallTime now) {
+  if (time <= now) return digest.kind.reset();
+  digest.until = std::min(time, digest.until.value_or(time));
+}
+
+void watch_for_orphan(Absences& absences, const Task& task, WallTime now, SlotDigest& digest) {
+  if (task.is_over() || is_pending(task)) return;
+  if (const auto due = absences.orphaned_at(task.node_id, now)) park_until(digest, *due, now);
+}
+
+// Returns true if a task on a held node is the only one that its slot is to run.
+bool lacks_extra_task(std::span<const Task* const> tasks, const std::set<NodeId>& held) {
+  std::map<uint32_t, bool> only_held;
+  for (const Task* task : tasks) {
+    if (task->is_over() || !is_wanted(*task)) continue;
+    const auto [slot, first] = only_held.try_emplace(task->slot);
+    slot->second = first && held.contains(task->node_id);
+  }
+  return std::ranges::any_of(only_held, [](const auto& slot) { return slot.second; });
+}
+
+// Digests the slots of one service. It adds what the orchestrator does beside plan_tasks().
+class Digester {
+ public:
+  explicit Digester(const Decision::Context& context)
+      : context_(context),
+        homes_(context.store, context.service, {}, context.summarize),
+        rooms_(context.store, context.scheduler, context.loads, context.service, homes_,
+               context.now),
+        around_(leaders_surroundings(context, homes_, rooms_)) {
+    // A digest must not depend on other slots. The plan asks these questions of the slots it sees.
+    around_.room = [](const Task&, const Task*) { return Room{Room::Kind::kNone, {}}; };
+    around_.lacks_node = [](const Task&) { return false; };
+  }
+
+  SlotDigest digest(const SlotKey& key, std::span<const Task* const> tasks) {
+    const Store& store = context_.store;
+    const Service& service = context_.service;
+    describe_nodes(store, service, homes_, tasks, {&key.second, service.is_global() ? 1U : 0U},
+                   around_);
+    SlotDigest out = digest_slot(service, tasks, around_, context_.now);
+    for (const Task* task : tasks) {
+      watch_for_orphan(context_.absences, *task, context_.now, out);
+      const bool keeps_address = task->is_over() && !store.endpoints_of_task(task->id).empty();
+      if (keeps_address || (service.is_global() && store.node(task->node_id) == nullptr)) {
+        out.kind.reset();
+      }
+      if (const auto doubt = around_.doubted.find(task->node_id); doubt != around_.doubted.end()) {
+        park_until(out, doubt->second, context_.now);
+        out.kind.reset();
+      }
+    }
+    return out;
+  }
+
+ private:
+  const Decision::Context& context_;
+  const SlotHomes homes_;
+  Rooms rooms_;
+  Surroundings around_;
+};
+
+void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks) {
+  index.expire(context.now);
+  std::optional<Digester> digester;
+  size_t digests = 0;
+  for (auto next = index.stale().begin(); next != index.stale().end();) {
+    const SlotKey key = *next++;
+    const std::vector<const Task*> tasks = index.tasks_of(context.store, key);
+    if (std::optional<SlotKind> kind = backlog_kind(context.store, context.service, tasks)) {
+      index.file(key, {std::move(kind), {}});
+    } else if (tasks.empty() && context.store.node(key.second) == nullptr) {
+      index.file(key, {SlotKind(), {}});
+    } else if (!parks) {
+      index.file(key, {});
+    } else if (++digests <= kMaxDigestsPerPlan) {
+      if (!digester) digester.emplace(context);
+      index.file(key, digester->digest(key, tasks));
+    }
+  }
+}
+
+}  // namespace
+
+Decision::Decision(const Context& context, SlotView view)
+    : tasks(std::move(view.tasks)),
+      homes(context.store, context.service, tasks, context.summarize),
+      rooms(context.store, context.scheduler, context.loads, context.service, homes, context.now),
+      around(leaders_surroundings(context, homes, rooms)) {
+  const Service& service = context.service;
+  describe_nodes(context.store, service, homes, tasks, view.nodes, around);
+  around.parked = std::move(view.parked);
+  const bool may_have_extras = !around.held.empty() &&
+                               service.spec.mode == ServiceMode::kReplicated && !homes.stable() &&
+                               !context.summarize(service.spec.task).has_writable_mount;
+  // When one held node returns, the others are usually heard within two rounds. Until then, their
+  // extra tasks would only burden it.
+  const WallTime settled =
+      context.absences.last_return() + context.store.cluster()->heartbeat_period * 2;
+  around.allows_extras = may_have_extras && settled <= context.now;
+  plan = plan_tasks(service, tasks, around, context.now);
+  if (may_have_extras && !around.allows_extras && lacks_extra_task(tasks, around.held)) {
+    look_at(plan, settled);
+  }
+}
+
+bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container) {
+  const auto record = store.slot_records().lower_bound({service.spec.name, 0});
+  const bool has_records =
+      record != store.slot_records().end() && record->first.first == service.spec.name;
+  return !service.is_job() && !has_records && !parse_slot_labels(service.spec).stable &&
+         (service.is_global() || container.local_volumes.empty());
+}
+
+std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks) {
+  file_stale_slots(context, index, parks);
+  std::unique_ptr<Decision> decision;
+  if (parks) {
+    const size_t turns = config_of(context.service).parallelism;
+    decision = std::make_unique<Decision>(context, index.narrow_view(context.store, turns));
+  }
+  if (!decision || decision->plan.needs_all_slots) {
+    decision = std::make_unique<Decision>(context, index.wide_view(context.store));
+  }
+  if (const std::optional<WallTime> due = index.next_deadline()) look_at(decision->plan, *due);
+  return decision;
+}
+
+std::unique_ptr<Decision> decide_completely(const Decision::Context& context) {
+  SlotView view{context.store.tasks_of(context.service.id), {}};
+  if (context.service.is_global()) {
+    for (const Node* node : context.store.nodes()) view.nodes.push_back(node->id);
+  }
+  return std::make_unique<Decision>(context, std::move(view));
+}
+
+std::vector<const Task*> left_over_tasks(const Store& store, Absences& absences, SlotIndex& index,
+                                         WallTime now) {
+  index.expire(now);
+  while (!index.stale().empty()) {
+    const SlotKey key = *index.stale().begin();
+    SlotDigest digest{SlotKind(), {}};
+    for (const Task* task : index.tasks_of(store, key)) {
+      watch_for_orphan(absences, *task, now, digest);
+      if (task->is_over() || store.node(task->node_id) == nullptr) digest.kind.reset();
+    }
+    index.file(key, std::move(digest));
+  }
+  return index.narrow_view(store, 1).tasks;
+}
+
+}  // namespace shoal::manager

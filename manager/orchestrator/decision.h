@@ -1,0 +1,56 @@
+// Decision is one plan of one service, together with what the plan was made from.
+//
+// decide() plans only the slots that the SlotIndex shows, and gets the result of a plan of all
+// slots. It falls back to all slots for a rare step, such as scaling, and for a service whose slots
+// cannot be parked. Pure. An object is valid until the store changes.
+#pragma once
+
+#include <memory>
+
+#include "manager/orchestrator/absences.h"
+#include "manager/orchestrator/rooms.h"
+#include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/slot_index.h"
+
+namespace shoal::manager {
+
+// One plan digests at most this many slots. The others stay stale, and so are part of the plan.
+inline constexpr size_t kMaxDigestsPerPlan = 2000;
+
+struct Decision {
+  struct Context {
+    const Store& store;
+    Scheduler& scheduler;
+    TaskLoads& loads;
+    Absences& absences;
+    const SummarizeContainer& summarize;
+    const Service& service;
+    WallTime now;
+  };
+
+  Decision(const Context& context, SlotView view);
+  Decision(const Decision&) = delete;
+  Decision& operator=(const Decision&) = delete;
+
+  const std::vector<const Task*> tasks;  // of the slots that the plan has seen, by ID
+  const SlotHomes homes;
+  Rooms rooms;
+  Surroundings around;
+  ServicePlan plan;
+};
+
+// Returns false for a job, and for a service with stable slots, slot records or volumes to record.
+// The rules of these relate all slots to each other, so only their backlog is parked.
+bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container);
+
+// Files the stale slots, and plans. `parks` is the result of can_park_slots().
+std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks);
+// Plans every slot, without an index. This is the slow definition of what decide() returns.
+std::unique_ptr<Decision> decide_completely(const Decision::Context& context);
+
+// Files the stale slots of a removed service. Returns the tasks of the slots in which a task can be
+// forgotten or orphaned, and a few others.
+std::vector<const Task*> left_over_tasks(const Store& store, Absences& absences, SlotIndex& index,
+                                         WallTime now);
+
+}  // namespace shoal::manager

@@ -1,0 +1,139 @@
+#include "manager/orchestrator/slot_index.h"
+
+#include <algorithm>
+
+namespace shoal::manager {
+
+void SlotIndex::make_stale(const SlotKey& key, Entry& entry) {
+  if (entry.kind) {
+    std::set<SlotKey>& slots = (*entry.kind)->second;
+    slots.erase(key);
+    if (slots.empty()) parked_.erase(*entry.kind);
+  } else {
+    open_.erase(key);
+  }
+  if (entry.until) timers_.erase({*entry.until, key});
+  entry.kind.reset();
+  entry.until.reset();
+  stale_.insert(stale_.end(), key);
+}
+
+void SlotIndex::note(const Task& task, bool removed) {
+  const SlotKey key = key_of(task);
+  const auto found = entries_.try_emplace(entries_.end(), key);
+  Entry& entry = found->second;
+  if (entry.kind && (*entry.kind)->first.pending) ++changed_pending_;
+  make_stale(key, entry);
+  std::erase(entry.tasks, task.id);
+  if (!removed) entry.tasks.push_back(task.id);
+  if (entry.tasks.empty() && key.second.empty()) {
+    stale_.erase(key);
+    entries_.erase(found);
+  }
+}
+
+void SlotIndex::touch(const SlotKey& key) {
+  // A node is a slot of a global service even without a task.
+  const auto found = key.second.empty() ? entries_.find(key) : entries_.try_emplace(key).first;
+  if (found != entries_.end()) make_stale(key, found->second);
+}
+
+void SlotIndex::touch_all(bool with_backlog) {
+  for (auto& [key, entry] : entries_) {
+    if (with_backlog || !entry.kind || !(*entry.kind)->first.backlog) make_stale(key, entry);
+  }
+}
+
+void SlotIndex::expire(WallTime now) {
+  while (!timers_.empty() && timers_.begin()->first <= now) touch(SlotKey(timers_.begin()->second));
+}
+
+std::vector<const Task*> SlotIndex::tasks_of(const Store& store, const SlotKey& key) const {
+  std::vector<const Task*> out;
+  for (const TaskId& id : entries_.at(key).tasks) {
+    if (const Task* task = store.task(id)) out.push_back(task);
+  }
+  return out;
+}
+
+void SlotIndex::file(SlotKey key, SlotDigest digest) {
+  const auto found = entries_.find(key);
+  Entry& entry = found->second;
+  stale_.erase(key);
+  if (entry.tasks.empty() && digest.kind) {
+    entries_.erase(found);
+    return;
+  }
+  if (digest.kind) entry.kind = parked_.try_emplace(*std::move(digest.kind)).first;
+  std::set<SlotKey>& slots = entry.kind ? (*entry.kind)->second : open_;
+  slots.insert(slots.end(), key);
+  entry.until = digest.until;
+  if (entry.until) timers_.emplace(*entry.until, key);
+}
+
+// A window that shrank while tasks still change could move them between two messages for ever.
+void SlotIndex::adapt_window() {
+  const size_t wanted = std::exchange(changed_pending_, 0) * kPendingWindowGrowth;
+  window_ = wanted == 0 ? kMinPendingWindow : std::clamp(wanted, window_, kBacklogWindow);
+}
+
+template <typename Shown>
+SlotView SlotIndex::view(const Store& store, const Shown& shown) const {
+  SlotView out;
+  const auto add = [&](const SlotKey& key) {
+    const std::vector<const Task*> tasks = tasks_of(store, key);
+    out.tasks.insert(out.tasks.end(), tasks.begin(), tasks.end());
+    if (!key.second.empty()) out.nodes.push_back(key.second);
+  };
+  std::ranges::for_each(stale_, add);
+  std::ranges::for_each(open_, add);
+  for (const auto& [kind, slots] : parked_) {
+    const size_t count = std::min(slots.size(), shown(kind));
+    auto slot = slots.begin();
+    for (size_t i = 0; i < count; ++i) add(*slot++);
+    if (slot == slots.end()) continue;
+    out.parked.weights[*std::prev(slot)] = 1 + slots.size() - count;
+    if (kind.replica) out.parked.replicas += slots.size() - count;
+  }
+  std::ranges::sort(out.tasks, {}, &Task::id);
+  std::ranges::sort(out.nodes);
+  return out;
+}
+
+SlotView SlotIndex::narrow_view(const Store& store, size_t turns) const {
+  SlotView out = view(store, [&](const SlotKind& kind) -> size_t {
+    if (kind.due) return turns == 0 ? size() : turns;
+    return kind.pending ? window_ : 1;
+  });
+  out.parked.narrow = !out.parked.weights.empty();
+  return out;
+}
+
+SlotView SlotIndex::wide_view(const Store& store) const {
+  SlotView out =
+      view(store, [this](const SlotKind& kind) { return kind.backlog ? kBacklogWindow : size(); });
+  std::vector<bool>& numbers = out.parked.numbers;
+  for (const auto& [kind, slots] : parked_) {
+    if (!kind.backlog || slots.size() <= kBacklogWindow) continue;
+    numbers.resize(std::max<size_t>(numbers.size(), slots.rbegin()->first + 1));
+    for (auto slot = std::next(slots.begin(), kBacklogWindow); slot != slots.end(); ++slot) {
+      numbers[slot->first] = true;
+    }
+  }
+  return out;
+}
+
+std::optional<WallTime> SlotIndex::next_deadline() const {
+  if (timers_.empty()) return std::nullopt;
+  return timers_.begin()->first;
+}
+
+bool SlotIndex::may_have_surplus(size_t replicas) const {
+  if (stale_.size() > kBacklogWindow) return true;
+  if (size() <= std::max(replicas, kBacklogWindow)) return false;
+  size_t backlog = stale_.size();
+  for (const auto& [kind, slots] : parked_) backlog += kind.backlog ? slots.size() : 0;
+  return backlog > kBacklogWindow;
+}
+
+}  // namespace shoal::manager
