@@ -127,7 +127,8 @@ def health_rows(engines):
         return [detail_row(*each) for each in zip(parts[1:], cpu[name][1:], cpu["docker"][1:])]
 
     whole = {name: series[0] for name, series in cpu.items()}
-    return [*result_rows("CPU time of a health check", whole, TARGET), *shares("shoal"),
+    with_runc, *baseline = result_rows("CPU time of a health check", whole, TARGET)
+    return [with_runc, *shares("shoal"), *baseline,
             verdict_row("CPU time of a health check with crun", whole["crun"],
                         ("Docker with runc", whole["docker"]), CRUN_TARGET, at_least=False),
             *shares("crun")]
