@@ -290,6 +290,7 @@ uint64_t cost_of_replacing_tasks(uint32_t size) {
   large.backends.clear();
   for (uint32_t i = 0; i < size; ++i) {
     all.nodes.emplace_back().id = backend(i, i).node;
+    host.gossip.members.push_back({all.nodes.back().id, {}, gossip::MemberState::kAlive});
     large.backends.insert(backend(i, i));
     const std::string name = "other" + std::to_string(i);
     all.services.push_back({ServiceId(id_text(name)),
