@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <fstream>
+#include <regex>
 
 #include "tests/netns/lab.h"
 #include "vxlan/filter/dns_table.h"
@@ -69,7 +70,9 @@ class Nft : public ::testing::Test {
     std::ofstream(path) << "flush ruleset\n" << saved;
     lab_.in("e", "nft -f " + path);
     std::remove(path.c_str());
-    EXPECT_EQ(run_nft("list ruleset"), saved);
+    // nft adds this flag to a set that a rule fills. The DNAT record omits it (dnat_record.cc).
+    const std::regex flag(R"((set dnat[46] \{\s+type \w+\s+size 65535\n)\s+flags dynamic\n)");
+    EXPECT_EQ(std::regex_replace(run_nft("list ruleset"), flag, "$1"), saved);
     return saved;
   }
 

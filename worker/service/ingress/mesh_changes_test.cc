@@ -72,7 +72,11 @@ class RandomServices {
       const PublishedServices::Ptr got = services.find(id.view());
       ASSERT_NE(got, nullptr);
       ASSERT_EQ(items(got->backends), whole.weighted);
-      for (const Ip& ip : got->missing) EXPECT_EQ(std::ranges::count(whole.missing, ip), 1);
+      // A backend stays missing while its path recovers, but not once it is in use or has left.
+      const std::vector<Ip> all = select_backends(*view, kNetwork, {}).usable;
+      for (const Ip& ip : got->missing) {
+        ASSERT_TRUE(std::ranges::count(all, ip) == 1 && !got->backends.contains_sorted(ip));
+      }
       for (const Ip& ip : whole.missing) {
         EXPECT_TRUE(std::ranges::count(in_use_[id], ip) == 0 || got->missing.contains_sorted(ip));
       }
