@@ -32,6 +32,7 @@ std::optional<ServiceSample> plain_sample(const Setting& row) {
       {&kInit, {"true", "true"}},
       {&kText, {"text", R"("text")"}},
       {&kWord, {"word", R"("word")"}},
+      {&kOciRuntime, {"crun", R"("crun")"}},
       {&kHostNamespace, {"host", R"("host")"}},
       {&kInteger, {"-7", "-7"}},
       {&kCount, {"7", "7"}},
