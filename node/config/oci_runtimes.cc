@@ -181,7 +181,7 @@ Status take_runtimes(Table& root, Dialect dialect, Config& out) {
   const auto chosen = root.extract(kDefaultRuntimeKey);
   if (!chosen || is_empty_text(chosen.mapped())) return ok_status();
   out.default_runtime_is_optional = dialect == Dialect::kDocker;
-  const Status read = read_default_runtime(chosen.mapped(), out);
+  Status read = read_default_runtime(chosen.mapped(), out);
   if (read || dialect == Dialect::kShoal) return read;
   ignore_default_runtime(read.error().message, out);
   return ok_status();
