@@ -114,7 +114,11 @@ void OverlayModel::place_touched(const TunnelKeys& keys) {
     const ClaimKey key = std::move(waiting.back());
     waiting.pop_back();
     const Mac* const mac = std::get_if<Mac>(&key);
-    if (mac != nullptr && may_be_probe_mac(*mac)) nodes_outdated_ = true;
+    // One in 64 random MACs looks like a probe's. The spoof check's members hold the real ones.
+    if (mac != nullptr && may_be_probe_mac(*mac) &&
+        (!settings_.network.lan.spoof_check || guarded_.contains({.mac = *mac}))) {
+      nodes_outdated_ = true;
+    }
     for (auto [entry, end] = claims_.equal_range(key); entry != end; ++entry) {
       const auto& [local, remote] = entry->second;
       const bool added = local != nullptr ? locals.emplace(local->spec.id, local).second
