@@ -153,7 +153,7 @@ TEST(MeshEndpoints, FollowTheCompleteLists) {
     // The ranges are small, so that endpoints claim the same addresses.
     RemoteEndpoint remote{below(8) == 0 ? NetworkId("other") : kNetwork,
                           {v4(below(12))},
-                          Mac::from_random(below(2)),
+                          Mac::from_random(below(2) << 8),
                           {},
                           node(below(3)),
                           below(10) == 0};
