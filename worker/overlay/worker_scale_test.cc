@@ -1,0 +1,201 @@
+// The way from a gossip event or an attach to the desired kernel state: it is incremental, and
+// gives the same result as the complete computation.
+#include <gtest/gtest.h>
+
+#include "gossip/table/tables.h"
+#include "tests/fakes/counted_work.h"
+#include "worker/overlay/operations.h"
+#include "worker/overlay/reconcile/overlay_models.h"
+#include "worker/overlay/worker_test_host.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr uint32_t kChanges = 10;
+
+manager::Node node(uint32_t number) {
+  manager::Node out;
+  out.id = NodeId(id_text("node" + std::to_string(number)));
+  out.description.tunnel_key = id_text(std::to_string(number)) + "0000000";
+  out.addresses.data_path = Ip::v4(0xac100001 + number);
+  return out;
+}
+
+ServiceView service(uint32_t number, const std::string& on, uint32_t vip) {
+  ServiceView out;
+  out.name = "service" + std::to_string(number);
+  out.id = ServiceId(id_text(out.name));
+  out.networks = {{network(on).id, {}, {Ip::v4(0x0a004000 + vip)}}};
+  return out;
+}
+
+// A worker between real gossip tables and the data plane's real models. Its cluster has `size`
+// nodes with one endpoint each, and as many services. A tenth of the nodes have failed.
+class LargeCluster {
+ public:
+  explicit LargeCluster(uint32_t size) : size_(size), sequences_(size) {
+    host_.managers.networks.at("front").subnets.front().prefix = *Prefix::parse("10.0.0.0/16");
+    Assignments all = host_.complete();
+    for (uint32_t i = 0; i < size; ++i) {
+      all.nodes.push_back(node(i));
+      all.services.push_back(service(i, "front", i));
+    }
+    host_.worker->on_assignments(all, host_.loop.now());
+    EXPECT_TRUE(host_.attach("front", "/ns/a", "web").ok());
+    tables_.join(front_);
+    for (uint32_t i = 0; i < size; ++i) {
+      tables_.set_present(node(i).id, true);
+      tables_.receive(
+          {gossip::Tables::directory(), node(i).id, 1, 1, false, front_.str(), Bytes(8)}, {});
+      announce(i, i, false);
+    }
+    deliver();
+    for (uint32_t i = size - size / 10; i < size; ++i) {
+      host_.gossip.observer->on_member({node(i).id, {}, gossip::MemberState::kFailed});
+      tables_.set_present(node(i).id, false);
+    }
+    deliver();
+    host_.loop.advance(std::chrono::minutes(1));
+    deliver();
+    EXPECT_EQ(host_.worker->remote_endpoints().size(), size - size / 10);
+  }
+
+  void remote_tasks_come_and_go() {
+    for (uint32_t i = 0; i < kChanges; ++i) {
+      for (const bool deleted : {false, true}) {
+        announce(i, size_ + i, deleted);
+        deliver();
+        EXPECT_EQ(models_.state().remote.size(), deleted ? size_ : size_ + 1);
+      }
+    }
+  }
+
+  void local_tasks_come_and_go() {
+    for (uint32_t i = 0; i < kChanges; ++i) {
+      EXPECT_TRUE(host_.attach("front", "/ns/b", "task").ok());
+      deliver();
+      EXPECT_TRUE(host_.detach("task").ok());
+      deliver();
+    }
+  }
+
+ private:
+  void announce(uint32_t owner, uint32_t number, bool deleted) {
+    const manager::Node from = node(owner);
+    const std::string key = id_text("task" + std::to_string(number));
+    const EndpointRecord record{"web." + from.id.str() + "." + key,
+                                {"host" + std::to_string(number)},
+                                {Ip::v4(0x0a008000 + number)},
+                                Mac::from_random(uint64_t{100'000 + number} << 8),
+                                *from.addresses.data_path};
+    tables_.receive({front_, from.id, 1, ++sequences_.at(owner), deleted, key,
+                     deleted ? Bytes() : encode_record(record)},
+                    {});
+  }
+
+  void deliver() {
+    gossip::Observer& observer = *host_.gossip.observer;
+    for (const auto& [removed, network, key, owner, value] : tables_.take_events()) {
+      removed ? observer.on_entry_removed(network, key, owner)
+              : observer.on_entry(network, key, owner, value);
+    }
+    host_.loop.run();
+    models_.set_state(host_.kernel.state);
+    models_.update(1500);
+    models_.all().at(front_).take_changes();
+    EXPECT_NE(models_.find_used(front_), nullptr);
+  }
+
+  const uint32_t size_;
+  const NetworkId front_ = network("front").id;
+  Host host_;
+  gossip::Tables tables_{{}, kSelf, 1};
+  std::vector<uint64_t> sequences_;  // by node
+  OverlayModels models_;
+};
+
+TEST(WorkerScale, ATaskCostsTheSameInATenTimesLargerCluster) {
+  SHOAL_RUN_COUNTED();
+  LargeCluster small(100);
+  LargeCluster large(1000);
+  for (const auto change :
+       {&LargeCluster::remote_tasks_come_and_go, &LargeCluster::local_tasks_come_and_go}) {
+    const uint64_t before = count_instructions([&] { (small.*change)(); });
+    EXPECT_LE(count_instructions([&] { (large.*change)(); }), 2 * before);
+  }
+}
+
+TEST(WorkerScale, AServiceThatKeepsItsVipsStartsNoPass) {
+  Host host;
+  ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
+  Assignments update;
+  update.services = {service(1, "front", 1)};
+  host.worker->on_assignments(update, host.loop.now());
+  host.loop.run();
+  const int passes = host.kernel.passes;
+  update.services.front().backends = {{TaskId(id_text("task")), kOther, {}}};
+  host.worker->on_assignments(update, host.loop.now());
+  host.loop.run();
+  EXPECT_EQ(host.kernel.passes, passes);
+}
+
+Assignments random_update(Rng& rng) {
+  const auto few = [&rng] { return static_cast<uint32_t>(rng.below(4)); };
+  Assignments update;
+  const uint64_t choice = rng.below(5);
+  if (choice == 0) {
+    update.nodes = {node(few())};
+    update.nodes.front().addresses.data_path = node(few()).addresses.data_path;
+  } else if (choice == 1) {
+    update.removed_nodes = {node(few()).id};
+  } else if (choice == 2) {
+    const uint32_t number = few();
+    update.services = {service(number, few() < 2 ? "front" : "back", 4 * number + few())};
+  } else if (choice == 3) {
+    update.removed_services = {service(few(), "front", 0).id};
+  } else {
+    update.networks = {network(few() < 2 ? "front" : "back")};
+    update.networks.front().vni = {5000 + few()};
+  }
+  return update;
+}
+
+std::vector<OverlayNetwork> networks_from_scratch(const Worker& worker) {
+  std::vector<OverlayNetwork> networks;
+  for (const auto& [id, known] : worker.catalogue().networks()) {
+    if (worker.endpoint_table().on_network(id).empty()) continue;
+    OverlayNetwork& overlay = networks.emplace_back(overlay_of(*known));
+    for (const auto& [service_id, view] : worker.catalogue().services()) {
+      const ServiceView::Network& joined = view->networks.front();
+      if (joined.id == id) overlay.vips.push_back(joined.vips.front());
+    }
+  }
+  return networks;
+}
+
+TEST(WorkerScale, TheKeptStateEqualsOneBuiltFromScratch) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    SeededRng rng(seed);
+    Host host;
+    std::set<std::string> attached;
+    for (int step = 0; step < 100; ++step) {
+      const std::string name = rng.below(2) == 0 ? "front" : "back";
+      if (rng.below(5) != 0) {
+        host.worker->on_assignments(random_update(rng), host.loop.now());
+      } else if (attached.erase(name) != 0) {
+        ASSERT_TRUE(host.detach(name).ok());
+      } else {
+        attached.insert(name);
+        ASSERT_TRUE(host.attach(name, "/ns/a", name).ok());
+      }
+      host.loop.run();
+      const WorkerState& state = host.kernel.state;
+      ASSERT_TRUE(state.networks == networks_from_scratch(*host.worker)) << seed << " " << step;
+      ASSERT_TRUE(state.tunnel_hosts == tunnel_hosts_of(host.worker->catalogue().nodes(), kSelf))
+          << seed << " " << step;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace shoal::worker
