@@ -23,7 +23,7 @@ namespace shoal::cluster_sim {
 namespace {
 
 // A run that takes this many seconds of real time is stuck.
-constexpr unsigned kRunTimeout = 1800;
+constexpr unsigned kRunTimeout = 3600;
 constexpr size_t kDefaultHosts = 40;
 
 struct Options {
@@ -179,6 +179,10 @@ int run(int argc, char** argv) {
 
 }  // namespace
 }  // namespace shoal::cluster_sim
+
+// jemalloc reads this. A large cluster spends much of its time on TLB misses without huge pages.
+extern "C" const char* malloc_conf;
+const char* malloc_conf = "narenas:1,thp:always,metadata_thp:always,dirty_decay_ms:-1";
 
 int main(int argc, char** argv) {
   try {
