@@ -156,7 +156,9 @@ class Package(Case):
         lines = {match[2]: match[1]
                  for match in re.finditer(r"^#(([a-z0-9-]+) = .*)", self.configuration, re.M)}
         source = (ROOT / "node/config/config.cc").read_text()
-        self.assertCountEqual(lines, re.findall(r'^ +(?:list_)?key\("([^"]+)"', source, re.M))
+        keys = re.findall(r'^ +(?:list_)?key\("([^"]+)"', source, re.M)
+        source = (ROOT / "node/config/oci_runtimes.h").read_text()
+        self.assertCountEqual(lines, keys + re.findall(r'Key\[\] = "([^"]+)"', source))
         for key in ("bridge", "host-gateway-ip"):  # These keys exclude others.
             self.check_configuration(lines.pop(key))
         self.check_configuration("\n".join(lines.values()))
