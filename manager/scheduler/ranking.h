@@ -19,7 +19,7 @@ struct Obstacle {
   std::string reason;
   std::string remedy;  // may be empty
 
-  friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
+  friend auto operator<=>(const Obstacle&, const Obstacle&) = default;  // NOLINT
 };
 
 class Ranking {
@@ -31,7 +31,7 @@ class Ranking {
     size_t all_tasks = 0;
     NodeId node;
 
-    friend auto operator<=>(const Place&, const Place&) = default;
+    friend auto operator<=>(const Place&, const Place&) = default;  // NOLINT
   };
 
   // Adds or changes a node. `groups` are its values of the spread labels, outermost first.

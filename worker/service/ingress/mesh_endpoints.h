@@ -17,7 +17,7 @@ namespace shoal::worker {
 
 class MeshEndpoints {
  public:
-  explicit MeshEndpoints(NetworkId network) : network_(std::move(network)) {}
+  explicit MeshEndpoints(const NetworkId& network) : network_(network) {}
 
   // `attachments` are this node's on the network. The one named `gate` is its ingress endpoint.
   void set_local(std::span<const Attachment* const> attachments, const std::string& gate);

@@ -14,7 +14,7 @@ namespace shoal::worker {
 
 class MeshServices {
  public:
-  explicit MeshServices(NodeId self) : self_(std::move(self)) {}
+  explicit MeshServices(const NodeId& self) : self_(self) {}
 
   // These calls only collect work for update(). The catalogue has applied `delta`.
   void follow(const Catalogue& catalogue, const ServiceDelta& delta);

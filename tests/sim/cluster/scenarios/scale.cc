@@ -72,7 +72,7 @@ class LargeCluster {
     expect_seen("a node is declared down",
                 static_cast<size_t>(std::ranges::count(healthy_, false)));
     expect_seen("a node returns", 0);
-    expect_seen("a task starts", 2 * run_.cluster.size());
+    expect_seen("a task starts", size_t{2} * run_.cluster.size());
     expect_seen("a task is stopped for an update", run_.cluster.size());
     // The checker reports every other stop, because no host has been excused.
     return report_of(run_);
