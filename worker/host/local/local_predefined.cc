@@ -2,11 +2,10 @@
 //
 // The default bridge is in the kernel while it has an endpoint, and for ten more seconds, so that a
 // series of short containers does not create and remove it each time. A host that does not use it
-// has no interface, rule or forwarding for it. Its subnets are drawn at the first start and kept;
-// when nobody is on it and something else of the host has them by now, or no pool has, they are
-// drawn anew. It becomes what the configuration said at the start as soon as nobody is on it. Where
-// that cannot be it stays as it was, or away, and that is a problem: the rest of the host needs
-// none.
+// has no interface, rule or forwarding for it. Its subnets are allocated at the first start. While
+// it has no endpoint, they are allocated again if the host uses them elsewhere or no pool has them.
+// A changed configuration also takes effect only while it has no endpoint. If that fails, the
+// bridge stays unchanged or absent, and the problem is reported. Other networks are not affected.
 #include <algorithm>
 #include <utility>
 
