@@ -196,7 +196,7 @@ class WorkerDaemon final : public node::GossipSigns,
   bool knows_peers() const override { return worker_.knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_.missing(); }
   const worker::PeerReach& reach() const override { return worker_.reach(); }
-  const worker::SharedList<worker::RemoteEndpoint>& peers() const override {
+  const SharedList<worker::RemoteEndpoint>& peers() const override {
     return worker_.remote_endpoints().remotes();
   }
   void attach(worker::AttachRequest request,

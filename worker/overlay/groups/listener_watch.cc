@@ -22,12 +22,12 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/list_changes.h"
 #include "vxlan/model/groups.h"
 #include "vxlan/model/host.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/overlay/groups/listeners.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
 
 namespace shoal::worker {

@@ -4,8 +4,8 @@
 #include <iterator>
 
 #include "base/types/error_reason.h"
+#include "base/types/list_changes.h"
 #include "worker/overlay/reconcile/guarded.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
 
 namespace shoal::worker {

@@ -6,8 +6,8 @@
 #include <unordered_set>
 #include <utility>
 
+#include "base/types/list_changes.h"
 #include "model/nat.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/sites.h"
 
 namespace shoal::worker {

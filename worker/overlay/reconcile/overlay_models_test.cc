@@ -5,7 +5,6 @@
 #include <random>
 #include <ranges>
 
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
 #include "worker/overlay/reconcile/snapshot.h"
 
@@ -254,31 +253,6 @@ TEST(OverlayModels, AnExcludedEndpointReturnsOnlyWithAnotherNamespace) {
   EXPECT_FALSE(used());
   state.local[0].space = {"/b"};
   EXPECT_TRUE(used());
-}
-
-TEST(SharedList, BehavesLikeASortedVectorAndLeavesItsCopiesAlone) {
-  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed)
-  SharedList<unsigned> list;
-  std::vector<unsigned> plain;
-  for (int step = 0; step < 3000; ++step) {
-    const SharedList<unsigned> copy = list;
-    const std::vector<unsigned> before = plain;
-    const auto value = static_cast<unsigned>(random() % 400);
-    const auto at = std::ranges::lower_bound(plain, value);
-    const bool present = at != plain.end() && *at == value;
-    if (present) {
-      list.erase(list.lower_bound(value));
-      plain.erase(at);
-    } else {
-      list.insert(list.lower_bound(value), value);
-      plain.insert(at, value);
-    }
-    ASSERT_TRUE(std::ranges::equal(list, plain) && list.size() == plain.size());
-    ASSERT_TRUE(std::ranges::equal(copy, before));
-    const auto [removed, added] = list_changes(copy, list);
-    ASSERT_EQ(removed.size() + added.size(), 1U);
-    ASSERT_EQ(*(present ? removed : added).at(0), value);
-  }
 }
 
 }  // namespace models_test

@@ -12,11 +12,11 @@
 
 #include "base/types/id.h"
 #include "base/types/ip.h"
+#include "base/types/shared_list.h"
 #include "model/lan_options.h"
 #include "vxlan/model/model.h"
 #include "worker/overlay/lan/reports.h"
 #include "worker/overlay/reconcile/endpoint_policies.h"
-#include "worker/overlay/reconcile/shared_list.h"
 #include "worker/overlay/reconcile/siblings.h"
 
 namespace shoal::worker {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "worker/overlay/reconcile/list_changes.h"
+#include "base/types/list_changes.h"
 
 namespace shoal::worker {
 namespace {

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/list_changes.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/apply.h"
@@ -17,7 +18,6 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/message.h"
 #include "worker/kernel/rule_plan.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/reconcile.h"
 
 namespace shoal::worker {

@@ -10,9 +10,9 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/types/list_changes.h"
 #include "vxlan/filter/element_batch.h"
 #include "vxlan/filter/ingress_table.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/service/balance/slot_list.h"
 
 namespace shoal::worker {

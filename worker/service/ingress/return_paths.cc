@@ -5,13 +5,13 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/types/list_changes.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/marked_route.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/kernel/rule_plan.h"
-#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/service/ingress/gate_routes.h"
 
 namespace shoal::worker {

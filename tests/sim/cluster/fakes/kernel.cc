@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "worker/overlay/reconcile/list_changes.h"
+#include "base/types/list_changes.h"
 
 namespace shoal::cluster_sim {
 
@@ -47,7 +47,7 @@ void FakeKernel::set_state(worker::WorkerState state,
 }
 
 worker::PassResult FakeKernel::apply(const worker::WorkerState& state) {
-  const auto [removed, added] = worker::list_changes(tables_.remote, state.remote);
+  const auto [removed, added] = list_changes(tables_.remote, state.remote);
   Process::charge(Work::kObject, removed.size() + added.size());
   for (const worker::RemoteEndpoint* const remote : removed) {
     for (const Ip& address : remote->ips) tables_.leftovers[address] = remote->node;

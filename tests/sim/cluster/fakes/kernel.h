@@ -18,12 +18,12 @@ struct KernelTables {
   // Returns only the IPv4 addresses.
   std::vector<Ip> backends(uint16_t port) const;
 
-  worker::SharedList<worker::RemoteEndpoint> remote;  // sorted
+  SharedList<worker::RemoteEndpoint> remote;  // sorted
   std::map<Ip, NodeId> leftovers;  // An incomplete state lacks these, but does not remove them.
   NetworkId ingress_network;
-  std::optional<Ip> ingress_address;                 // this node's own on the ingress network
-  std::map<uint16_t, worker::SharedList<Ip>> ports;  // the backends of each published port
-  uint64_t sent_packets = 0;                         // The clients have sent these to other hosts.
+  std::optional<Ip> ingress_address;         // this node's own on the ingress network
+  std::map<uint16_t, SharedList<Ip>> ports;  // the backends of each published port
+  uint64_t sent_packets = 0;                 // The clients have sent these to other hosts.
 };
 
 class FakeKernel final : public worker::Kernel, public worker::Balance, public worker::WaysOut {

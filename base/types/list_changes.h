@@ -5,9 +5,9 @@
 #include <functional>
 #include <vector>
 
-#include "worker/overlay/reconcile/shared_list.h"
+#include "base/types/shared_list.h"
 
-namespace shoal::worker {
+namespace shoal {
 
 // The pointers are valid until the lists change. A changed item is in both vectors.
 template <typename T>
@@ -41,4 +41,4 @@ ListChanges<T> list_changes(const SharedList<T>& before, const SharedList<T>& af
   return changes;
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal

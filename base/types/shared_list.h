@@ -19,7 +19,7 @@
 
 #include "base/types/check.h"
 
-namespace shoal::worker {
+namespace shoal {
 
 template <typename T>
 class SharedList {
@@ -153,6 +153,31 @@ class SharedList {
     const Iterator found = lower_bound(item);
     if (found != end() && *found == item) erase(found);
   }
+  // These three need a list that is sorted by `key_of`, and has each key at most once. The last two
+  // return whether the list has changed. If it has not, its chunks stay shared.
+  template <typename Key, typename KeyOf>
+  const T* find(const Key& key, KeyOf key_of) const {
+    const Iterator found = lower_bound(key, key_of);
+    return found != end() && std::invoke(key_of, *found) == key ? &*found : nullptr;
+  }
+  template <typename KeyOf>
+  bool put(T item, KeyOf key_of) {
+    const Iterator found = lower_bound(std::invoke(key_of, item), key_of);
+    if (found == end() || std::invoke(key_of, *found) != std::invoke(key_of, item)) {
+      insert(found, std::move(item));
+      return true;
+    }
+    if (*found == item) return false;
+    own(found.chunk_)[found.item_] = std::move(item);
+    return true;
+  }
+  template <typename Key, typename KeyOf>
+  bool erase_key(const Key& key, KeyOf key_of) {
+    const Iterator found = lower_bound(key, key_of);
+    if (found == end() || std::invoke(key_of, *found) != key) return false;
+    erase(found);
+    return true;
+  }
   void clear() { *this = SharedList(); }
 
   // Returns the items of the chunks that `other` lacks. Equal items may still be in `other`.
@@ -207,4 +232,4 @@ class SharedList {
   size_t size_ = 0;
 };
 
-}  // namespace shoal::worker
+}  // namespace shoal
