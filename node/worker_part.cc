@@ -157,7 +157,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   };
   const auto probe_sockets = SHOAL_TRY(worker::ProbeSockets::create());
   options.probe_sockets = probe_sockets;
-  options.on_probe_targets = [raw, &strand](std::vector<worker::ProbeTarget> targets) {
+  options.on_probe_targets = [raw, &strand](worker::ProbeTargets targets) {
     strand.post([raw, targets = std::move(targets)] {
       if (raw->paths_) raw->paths_->set_targets(targets);
     });

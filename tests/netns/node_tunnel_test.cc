@@ -73,7 +73,7 @@ class NodeTunnelTest : public ::testing::Test {
       if (other == host || without.contains(other)) continue;
       const vxlan::PublicKey key = identity(other).public_key;
       peers.push_back({key, HostPort{vtep(other), kTunnelPort}, {}});
-      forwarding.peers.push_back(key);
+      forwarding.peers.insert(key);
       forwarding.hosts[mac(other)] = key;
     }
     nodes_[host]->set_peers(std::move(peers));
@@ -166,7 +166,7 @@ TEST_F(NodeTunnelTest, InALargeNetworkOnlyFramesStartHandshakes) {
     peers.push_back({identity(other).public_key, HostPort{vtep(1), closed}, {}});
   }
   peers.push_back({identity(1).public_key, HostPort{vtep(1), kTunnelPort}, {}});
-  for (const vxlan::TunnelPeer& peer : peers) forwarding.peers.push_back(peer.key);
+  for (const vxlan::TunnelPeer& peer : peers) forwarding.peers.insert(peer.key);
   forwarding.hosts[mac(1)] = identity(1).public_key;
   nodes_[1]->set_peers({{identity(2).public_key, HostPort{vtep(2), kTunnelPort}, {}}});
   nodes_[2]->set_peers(peers);
@@ -179,9 +179,19 @@ TEST_F(NodeTunnelTest, InALargeNetworkOnlyFramesStartHandshakes) {
   EXPECT_TRUE(eventually([&] { return nodes_[2]->status().handshakes == 1 && called() == 0; }))
       << nodes_[2]->status().handshakes << " handshakes, " << called() << " unanswered";
 
-  forwarding.peers.pop_back();
+  forwarding.peers.erase(identity(1).public_key);
   nodes_[2]->set_forwarding(kVni, forwarding);
   EXPECT_GE(called(), vxlan::KeyExchange::kMaxStarting);
+}
+
+TEST_F(NodeTunnelTest, APeerThatHasLeftAnOverlayIsRefusedUntilItReturns) {
+  connect();
+  const auto passes = [&] { return ping(inside(1), inner(2), 84, milliseconds(300)); };
+  ASSERT_TRUE(eventually(passes));
+  nodes_[2]->change_peers(kVni, {.removed = {identity(1).public_key}});
+  EXPECT_TRUE(eventually([&] { return !passes(); }));
+  nodes_[2]->change_peers(kVni, {.added = {identity(1).public_key}});
+  EXPECT_TRUE(eventually(passes));
 }
 
 TEST_F(NodeTunnelTest, NewKeysUnderTrafficCutNoConnection) {

@@ -79,7 +79,7 @@ class TunnelSites : public ::testing::Test {
       if (other == host || other == without) continue;
       peers.push_back({key(other), address(other), {}, is_relay(other), !is_relay(other)});
       if (is_relay(other)) continue;
-      forwarding.peers.push_back(key(other));
+      forwarding.peers.insert(key(other));
       forwarding.hosts[mac(other)] = key(other);
     }
     nodes_[host]->set_peers(std::move(peers));

@@ -227,9 +227,9 @@ void Lane::replicate(const Network& network, const Mac& group, VnetHeader vnet,
                      std::span<uint8_t> frame) {
   const TunnelForwarding& forwarding = network.forwarding;
   const auto listed = forwarding.groups.find(group);
-  const std::vector<PeerNumber>& peers = listed != forwarding.groups.end() ? listed->second
-                                         : forwarding.unlisted             ? *forwarding.unlisted
-                                                                           : forwarding.peers;
+  const std::set<PeerNumber>& peers = listed != forwarding.groups.end() ? listed->second
+                                      : forwarding.unlisted             ? *forwarding.unlisted
+                                                                        : forwarding.peers;
   const uint64_t before = counters_.sent;
   for (const PeerNumber peer : peers) seal(network, peer, vnet, frame);
   copies_ += std::max<size_t>(counters_.sent - before, peers.size());
@@ -396,9 +396,7 @@ void Lane::deliver() {
   for (const Coalescer::Packet& packet : coalescer_.flush()) {
     const auto found = networks_.find(packet.vni.value);
     const Network* const network = found == networks_.end() ? nullptr : found->second.get();
-    const auto* const peers = network != nullptr ? &network->forwarding.peers : nullptr;
-    if (peers == nullptr ||
-        std::find(peers->begin(), peers->end(), packet.source) == peers->end()) {
+    if (network == nullptr || !network->forwarding.peers.contains(packet.source)) {
       ++counters_.foreign;
       continue;
     }
@@ -467,6 +465,11 @@ void Lane::change_hosts(Vni vni, const HostChanges& changes) {
     hosts.erase(mac);
     if (peer) hosts.emplace(mac, *peer);
   }
+}
+
+void Lane::change_peers(Vni vni, const PeerChanges<PeerNumber>& changes) {
+  const auto found = networks_.find(vni.value);
+  if (found != networks_.end()) changes.apply_to(found->second->forwarding);
 }
 
 TunnelCounters Lane::counters() const {

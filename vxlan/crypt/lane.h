@@ -69,6 +69,7 @@ class Lane {
   void remove_network(Vni vni);
   void set_forwarding(Vni vni, const TunnelForwarding& forwarding);
   void change_hosts(Vni vni, const HostChanges& changes);
+  void change_peers(Vni vni, const PeerChanges<PeerNumber>& changes);
   void set_relay_route(const SetRelayRoute& route) { relay_.set_route(route); }
   TunnelCounters counters() const;
 

@@ -293,28 +293,41 @@ void NodeTunnel::change_hosts(Vni vni, const std::map<Mac, std::optional<PublicK
   tunnel_->change_hosts(vni, told);
 }
 
-void NodeTunnel::forward(Vni vni) {
+void NodeTunnel::change_peers(Vni vni, const PeerChanges<PublicKey>& changes) {
+  const std::lock_guard lock(guard_);
+  changes.apply_to(forwarding_[vni]);
+  prepare(forwarding_[vni]);
+  tunnel_->change_peers(vni,
+                        {numbers_of(changes.removed), numbers_of(changes.added), changes.flooded});
+  settle();
+}
+
+void NodeTunnel::prepare(const Forwarding& forwarding) {
+  if (forwarding.peers.size() > kMaxPrepared) return;
   const Instant now = clock_.now();
-  const Forwarding& wanted = forwarding_.at(vni);
-  TunnelForwarding told;
-  for (const PublicKey& key : wanted.peers) {
-    const auto peer = peers_.find(key);
-    if (peer == peers_.end()) continue;
-    told.peers.push_back(peer->second.number);
-    if (wanted.peers.size() <= kMaxPrepared) core_.prepare(key, now);
+  for (const PublicKey& key : forwarding.peers) {
+    if (peers_.contains(key)) core_.prepare(key, now);
   }
+}
+
+std::set<PeerNumber> NodeTunnel::numbers_of(const std::set<PublicKey>& keys) const {
+  std::set<PeerNumber> numbers;
+  for (const PublicKey& key : keys) {
+    const auto peer = peers_.find(key);
+    if (peer != peers_.end()) numbers.insert(peer->second.number);
+  }
+  return numbers;
+}
+
+void NodeTunnel::forward(Vni vni) {
+  const Forwarding& wanted = forwarding_.at(vni);
+  prepare(wanted);
+  TunnelForwarding told;
+  told.peers = numbers_of(wanted.peers);
   for (const auto& [mac, key] : wanted.hosts) {
     const auto peer = peers_.find(key);
     if (peer != peers_.end()) told.hosts[mac] = peer->second.number;
   }
-  const auto numbers_of = [this](const std::set<PublicKey>& keys) {
-    std::vector<PeerNumber> numbers;
-    for (const PublicKey& key : keys) {
-      const auto peer = peers_.find(key);
-      if (peer != peers_.end()) numbers.push_back(peer->second.number);
-    }
-    return numbers;
-  };
   for (const auto& [mac, keys] : wanted.groups) told.groups[mac] = numbers_of(keys);
   if (wanted.unlisted) told.unlisted = numbers_of(*wanted.unlisted);
   tunnel_->set_forwarding(vni, std::move(told));

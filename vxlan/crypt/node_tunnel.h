@@ -108,7 +108,7 @@ class NodeTunnel {
   struct Forwarding {
     std::map<Mac, PublicKey> hosts;
     // These three are as in TunnelForwarding.
-    std::vector<PublicKey> peers;
+    std::set<PublicKey> peers;
     std::map<Mac, std::set<PublicKey>> groups;
     std::optional<std::set<PublicKey>> unlisted;
   };
@@ -154,6 +154,8 @@ class NodeTunnel {
   void set_forwarding(Vni vni, Forwarding forwarding);
   // Changes single entries of the overlay's Forwarding::hosts. A MAC without a key is removed.
   void change_hosts(Vni vni, const std::map<Mac, std::optional<PublicKey>>& changes);
+  // Changes single entries of Forwarding::peers, and of the groups that all of them receive.
+  void change_peers(Vni vni, const PeerChanges<PublicKey>& changes);
 
   TunnelStatus status();
   // Returns the addresses of the peers that have not answered a handshake since before `since`.
@@ -195,6 +197,8 @@ class NodeTunnel {
   void settle();
   void carry_out(TunnelEffect& effect);
   void forward(Vni vni);
+  void prepare(const Forwarding& forwarding);
+  std::set<PeerNumber> numbers_of(const std::set<PublicKey>& keys) const;
 
   SystemClock clock_;
   SystemRng rng_;

@@ -6,12 +6,14 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <vector>
 
 #include "base/crypto/crypto.h"
 #include "vxlan/crypt/record.h"
 #include "vxlan/crypt/udp.h"
+#include "vxlan/model/peer_changes.h"
 
 namespace shoal::vxlan {
 
@@ -34,11 +36,11 @@ struct TunnelSession {
 struct TunnelForwarding {
   std::unordered_map<Mac, PeerNumber> hosts;
   // All nodes of the overlay: only what they send is delivered.
-  std::vector<PeerNumber> peers;
+  std::set<PeerNumber> peers;
   // The peers that get a copy of a frame to a group MAC, which may be the broadcast MAC.
-  std::unordered_map<Mac, std::vector<PeerNumber>> groups;
+  std::unordered_map<Mac, std::set<PeerNumber>> groups;
   // The peers that get the other groups. Not set: all of `peers`.
-  std::optional<std::vector<PeerNumber>> unlisted;
+  std::optional<std::set<PeerNumber>> unlisted;
 };
 
 // New values of TunnelForwarding::hosts. A MAC without a peer is removed.

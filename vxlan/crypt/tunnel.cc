@@ -124,6 +124,11 @@ void Tunnel::change_hosts(Vni vni, const HostChanges& changes) {
   post_to_lanes([vni, changes](Lane& lane) { lane.change_hosts(vni, changes); });
 }
 
+void Tunnel::change_peers(Vni vni, const PeerChanges<PeerNumber>& changes) {
+  const std::lock_guard lock(guard_);
+  post_to_lanes([vni, changes](Lane& lane) { lane.change_peers(vni, changes); });
+}
+
 Status Tunnel::add_session(const TunnelSession& session) {
   const std::lock_guard lock(guard_);
   if (session.receive_id > kMaxSession || session.send_id > kMaxSession || session.lanes == 0 ||

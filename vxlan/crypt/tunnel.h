@@ -40,6 +40,7 @@ class Tunnel {
   void remove_network(Vni vni);
   void set_forwarding(Vni vni, TunnelForwarding forwarding);
   void change_hosts(Vni vni, const HostChanges& changes);
+  void change_peers(Vni vni, const PeerChanges<PeerNumber>& changes);
 
   // Records of the session are opened from now on; one before it is kept until it is removed.
   Status add_session(const TunnelSession& session);

@@ -83,7 +83,9 @@ WorkerState DesiredState::build() {
   update_vips();
   update_networks();
   if (std::exchange(hosts_stale_, false)) {
-    kept_.tunnel_hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
+    SharedList<TunnelHost> hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
+    // The data plane compares a list that it has seen without reading it.
+    if (hosts != kept_.tunnel_hosts) kept_.tunnel_hosts = std::move(hosts);
   }
   WorkerState state = kept_;
   state.self = context_.self;

@@ -5,6 +5,9 @@
 #include "gossip/table/tables.h"
 #include "tests/fakes/counted_work.h"
 #include "worker/overlay/operations.h"
+#include "worker/overlay/paths/probe_transport.h"
+#include "worker/overlay/paths/reach_tracker.h"
+#include "worker/overlay/paths/ready_probes.h"
 #include "worker/overlay/reconcile/overlay_models.h"
 #include "worker/overlay/worker_test_host.h"
 
@@ -29,19 +32,44 @@ ServiceView service(uint32_t number, const std::string& on, uint32_t vip) {
   return out;
 }
 
-// A worker between real gossip tables and the data plane's real models. Its cluster has `size`
-// nodes with one endpoint each, and as many services. A tenth of the nodes have failed.
+// Workloads send on the network "front", so that its paths get heartbeats.
+class FakeBusyTransport final : public ProbeTransport {
+ public:
+  uint64_t token() const override { return 1; }
+  std::shared_ptr<void> listen(Strand&, std::function<void()>) override { return nullptr; }
+  void send(const NetworkId&, ByteView, bool) override {}
+  std::vector<std::pair<NetworkId, ProbeFrame>> receive() override { return {}; }
+  Handshake handshake(const ProbeTarget&) const override { return {}; }
+  uint32_t dropped_from(const Ip&) override { return 0; }
+  void watch_traffic(const TrafficMeter::Overlays&) override {}
+  std::set<NetworkId> busy_overlays() const override { return {network("front").id}; }
+};
+
+// A worker between real gossip tables and the real models and path checks. Its cluster has `size`
+// nodes with one endpoint each, and as many services. A tenth of the nodes have failed. The first
+// service has a backend on all but the first nodes.
 class LargeCluster {
  public:
-  explicit LargeCluster(uint32_t size) : size_(size), sequences_(size) {
+  LargeCluster(uint32_t size, PathTransport transport)
+      : size_(size), transport_(transport), sequences_(size) {
+    if (transport == PathTransport::kTunnel) {
+      host_.managers.networks.at("front").spec.options["encrypted"] = "";
+    }
+    host_.disk.applies_log = false;
     host_.managers.networks.at("front").subnets.front().prefix = *Prefix::parse("10.0.0.0/16");
     Assignments all = host_.complete();
     for (uint32_t i = 0; i < size; ++i) {
       all.nodes.push_back(node(i));
       all.services.push_back(service(i, "front", i));
+      if (i >= kChanges) all.services.front().backends.insert(backend(i));
+      host_.gossip.members.push_back({node(i).id, {}, gossip::MemberState::kAlive});
     }
     host_.worker->on_assignments(all, host_.loop.now());
     EXPECT_TRUE(host_.attach("front", "/ns/a", "web").ok());
+    reach_ = std::make_unique<ReachTracker>(
+        kSelf, *host_.worker, sockets_, host_.loop,
+        std::make_unique<fakes::FakeLoop::LoopTimer>(host_.loop),
+        [this](const auto& changes) { paths_.set_attention(changes, host_.loop.now()); });
     tables_.join(front_);
     for (uint32_t i = 0; i < size; ++i) {
       tables_.set_present(node(i).id, true);
@@ -70,6 +98,24 @@ class LargeCluster {
     }
   }
 
+  // These are the steps of a global service that stops first, and of one that starts.
+  void nodes_leave_and_enter_the_overlay() {
+    for (uint32_t i = 0; i < kChanges; ++i) {
+      announce(i, i, true);
+      deliver();
+      EXPECT_EQ(probes_.ready().size(), size_ - 1);
+      announce(i, i, false);
+      const BackendEdit edit{service(0, "front", 0).id, backend(i).task, backend(i)};
+      host_.worker->on_assignments({.backend_edits = {edit}}, host_.loop.now());
+      deliver();
+      EXPECT_EQ(probes_.ready().size(), size_);
+      EXPECT_EQ(host_.worker->reach().of(node(i).id, front_), Reachability::kUnproven);
+      reach_->on_evidence({node(i).id, transport_}, PathEvidence::kPasses);
+      deliver();
+      EXPECT_EQ(host_.worker->reach().of(node(i).id, front_), Reachability::kReachable);
+    }
+  }
+
   void local_tasks_come_and_go() {
     for (uint32_t i = 0; i < kChanges; ++i) {
       EXPECT_TRUE(host_.attach("front", "/ns/b", "task").ok());
@@ -80,6 +126,12 @@ class LargeCluster {
   }
 
  private:
+  ServiceView::Backend backend(uint32_t number) const {
+    return {TaskId(id_text("task" + std::to_string(number))),
+            node(number).id,
+            {{front_, {Ip::v4(0x0a008000 + number)}}}};
+  }
+
   void announce(uint32_t owner, uint32_t number, bool deleted) {
     const manager::Node from = node(owner);
     const std::string key = id_text("task" + std::to_string(number));
@@ -99,29 +151,48 @@ class LargeCluster {
       removed ? observer.on_entry_removed(network, key, owner)
               : observer.on_entry(network, key, owner, value);
     }
-    host_.loop.run();
+    host_.loop.advance({});
     models_.set_state(host_.kernel.state);
     models_.update(1500);
     models_.all().at(front_).take_changes();
     EXPECT_NE(models_.find_used(front_), nullptr);
+    probes_.set_wanted(models_.wanted().probes);
+    if (probes_.update({front_}, [](ProbeTarget&) {})) {
+      paths_.set_targets(probes_.ready(), host_.loop.now());
+    }
+    paths_.tick(host_.loop.now());
+    paths_.take_effects();
   }
 
   const uint32_t size_;
+  const PathTransport transport_;
   const NetworkId front_ = network("front").id;
   Host host_;
   gossip::Tables tables_{{}, kSelf, 1};
   std::vector<uint64_t> sequences_;  // by node
   OverlayModels models_;
+  ReadyProbes probes_;
+  FakeBusyTransport sockets_;
+  PathChecker paths_{
+      kSelf,
+      1,
+      {[](const NodeId&) { return false; }, [](const ProbeTarget&) { return Handshake(); },
+       [](const ProbeTarget&) { return 0U; }},
+      host_.rng};
+  std::unique_ptr<ReachTracker> reach_;
 };
 
 TEST(WorkerScale, ATaskCostsTheSameInATenTimesLargerCluster) {
   SHOAL_RUN_COUNTED();
-  LargeCluster small(100);
-  LargeCluster large(1000);
-  for (const auto change :
-       {&LargeCluster::remote_tasks_come_and_go, &LargeCluster::local_tasks_come_and_go}) {
-    const uint64_t before = count_instructions([&] { (small.*change)(); });
-    EXPECT_LE(count_instructions([&] { (large.*change)(); }), 2 * before);
+  for (const PathTransport transport : {PathTransport::kVxlan, PathTransport::kTunnel}) {
+    LargeCluster small(100, transport);
+    LargeCluster large(1000, transport);
+    for (const auto change :
+         {&LargeCluster::remote_tasks_come_and_go, &LargeCluster::local_tasks_come_and_go,
+          &LargeCluster::nodes_leave_and_enter_the_overlay}) {
+      const uint64_t before = count_instructions([&] { (small.*change)(); });
+      EXPECT_LE(count_instructions([&] { (large.*change)(); }), 2 * before);
+    }
   }
 }
 

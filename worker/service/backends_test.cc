@@ -16,7 +16,7 @@ class SelectedBackends : public testing::Test {
   void add(uint32_t number, Reachability state) {
     service_.backends.insert(
         {TaskId(std::to_string(number)), node(number), {{network_, {Ip::v4(number)}}}});
-    reach_.paths[{node(number), PathTransport::kVxlan}] = state;
+    reach_.set({node(number), PathTransport::kVxlan}, state);
   }
   std::string selected() const {
     std::string out;
@@ -57,7 +57,7 @@ TEST_F(SelectedBackends, ClientAffinityDoesNotWaitForProof) {
 TEST_F(SelectedBackends, APathAffectsOnlyTheOverlaysOfItsTransport) {
   add(1, Reachability::kUnreachable);
   add(2, Reachability::kReachable);
-  reach_.paths[{node(1), PathTransport::kTunnel}] = Reachability::kReachable;
+  reach_.set({node(1), PathTransport::kTunnel}, Reachability::kReachable);
   reach_.overlays[network_] = PathTransport::kTunnel;
   EXPECT_EQ(selected(), "1");
   reach_.overlays.clear();

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <vector>
 
+#include "base/types/list_changes.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -19,24 +21,27 @@ auto differing_entries(const std::map<Key, Value>& a, const std::map<Key, Value>
 Reachability PeerReach::of(const NodeId& node, const NetworkId& network) const {
   const auto overlay = overlays.find(network);
   if (node == self || overlay == overlays.end()) return Reachability::kReachable;
-  const auto path = paths.find({node, overlay->second});
-  return path == paths.end() ? Reachability::kUnproven : path->second;
+  return of(PathKey(node, overlay->second));
+}
+
+Reachability PeerReach::of(const PathKey& path) const {
+  const Path* const known = paths.find(path, &Path::first);
+  return known == nullptr ? Reachability::kUnproven : known->second;
+}
+
+bool PeerReach::set(const PathKey& path, Reachability state) {
+  if (state == Reachability::kUnproven) return paths.erase_key(path, &Path::first);
+  return paths.put({path, state}, &Path::first);
 }
 
 ReachChange::ReachChange(const PeerReach& before, const PeerReach& after) {
-  for (const auto& entry : differing_entries(before.paths, after.paths)) {
-    nodes_.insert(entry.first.first);
+  const auto changes = list_changes(before.paths, after.paths);
+  for (const auto* paths : {&changes.removed, &changes.added}) {
+    for (const PeerReach::Path* const path : *paths) nodes_.insert(path->first.first);
   }
   for (const auto& entry : differing_entries(before.overlays, after.overlays)) {
     networks_.insert(entry.first);
   }
-}
-
-bool ReachChange::affects(const ServiceView& service) const {
-  const auto on_changed = [this](const auto& entry) { return networks_.contains(entry.first); };
-  return std::ranges::any_of(service.backends, [&](const ServiceView::Backend& backend) {
-    return nodes_.contains(backend.node) || std::ranges::any_of(backend.addresses, on_changed);
-  });
 }
 
 }  // namespace shoal::worker

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/types/shared_list.h"
 #include "worker/overlay/paths/path_status.h"
 #include "worker/session/messages.h"
 
@@ -19,15 +20,18 @@ enum class Reachability : uint8_t {
   kUnreachable,
 };
 
-using PathKey = std::pair<NodeId, PathTransport>;
-
 // With the default value, every node is reachable.
 struct PeerReach {
+  using Path = std::pair<PathKey, Reachability>;
+
   NodeId self{};
   std::map<NetworkId, PathTransport> overlays{};  // Other networks have no path checks.
-  std::map<PathKey, Reachability> paths{};        // Other paths are unproven.
+  SharedList<Path> paths{};                       // It is sorted. Other paths are unproven.
 
   Reachability of(const NodeId& node, const NetworkId& network) const;
+  Reachability of(const PathKey& path) const;
+  // Returns whether the state is new.
+  bool set(const PathKey& path, Reachability state);
 
   friend bool operator==(const PeerReach&, const PeerReach&) = default;
 };
@@ -38,7 +42,6 @@ class ReachChange {
   ReachChange(const PeerReach& before, const PeerReach& after);
 
   bool empty() const { return nodes_.empty() && networks_.empty(); }
-  bool affects(const ServiceView& service) const;
   // The paths to these nodes have changed, and these networks have other path checks.
   const std::set<NodeId>& nodes() const { return nodes_; }
   const std::set<NetworkId>& networks() const { return networks_; }

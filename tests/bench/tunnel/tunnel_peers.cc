@@ -156,7 +156,7 @@ Status measure(uint32_t count, int idle) {
   NodeTunnel::Forwarding forwarding;
   for (uint32_t number = 1; number <= count; ++number) {
     peers.push_back({identity_of(number).public_key, address_of(number), {}});
-    forwarding.peers.push_back(peers.back().key);
+    forwarding.peers.insert(peers.back().key);
   }
   NodeTunnel::Options options;
   options.identity = identity_of(0);

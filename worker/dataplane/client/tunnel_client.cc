@@ -50,6 +50,7 @@ template Result<bool> TunnelClient::call(KeepDevice, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(RemoveDevice, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(SetForwarding, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(ChangeHosts, std::vector<UniqueFd>);
+template Result<Done> TunnelClient::call(ChangePeers, std::vector<UniqueFd>);
 template Result<vxlan::TunnelStatus> TunnelClient::call(GetTunnelStatus, std::vector<UniqueFd>);
 template Result<EspApplied> TunnelClient::call(ApplyEsp, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(HoldEspPorts, std::vector<UniqueFd>);

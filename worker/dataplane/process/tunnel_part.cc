@@ -132,6 +132,11 @@ Result<Done> TunnelPart::serve(const ChangeHosts& request) {
   return Done{};
 }
 
+Result<Done> TunnelPart::serve(const ChangePeers& request) {
+  SHOAL_TRY(running())->change_peers(request.vni, request.changes);
+  return Done{};
+}
+
 Result<vxlan::TunnelStatus> TunnelPart::serve(GetTunnelStatus /*request*/) {
   return SHOAL_TRY(running())->status();
 }

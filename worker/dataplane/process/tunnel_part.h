@@ -33,6 +33,7 @@ class TunnelPart final : public Part {
   Result<Done> serve(RemoveDevice request);
   Result<Done> serve(SetForwarding request);
   Result<Done> serve(const ChangeHosts& request);
+  Result<Done> serve(const ChangePeers& request);
   Result<vxlan::TunnelStatus> serve(GetTunnelStatus request);
   Result<EspApplied> serve(ApplyEsp request);
   Result<Done> serve(HoldEspPorts request);

@@ -84,6 +84,11 @@ struct ChangeHosts {
   Vni vni;
   std::map<Mac, std::optional<vxlan::PublicKey>> changes;
 };
+struct ChangePeers {
+  using Reply = Done;
+  Vni vni;
+  vxlan::PeerChanges<vxlan::PublicKey> changes;
+};
 struct GetTunnelStatus {
   using Reply = vxlan::TunnelStatus;
 };
@@ -119,9 +124,10 @@ struct GetEspStatus {
   bool test_rules = false;
 };
 
-using TunnelRequest = std::variant<DescribeTunnel, StartTunnel, StopTunnel, SetPeers, AddDevice,
-                                   KeepDevice, RemoveDevice, SetForwarding, ChangeHosts,
-                                   GetTunnelStatus, ApplyEsp, HoldEspPorts, StopEsp, GetEspStatus>;
+using TunnelRequest =
+    std::variant<DescribeTunnel, StartTunnel, StopTunnel, SetPeers, AddDevice, KeepDevice,
+                 RemoveDevice, SetForwarding, ChangeHosts, GetTunnelStatus, ApplyEsp, HoldEspPorts,
+                 StopEsp, GetEspStatus, ChangePeers>;
 
 struct TunnelEvent {
   vxlan::PublicKey peer{};

@@ -91,7 +91,7 @@ struct DataPlaneOptions {
   // The data plane opens the sockets of the path checks here. Null: no paths are checked.
   std::shared_ptr<ProbeSockets> probe_sockets;
   // The paths that are ready for probes, whenever they change.
-  std::function<void(std::vector<ProbeTarget>)> on_probe_targets;
+  std::function<void(ProbeTargets)> on_probe_targets;
   // The groups that this host listens to on an overlay. Call it once for each new overlay, also
   // with an empty set, and after every change. The Worker limits the rate of gossip.
   std::function<void(const NetworkId&, GroupSet)> on_groups;

@@ -97,7 +97,7 @@ PassResult Engine::pass(Look look, bool repairing) {
   filter_sources(everywhere, result);
   pass_overlays(look, prepare_encrypted(everywhere, result), result);
   tell_attaching(result);
-  probe_ports_.follow(models_, path_mtu_, underlay_.mtu().value_or(0), everywhere);
+  probe_ports_.follow(models_, underlay_.mtu().value_or(0), everywhere);
   probe_ports_.ensure(state().self, overlays_,
                       [this](const NetworkId& network) { return checked_.contains(network); });
   listeners_.ensure(state(), overlays_,

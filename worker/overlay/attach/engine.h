@@ -177,7 +177,7 @@ class Engine {
   std::optional<Error> port_taken_;  // found by the last full pass
   UnderlayLink underlay_{host_socket_};
   PathMtu path_mtu_{host_};
-  ProbePorts probe_ports_{options_};
+  ProbePorts probe_ports_{options_, path_mtu_};
   ListenerWatch listeners_{options_};
   std::map<NetworkId, OverlayHandle> overlays_;
   std::map<NetworkId, OverlayWork> work_;  // of the overlays that should exist

@@ -183,7 +183,7 @@ Status Engine::pass_overlay(const OverlayModel& model, OverlayWork& work,
   const auto held = overlays_.find(network);
   const bool unchanged = held != overlays_.end() && held->second.applied == model.devices() &&
                          changes.fdb.empty() && changes.neighs.empty() && changes.guarded.empty() &&
-                         !changes.tunnel && changes.tunnel_hosts.empty() && work.due.empty() &&
+                         !changes.tunnel && !changes.edits_tunnel() && work.due.empty() &&
                          work.leaving.empty();
   if (unchanged && (look == Look::kBelieve || (look == Look::kStirred && !work.is_stirred()))) {
     return ok_status();
@@ -278,8 +278,9 @@ Status Engine::pass_devices(const Visit& visit, const OverlayModel::Changes& cha
   SHOAL_TRY(run(plan, places, visit.where(), visit.result));
   if (tunnel && (scan || changes.tunnel || visit.look == Look::kEverywhere)) {
     SHOAL_TRY(tunnel_end_.carry(model.tunnel(), overlay.space));
-  } else if (tunnel && !changes.tunnel_hosts.empty()) {
-    SHOAL_TRY(tunnel_end_.change_hosts(model.tunnel(), overlay.space, changes.tunnel_hosts));
+  } else if (tunnel && changes.edits_tunnel()) {
+    SHOAL_TRY(tunnel_end_.change(model.tunnel(), overlay.space, changes.tunnel_peers,
+                                 changes.tunnel_hosts));
   }
   if (scan) overlay.applied = model.devices();
   announce_remote(plan, visit);

@@ -43,18 +43,19 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
   }
   gone_ = false;
   if (!filter_) filter_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host_)));
-  dataplane::ApplyEsp wanted{state.data_path_address, {}, complete};
-  for (const TunnelHost& host : state.tunnel_hosts) wanted.hosts.emplace(host.key, host.vtep);
+  std::tuple inputs(state.data_path_address, state.tunnel_hosts, complete);
   const bool stood = stands_;
   size_t changes = SHOAL_TRY(stand_rules(look));
-  if (!stood || look || applied_ != wanted) {
+  if (!stood || look || applied_ != inputs) {
+    dataplane::ApplyEsp wanted{state.data_path_address, {}, complete};
+    for (const TunnelHost& host : state.tunnel_hosts) wanted.hosts.emplace(host.key, host.vtep);
     stands_ = false;
     in_process_ = true;
     const dataplane::EspApplied applied = SHOAL_TRY(process_.call(wanted));
     changes += applied.changes;
     // Before any key is taken: whoever has one of them could have frames of their own sealed.
     if (!applied.has_ports) SHOAL_TRY(hold_source_ports(wanted.local));
-    applied_ = std::move(wanted);
+    applied_ = std::move(inputs);
   }
   stands_ = true;
   return changes;

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/runtime/health.h"
@@ -48,7 +49,8 @@ class EspEnd {
   bool in_process_ = false;
   bool stands_ = false;  // as seen last
   bool gone_ = false;
-  std::optional<dataplane::ApplyEsp> applied_;
+  // The data path address, the other nodes, and whether the state was complete.
+  std::optional<std::tuple<Ip, SharedList<TunnelHost>, bool>> applied_;
   dataplane::EspStatus status_;  // of the last find_problems()
   std::optional<vxlan::NetfilterSocket> filter_;
   health::Source nat_warning_;

@@ -56,27 +56,21 @@ Result<uint64_t> read_sent_packets(vxlan::NetlinkSocket& socket, const std::stri
   return uint64_t{stats.tx_packets};
 }
 
-std::vector<ProbeTarget> targets_of(const OverlayModels& models, const PathMtu& paths,
-                                    uint32_t link_mtu) {
-  std::vector<ProbeTarget> targets = models.wanted().probes;
-  for (ProbeTarget& target : targets) {
-    if (target.transport != PathTransport::kVxlan) target.port = vxlan::kTunnelPort;
-    const auto known = paths.known().find(target.address);
-    if (known == paths.known().end()) continue;
-    // A workload gets an ICMP error for a packet beyond the reported MTU, which is no black hole.
-    const auto reported = paths.reported().find(target.address);
-    if (reported == paths.reported().end()) continue;
-    target.mtu = std::min(target.mtu, transport_mtu(target.transport, reported->second,
-                                                    models.state().data_path_address));
-    if (target.fixed_mtu || known->second >= link_mtu) continue;
-    target.lowered_underlay_mtu = known->second;
-    target.interface_mtu = link_mtu;
-    target.lowered_by_black_hole = known->second < reported->second;
-  }
-  return targets;
-}
-
 }  // namespace
+
+void ProbePorts::complete(ProbeTarget& target) const {
+  if (target.transport != PathTransport::kVxlan) target.port = vxlan::kTunnelPort;
+  const auto known = paths_.known().find(target.address);
+  if (known == paths_.known().end()) return;
+  // A workload gets an ICMP error for a packet beyond the reported MTU, which is no black hole.
+  const auto reported = paths_.reported().find(target.address);
+  if (reported == paths_.reported().end()) return;
+  target.mtu = std::min(target.mtu, transport_mtu(target.transport, reported->second, local_));
+  if (target.fixed_mtu || known->second >= link_mtu_) return;
+  target.lowered_underlay_mtu = known->second;
+  target.interface_mtu = link_mtu_;
+  target.lowered_by_black_hole = known->second < reported->second;
+}
 
 Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const {
   ProbeSockets::Links links;
@@ -89,14 +83,13 @@ Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle
   return options_.probe_sockets->open(target.network, overlay.space, links);
 }
 
-void ProbePorts::follow(const OverlayModels& models, const PathMtu& paths, uint32_t link_mtu,
-                        bool paths_changed) {
-  const Inputs inputs{models.probes_version(), link_mtu, models.state().data_path_address};
-  if (std::exchange(inputs_, inputs) == inputs && !paths_changed) return;
-  targets_ = targets_of(models, paths, link_mtu);
-  first_targets_.clear();
-  for (size_t i = 0; i < targets_.size(); ++i) first_targets_.try_emplace(targets_[i].network, i);
-  published_ports_.reset();
+void ProbePorts::follow(const OverlayModels& models, uint32_t link_mtu, bool paths_changed) {
+  if (!options_.probe_sockets) return;
+  const Ip& local = models.state().data_path_address;
+  if (paths_changed || link_mtu != link_mtu_ || local != local_) probes_.outdate_all();
+  link_mtu_ = link_mtu;
+  local_ = local;
+  probes_.set_wanted(models.wanted().probes);
 }
 
 void ProbePorts::ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& overlays,
@@ -110,8 +103,8 @@ void ProbePorts::ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& 
       });
   const Mac mac = probe_mac(self);
   std::set<NetworkId> used;
-  for (const auto& [network, index] : first_targets_) {
-    const ProbeTarget& target = targets_[index];
+  for (const auto& [network, carrier] : probes_.carriers()) {
+    const ProbeTarget& target = carrier.sample;
     const auto overlay = overlays.find(target.network);
     if (overlay == overlays.end() || !overlay->second.applied) continue;
     used.insert(target.network);
@@ -137,15 +130,9 @@ void ProbePorts::ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& 
     }
     return true;
   });
-  if (std::exchange(published_ports_, ports_) == ports_) return;
-  std::vector<ProbeTarget> targets = targets_;
-  std::erase_if(targets, [&](const ProbeTarget& target) {
-    const auto port = ports_.find(target.network);
-    return port == ports_.end() || !port->second;
-  });
-  if (targets == published_) return;
-  published_ = std::move(targets);
-  if (options_.on_probe_targets) options_.on_probe_targets(published_);
+  std::erase_if(used, [this](const NetworkId& network) { return !ports_.at(network); });
+  if (!probes_.update(used, [this](ProbeTarget& target) { complete(target); })) return;
+  if (options_.on_probe_targets) options_.on_probe_targets(probes_.ready());
 }
 
 void ProbePorts::release(const NetworkId& network) {

@@ -10,26 +10,24 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <set>
-#include <tuple>
-#include <vector>
 
 #include "worker/kernel/handles.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/attach/path_mtu.h"
+#include "worker/overlay/paths/ready_probes.h"
 #include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::worker {
 
 class ProbePorts {
  public:
-  // `options` outlives this.
-  explicit ProbePorts(const DataPlaneOptions& options) : options_(options) {}
+  // `options` and `paths` outlive this.
+  ProbePorts(const DataPlaneOptions& options, const PathMtu& paths)
+      : options_(options), paths_(paths) {}
 
-  // Updates the paths to check, if an input has changed. `link_mtu` is 0 if it is not known.
-  void follow(const OverlayModels& models, const PathMtu& paths, uint32_t link_mtu,
-              bool paths_changed);
+  // Updates the paths to check. `link_mtu` is 0 if it is not known.
+  void follow(const OverlayModels& models, uint32_t link_mtu, bool paths_changed);
   // Call this after the overlays' own state was applied. `changed` says whether another process
   // may have changed an overlay.
   void ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& overlays,
@@ -38,19 +36,15 @@ class ProbePorts {
   void release(const NetworkId& network);
 
  private:
-  // The version of the models' probes, the link's MTU, and the data path address.
-  using Inputs = std::tuple<uint64_t, uint32_t, Ip>;
-
+  void complete(ProbeTarget& target) const;
   Status open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const;
 
   const DataPlaneOptions& options_;
-  Inputs inputs_;
-  std::vector<ProbeTarget> targets_;
-  std::map<NetworkId, size_t> first_targets_;  // the index of each network's first target
-  std::map<NetworkId, bool> ports_;            // whether each works
-  // The ports when targets_ was last published. It is absent if the targets have changed since.
-  std::optional<std::map<NetworkId, bool>> published_ports_;
-  std::vector<ProbeTarget> published_;
+  const PathMtu& paths_;
+  uint32_t link_mtu_ = 0;
+  Ip local_;  // the data path address
+  ReadyProbes probes_;
+  std::map<NetworkId, bool> ports_;  // whether each works
 };
 
 }  // namespace shoal::worker

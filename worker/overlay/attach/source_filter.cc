@@ -98,7 +98,8 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
                 clear_vnis(models, local.port),
                 complete,
                 uplinks_.names(),
-                routers_of(state)};
+                state.tunnel_hosts,
+                state.site};
   if (inputs == inputs_ && installed_ && socket_) {
     if (!look) return false;
     const Result<uint32_t> generation = socket_->generation();
@@ -108,7 +109,7 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
   const std::set<Ip> members = other_members(models);
   vxlan::ClusterTraffic traffic{local.ip, members, state.gossip_port, local.port,
                                 state.control_port};
-  for (const auto& [router, hidden] : inputs.routers) {
+  for (const auto& [router, hidden] : routers_of(state)) {
     traffic.routers.insert(router);
     traffic.peers.erase(hidden);
   }

@@ -44,7 +44,8 @@ class SourceFilter {
     std::set<Vni> vnis;
     bool complete = false;
     std::set<std::string> uplinks;
-    std::set<std::pair<Ip, Ip>> routers;
+    SharedList<TunnelHost> hosts;
+    Site site;
 
     friend bool operator==(const Inputs&, const Inputs&) = default;
   };

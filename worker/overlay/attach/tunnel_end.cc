@@ -20,7 +20,7 @@ constexpr Duration kKeepKeys = std::chrono::seconds(30);
 vxlan::NodeTunnel::Forwarding forwarding_of(const TunnelNetwork& network) {
   vxlan::NodeTunnel::Forwarding forwarding;
   forwarding.hosts.insert(network.hosts.begin(), network.hosts.end());
-  forwarding.peers.assign(network.peers.begin(), network.peers.end());
+  forwarding.peers = network.peers;
   forwarding.groups = network.groups;
   forwarding.unlisted = network.unlisted;
   return forwarding;
@@ -129,17 +129,17 @@ Status TunnelEnd::remove_unwanted(const WorkerState& state, const Reconciled& wa
   return ok_status();
 }
 
-Status TunnelEnd::send_peers(const WorkerState& state, const std::set<TunnelKey>& esp_hosts) {
+Status TunnelEnd::send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts) {
   const vxlan::TunnelRole role = role_of(state.site);
   if (hosts_ == state.tunnel_hosts && esp_hosts_ == esp_hosts && role_ == role) return ok_status();
   // The nodes are not known yet, and an adopted tunnel must keep its keys.
   if (!hosts_ && state.tunnel_hosts.empty() && !complete_) return ok_status();
-  dataplane::SetPeers request{role, {}, esp_hosts};
+  dataplane::SetPeers request{role, {}, {esp_hosts.begin(), esp_hosts.end()}};
   for (const TunnelHost& host : state.tunnel_hosts) {
     request.peers.push_back(
         {.key = host.key,
          .address = HostPort{host.vtep, vxlan::kTunnelPort},
-         .keep_alive = esp_hosts.contains(host.key) ? kKeepKeys : Duration::zero(),
+         .keep_alive = esp_hosts.contains_sorted(host.key) ? kKeepKeys : Duration::zero(),
          .relay = host.site.relay,
          .behind_nat = host.site.nat_address.has_value()});
   }
@@ -195,18 +195,26 @@ Status TunnelEnd::carry(const TunnelNetwork& network, const vxlan::NamespaceFd& 
   return ok_status();
 }
 
-Status TunnelEnd::change_hosts(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
-                               const TunnelHostChanges& changes) {
+Status TunnelEnd::change(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
+                         const TunnelPeerChanges& peers, const TunnelHostChanges& hosts) {
   const auto found = carried_.find(network.vni);
   if (found == carried_.end()) return carry(network, space);
   std::optional<TunnelNetwork>& told = found->second.forwarding;
   if (!told || found->second.device.space != space.identity()) return carry(network, space);
-  SHOAL_TRY(process_.call(dataplane::ChangeHosts{network.vni, changes}));
-  for (const auto& [mac, key] : changes) {
+  if (!peers.empty()) SHOAL_TRY(process_.call(dataplane::ChangePeers{network.vni, peers}));
+  peers.apply_to(*told);
+  SHOAL_TRY(process_.call(dataplane::ChangeHosts{network.vni, hosts}));
+  for (const auto& [mac, key] : hosts) {
     told->hosts.erase(mac);
     if (key) told->hosts.emplace(mac, *key);
   }
   return ok_status();
+}
+
+bool TunnelEnd::has_table(const vxlan::NamespaceIdentity& space) const {
+  return std::ranges::any_of(carried_, [&](const auto& carried) {
+    return carried.second.device.space == space && carried.second.forwarding;
+  });
 }
 
 void TunnelEnd::release(const vxlan::NamespaceIdentity& space) {
@@ -229,7 +237,8 @@ void TunnelEnd::read_status() {
 std::vector<Error> TunnelEnd::find_silent() const {
   const Instant since = SystemClock().now() - kPatience;
   const auto is_needed = [this](const TunnelKey& key) {
-    return esp_hosts_.contains(key) || std::ranges::any_of(carried_, [&](const auto& carried) {
+    return esp_hosts_.contains_sorted(key) ||
+           std::ranges::any_of(carried_, [&](const auto& carried) {
              return carried.second.forwarding && carried.second.forwarding->peers.contains(key);
            });
   };

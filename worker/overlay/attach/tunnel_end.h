@@ -7,7 +7,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -36,9 +35,11 @@ class TunnelEnd {
   Status make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
   // Takes over the device, when an earlier process made it, and has it forward as told.
   Status carry(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
-  // As carry(), if `network` differs only by `changes` from that of the last call of either.
-  Status change_hosts(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
-                      const TunnelHostChanges& changes);
+  // As carry(), if `network` differs only by these changes from that of the last call of either.
+  Status change(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
+                const TunnelPeerChanges& peers, const TunnelHostChanges& hosts);
+  // Whether the running process has got the whole table of the device in this namespace.
+  bool has_table(const vxlan::NamespaceIdentity& space) const;
   // Lets go of the network whose overlay's namespace this is, if there is one; before that goes.
   void release(const vxlan::NamespaceIdentity& space);
 
@@ -61,7 +62,7 @@ class TunnelEnd {
   void forget_tunnel();
   Status remove_device(Vni vni);
   Status remove_unwanted(const WorkerState& state, const Reconciled& wanted);
-  Status send_peers(const WorkerState& state, const std::set<TunnelKey>& esp_hosts);
+  Status send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts);
 
   const DataPlaneOptions& options_;
   const vxlan::NamespaceFd& host_;
@@ -72,7 +73,7 @@ class TunnelEnd {
   bool complete_ = false;  // A complete state was seen.
   std::map<Vni, Carried> carried_;
   std::optional<SharedList<TunnelHost>> hosts_;  // as told last
-  std::set<TunnelKey> esp_hosts_;                // of them, so too
+  SharedList<TunnelKey> esp_hosts_;              // of them, so too
   vxlan::TunnelRole role_;
   vxlan::TunnelStatus status_;
 };

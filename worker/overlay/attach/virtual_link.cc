@@ -85,11 +85,12 @@ void VirtualLink::ensure(const WorkerState& state, const Status& tunnel, bool lo
     const auto link = vxlan::find_link_with_address(socket_, state.data_path_address);
     link_mtu_ = link ? link->mtu : kEthernetMtu;
   }
-  std::pair wanted(*plan_virtual_network(state, link_mtu_), state.gossip_port);
-  // The data plane process may have been replaced, so the tunnel is told in every pass.
-  if (!look && installed_ == wanted && tunnel_.carry(wanted.first.tunnel, host_)) return;
+  Inputs wanted{state.data_path_address, state.site, state.tunnel_hosts, link_mtu_,
+                state.gossip_port};
+  // The data plane process may have been replaced.
+  if (!look && installed_ == wanted && tunnel_.has_table(host_.identity())) return;
   installed_.reset();
-  const Status done = install(wanted.first, wanted.second);
+  const Status done = install(*plan_virtual_network(state, link_mtu_), state.gossip_port);
   if (done) {
     installed_ = std::move(wanted);
   } else {

@@ -26,6 +26,16 @@ class VirtualLink {
               std::vector<Error>& problems);
 
  private:
+  struct Inputs {
+    Ip local;
+    Site site;
+    SharedList<TunnelHost> hosts;
+    uint32_t link_mtu = 0;
+    uint16_t gossip_port = 0;
+
+    friend bool operator==(const Inputs&, const Inputs&) = default;
+  };
+
   Status remove();
   Status install(const VirtualNetwork& network, uint16_t gossip_port);
   Status configure(const VirtualNetwork& network, const vxlan::Link& link);
@@ -35,7 +45,7 @@ class VirtualLink {
   TunnelEnd& tunnel_;
   bool removed_ = false;
   uint32_t link_mtu_ = 0;  // of the link with the data path address
-  std::optional<std::pair<VirtualNetwork, uint16_t>> installed_;  // with the gossip port
+  std::optional<Inputs> installed_;
 };
 
 }  // namespace shoal::worker

@@ -12,42 +12,33 @@ PathTransport transport_of_spec(const manager::NetworkSpec& spec) {
   return manager::is_encrypted(spec) ? PathTransport::kTunnel : PathTransport::kVxlan;
 }
 
-std::set<PathKey> paths_cut_by_nat(const NodeId& self, const Catalogue& catalogue,
-                                   const std::set<PathKey>& paths) {
-  std::set<PathKey> out;
-  const auto& nodes = catalogue.nodes();
-  const auto own = nodes.find(self);
-  if (own == nodes.end() || !uses_virtual_addresses(nodes)) return out;
-  const Site site = site_of(own->second, true);
-  for (const auto& [node, transport] : paths) {
-    const auto peer = nodes.find(node);
-    if (transport == PathTransport::kTunnel || peer == nodes.end()) continue;
-    const bool esp_behind_nat = transport == PathTransport::kEsp && site.nat_address;
-    if (esp_behind_nat || nat_separates(site, site_of(peer->second, true))) {
-      out.emplace(node, transport);
-    }
-  }
-  return out;
+bool is_cut_by_nat(const PathKey& path, const Site& site, const NodesById& nodes) {
+  const auto& [node, transport] = path;
+  const auto peer = nodes.find(node);
+  if (transport == PathTransport::kTunnel || peer == nodes.end()) return false;
+  const bool esp_behind_nat = transport == PathTransport::kEsp && site.nat_address;
+  return esp_behind_nat || nat_separates(site, site_of(peer->second, true));
 }
 
 }  // namespace
 
-std::set<PathKey> BackendPaths::of(const std::set<NetworkId>& networks) const {
-  std::set<PathKey> out;
-  for (const NetworkId& network : networks) {
-    const auto found = peers.find(network);
-    if (found == peers.end()) continue;
-    const PathTransport transport = overlays.at(network);
-    for (const NodeId& node : found->second) out.emplace(node, transport);
+std::vector<PathKey> BackendPaths::add(const ServiceView::Backend& backend,
+                                       const Catalogue& catalogue) {
+  std::vector<PathKey> added;
+  for (const auto& [network, addresses] : backend.addresses) {
+    if (!joined.contains(network) || !peers[network].insert(backend.node).second) continue;
+    const PathKey& path = added.emplace_back(backend.node, overlays.at(network));
+    needed.insert(path);
+    if (site && is_cut_by_nat(path, *site, catalogue.nodes())) cut_by_nat.insert(path);
   }
-  return out;
+  return added;
 }
 
-bool BackendPaths::covers(const ServiceView::Backend& backend) const {
-  return std::ranges::all_of(backend.addresses, [&](const auto& item) {
-    const auto known = peers.find(item.first);
-    return known != peers.end() ? known->second.contains(backend.node)
-                                : !joined.contains(item.first);
+bool BackendPaths::serves(const PathKey& path, const std::set<NetworkId>& networks) const {
+  return std::ranges::any_of(networks, [&](const NetworkId& network) {
+    const auto nodes = peers.find(network);
+    return nodes != peers.end() && nodes->second.contains(path.first) &&
+           overlays.at(network) == path.second;
   });
 }
 
@@ -60,16 +51,15 @@ BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,
     out.overlays.emplace_hint(out.overlays.end(), id, transport_of_spec(network->spec));
     if (has_endpoint(id)) joined.insert(joined.end(), id);
   }
+  const NodesById& nodes = catalogue.nodes();
+  if (const auto own = nodes.find(self); own != nodes.end() && uses_virtual_addresses(nodes)) {
+    out.site = site_of(own->second, true);
+  }
   for (const auto& [id, service] : catalogue.services()) {
     for (const ServiceView::Backend& backend : service->backends) {
-      if (backend.node == self) continue;
-      for (const auto& [network, addresses] : backend.addresses) {
-        if (joined.contains(network)) out.peers[network].insert(backend.node);
-      }
+      if (backend.node != self) out.add(backend, catalogue);
     }
   }
-  out.needed = out.of(joined);
-  out.cut_by_nat = paths_cut_by_nat(self, catalogue, out.needed);
   return out;
 }
 

@@ -3,8 +3,11 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
+#include <vector>
 
+#include "worker/overlay/reconcile/state.h"
 #include "worker/service/peer_reach.h"
 #include "worker/session/catalogue.h"
 
@@ -17,11 +20,12 @@ struct BackendPaths {
   std::map<NetworkId, std::set<NodeId>> peers;
   std::set<PathKey> needed;      // These paths lead to `peers`.
   std::set<PathKey> cut_by_nat;  // These needed paths cannot work, and get no probes.
+  std::optional<Site> site;      // It is this node's, and is set while any node is behind NAT.
 
-  // Returns the needed paths of these overlays.
-  std::set<PathKey> of(const std::set<NetworkId>& networks) const;
-  // Whether `peers` has the node of a remote backend for all of the backend's joined overlays.
-  bool covers(const ServiceView::Backend& backend) const;
+  // Adds the paths to a remote backend. Returns those that are new for one of its overlays.
+  std::vector<PathKey> add(const ServiceView::Backend& backend, const Catalogue& catalogue);
+  // Whether the path leads to a backend on one of these overlays.
+  bool serves(const PathKey& path, const std::set<NetworkId>& networks) const;
 };
 
 BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,

@@ -4,35 +4,50 @@
 
 namespace shoal::worker {
 
+template <typename Change>
+void OutlierDetector::edit(PathKey key, const Change& change) {
+  Path& path = paths_[key];
+  admissions_.erase({path.admit_at, key});
+  change(path);
+  if (!path.needed && !path.checked) {
+    paths_.erase(key);
+  } else if (path.admit_at != Instant::max()) {
+    admissions_.emplace(path.admit_at, key);
+  }
+  changed_.insert(key);
+}
+
 void OutlierDetector::adopt(const std::set<PathKey>& paths, Instant now) {
-  for (const PathKey& key : paths) admit(paths_[key], now);
   set_needed(paths, now);
+  for (const PathKey& key : paths) edit(key, [now](Path& path) { admit(path, now); });
 }
 
 void OutlierDetector::set_needed(const std::set<PathKey>& needed, Instant now) {
-  for (const PathKey& key : needed) paths_.try_emplace(key);
-  for (auto& [key, path] : paths_) {
-    path.needed = needed.contains(key);
-    if (path.state == Reachability::kUnproven) {
-      path.admit_at = std::min(path.admit_at, now + kProbation);
-    }
+  for (const PathKey& key : needed) add_needed(key, now);
+  for (auto next = paths_.begin(); next != paths_.end();) {
+    const auto& [key, known] = *next++;
+    if (known.needed && !needed.contains(key)) edit(key, [](Path& path) { path.needed = false; });
   }
-  std::erase_if(paths_,
-                [](const auto& item) { return !item.second.needed && !item.second.checked; });
+}
+
+void OutlierDetector::add_needed(const PathKey& key, Instant now) {
+  edit(key, [now](Path& path) {
+    path.needed = true;
+    if (path.state != Reachability::kUnproven) return;
+    path.admit_at = std::min(path.admit_at, now + kProbation);
+  });
 }
 
 void OutlierDetector::on_evidence(const PathKey& key, PathEvidence evidence, Instant now) {
-  Path& path = paths_[key];
-  path.checked = evidence != PathEvidence::kNone;
-  if (evidence == PathEvidence::kFails) return eject(path, now);
-  if (path.checked && path.state == Reachability::kUnproven) return admit(path, now);
-  if (!path.checked && !path.needed) {
-    paths_.erase(key);
-  } else if (path.state == Reachability::kUnreachable) {
+  edit(key, [evidence, now](Path& path) {
+    path.checked = evidence != PathEvidence::kNone;
+    if (evidence == PathEvidence::kFails) return eject(path, now);
+    if (path.checked && path.state == Reachability::kUnproven) return admit(path, now);
+    if (path.state != Reachability::kUnreachable) return;
     if (evidence == PathEvidence::kPasses) return recover(path, now);
     // No probe can show the repair of a path that is not checked any more.
     if (!path.checked) path.admit_at = now + kProbation;
-  }
+  });
 }
 
 void OutlierDetector::admit(Path& path, Instant now) {
@@ -58,31 +73,18 @@ void OutlierDetector::recover(Path& path, Instant now) {
 }
 
 void OutlierDetector::tick(Instant now) {
-  for (auto& [key, path] : paths_) {
-    if (path.admit_at <= now) admit(path, now);
+  while (next_deadline() <= now) {
+    edit(admissions_.begin()->second, [now](Path& path) { admit(path, now); });
   }
 }
 
 Instant OutlierDetector::next_deadline() const {
-  Instant next = Instant::max();
-  for (const auto& [key, path] : paths_) next = std::min(next, path.admit_at);
-  return next;
+  return admissions_.empty() ? Instant::max() : admissions_.begin()->first;
 }
 
-std::map<PathKey, Reachability> OutlierDetector::paths() const {
-  std::map<PathKey, Reachability> out;
-  for (const auto& [key, path] : paths_) {
-    if (path.state != Reachability::kUnproven) out.emplace_hint(out.end(), key, path.state);
-  }
-  return out;
-}
-
-std::set<PathKey> OutlierDetector::needed_in(Reachability state) const {
-  std::set<PathKey> out;
-  for (const auto& [key, path] : paths_) {
-    if (path.needed && path.state == state) out.insert(out.end(), key);
-  }
-  return out;
+Reachability OutlierDetector::state(const PathKey& key) const {
+  const auto path = paths_.find(key);
+  return path == paths_.end() ? Reachability::kUnproven : path->second.state;
 }
 
 }  // namespace shoal::worker

@@ -12,6 +12,7 @@
 
 #include <map>
 #include <set>
+#include <utility>
 
 #include "worker/overlay/paths/probe_target.h"
 #include "worker/service/peer_reach.h"
@@ -31,13 +32,14 @@ class OutlierDetector {
   void adopt(const std::set<PathKey>& paths, Instant now);
   // These paths lead to backends. A path's probation begins when it is needed.
   void set_needed(const std::set<PathKey>& needed, Instant now);
+  void add_needed(const PathKey& key, Instant now);
   void on_evidence(const PathKey& key, PathEvidence evidence, Instant now);
   void tick(Instant now);
   Instant next_deadline() const;
 
-  // Leaves out the unproven paths, as PeerReach does.
-  std::map<PathKey, Reachability> paths() const;
-  std::set<PathKey> needed_in(Reachability state) const;
+  Reachability state(const PathKey& key) const;
+  // Returns the paths that may have another state, or are needed or not, since the last call.
+  std::set<PathKey> take_changes() { return std::exchange(changed_, {}); }
 
  private:
   struct Path {
@@ -49,11 +51,16 @@ class OutlierDetector {
     Instant admit_at = Instant::max();
   };
 
+  // Every change of a path goes through this.
+  template <typename Change>
+  void edit(PathKey key, const Change& change);
   static void admit(Path& path, Instant now);
   static void eject(Path& path, Instant now);
   static void recover(Path& path, Instant now);
 
   std::map<PathKey, Path> paths_;  // Each one is needed or checked.
+  std::set<std::pair<Instant, PathKey>> admissions_;
+  std::set<PathKey> changed_;
 };
 
 }  // namespace shoal::worker

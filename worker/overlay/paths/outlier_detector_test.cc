@@ -14,9 +14,11 @@ class OutlierDetectorTest : public testing::Test {
     now_ = now_ + time;
     if (detector_.next_deadline() <= now_) detector_.tick(now_);
   }
-  Reachability state() const {
-    const auto paths = detector_.paths();
-    return paths.contains(path_) ? paths.at(path_) : Reachability::kUnproven;
+  // It follows only the reported changes, as the ReachTracker does.
+  Reachability state() {
+    if (detector_.take_changes().contains(path_)) reported_ = detector_.state(path_);
+    EXPECT_EQ(reported_, detector_.state(path_));
+    return reported_;
   }
   Duration break_and_time_recovery() {
     report(PathEvidence::kFails);
@@ -30,13 +32,14 @@ class OutlierDetectorTest : public testing::Test {
   const PathKey path_{NodeId("peer"), PathTransport::kVxlan};
   Instant now_{1'000'000'000};
   OutlierDetector detector_;
+  Reachability reported_ = Reachability::kUnproven;
 };
 
 TEST_F(OutlierDetectorTest, ANewPathWaitsForProofButNotForever) {
   detector_.set_needed({path_}, now_);
   wait(OutlierDetector::kProbation - 1s);
   detector_.set_needed({path_}, now_);
-  EXPECT_EQ(detector_.needed_in(Reachability::kUnproven), std::set{path_});
+  EXPECT_EQ(state(), Reachability::kUnproven);
   wait(1s);
   EXPECT_EQ(state(), Reachability::kReachable);
 }
@@ -92,7 +95,7 @@ TEST_F(OutlierDetectorTest, AnEjectionEndsWhenThePathCannotBeCheckedAnyMore) {
   wait(OutlierDetector::kProbation);
   EXPECT_EQ(state(), Reachability::kReachable);
   detector_.set_needed({}, now_);
-  EXPECT_TRUE(detector_.paths().empty());
+  EXPECT_EQ(state(), Reachability::kUnproven);
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/list_changes.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -36,14 +38,16 @@ uint32_t PathChecker::dropped(const Path& path) const {
   return path.target.transport == PathTransport::kVxlan ? facts_.dropped(path.target) : 0;
 }
 
-void PathChecker::set_targets(const std::vector<ProbeTarget>& targets, Instant now) {
-  ++generation_;
+void PathChecker::set_targets(const ProbeTargets& targets, Instant now) {
+  const auto changes = list_changes(targets_, targets, &ProbeTarget::path);
+  std::set<Key> gone;
+  for (const ProbeTarget* const target : changes.removed) gone.insert(target->path());
   std::vector<Path*> added;
-  for (const ProbeTarget& target : targets) {
-    const auto [it, is_new] = paths_.try_emplace({target.peer, target.transport});
+  for (const ProbeTarget* const changed : changes.added) {
+    const ProbeTarget& target = *changed;
+    gone.erase(target.path());
+    const auto [it, is_new] = paths_.try_emplace(target.path());
     Path& path = it->second;
-    path.generation = generation_;
-    if (!is_new && path.target == target) continue;
     const ProbeTarget before = std::exchange(path.target, target);
     if (is_new) {
       path.verdict.detail = "the path has not been checked yet";
@@ -58,16 +62,15 @@ void PathChecker::set_targets(const std::vector<ProbeTarget>& targets, Instant n
     if (!is_new) forget_sender(before);
     senders_[{target.network, probe_mac(target.peer)}] = it->first;
   }
-  for (auto it = paths_.begin(); it != paths_.end();) {
-    if (it->second.generation == generation_) {
-      ++it;
-      continue;
-    }
-    abandon(it->second, "the nodes no longer share a network", now);
-    set_evidence(it->second, PathEvidence::kNone);
-    forget_sender(it->second.target);
-    it = paths_.erase(it);
+  for (const Key& key : gone) {
+    Path& path = paths_.at(key);
+    abandon(path, "the nodes no longer share a network", now);
+    set_evidence(path, PathEvidence::kNone);
+    forget_sender(path.target);
+    examined_.erase(key);
+    paths_.erase(key);
   }
+  targets_ = targets;
   for (Path* path : added) path->retry_at = now + first_check_delay(*path);
   hurry_introductions(now);
 }
@@ -220,7 +223,8 @@ void PathChecker::check(uint64_t id, const std::function<bool(const ProbeTarget&
 void PathChecker::start(Path& path, Purpose purpose, Instant now) {
   auto& slot = purpose == Purpose::kOnDemand ? path.on_demand : path.continuous;
   Examination& examination = slot.emplace(purpose, path.newest);
-  if (purpose == Purpose::kSuspicion && attention_.busy.contains(key_of(path))) examination.hurry();
+  examined_.insert(key_of(path));
+  if (purpose == Purpose::kSuspicion && busy_.contains(key_of(path))) examination.hurry();
   begin_step(path, examination, now);
 }
 

@@ -32,7 +32,7 @@ struct PathCheck {
 
 class PathChecker {
  public:
-  using Key = std::pair<NodeId, PathTransport>;
+  using Key = PathKey;
 
   // What a node with healthy paths sends, replies and underlay headers included.
   static constexpr size_t kBytesPerSecond = 950;
@@ -44,11 +44,12 @@ class PathChecker {
     // Counts the VXLAN packets from that peer that Shoal's source filter has dropped.
     std::function<uint32_t(const ProbeTarget&)> dropped;
   };
-  // These paths matter to the load balancers.
+  // How a path matters to the load balancers.
   struct Attention {
-    std::set<Key> awaited;  // New backends wait for the first check.
-    std::set<Key> busy;
+    bool awaited = false;  // New backends wait for the first check.
+    bool busy = false;
   };
+  using AttentionChanges = std::map<Key, Attention>;
   struct Effects {
     struct Frame {
       NetworkId network;
@@ -74,8 +75,10 @@ class PathChecker {
   // `token` is this process's secret, and is not 0.
   PathChecker(const NodeId& self, uint64_t token, Facts facts, Rng& rng);
 
-  void set_targets(const std::vector<ProbeTarget>& targets, Instant now);
-  void set_attention(Attention attention, Instant now);
+  // It reads only the chunks that `targets` does not share with the previous list.
+  void set_targets(const ProbeTargets& targets, Instant now);
+  // The other paths keep their attention.
+  void set_attention(const AttentionChanges& changes, Instant now);
   void receive_frame(const NetworkId& network, const ProbeFrame& frame, Instant now);
   void receive_note(const NodeId& from, const PathNote& note, Instant now);
   // Examines the paths that `selected` accepts. Their results appear in the effects under `id`
@@ -100,7 +103,6 @@ class PathChecker {
   };
   struct Path {
     ProbeTarget target;
-    uint64_t generation = 0;  // of the last set_targets() that named it
     PathVerdict verdict;
     PathEvidence evidence = PathEvidence::kNone;
     Instant since;
@@ -129,7 +131,7 @@ class PathChecker {
     std::vector<PathCheck> results;
   };
 
-  static Key key_of(const Path& path) { return {path.target.peer, path.target.transport}; }
+  static Key key_of(const Path& path) { return path.target.path(); }
   static PathStatus status_of(const Path& path, const PathVerdict& verdict, Instant since);
   uint16_t own_paths() const;
   Handshake handshake(const Path& path) const;
@@ -141,6 +143,7 @@ class PathChecker {
   Duration first_check_delay(const Path& path);
   LossMeter::Pace pace(const Path& path, Purpose purpose) const;
   void measure(Path& path, Examination& examination, Instant now);
+  void continue_examinations(Path& path, Instant now);
   void notice_losses(Path& path, Instant now);
   void start_examinations(Instant now);
   void hurry_introductions(Instant now);
@@ -170,10 +173,12 @@ class PathChecker {
   Rng& rng_;
   std::map<Key, Path> paths_;
   std::map<std::pair<NetworkId, Mac>, Key> senders_;
-  uint64_t generation_ = 0;
+  ProbeTargets targets_;
+  std::set<Key> examined_;  // Every path that has an examination is here.
   std::map<uint64_t, Check> checks_;
   size_t checked_paths_ = 0;  // by the last check on demand
-  Attention attention_;
+  std::set<Key> awaited_;
+  std::set<Key> busy_;
   Instant next_round_;
   Instant next_heartbeat_ = Instant::max();
   Instant next_step_ = Instant::max();  // No examination has an earlier one.

@@ -8,10 +8,10 @@ using namespace std::chrono_literals;
 
 class PathEvidenceTest : public PathCheckerTest {
  protected:
-  void make_all_busy(size_t host) {
-    PathChecker::Attention attention;
+  void make_all_busy(size_t host, bool busy = true) {
+    PathChecker::AttentionChanges attention;
     for (const ProbeTarget& target : hosts_[host].targets) {
-      attention.busy.emplace(target.peer, target.transport);
+      attention[target.path()].busy = busy;
     }
     hosts_[host].core->set_attention(attention, now_);
   }
@@ -58,7 +58,7 @@ TEST_F(PathEvidenceTest, HeartbeatsEndWithTheTraffic) {
   run(5s);
   make_all_busy(0);
   EXPECT_GT(bytes_per_second(0, 60s), PathChecker::kBytesPerSecond);
-  hosts_[0].core->set_attention({}, now_);
+  make_all_busy(0, false);
   EXPECT_LE(bytes_per_second(0, 60s), PathChecker::kBytesPerSecond);
 }
 
@@ -109,7 +109,8 @@ TEST_F(PathEvidenceTest, AnAwaitedPathIsCheckedFirst) {
     create(peers + 1);
     for (size_t peer = 1; peer <= peers; ++peer) link(0, peer);
     apply_links();
-    hosts_[0].core->set_attention({.awaited = {{id_of(peers), PathTransport::kVxlan}}}, now_);
+    hosts_[0].core->set_attention(
+        {{PathKey(id_of(peers), PathTransport::kVxlan), {.awaited = true}}}, now_);
     run(time);
     EXPECT_EQ(seen(0, peers), kWorks) << peers;
   }

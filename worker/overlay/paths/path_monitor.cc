@@ -26,11 +26,12 @@ PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeTransport> tra
            [this](const ProbeTarget& target) { return transport_->dropped_from(target.address); }},
           rng),
       timer_(strand.make_timer()) {
-  reach_ =
-      std::make_unique<ReachTracker>(self, worker, *transport_, clock, strand.make_timer(), [this] {
-        core_.set_attention(reach_->attention(), clock_.now());
-        carry_out();
-      });
+  const auto on_attention = [this](const PathChecker::AttentionChanges& changes) {
+    core_.set_attention(changes, clock_.now());
+    carry_out();
+  };
+  reach_ = std::make_unique<ReachTracker>(self, worker, *transport_, clock, strand.make_timer(),
+                                          on_attention);
   listener_ = transport_->listen(strand, [this] {
     receive_frames();
     carry_out();
@@ -47,7 +48,7 @@ void PathMonitor::receive_frames() {
   }
 }
 
-void PathMonitor::set_targets(const std::vector<ProbeTarget>& targets) {
+void PathMonitor::set_targets(const ProbeTargets& targets) {
   core_.set_targets(targets, clock_.now());
   carry_out();
 }

@@ -31,7 +31,7 @@ class PathMonitor {
   // Checks in progress fail.
   ~PathMonitor();
 
-  void set_targets(const std::vector<ProbeTarget>& targets);
+  void set_targets(const ProbeTargets& targets);
   // The node's endpoints may have changed.
   void review_soon();
   void on_note(const NodeId& from, ByteView bytes);

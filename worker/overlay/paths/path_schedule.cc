@@ -60,7 +60,7 @@ Duration PathChecker::interval(const Path& path, ProbeKind kind) const {
 // When many nodes enter a network, the checks must not compete with its setup, and a peer that is
 // not ready costs several messages. A new path then waits at most as long as a healthy one.
 Duration PathChecker::first_check_delay(const Path& path) {
-  if (paths_.size() <= kFewPaths || attention_.awaited.contains(key_of(path))) return {};
+  if (paths_.size() <= kFewPaths || awaited_.contains(key_of(path))) return {};
   const Duration longest = interval(path, ProbeKind::kTcp);
   return longest - Duration(rng_.below(static_cast<uint64_t>(longest.count() * 3 / 4)));
 }
@@ -91,30 +91,38 @@ void PathChecker::measure(Path& path, Examination& examination, Instant now) {
   next_step_ = std::min(next_step_, meter.next_deadline(now));
 }
 
+void PathChecker::continue_examinations(Path& path, Instant now) {
+  for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
+    if (!slot->has_value()) continue;
+    Examination& examination = **slot;
+    measure(path, examination, now);
+    if (now < examination.next_step) {
+      next_step_ = std::min(next_step_, examination.next_step);
+      continue;
+    }
+    const bool settling = now - path.configured < kMinTcpInterval;
+    const auto verdict = examination.end_step(handshake(path), settling, path.newest);
+    if (!verdict) {
+      begin_step(path, examination, now);
+    } else if (slot == &path.continuous) {
+      finish_continuous(path, *verdict, now);
+    } else {
+      finish_on_demand(path, *verdict, now);
+    }
+  }
+  finish_if_healthy(path, now);
+}
+
 void PathChecker::tick(Instant now) {
   next_step_ = Instant::max();
   const bool round = now >= next_round_;
-  for (auto& [key, path] : paths_) {
-    if (round) notice_losses(path, now);
-    for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
-      if (!slot->has_value()) continue;
-      Examination& examination = **slot;
-      measure(path, examination, now);
-      if (now < examination.next_step) {
-        next_step_ = std::min(next_step_, examination.next_step);
-        continue;
-      }
-      const bool settling = now - path.configured < kMinTcpInterval;
-      const auto verdict = examination.end_step(handshake(path), settling, path.newest);
-      if (!verdict) {
-        begin_step(path, examination, now);
-      } else if (slot == &path.continuous) {
-        finish_continuous(path, *verdict, now);
-      } else {
-        finish_on_demand(path, *verdict, now);
-      }
-    }
-    finish_if_healthy(path, now);
+  if (round) {
+    for (auto& [key, path] : paths_) notice_losses(path, now);
+  }
+  for (auto key = examined_.begin(); key != examined_.end();) {
+    Path& path = paths_.at(*key);
+    continue_examinations(path, now);
+    key = path.continuous || path.on_demand ? std::next(key) : examined_.erase(key);
   }
   if (now >= next_heartbeat_) send_heartbeats(now);
   if (!round) return;
@@ -167,7 +175,7 @@ void PathChecker::start_examinations(Instant now) {
   // Awaited paths go first. Peers that have introduced themselves go before those that may never
   // answer.
   std::ranges::sort(unknown, {}, [this](const Path* path) {
-    const bool awaited = attention_.awaited.contains(key_of(*path));
+    const bool awaited = awaited_.contains(key_of(*path));
     return std::tuple(!awaited, path->peer_token == 0, path->retry_at);
   });
   for (Path* path : unknown) {
@@ -175,15 +183,19 @@ void PathChecker::start_examinations(Instant now) {
   }
 }
 
-void PathChecker::set_attention(Attention attention, Instant now) {
-  for (const Key& key : attention.awaited) {
+void PathChecker::set_attention(const AttentionChanges& changes, Instant now) {
+  for (const auto& [key, attention] : changes) {
+    busy_.erase(key);
+    if (attention.busy) busy_.insert(key);
+    const bool was_awaited = awaited_.erase(key) != 0;
+    if (!attention.awaited) continue;
+    awaited_.insert(key);
     const auto found = paths_.find(key);
-    if (found == paths_.end() || attention_.awaited.contains(key)) continue;
+    if (found == paths_.end() || was_awaited) continue;
     found->second.retry_at = std::min(found->second.retry_at, now);
   }
-  attention_ = std::move(attention);
-  next_heartbeat_ = attention_.busy.empty() ? Instant::max()
-                                            : std::min(next_heartbeat_, now + kHeartbeatInterval);
+  next_heartbeat_ =
+      busy_.empty() ? Instant::max() : std::min(next_heartbeat_, now + kHeartbeatInterval);
   hurry_introductions(now);
 }
 
@@ -191,7 +203,7 @@ void PathChecker::set_attention(Attention attention, Instant now) {
 void PathChecker::hurry_introductions(Instant now) {
   const auto is_due = [&](const auto& item) {
     const Path& path = item.second;
-    return attention_.awaited.contains(item.first) && !path.continuous && now >= path.retry_at;
+    return awaited_.contains(item.first) && !path.continuous && now >= path.retry_at;
   };
   if (paths_.size() <= kFewPaths && std::ranges::any_of(paths_, is_due)) start_examinations(now);
 }
@@ -200,7 +212,7 @@ void PathChecker::send_heartbeats(Instant now) {
   next_heartbeat_ = now + kHeartbeatInterval;
   std::vector<Path*> due;
   bool suspected = false;
-  for (const Key& key : attention_.busy) {
+  for (const Key& key : busy_) {
     const auto found = paths_.find(key);
     if (found == paths_.end()) continue;
     Path& path = found->second;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/types/id.h"
@@ -13,6 +14,8 @@
 namespace shoal::worker {
 
 enum class PathTransport : uint8_t { kVxlan, kTunnel, kEsp };
+
+using PathKey = std::pair<NodeId, PathTransport>;
 // These two have the numbers of their counterparts in proto/agent_paths.proto.
 enum class PathState : uint8_t {
   kUnknown,

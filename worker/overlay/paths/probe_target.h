@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "base/types/shared_list.h"
 #include "worker/overlay/paths/path_status.h"
 
 namespace shoal::worker {
@@ -26,8 +27,13 @@ struct ProbeTarget {
   bool lowered_by_black_hole = false;
   bool behind_nat = false;
 
+  PathKey path() const { return {peer, transport}; }
+
   friend bool operator==(const ProbeTarget&, const ProbeTarget&) = default;
 };
+
+// It has each path at most once.
+using ProbeTargets = SharedList<ProbeTarget>;
 
 // What the checks of a path mean for load balancing.
 enum class PathEvidence : uint8_t {

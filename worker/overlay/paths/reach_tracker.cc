@@ -9,8 +9,7 @@
 namespace shoal::worker {
 
 ReachTracker::ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& transport,
-                           Clock& clock, std::unique_ptr<Timer> timer,
-                           std::function<void()> on_attention)
+                           Clock& clock, std::unique_ptr<Timer> timer, OnAttention on_attention)
     : self_(self),
       worker_(worker),
       transport_(transport),
@@ -34,7 +33,7 @@ void ReachTracker::on_change(const AssignmentChange& change) {
   if (change.shared_objects) return scan_by(next_scan_);
   for (const BackendChange& backend : change.backends) {
     if (backend.either().node == self_) continue;
-    if (backend.after && !paths_.covers(*backend.after)) return scan_by(next_scan_);
+    if (backend.after) add_backend(*backend.after);
     if (backend.before) scan_by(clock_.now() + kForgetAfter);
   }
 }
@@ -56,15 +55,24 @@ void ReachTracker::scan_by(Instant when) {
 
 void ReachTracker::on_evidence(const PathKey& path, PathEvidence evidence) {
   detector_.on_evidence(path, evidence, clock_.now());
-  outdated_ = true;
   wake_by(clock_.now());
 }
 
-PathChecker::Attention ReachTracker::attention() const {
-  // Without heartbeats, a path that fails again could end its recovery unnoticed.
-  std::set<PathKey> busy = detector_.needed_in(Reachability::kRecovering);
-  busy.merge(paths_.of(busy_));
-  return {detector_.needed_in(Reachability::kUnproven), std::move(busy)};
+void ReachTracker::update_attention() {
+  if (std::set<NetworkId> busy = transport_.busy_overlays(); busy != busy_) {
+    busy_ = std::move(busy);
+    unattended_.insert(paths_.needed.begin(), paths_.needed.end());
+  }
+  PathChecker::AttentionChanges changes;
+  for (const PathKey& path : std::exchange(unattended_, {})) {
+    PathChecker::Attention& attention = changes[path];
+    if (!paths_.needed.contains(path)) continue;
+    const Reachability state = detector_.state(path);
+    attention.awaited = state == Reachability::kUnproven;
+    // Without heartbeats, a path that fails again could end its recovery unnoticed.
+    attention.busy = state == Reachability::kRecovering || paths_.serves(path, busy_);
+  }
+  if (!changes.empty()) on_attention_(changes);
 }
 
 void ReachTracker::scan() {
@@ -73,40 +81,55 @@ void ReachTracker::scan() {
   paths_ = find_backend_paths(self_, worker_.catalogue(),
                               std::bind_front(&ReachTracker::has_endpoint, this));
   detector_.set_needed(paths_.needed, clock_.now());
-  TrafficMeter::Overlays watched;
-  for (const auto& [network, peers] : paths_.peers) watched[network] = paths_.overlays.at(network);
-  transport_.watch_traffic(watched);
-  outdated_ = true;
+  watch_traffic();
   wake_by(clock_.now());
 }
 
-void ReachTracker::publish() {
-  PeerReach reach{self_, paths_.overlays, detector_.paths()};
-  for (const PathKey& path : paths_.cut_by_nat) reach.paths[path] = Reachability::kUnreachable;
-  if (reach == worker_.reach()) return;
-  log_changes(worker_.reach(), reach);
-  worker_.set_reach(std::move(reach));
+void ReachTracker::add_backend(const ServiceView::Backend& backend) {
+  const size_t watched = paths_.peers.size();
+  for (const PathKey& path : paths_.add(backend, worker_.catalogue())) {
+    detector_.add_needed(path, clock_.now());
+    wake_by(clock_.now());
+  }
+  if (paths_.peers.size() != watched) watch_traffic();
 }
 
-void ReachTracker::log_changes(const PeerReach& before, const PeerReach& after) const {
-  const auto is_ejected = [](const PeerReach& reach, const PathKey& path) {
-    const auto found = reach.paths.find(path);
-    return found != reach.paths.end() && found->second >= Reachability::kRecovering;
-  };
+void ReachTracker::watch_traffic() {
+  TrafficMeter::Overlays watched;
+  for (const auto& [network, peers] : paths_.peers) watched[network] = paths_.overlays.at(network);
+  transport_.watch_traffic(watched);
+}
+
+void ReachTracker::publish() {
+  const PeerReach& before = worker_.reach();
+  std::set<PathKey> paths = detector_.take_changes();
+  bool changed = before.self != self_ || before.overlays != paths_.overlays;
+  if (!changed && paths.empty()) return;
+  PeerReach reach{self_, paths_.overlays, before.paths};
+  for (const PathKey& path : paths) {
+    const Reachability state =
+        paths_.cut_by_nat.contains(path) ? Reachability::kUnreachable : detector_.state(path);
+    if (!reach.set(path, state)) continue;
+    changed = true;
+    log_change(path, before.of(path), state);
+  }
+  unattended_.merge(paths);
+  if (changed) worker_.set_reach(std::move(reach));
+}
+
+void ReachTracker::log_change(const PathKey& path, Reachability before, Reachability after) const {
+  const bool ejected = after >= Reachability::kRecovering;
+  if (after == Reachability::kUnproven || ejected == (before >= Reachability::kRecovering)) return;
   const auto& nodes = worker_.catalogue().nodes();
-  for (const auto& [path, state] : after.paths) {
-    const bool ejected = state >= Reachability::kRecovering;
-    if (ejected == is_ejected(before, path)) continue;
-    const auto node = nodes.find(path.first);
-    const std::string name =
-        node == nodes.end() ? path.first.str() : node->second.description.hostname;
-    if (ejected) {
-      log::info("paths", "load balancing avoids an unreachable node peer={} transport={}", name,
-                to_string(path.second));
-    } else {
-      log::info("paths", "load balancing uses a node again peer={} transport={}", name,
-                to_string(path.second));
-    }
+  const auto node = nodes.find(path.first);
+  const std::string name =
+      node == nodes.end() ? path.first.str() : node->second.description.hostname;
+  if (ejected) {
+    log::info("paths", "load balancing avoids an unreachable node peer={} transport={}", name,
+              to_string(path.second));
+  } else {
+    log::info("paths", "load balancing uses a node again peer={} transport={}", name,
+              to_string(path.second));
   }
 }
 
@@ -120,14 +143,9 @@ void ReachTracker::wake() {
   const Instant now = clock_.now();
   if (now >= scan_at_) scan();
   wake_at_ = Instant::max();
-  if (detector_.next_deadline() <= now) {
-    detector_.tick(now);
-    outdated_ = true;
-  }
-  const std::set<NetworkId> was_busy = std::exchange(busy_, transport_.busy_overlays());
-  const bool outdated = std::exchange(outdated_, false);
-  if (outdated) publish();
-  if (outdated || busy_ != was_busy) on_attention_();
+  detector_.tick(now);
+  publish();
+  update_attention();
   wake_by(detector_.next_deadline());
   wake_by(scan_at_);
   if (!paths_.needed.empty()) wake_by(now + TrafficMeter::kSampleInterval);

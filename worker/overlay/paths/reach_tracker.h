@@ -22,30 +22,34 @@ struct AssignmentChange;
 
 class ReachTracker {
  public:
+  using OnAttention = std::function<void(const PathChecker::AttentionChanges&)>;
+
   // A scan reads every backend of the cluster, so scans are at least this far apart. A new backend
-  // causes one only if it needs a new path.
+  // needs none.
   static constexpr Duration kScanInterval = std::chrono::milliseconds(500);
   // A path stays needed for up to this long after its last backend has left, because that backend
   // is usually being replaced.
   static constexpr Duration kForgetAfter = std::chrono::seconds(30);
 
   // `worker` has started, and outlives this as `transport` does. `on_attention` is called from the
-  // timer when attention() may have changed.
+  // timer with the paths that may matter in another way now.
   ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& transport, Clock& clock,
-               std::unique_ptr<Timer> timer, std::function<void()> on_attention);
+               std::unique_ptr<Timer> timer, OnAttention on_attention);
 
   // The node's endpoints may have changed.
   void review();
   void on_evidence(const PathKey& path, PathEvidence evidence);
-  PathChecker::Attention attention() const;
 
  private:
   void on_change(const AssignmentChange& change);
   bool has_endpoint(const NetworkId& network) const;
   void scan_by(Instant when);
   void scan();
+  void add_backend(const ServiceView::Backend& backend);
+  void watch_traffic();
   void publish();
-  void log_changes(const PeerReach& before, const PeerReach& after) const;
+  void log_change(const PathKey& path, Reachability before, Reachability after) const;
+  void update_attention();
   void wake_by(Instant when);
   void wake();
 
@@ -54,12 +58,12 @@ class ReachTracker {
   ProbeTransport& transport_;
   Clock& clock_;
   const std::unique_ptr<Timer> timer_;
-  const std::function<void()> on_attention_;
+  const OnAttention on_attention_;
   OutlierDetector detector_;
   BackendPaths paths_;
   std::set<NetworkId> busy_;
-  bool outdated_ = false;  // The worker's PeerReach lacks some evidence.
-  Instant next_scan_;      // No scan is due before this.
+  std::set<PathKey> unattended_;  // The path checks may have an outdated attention for these.
+  Instant next_scan_;             // No scan is due before this.
   Instant scan_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   Lifetime lifetime_;

@@ -17,8 +17,6 @@ Error no_key(const OverlayNetwork& network, const Ip& host) {
                      "a manager or is upgraded to a version that supports encrypted networks");
 }
 
-bool may_be_probe_mac(const Mac& mac) { return mac.bytes()[0] == probe_mac({}).bytes()[0]; }
-
 }  // namespace
 
 std::vector<ClaimKey> OverlayModel::keys_of(const Claimant& claimant) {
@@ -82,26 +80,29 @@ void OverlayModel::configure(std::optional<OverlaySettings> settings) {
   known_ = settings.has_value();
   settings_ = std::move(settings).value_or(OverlaySettings());
   touch_all();
-  nodes_outdated_ = true;
+  nodes_.touch_all();
+  groups_outdated_ = true;
 }
 
-void OverlayModel::rekey(const Ip& vtep) {
+void OverlayModel::rekey(const NodeId& node, const Ip& vtep) {
   if (!vteps_.contains(vtep)) return;
-  nodes_outdated_ = true;
+  nodes_.touch(node);
   if (!settings_.network.encrypted) return;
   for (const auto& [remote, placed] : remotes_) {
     if (remote.vtep == vtep) touched_.insert(remote.mac);
   }
 }
 
-bool OverlayModel::settle(const TunnelKeys& keys) {
+std::set<NodeId> OverlayModel::settle(const TunnelKeys& keys) {
   if (!touched_.empty()) place_touched(keys);
   (void)keyless_.take_changes();
-  if (!reached_.take_changes().empty()) nodes_outdated_ = true;
-  if (!std::exchange(nodes_outdated_, false)) return false;
-  find_nodes(keys);
-  node_entries_outdated_ = true;
-  return true;
+  std::set<NodeId> changed = nodes_.settle(keys);
+  outdated_peers_.insert(changed.begin(), changed.end());
+  const auto has_changed = [&](const RemoteGroups& report) {
+    return changed.contains(report.node);
+  };
+  if (std::ranges::any_of(groups_, has_changed)) groups_outdated_ = true;
+  return changed;
 }
 
 void OverlayModel::place_touched(const TunnelKeys& keys) {
@@ -113,12 +114,7 @@ void OverlayModel::place_touched(const TunnelKeys& keys) {
   while (!waiting.empty()) {
     const ClaimKey key = std::move(waiting.back());
     waiting.pop_back();
-    const Mac* const mac = std::get_if<Mac>(&key);
-    // One in 64 random MACs looks like a probe's. The spoof check's members hold the real ones.
-    if (mac != nullptr && may_be_probe_mac(*mac) &&
-        (!settings_.network.lan.spoof_check || guarded_.contains({.mac = *mac}))) {
-      nodes_outdated_ = true;
-    }
+    if (const Mac* const mac = std::get_if<Mac>(&key)) nodes_.touch_owners_of(*mac);
     for (auto [entry, end] = claims_.equal_range(key); entry != end; ++entry) {
       const auto& [local, remote] = entry->second;
       const bool added = local != nullptr ? locals.emplace(local->spec.id, local).second
@@ -151,13 +147,8 @@ void OverlayModel::set_placement(Local& local, OverlayPlacement placement) {
   const EndpointId& id = local.spec.id;
   count(placement.entries, 1);
   count(local.placement.entries, -1);
-  // Only an overlay in use carries probes.
-  if (placement.accepted && !local.placement.accepted && accepted_locals_++ == 0) {
-    nodes_outdated_ = true;
-  }
-  if (!placement.accepted && local.placement.accepted && --accepted_locals_ == 0) {
-    nodes_outdated_ = true;
-  }
+  if (placement.accepted) ++accepted_locals_;
+  if (local.placement.accepted) --accepted_locals_;
   refused_locals_.erase(id);
   if (!placement.errors.empty()) refused_locals_.insert(id);
   std::optional<vxlan::DesiredEndpoint> desired;
@@ -172,7 +163,7 @@ void OverlayModel::set_placement(const RemoteEndpoint& spec, Remote& remote,
   const auto count_all = [&](const OverlayPlacement& each, int references) {
     count(each.entries, references);
     if (peer_rules_.bridge_knows_remotes) count_bridged(each, references);
-    if (each.accepted) reached_.count({spec.node, spec.vtep}, references);
+    if (each.accepted) nodes_.count(spec.node, spec.vtep, references);
     if (each.keyless) keyless_.count(spec.vtep, references);
   };
   count_all(placement, 1);
@@ -201,23 +192,12 @@ void OverlayModel::replace(OverlayEntries& held, OverlayEntries next) {
   held = std::move(next);
 }
 
-void OverlayModel::find_nodes(const TunnelKeys& keys) {
-  nodes_.clear();
-  tunnel_.peers.clear();
-  for (const auto& [host, endpoints] : reached_.all()) {
-    const auto key = keys.find(host);
-    Ip& vtep = nodes_.try_emplace(nodes_.end(), host.first, host.second)->second;
-    if (key == keys.end()) continue;
-    // After a node has moved, stale endpoints may still name its old address.
-    vtep = host.second;
-    if (settings_.network.encrypted) tunnel_.peers.insert(key->second);
-  }
+bool OverlayModel::can_probe(const NodeId& node) const {
+  return nodes_.owns_probe_mac(node) && !has_mac(probe_mac(node));
 }
 
-void OverlayModel::set_probed(std::vector<NodeId> nodes) {
-  if (nodes == probed_) return;
-  probed_ = std::move(nodes);
-  node_entries_outdated_ = true;
+void OverlayModel::set_probed(const NodeId& node, bool probed) {
+  if (probed ? probed_.insert(node).second : probed_.erase(node) != 0) outdated_peers_.insert(node);
 }
 
 void OverlayModel::finish(Extras extras, const TunnelKeys& keys) {
@@ -225,12 +205,13 @@ void OverlayModel::finish(Extras extras, const TunnelKeys& keys) {
   if (!std::ranges::equal(extras.groups, groups_, same)) {
     groups_.clear();
     for (const RemoteGroups* const report : extras.groups) groups_.push_back(*report);
-    node_entries_outdated_ = true;
+    groups_outdated_ = true;
   }
-  if (std::exchange(node_entries_outdated_, false)) {
-    plan_nodes(keys);
+  if (std::exchange(groups_outdated_, false)) {
+    plan_groups(keys);
     floating_outdated_ = tunnel_changed_ = true;
   }
+  if (!outdated_peers_.empty()) plan_peers(keys);
   if (std::exchange(floating_outdated_, false) || extras.floating != floating_) {
     floating_ = std::move(extras.floating);
     plan_floating();
@@ -262,21 +243,21 @@ void OverlayModel::follow_guarded(Extras& extras) {
   replace(policy_entries_, {.guarded = {peers.begin(), peers.end()}});
 }
 
-void OverlayModel::plan_nodes(const TunnelKeys& keys) {
+void OverlayModel::plan_groups(const TunnelKeys& keys) {
   const OverlayNetwork& network = settings_.network;
   const bool tunnel = transport_of(network) == PathTransport::kTunnel;
   std::vector<const RemoteGroups*> reports;
   reports.reserve(groups_.size());
   for (const RemoteGroups& report : groups_) reports.push_back(&report);
   vxlan::NamespaceState space{.links = overlay_devices(settings_)};
-  PeerRules rules{.tunnel = tunnel};
+  PeerRules rules{flooded_groups(network, reports), tunnel};
   tunnel_.vni = network.vni;
   tunnel_.mtu = settings_.mtu;
   tunnel_.groups.clear();
   tunnel_.unlisted.clear();
   if (tunnel) {
-    const Replication replication = plan_replication(network, nodes_, reports);
-    const auto key_of = [&](const NodeId& node) { return keys.at({node, nodes_.at(node)}); };
+    const Replication replication = plan_replication(network, nodes(), reports);
+    const auto key_of = [&](const NodeId& node) { return keys.at({node, nodes().at(node)}); };
     for (const auto& [mac, listeners] : replication.groups) {
       std::set<TunnelKey>& receivers = tunnel_.groups[mac];
       for (const NodeId& node : listeners) receivers.insert(key_of(node));
@@ -286,47 +267,59 @@ void OverlayModel::plan_nodes(const TunnelKeys& keys) {
     // The other nodes get only the flooded groups.
     std::map<NodeId, Ip> listening;
     for (const RemoteGroups& report : groups_) {
-      if (const auto node = nodes_.find(report.node); node != nodes_.end()) listening.insert(*node);
+      if (const auto node = nodes().find(report.node); node != nodes().end())
+        listening.insert(*node);
     }
     const Replication replication = plan_replication(network, listening, reports);
     add_vxlan_replication(replication, listening, space);
-    rules.flooded = flooded_groups(network, reports);
     rules.bridge_knows_remotes = !replication.unlisted.empty();
   }
   devices_.space.links = std::move(space.links);
   replace(group_entries_, {.fdb = std::move(space.fdb)});
-  plan_peers(std::move(rules), keys);
+  if (rules != peer_rules_) set_peer_rules(std::move(rules));
 }
 
-void OverlayModel::plan_peers(PeerRules rules, const TunnelKeys& keys) {
+void OverlayModel::set_peer_rules(PeerRules rules) {
   if (rules.bridge_knows_remotes != peer_rules_.bridge_knows_remotes) {
     const int references = rules.bridge_knows_remotes ? 1 : -1;
     for (const auto& [spec, remote] : remotes_) count_bridged(remote.placement, references);
   }
-  if (rules != peer_rules_) {
-    for (const Peer& peer : std::exchange(peers_, {})) count(peer, -1);
-    peer_rules_ = std::move(rules);
+  for (const auto& [node, peer] : std::exchange(peers_, {})) {
+    count(peer, -1);
+    outdated_peers_.insert(node);
   }
-  std::vector<Peer> peers;
-  peers.reserve(nodes_.size());
-  auto probed = probed_.begin();
-  for (const auto& [node, vtep] : nodes_) {
-    Peer& peer = peers.emplace_back(Peer{node, vtep, probed != probed_.end() && *probed == node});
-    if (peer.probed) ++probed;
-    if (peer.probed && peer_rules_.tunnel) peer.key = keys.at({node, vtep});
+  peer_rules_ = std::move(rules);
+}
+
+void OverlayModel::plan_peers(const TunnelKeys& keys) {
+  for (const NodeId& node : std::exchange(outdated_peers_, {})) {
+    if (const auto before = peers_.extract(node)) count(before.mapped(), -1);
+    const auto vtep = nodes().find(node);
+    if (vtep == nodes().end()) continue;
+    Peer& peer = peers_[node] = {node, vtep->second, probed_.contains(node)};
+    if (settings_.network.encrypted) peer.key = keys.at(*vtep);
+    count(peer, 1);
   }
-  std::vector<Peer> changed;
-  std::ranges::set_symmetric_difference(peers, peers_, std::back_inserter(changed));
-  for (const Peer& peer : changed) count(peer, std::ranges::binary_search(peers, peer) ? 1 : -1);
-  peers_ = std::move(peers);
+  floating_outdated_ = true;
+  const auto [removed, added] = peer_keys_.take_changes();
+  TunnelPeerChanges changes{{removed.begin(), removed.end()}, {added.begin(), added.end()}};
+  if (changes.empty()) return;
+  if (peer_rules_.tunnel) changes.flooded = peer_rules_.flooded;
+  changes.apply_to(tunnel_);
+  // A reader that has not taken the previous changes gets the whole table.
+  if (!std::exchange(changed_tunnel_peers_, std::move(changes)).empty()) tunnel_changed_ = true;
 }
 
 void OverlayModel::count(const Peer& peer, int references) {
+  const Mac mac = probe_mac(peer.node);
+  if (peer.key) peer_keys_.count(*peer.key, references);
+  if (peer_rules_.tunnel) {
+    if (peer.probed && peer.key) tunnel_hosts_.count({mac, *peer.key}, references);
+    return;
+  }
   const std::string device(vxlan::kVxlanName);
   for (const Mac& group : peer_rules_.flooded) fdb_.count({device, group, peer.vtep}, references);
   if (!peer.probed) return;
-  const Mac mac = probe_mac(peer.node);
-  if (peer_rules_.tunnel) return tunnel_hosts_.count({mac, peer.key}, references);
   fdb_.count({device, mac, peer.vtep}, references);
   if (peer_rules_.bridge_knows_remotes) fdb_.count({device, mac, {}}, references);
 }
@@ -390,6 +383,7 @@ OverlayModel::Changes OverlayModel::take_changes() {
           neighs_.take_changes(),
           guarded_.take_changes(),
           std::exchange(changed_tunnel_hosts_, {}),
+          std::exchange(changed_tunnel_peers_, {}),
           std::exchange(tunnel_changed_, false)};
 }
 

@@ -4,8 +4,8 @@
 // Adding or removing an endpoint places only that endpoint and those that it conflicts with
 // (placement.h). Local endpoints win in the order of their IDs, and then remote ones in the order
 // of their values, so the result does not depend on the order of the changes. A node that comes
-// or goes changes its own entries (probes and flooded groups), and those of the nodes that report
-// multicast groups are recomputed.
+// or goes changes only its own entries (probes and flooded groups), unless it reports multicast
+// groups. The entries of all such nodes are recomputed then.
 //
 // After any changes, call settle() and then finish(). The accessors are valid after finish().
 #pragma once
@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "worker/overlay/reconcile/overlay_nodes.h"
 #include "worker/overlay/reconcile/placement.h"
 #include "worker/overlay/reconcile/tracked_set.h"
 
@@ -45,7 +46,10 @@ class OverlayModel {
     TrackedSet<vxlan::Neigh>::Changes neighs;
     TrackedSet<vxlan::GuardMember>::Changes guarded;
     TunnelHostChanges tunnel_hosts;
+    TunnelPeerChanges tunnel_peers;
     bool tunnel = false;  // Something else of tunnel() has changed.
+
+    bool edits_tunnel() const { return !tunnel_hosts.empty() || !tunnel_peers.empty(); }
   };
 
   explicit OverlayModel(const NetworkId& network) { devices_.network = network; }
@@ -60,12 +64,12 @@ class OverlayModel {
   TrackedSet<Ip>::Changes take_vtep_changes() { return vteps_.take_changes(); }
   // Without settings the network is unknown, and refuses its endpoints.
   void configure(std::optional<OverlaySettings> settings);
-  // The tunnel key of a node at this address came, went or changed.
-  void rekey(const Ip& vtep);
-  // Places the endpoints. Returns true if the choice of probes may have to change.
-  bool settle(const TunnelKeys& keys);
-  // These nodes, which are sorted and among nodes(), get their probes over this overlay.
-  void set_probed(std::vector<NodeId> nodes);
+  // The tunnel key of the node at this address came, went or changed.
+  void rekey(const NodeId& node, const Ip& vtep);
+  // Places the endpoints. Returns the nodes whose probes may have to change.
+  std::set<NodeId> settle(const TunnelKeys& keys);
+  // Sets whether the node gets its probes over this overlay. That needs can_probe().
+  void set_probed(const NodeId& node, bool probed);
   void finish(Extras extras, const TunnelKeys& keys);
   Changes take_changes();
 
@@ -89,8 +93,10 @@ class OverlayModel {
   const vxlan::Neigh* neigh(const std::string& link, const Ip& ip) const;
   size_t entries() const { return fdb_.all().size() + neighs_.all().size(); }
   const TrackedSet<vxlan::GuardMember>& guarded() const { return guarded_; }
-  const TrackedSet<Ip>& vteps() const { return vteps_; }        // of all remote endpoints
-  const std::map<NodeId, Ip>& nodes() const { return nodes_; }  // the others that it reaches
+  const TrackedSet<Ip>& vteps() const { return vteps_; }              // of all remote endpoints
+  const std::map<NodeId, Ip>& nodes() const { return nodes_.all(); }  // the others that it reaches
+  // Whether the node is reached, and nothing else has its probe MAC. It is valid after settle().
+  bool can_probe(const NodeId& node) const;
   bool has_mac(const Mac& mac) const;
   void report(std::map<EndpointId, Error>& endpoint_errors, std::vector<Error>& problems) const;
 
@@ -111,9 +117,7 @@ class OverlayModel {
     NodeId node;
     Ip vtep;
     bool probed = false;
-    TunnelKey key{};  // set only for a probe through the tunnel
-
-    friend auto operator<=>(const Peer&, const Peer&) = default;  // NOLINT
+    std::optional<TunnelKey> key{};  // set on an encrypted overlay
   };
   struct PeerRules {
     std::set<Mac> flooded;
@@ -133,9 +137,9 @@ class OverlayModel {
   void count(const OverlayEntries& entries, int references);
   void count_bridged(const OverlayPlacement& placement, int references);
   void replace(OverlayEntries& held, OverlayEntries next);
-  void find_nodes(const TunnelKeys& keys);
-  void plan_nodes(const TunnelKeys& keys);
-  void plan_peers(PeerRules rules, const TunnelKeys& keys);
+  void plan_groups(const TunnelKeys& keys);
+  void set_peer_rules(PeerRules rules);
+  void plan_peers(const TunnelKeys& keys);
   void count(const Peer& peer, int references);
   void plan_floating();
   void follow_guarded(Extras& extras);
@@ -153,13 +157,13 @@ class OverlayModel {
   std::set<RemoteEndpoint> refused_remotes_;  // also those that lost only an address
   TrackedSet<Ip> vteps_;
   TrackedSet<Ip> keyless_;
-  TrackedSet<std::pair<NodeId, Ip>> reached_;
-  std::map<NodeId, Ip> nodes_;
+  OverlayNodes nodes_;
 
-  std::vector<NodeId> probed_;
+  std::set<NodeId> probed_;
   std::vector<RemoteGroups> groups_;
   std::vector<FloatingAddress> floating_;
-  std::vector<Peer> peers_;  // sorted
+  std::map<NodeId, Peer> peers_;
+  std::set<NodeId> outdated_peers_;
   PeerRules peer_rules_;
   OverlayEntries group_entries_;
   OverlayEntries floating_entries_;
@@ -167,8 +171,7 @@ class OverlayModel {
   SharedList<Ip> vips_;
   std::set<std::shared_ptr<const vxlan::EndpointPolicy>> policies_;
   OverlayEntries policy_entries_;
-  bool nodes_outdated_ = false;
-  bool node_entries_outdated_ = false;
+  bool groups_outdated_ = false;
   bool floating_outdated_ = false;
 
   vxlan::DesiredOverlay devices_;
@@ -176,9 +179,11 @@ class OverlayModel {
   TrackedSet<vxlan::Neigh> neighs_;
   TrackedSet<std::pair<Mac, TunnelKey>> tunnel_hosts_;
   TrackedSet<vxlan::GuardMember> guarded_;
+  TrackedSet<TunnelKey> peer_keys_;
   TunnelNetwork tunnel_;
   std::set<EndpointId> changed_endpoints_;
   TunnelHostChanges changed_tunnel_hosts_;
+  TunnelPeerChanges changed_tunnel_peers_;
   bool tunnel_changed_ = false;
 };
 

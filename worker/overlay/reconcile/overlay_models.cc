@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 #include <tuple>
-#include <unordered_set>
 #include <utility>
 
 #include "base/types/list_changes.h"
@@ -75,7 +74,10 @@ void OverlayModels::change_remotes(const WorkerState& next) {
   for (const RemoteEndpoint* const remote : removed) model_of(remote->network).remove(*remote);
   for (auto& [id, model] : models_) {
     const TrackedSet<Ip>::Changes changes = model.take_vtep_changes();
-    if (!changes.empty()) narrowest_.erase(id);
+    if (const auto widths = widths_.find(id); widths != widths_.end()) {
+      for (const Ip& vtep : changes.added) widths->second.insert(width_of(vtep));
+      for (const Ip& vtep : changes.removed) widths->second.erase(width_of(vtep));
+    }
     for (const Ip& vtep : changes.added) vtep_networks_.count(vtep, 1);
     for (const Ip& vtep : changes.removed) vtep_networks_.count(vtep, -1);
   }
@@ -107,14 +109,14 @@ void OverlayModels::change_keys(const WorkerState& next) {
   }
   if (behind_nat != behind_nat_) {
     behind_nat_ = std::move(behind_nat);
-    narrowest_.clear();
+    widths_.clear();
     wanted_outdated_ = true;
   }
   std::vector<std::pair<TunnelKeys::key_type, TunnelKey>> changed;
   std::ranges::set_symmetric_difference(keys, keys_, std::back_inserter(changed));
   keys_ = std::move(keys);
   for (const auto& [host, key] : changed) {
-    for (auto& [id, model] : models_) model.rekey(host.second);
+    for (auto& [id, model] : models_) model.rekey(host.first, host.second);
   }
 }
 
@@ -136,22 +138,25 @@ std::set<Ip> OverlayModels::vteps() const {
   return out;
 }
 
-const NarrowestPath& OverlayModels::narrowest_path(const NetworkId& network) {
-  const auto [entry, added] = narrowest_.try_emplace(network);
-  NarrowestPath& narrowest = entry->second;
-  if (!added) return narrowest;
-  for (const auto& [vtep, endpoints] : model_of(network).vteps().all()) {
-    const auto path = path_mtus_.find(real_address(vtep));
-    if (path == path_mtus_.end() || path->second >= narrowest.mtu) continue;
-    narrowest = {path->second, path->first};
+OverlayModels::PathWidth OverlayModels::width_of(const Ip& vtep) const {
+  const auto path = path_mtus_.find(real_address(vtep));
+  return {path == path_mtus_.end() ? NarrowestPath().mtu : path->second, vtep};
+}
+
+NarrowestPath OverlayModels::narrowest_path(const NetworkId& network) {
+  const auto [entry, added] = widths_.try_emplace(network);
+  std::set<PathWidth>& widths = entry->second;
+  if (added) {
+    for (const auto& [vtep, count] : model_of(network).vteps().all()) widths.insert(width_of(vtep));
   }
-  return narrowest;
+  if (widths.empty()) return {};
+  return {widths.begin()->first, real_address(widths.begin()->second)};
 }
 
 void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus) {
   if (path_mtus != path_mtus_) {
     path_mtus_ = path_mtus;
-    narrowest_.clear();
+    widths_.clear();
   }
   update(link_mtu);
 }
@@ -161,7 +166,7 @@ void OverlayModels::update(uint32_t link_mtu) {
   std::map<NetworkId, OverlayModel::Extras> extras;  // of the known networks
   for (const OverlayNetwork& network : state_.networks) {
     if (network.driver != kOverlayDriver) continue;
-    const NarrowestPath& narrowest = narrowest_path(network.id);
+    const NarrowestPath narrowest = narrowest_path(network.id);
     model_of(network.id)
         .configure(overlay_settings(state_, network, link_mtu, narrowest, path_problems_));
     OverlayModel::Extras& own = extras[network.id];
@@ -183,75 +188,108 @@ void OverlayModels::update(uint32_t link_mtu) {
     const auto own = extras.find(holder.network);
     if (own != extras.end()) own->second.floating.push_back(holder);
   }
+  std::set<NodeId> changed;
   for (auto& [id, model] : models_) {
     if (!extras.contains(id)) model.configure(std::nullopt);
-    if (model.settle(keys_)) wanted_outdated_ = true;
+    changed.merge(model.settle(keys_));
   }
   std::erase_if(models_, [&](const auto& item) {
     if (!item.second.empty() || extras.contains(item.first)) return false;
-    narrowest_.erase(item.first);
+    widths_.erase(item.first);
     return true;
   });
-  if (std::exchange(wanted_outdated_, false)) {
-    choose_probes();
-    find_encrypted();
-  }
+  follow_nodes(std::move(changed));
   for (auto& [id, model] : models_) model.finish(std::move(extras[id]), keys_);
 }
 
-// Chooses one network for each peer and transport.
-void OverlayModels::choose_probes() {
-  std::vector<OverlayModel*> ordered;
-  for (auto& [id, model] : models_) {
+void OverlayModels::follow_nodes(std::set<NodeId> changed) {
+  if (order_carriers()) wanted_outdated_ = true;
+  if (find_encrypted()) wanted_outdated_ = true;
+  if (std::exchange(wanted_outdated_, false)) {
+    for (const auto& [id, model] : models_) {
+      for (const auto& [node, vtep] : model.nodes()) changed.insert(node);
+    }
+  }
+  for (const NodeId& node : changed) {
+    choose_probes(node);
+    find_esp_key(node);
+  }
+  const auto [removed, added] = esp_hosts_.take_changes();
+  for (const TunnelKey& key : removed) wanted_.esp.hosts.erase_sorted(key);
+  for (const TunnelKey& key : added) wanted_.esp.hosts.insert_sorted(key);
+}
+
+bool OverlayModels::order_carriers() {
+  std::vector<const OverlayModel*> ordered;
+  for (const auto& [id, model] : models_) {
     // ESP behind NAT has its own warning.
     const bool works =
         !state_.behind_nat || transport_of(model.settings().network) != PathTransport::kEsp;
     if (works && model.used() && !state_.self.empty() && !model.has_mac(probe_mac(state_.self))) {
       ordered.push_back(&model);
-    } else {
-      model.set_probed({});
     }
   }
   std::ranges::sort(ordered, {}, probe_order);
-  wanted_.probes.clear();
-  ++probes_version_;
-  std::set<std::pair<NodeId, PathTransport>> chosen;
-  for (OverlayModel* const model : ordered) {
-    const OverlayNetwork& network = model->settings().network;
+  const std::vector<NetworkId> before = std::exchange(carriers_, {});
+  for (const OverlayModel* const model : ordered) carriers_.push_back(model->devices().network);
+  return carriers_ != before;
+}
+
+// Chooses one network for each transport.
+void OverlayModels::choose_probes(const NodeId& node) {
+  const auto hidden = behind_nat_.find(node);
+  const Site site = hidden == behind_nat_.end() ? Site() : hidden->second;
+  for (auto& [id, model] : models_) model.set_probed(node, false);
+  std::set<PathTransport> unchecked = {PathTransport::kVxlan, PathTransport::kTunnel,
+                                       PathTransport::kEsp};
+  for (const NetworkId& id : carriers_) {
+    OverlayModel& model = models_.at(id);
+    const OverlayNetwork& network = model.settings().network;
     const PathTransport transport = transport_of(network);
-    std::vector<NodeId> probed;
-    std::unordered_set<Mac> macs;
-    for (const auto& [node, vtep] : model->nodes()) {
-      if (chosen.contains({node, transport})) continue;
-      const auto hidden = behind_nat_.find(node);
-      const Site site = hidden == behind_nat_.end() ? Site() : hidden->second;
-      // A network that cannot cross the NAT has its own warning.
-      if (transport != PathTransport::kTunnel && nat_separates(state_.site, site)) continue;
-      const Mac mac = probe_mac(node);
-      if (model->has_mac(mac) || !macs.insert(mac).second) continue;
-      if (model != ordered.back()) chosen.insert({node, transport});
-      probed.push_back(node);
-      const TunnelKey key = network.encrypted ? keys_.at({node, vtep}) : TunnelKey{};
-      wanted_.probes.push_back({node, transport, network.id, network.name, network.ingress,
-                                network.underlay_mtu != 0, vtep, state_.data_path_port, key,
-                                model->settings().mtu});
-      wanted_.probes.back().behind_nat =
-          transport == PathTransport::kTunnel && (state_.site.nat_address || site.nat_address);
-    }
-    model->set_probed(std::move(probed));
+    // A network that cannot cross the NAT has its own warning.
+    if (transport != PathTransport::kTunnel && nat_separates(state_.site, site)) continue;
+    if (!unchecked.contains(transport) || !model.can_probe(node)) continue;
+    unchecked.erase(transport);
+    model.set_probed(node, true);
+    const Ip& vtep = model.nodes().at(node);
+    ProbeTarget target{.peer = node,
+                       .transport = transport,
+                       .network = id,
+                       .network_name = network.name,
+                       .ingress = network.ingress,
+                       .fixed_mtu = network.underlay_mtu != 0,
+                       .address = vtep,
+                       .port = state_.data_path_port,
+                       .key = network.encrypted ? keys_.at({node, vtep}) : TunnelKey{},
+                       .mtu = model.settings().mtu};
+    target.behind_nat =
+        transport == PathTransport::kTunnel && (state_.site.nat_address || site.nat_address);
+    wanted_.probes.put(std::move(target), &ProbeTarget::path);
+  }
+  for (const PathTransport transport : unchecked) {
+    wanted_.probes.erase_key(PathKey(node, transport), &ProbeTarget::path);
   }
 }
 
-void OverlayModels::find_encrypted() {
+bool OverlayModels::find_encrypted() {
   wanted_.tunnels.clear();
-  wanted_.esp = {};
+  const std::set<NetworkId> before = std::exchange(wanted_.esp.networks, {});
   for (const auto& [id, model] : models_) {
     if (!model.used()) continue;
     const PathTransport transport = transport_of(model.settings().network);
     if (transport == PathTransport::kTunnel) wanted_.tunnels.insert(id);
-    if (transport != PathTransport::kEsp) continue;
-    wanted_.esp.networks.insert(id);
-    wanted_.esp.hosts.insert(model.tunnel().peers.begin(), model.tunnel().peers.end());
+    if (transport == PathTransport::kEsp) wanted_.esp.networks.insert(id);
+  }
+  return wanted_.esp.networks != before;
+}
+
+void OverlayModels::find_esp_key(const NodeId& node) {
+  if (const auto before = esp_keys_.extract(node)) esp_hosts_.count(before.mapped(), -1);
+  for (const NetworkId& network : wanted_.esp.networks) {
+    const std::map<NodeId, Ip>& nodes = models_.at(network).nodes();
+    if (const auto host = nodes.find(node); host != nodes.end()) {
+      return esp_hosts_.count(esp_keys_[node] = keys_.at(*host), 1);
+    }
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "worker/overlay/reconcile/overlay_model.h"
@@ -42,19 +43,25 @@ class OverlayModels {
   // Returns null unless the overlay should exist on this host.
   const OverlayModel* find_used(const NetworkId& network) const;
   const Reconciled& wanted() const { return wanted_; }
-  // It changes whenever wanted().probes does.
-  uint64_t probes_version() const { return probes_version_; }
   void report(std::map<EndpointId, Error>& endpoint_errors, std::vector<Error>& problems) const;
 
  private:
+  using PathWidth = std::pair<uint32_t, Ip>;  // a path's MTU and VTEP
+
   OverlayModel& model_of(const NetworkId& network);
   std::set<EndpointId> change_locals(const WorkerState& next);
   void change_remotes(const WorkerState& next);
   void change_keys(const WorkerState& next);
   Ip real_address(const Ip& vtep) const;
-  const NarrowestPath& narrowest_path(const NetworkId& network);
-  void choose_probes();
-  void find_encrypted();
+  PathWidth width_of(const Ip& vtep) const;
+  NarrowestPath narrowest_path(const NetworkId& network);
+  // Returns true if the overlays that can carry probes, or their order, have changed.
+  bool order_carriers();
+  // Returns true if the overlays that use ESP have changed.
+  bool find_encrypted();
+  void follow_nodes(std::set<NodeId> changed);
+  void choose_probes(const NodeId& node);
+  void find_esp_key(const NodeId& node);
 
   WorkerState state_;
   std::map<NetworkId, OverlayModel> models_;
@@ -69,11 +76,13 @@ class OverlayModels {
   std::map<NodeId, Site> behind_nat_;
   std::map<Ip, Ip> routers_;  // The NAT addresses of these nodes, by virtual address.
   std::map<Ip, uint32_t> path_mtus_;
-  std::map<NetworkId, NarrowestPath> narrowest_;  // a cache
+  std::map<NetworkId, std::set<PathWidth>> widths_;  // a cache
   std::vector<Error> path_problems_;
   Reconciled wanted_;
-  uint64_t probes_version_ = 0;
-  bool wanted_outdated_ = false;
+  std::vector<NetworkId> carriers_;  // These can carry probes, and the first is preferred.
+  std::map<NodeId, TunnelKey> esp_keys_;
+  TrackedSet<TunnelKey> esp_hosts_;  // Each node of esp_keys_ holds one reference.
+  bool wanted_outdated_ = false;     // for all nodes
 };
 
 }  // namespace shoal::worker

@@ -5,6 +5,7 @@
 #include <random>
 #include <ranges>
 
+#include "worker/overlay/paths/ready_probes.h"
 #include "worker/overlay/reconcile/replication.h"
 #include "worker/overlay/reconcile/snapshot.h"
 
@@ -143,6 +144,7 @@ struct Follower {
       if (key) tunnel.hosts.emplace(host, *key);
     }
     EXPECT_TRUE(tunnel.hosts == model.tunnel().hosts);
+    changes.tunnel_peers.apply_to(tunnel);
     if (changes.tunnel) tunnel = model.tunnel();
     const vxlan::DesiredOverlay whole = model.whole();
     EXPECT_TRUE(std::ranges::equal(fdb, whole.space.fdb));
@@ -153,12 +155,49 @@ struct Follower {
   }
 };
 
+// The complete choice. Both networks have the same MTU option, so the lower ID is preferred.
+void check_probes(const OverlayModels& models) {
+  std::map<PathKey, NetworkId> expected;
+  std::set<TunnelKey> esp_hosts;
+  for (const auto& [id, model] : models.all()) {
+    if (!model.used()) continue;
+    const PathTransport transport = transport_of(model.settings().network);
+    const std::set<TunnelKey>& keys = model.tunnel().peers;
+    if (transport == PathTransport::kEsp) esp_hosts.insert(keys.begin(), keys.end());
+    if (model.has_mac(probe_mac(node(0)))) continue;
+    for (const auto& [peer, address] : model.nodes()) {
+      if (!model.has_mac(probe_mac(peer))) expected.try_emplace({peer, transport}, id);
+    }
+  }
+  std::map<PathKey, NetworkId> chosen;
+  for (const ProbeTarget& target : models.wanted().probes) chosen[target.path()] = target.network;
+  EXPECT_TRUE(chosen == expected);
+  EXPECT_TRUE(std::ranges::equal(models.wanted().esp.hosts, esp_hosts));
+}
+
+void check_ready(const ProbeTargets& wanted, const NetworkId& open, ReadyProbes& probes) {
+  const ProbeTargets before = probes.ready();
+  probes.set_wanted(wanted);
+  const bool changed = probes.update({open}, [](ProbeTarget& target) { target.port = 1; });
+  ProbeTargets expected;
+  std::set<NetworkId> carriers;
+  for (ProbeTarget target : wanted) {
+    carriers.insert(target.network);
+    target.port = 1;
+    if (target.network == open) expected.push_back(std::move(target));
+  }
+  EXPECT_TRUE(probes.ready() == expected);
+  EXPECT_EQ(changed, expected != before);
+  EXPECT_TRUE(std::ranges::equal(std::views::keys(probes.carriers()), carriers));
+}
+
 TEST(OverlayModels, AnySequenceOfStatesEndsLikeTheLastStateAlone) {
-  for (unsigned seed = 0; seed < 10; ++seed) {
+  for (unsigned seed = 0; seed < 30; ++seed) {
     RandomChanges random(seed);
     OverlayModels models;
     std::map<NetworkId, Follower> followers;
     std::set<Ip> last_members;
+    ReadyProbes ready;
     uint64_t version = models.members_version();
     for (int step = 0; step < 300 && !HasFailure(); ++step) {
       SCOPED_TRACE("seed " + std::to_string(seed) + " step " + std::to_string(step));
@@ -172,6 +211,8 @@ TEST(OverlayModels, AnySequenceOfStatesEndsLikeTheLastStateAlone) {
       EXPECT_TRUE(got.guarded == fresh.guarded);
       EXPECT_TRUE(got.esp == fresh.esp);
       EXPECT_TRUE(got.probes == fresh.probes);
+      check_probes(models);
+      check_ready(got.probes, network(step / 20 % 2), ready);
       EXPECT_EQ(messages(got), messages(fresh));
       std::set<Ip> members;
       for (const RemoteEndpoint& remote : random.state.remote) members.insert(remote.vtep);

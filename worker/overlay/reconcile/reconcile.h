@@ -11,6 +11,7 @@
 
 #include "base/types/error.h"
 #include "vxlan/model/model.h"
+#include "vxlan/model/peer_changes.h"
 #include "worker/overlay/paths/probe_target.h"
 #include "worker/overlay/reconcile/state.h"
 
@@ -23,6 +24,8 @@ inline constexpr uint32_t kMinMtuV4 = 576;
 using TunnelKey = std::array<uint8_t, 32>;
 // Not by VTEP alone: a host that has left and joined again is two nodes, until one is removed.
 using TunnelKeys = std::map<std::pair<NodeId, Ip>, TunnelKey>;
+
+using TunnelPeerChanges = vxlan::PeerChanges<TunnelKey>;
 
 // What the tunnel is told of an encrypted overlay.
 struct TunnelNetwork {
@@ -44,7 +47,7 @@ using TunnelHostChanges = std::map<Mac, std::optional<TunnelKey>>;
 // Overlays that the kernel's ESP seals.
 struct EspNetworks {
   std::set<NetworkId> networks;
-  std::set<TunnelKey> hosts;  // of their endpoints elsewhere
+  SharedList<TunnelKey> hosts;  // of their endpoints elsewhere, sorted
 
   friend bool operator==(const EspNetworks&, const EspNetworks&) = default;
 };
@@ -53,7 +56,7 @@ struct EspNetworks {
 struct Reconciled {
   std::set<NetworkId> tunnels;  // the overlays that the tunnel carries
   EspNetworks esp;
-  std::vector<ProbeTarget> probes;  // one for each peer and transport
+  ProbeTargets probes;  // one for each peer and transport, in that order
 };
 
 // Every entry of an overlay depends on these.

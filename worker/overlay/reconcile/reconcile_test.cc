@@ -135,7 +135,7 @@ TEST(Reconcile, AnOverlayThatEspSealsIsVxlanToAPortOfItsOwn) {
   EXPECT_EQ(overlay.space.fdb, (std::vector<vxlan::Fdb>{{"vxlan0", mac(8), vtep(2)}}));
   EXPECT_EQ(overlay.space.neighs, (std::vector<vxlan::Neigh>{{"vxlan0", v4(8), mac(8)}}));
   EXPECT_TRUE(result.tunnels.empty());
-  EXPECT_EQ(result.esp, (EspNetworks{{kNetwork}, {{7}}}));
+  EXPECT_EQ(result.esp, (EspNetworks{{kNetwork}, {TunnelKey{7}}}));
   ASSERT_EQ(result.problems.size(), 1U);
   EXPECT_NE(result.problems[0].message.find("192.0.2.3 has no key"), std::string::npos);
 }

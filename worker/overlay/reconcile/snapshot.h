@@ -13,7 +13,7 @@ struct ModelSnapshot {
   std::map<NetworkId, TunnelNetwork> tunnels;
   std::map<NetworkId, std::vector<vxlan::GuardMember>> guarded;
   EspNetworks esp;
-  std::vector<ProbeTarget> probes;
+  ProbeTargets probes;
   std::map<EndpointId, Error> endpoint_errors;
   std::vector<Error> problems;
 };

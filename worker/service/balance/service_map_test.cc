@@ -181,7 +181,7 @@ TEST_F(Services, ATaskOfAMissedNodeIsLeftOutAndComesBack) {
 PeerReach reach_of(const std::map<std::string, Reachability>& nodes) {
   PeerReach out{NodeId(id_text("self")), {{kFront, PathTransport::kVxlan}}};
   for (const auto& [node, state] : nodes) {
-    out.paths[{NodeId(id_text(node)), PathTransport::kVxlan}] = state;
+    out.set({NodeId(id_text(node)), PathTransport::kVxlan}, state);
   }
   return out;
 }
@@ -336,8 +336,8 @@ class RandomServices : public Services {
       PeerReach reach = map_.reach();
       reach.overlays.clear();
       if (rng_.below(8) != 0) reach.overlays[kFront] = PathTransport::kVxlan;
-      reach.paths[{node(rng_.below(4)), PathTransport::kVxlan}] =
-          static_cast<Reachability>(rng_.below(4));
+      reach.set({node(rng_.below(4)), PathTransport::kVxlan},
+                static_cast<Reachability>(rng_.below(4)));
       map_.set_reach(reach);
     } else {
       map_.follow(catalogue_.apply(random_update()));

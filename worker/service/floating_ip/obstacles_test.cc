@@ -50,7 +50,7 @@ class FloatingIpObstacleTest : public testing::Test {
 
 TEST_F(FloatingIpObstacleTest, OneUsablePathToATaskIsEnough) {
   EXPECT_EQ(fitness(ip4_), kAllPorts) << "an unproven path is no obstacle";
-  reach_.paths[{peer_, PathTransport::kVxlan}] = Reachability::kUnreachable;
+  reach_.set({peer_, PathTransport::kVxlan}, Reachability::kUnreachable);
   EXPECT_EQ(fitness(ip4_), kNoPort);
   web_.backends.insert({TaskId("local"), reach_.self, {}});
   EXPECT_EQ(fitness(ip4_), kAllPorts);

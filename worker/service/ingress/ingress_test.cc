@@ -184,7 +184,7 @@ TEST_F(IngressTest, TheMeshFollowsThePathsAndNeverKeepsADepartedTask) {
     ingress_.review();
   };
   const auto set_path = [&](const char* node, Reachability state) {
-    world_.reached.paths[{NodeId(node), PathTransport::kVxlan}] = state;
+    world_.reached.set({NodeId(node), PathTransport::kVxlan}, state);
     ingress_.review();
   };
   const auto web = [&] { return *world_.states.back().services.find("web"); };

@@ -55,7 +55,7 @@ class RandomServices {
       if (!missing_.insert(other).second) missing_.erase(other);
       mesh_.services.set_missing(missing_);
     } else if (kind == 1) {
-      reach_.paths[{other, PathTransport::kVxlan}] = static_cast<Reachability>(below(4));
+      reach_.set({other, PathTransport::kVxlan}, static_cast<Reachability>(below(4)));
       mesh_.services.set_reach(reach_);
     } else {
       mesh_.apply(update_of(which, kind));
