@@ -1,7 +1,6 @@
 #include "vxlan/filter/policy_table.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -17,15 +16,9 @@ using Rules = std::vector<Rule>;
 // Sets of ports.
 constexpr std::string_view kGuarded = "guarded", kRestricted = "restricted", kAudit = "audit";
 constexpr std::string_view kRepliesOnly = "replies_only", kRecorded = "recorded";
-// Maps from a peer to its class, and the destination ports of each class.
-constexpr FamilySets kPeers{"peers4", "peers6"};
-constexpr std::string_view kForwarders = "forwarders";
-constexpr std::string_view kSinglePorts = "ports", kPortBlocks = "port_blocks";
 constexpr FamilySets kNearby{"nearby4", "nearby6"};
 constexpr std::string_view kSettling = "settling";
 
-constexpr uint32_t kEverythingClass = 0;
-constexpr uint32_t kBlockSize = 256;
 constexpr std::array kFamilies = {Family::kV4, Family::kV6};
 // These equal the limits of the routing mesh's UDP flows (ingress_return.cc).
 constexpr uint32_t kFlowTimeoutMs = 180'000, kMaxFlows = 1U << 20;
@@ -246,85 +239,6 @@ Table render() {
   return table;
 }
 
-// Returns the union of the rules' ports as sorted, disjoint ranges, or nothing for all ports.
-std::vector<AllowedPorts> merged_ports_of(const EndpointPolicy& policy,
-                                          const std::vector<size_t>& rules) {
-  std::vector<AllowedPorts> all;
-  for (const size_t index : rules) {
-    const std::vector<AllowedPorts>& ports = policy.rules[index].ports;
-    if (ports.empty()) return {};
-    all.insert(all.end(), ports.begin(), ports.end());
-  }
-  std::ranges::sort(all);
-  std::vector<AllowedPorts> out;
-  for (const AllowedPorts& next : all) {
-    if (out.empty() || out.back().protocol != next.protocol || next.first > out.back().last + 1) {
-      out.push_back(next);
-    } else {
-      out.back().last = std::max(out.back().last, next.last);
-    }
-  }
-  return out;
-}
-
-void add_port_elements(const Fields& port_and_class, const AllowedPorts& range,
-                       std::vector<MapElement>& out) {
-  for (uint32_t next = range.first; next <= range.last;) {
-    Fields key = Fields(port_and_class).protocol(range.protocol);
-    if (next % kBlockSize == 0 && next + kBlockSize - 1 <= range.last) {
-      const std::array block{static_cast<uint8_t>(next / kBlockSize)};
-      out.push_back(MapElement::make(kPortBlocks, key.add(block)));
-      next += kBlockSize;
-    } else {
-      out.push_back(MapElement::make(kSinglePorts, key.port(static_cast<uint16_t>(next))));
-      ++next;
-    }
-  }
-}
-
-void add_rule_elements(const Fields& port, const EndpointPolicy& policy,
-                       std::span<const HeldAddress> floating, std::vector<MapElement>& out) {
-  std::map<MapElement, std::vector<size_t>> rules_of;  // by a peer's element, without its value
-  for (size_t index = 0; index < policy.rules.size(); ++index) {
-    for (const AllowedPeer& peer : policy.rules[index].peers) {
-      const Fields key = Fields(port).mac(peer.mac);
-      if (peer.any_address) {
-        rules_of[MapElement::make(kForwarders, key)].push_back(index);
-        continue;
-      }
-      for (const Ip& address : peer_addresses(peer, floating)) {
-        rules_of[MapElement::make(kPeers.of(address.family()), Fields(key).ip(address))].push_back(
-            index);
-      }
-    }
-  }
-  // A peer's own addresses are looked up first, so they must not hide its rules for any address.
-  for (auto& [element, rules] : rules_of) {
-    constexpr size_t kPortAndMac = 24;
-    if (element.map == kForwarders) continue;
-    const auto any = rules_of.find(
-        {kForwarders, {element.key.begin(), element.key.begin() + kPortAndMac}, {}, {}});
-    if (any != rules_of.end()) rules.insert(rules.end(), any->second.begin(), any->second.end());
-  }
-  // Classes are numbered in the order of their rules, so a peer that comes or goes rarely
-  // renumbers them.
-  std::map<std::vector<size_t>, uint32_t> class_of;
-  for (const auto& [element, rules] : rules_of) class_of.try_emplace(rules);
-  std::map<std::vector<AllowedPorts>, uint32_t> classes = {{{}, kEverythingClass}};
-  for (auto& [rules, number] : class_of) {
-    const auto [found, added] =
-        classes.try_emplace(merged_ports_of(policy, rules), static_cast<uint32_t>(classes.size()));
-    number = found->second;
-    if (!added) continue;
-    for (const AllowedPorts& range : found->first) {
-      add_port_elements(Fields(port).mark(number), range, out);
-    }
-  }
-  for (const auto& [element, rules] : rules_of) {
-    out.emplace_back(element).value = Fields().mark(class_of.at(rules)).bytes();
-  }
-}
-
 // Reads the fields of a key, each of which is padded to four bytes.
 class KeyReader {
  public:
@@ -353,18 +267,9 @@ const nft::Table& policy_table() {
   return *table;
 }
 
-std::vector<Ip> peer_addresses(const AllowedPeer& peer, std::span<const HeldAddress> floating) {
-  std::vector<Ip> out = peer.addresses;
-  if (std::ranges::any_of(out, &Ip::is_v6)) out.push_back(link_local_of(peer.mac));
-  for (const HeldAddress& held : floating) {
-    if (held.mac == peer.mac) out.push_back(held.address);
-  }
-  return out;
-}
-
 std::vector<MapElement> policy_elements(std::string_view port, const EndpointPolicy& policy,
                                         std::span<const HeldAddress> floating,
-                                        std::span<const Prefix> nearby) {
+                                        std::span<const Prefix> nearby, PolicyPeers* peers) {
   using namespace policy_rules;
   const Fields name = Fields().ifname(port);
   std::vector<MapElement> out = {MapElement::make(kGuarded, name)};
@@ -378,10 +283,9 @@ std::vector<MapElement> policy_elements(std::string_view port, const EndpointPol
                      {}});
     }
   }
-  if (policy.restricted) {
-    out.push_back(MapElement::make(kRestricted, name));
-    add_rule_elements(name, policy, floating, out);
-  }
+  if (policy.restricted) out.push_back(MapElement::make(kRestricted, name));
+  PolicyPeers unkept;
+  (peers != nullptr ? *peers : unkept).render(name, policy, floating, out);
   // The clients of the routing mesh would fill the records.
   const bool mesh = (policy.replies_only && nearby.empty()) ||
                     std::ranges::count(out, kForwarders, &MapElement::map) > 0;

@@ -26,19 +26,13 @@
 #include <vector>
 
 #include "vxlan/filter/nft_table.h"
+#include "vxlan/filter/policy_peers.h"
 #include "vxlan/model/endpoint_policy.h"
 #include "vxlan/model/flows.h"
 
 namespace shoal::vxlan {
 
 inline constexpr TableId kPolicyTable{TableFamily::kBridge, "shoal-policy"};
-
-// The names of two sets that differ only in their address family.
-struct FamilySets {
-  std::string_view v4, v6;
-
-  std::string_view of(Family family) const { return family == Family::kV4 ? v4 : v6; }
-};
 
 // These sets hold flows. The rules fill the first two with UDP and SCTP flows, by the side that
 // started them. The daemon fills the third with open flows that a change has forbidden.
@@ -66,22 +60,13 @@ inline constexpr uint32_t kMaxPolicyRecords = 8192;  // in each set
 // Returns the table without elements. The names of its sets stay valid.
 const nft::Table& policy_table();
 
-// A floating address of the overlay, with the MAC of the endpoint that holds it.
-struct HeldAddress {
-  Mac mac;
-  Ip address;
-
-  friend bool operator==(const HeldAddress&, const HeldAddress&) = default;
-};
-
-// Returns the source addresses that identify the peer.
-std::vector<Ip> peer_addresses(const AllowedPeer& peer, std::span<const HeldAddress> floating);
-
 // Returns the elements that enforce the policy at a port, sorted. An endpoint that may only reply
-// can still start flows to `nearby`, whose prefixes must not overlap.
+// can still start flows to `nearby`, whose prefixes must not overlap. If `peers` is given, it can
+// edit the result afterwards.
 std::vector<MapElement> policy_elements(std::string_view port, const EndpointPolicy& policy,
                                         std::span<const HeldAddress> floating,
-                                        std::span<const Prefix> nearby = {});
+                                        std::span<const Prefix> nearby = {},
+                                        PolicyPeers* peers = nullptr);
 // Whether this change of a policy's elements can forbid a flow that was allowed.
 bool can_forbid(const MapElement& element, bool added);
 

@@ -87,6 +87,40 @@ TEST(PolicyElementsTest, PeersShareTheirPortsAndANewPeerAddsOneElement) {
   EXPECT_TRUE(std::includes(after.begin(), after.end(), before.begin(), before.end()));
 }
 
+TEST(PolicyElementsTest, EditedElementsEqualThoseRenderedFromScratch) {
+  std::mt19937 random(3);
+  const auto below = [&](size_t bound) { return static_cast<uint32_t>(random() % bound); };
+  EndpointPolicy policy{.rules = {{{}, {{nft::kTcp, 80, 80}}}, {{}, {{nft::kUdp, 1, 2}}}, {}}};
+  PolicyPeers peers;
+  SharedList<MapElement> elements;
+  int edits = 0;
+  for (int step = 0; step < 3000; ++step) {
+    for (uint32_t left = 1 + below(2); left > 0; --left) {
+      SharedList<AllowedPeer>& list = policy.rules[below(3)].peers;
+      AllowedPeer peer = numbered_peer(below(20));
+      peer.any_address = below(20) == 0;
+      if (below(4) == 0) peer.addresses.push_back(*Ip::parse("fd00::1"));
+      if (list.size() <= below(12)) {
+        list.push_back(peer);
+      } else {
+        list.erase(std::next(list.begin(), below(list.size())));
+      }
+    }
+    policy.restricted = below(50) != 0;
+    policy.audit = below(50) == 0;
+    policy.replies_only = below(50) == 0;
+    policy.rules[0].ports[0].last = below(50) == 0 ? 81 : 80;
+    const std::array floating{HeldAddress{numbered_peer(step / 150).mac, Ip::v4(0x0a00'0100)}};
+    if (peers.edit(policy, floating, elements)) {
+      ++edits;
+    } else {
+      elements = policy_elements("ve1", policy, floating, {}, &peers);
+    }
+    ASSERT_TRUE(std::ranges::equal(elements, policy_elements("ve1", policy, floating))) << step;
+  }
+  EXPECT_GT(edits, 500);
+}
+
 TEST(PolicyElementsTest, AFloatingAddressIdentifiesOnlyItsHolder) {
   const AllowedPeer holder = numbered_peer(1), other = numbered_peer(2);
   const std::array floating{HeldAddress{holder.mac, Ip::v4(0x0a00'00ff)}};

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/types/ip.h"
+#include "base/types/shared_list.h"
 
 namespace shoal::vxlan {
 
@@ -28,11 +29,12 @@ struct AllowedPeer {
   // This is true for a node's ingress endpoint, which forwards the packets of outside clients.
   bool any_address = false;
 
-  friend bool operator==(const AllowedPeer&, const AllowedPeer&) = default;
+  friend auto operator<=>(const AllowedPeer&, const AllowedPeer&) = default;  // NOLINT
 };
 
 struct InboundRule {
-  std::vector<AllowedPeer> peers;
+  // The data plane reads only the chunks that it does not share with the previous policy.
+  SharedList<AllowedPeer> peers;
   std::vector<AllowedPorts> ports;  // empty: every port and every IP protocol
 
   friend bool operator==(const InboundRule&, const InboundRule&) = default;

@@ -16,13 +16,17 @@ uint8_t allowed_protocol_number(PortProtocol protocol) {
   return protocol == PortProtocol::kUdp ? kUdp : kSctp;
 }
 
-std::vector<vxlan::AllowedPeer> peers_of_rule(const policy::PeerRule& rule, const ServiceId& owner,
-                                              const policy::ServiceIndex& services,
+vxlan::AllowedPeer allowed_peer(const EndpointIdentity& identity) {
+  return {identity.mac, identity.addresses, identity.ingress};
+}
+
+std::vector<vxlan::AllowedPeer> peers_of_rule(const policy::PeerRule& rule,
+                                              const std::set<ServiceId>& services,
                                               const IdentityIndex& identities) {
   std::vector<vxlan::AllowedPeer> out;
-  const auto add = [&out](const IdentityPtr& peer) { out.push_back({peer->mac, peer->addresses}); };
+  const auto add = [&out](const IdentityPtr& peer) { out.push_back(allowed_peer(*peer)); };
   if (rule.kind != policy::PeerKind::kContainer) {
-    for (const ServiceId& service : services.match(rule, owner)) {
+    for (const ServiceId& service : services) {
       for (const auto& [id, peer] : identities.of_service(service)) add(peer);
     }
   } else if (rule.name.find('*') == std::string::npos) {
@@ -32,23 +36,24 @@ std::vector<vxlan::AllowedPeer> peers_of_rule(const policy::PeerRule& rule, cons
       if (policy::matches_container(rule, peer->name)) add(peer);
     }
   }
+  std::ranges::sort(out);
   return out;
 }
 
 }  // namespace
 
-std::vector<vxlan::InboundRule> resolve_peer_rules(std::span<const policy::PeerRule> rules,
-                                                   const ServiceId& owner,
-                                                   const policy::ServiceIndex& services,
-                                                   const IdentityIndex& identities) {
+void InboundRules::allow_peers(std::span<const policy::PeerRule> rules, const ServiceId& owner,
+                               const policy::ServiceIndex& services,
+                               const IdentityIndex& identities) {
   // A name with many ports is resolved once.
   std::map<std::pair<policy::PeerKind, std::string_view>, std::vector<const policy::PeerRule*>>
       by_name;
   for (const policy::PeerRule& rule : rules) by_name[{rule.kind, rule.name}].push_back(&rule);
-  std::vector<vxlan::InboundRule> out;
   for (const auto& [name, same] : by_name) {
-    vxlan::InboundRule resolved{peers_of_rule(*same.front(), owner, services, identities), {}};
-    if (resolved.peers.empty()) continue;
+    const std::vector<ServiceId> matched = services.match(*same.front(), owner);
+    Rule& added = rules_.emplace_back(Rule{*same.front(), {matched.begin(), matched.end()}});
+    vxlan::InboundRule& resolved = added.resolved;
+    resolved.peers = peers_of_rule(*same.front(), added.services, identities);
     for (const policy::PeerRule* rule : same) {
       if (!rule->ports) {
         resolved.ports.clear();
@@ -57,22 +62,45 @@ std::vector<vxlan::InboundRule> resolve_peer_rules(std::span<const policy::PeerR
       const auto& [range, protocol] = *rule->ports;
       resolved.ports.push_back({allowed_protocol_number(protocol), range.first, range.last});
     }
-    out.push_back(std::move(resolved));
   }
-  return out;
 }
 
-std::optional<vxlan::InboundRule> routing_mesh_rule(std::span<const manager::ServicePort> ports,
-                                                    const IdentityIndex& identities) {
-  vxlan::InboundRule rule;
+void InboundRules::allow_routing_mesh(std::span<const manager::ServicePort> ports,
+                                      const IdentityIndex& identities) {
+  if (ports.empty()) return;
+  vxlan::InboundRule& rule = rules_.emplace_back().resolved;
   for (const manager::ServicePort& port : ports) {
     rule.ports.push_back({allowed_protocol_number(port.protocol), port.target, port.target});
   }
   for (const auto& [id, peer] : identities.ingress_endpoints()) {
-    rule.peers.push_back({peer->mac, peer->addresses, true});
+    rule.peers.insert_sorted(allowed_peer(*peer));
   }
-  if (rule.ports.empty() || rule.peers.empty()) return std::nullopt;
-  return rule;
+}
+
+bool InboundRules::Rule::matches(const EndpointIdentity& identity) const {
+  if (!source) return identity.ingress;
+  if (identity.ingress) return false;
+  return identity.service.empty() ? policy::matches_container(*source, identity.name)
+                                  : services.contains(identity.service);
+}
+
+bool InboundRules::change(const EndpointIdentity& identity, bool added) {
+  const vxlan::AllowedPeer peer = allowed_peer(identity);
+  bool matched = false;
+  for (Rule& rule : rules_) {
+    if (!rule.matches(identity)) continue;
+    added ? rule.resolved.peers.insert_sorted(peer) : rule.resolved.peers.erase_sorted(peer);
+    matched = true;
+  }
+  return matched;
+}
+
+std::vector<vxlan::InboundRule> InboundRules::resolved() const {
+  std::vector<vxlan::InboundRule> out;
+  for (const Rule& rule : rules_) {
+    if (!rule.resolved.peers.empty()) out.push_back(rule.resolved);
+  }
+  return out;
 }
 
 }  // namespace shoal::worker

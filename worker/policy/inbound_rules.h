@@ -1,7 +1,9 @@
-// Turns the names in `shoal.allow.in` into the peers that the data plane matches. Pure.
+// InboundRules turns the names in `shoal.allow.in` into the peers that the data plane matches on
+// one network. It then follows single identities, while the services keep their names. Pure.
 #pragma once
 
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -11,15 +13,31 @@
 
 namespace shoal::worker {
 
-// `owner` is the service that has the rules, or empty. Rules that match no peer are left out.
-std::vector<vxlan::InboundRule> resolve_peer_rules(std::span<const policy::PeerRule> rules,
-                                                   const ServiceId& owner,
-                                                   const policy::ServiceIndex& services,
-                                                   const IdentityIndex& identities);
+class InboundRules {
+ public:
+  // `owner` is the service that has the rules, or empty.
+  void allow_peers(std::span<const policy::PeerRule> rules, const ServiceId& owner,
+                   const policy::ServiceIndex& services, const IdentityIndex& identities);
+  // Lets the routing mesh reach the targets of `ports`, and no other port. Every process in a
+  // node's own namespace can send through that node's ingress endpoint.
+  void allow_routing_mesh(std::span<const manager::ServicePort> ports,
+                          const IdentityIndex& identities);
+  // Adds or removes an identity. Returns whether a rule matches it.
+  bool change(const EndpointIdentity& identity, bool added);
 
-// Lets the routing mesh reach the targets of `ports`, and no other port. Every process in a node's
-// own namespace can send through that node's ingress endpoint.
-std::optional<vxlan::InboundRule> routing_mesh_rule(std::span<const manager::ServicePort> ports,
-                                                    const IdentityIndex& identities);
+  // Rules that match no peer are left out.
+  std::vector<vxlan::InboundRule> resolved() const;
+
+ private:
+  struct Rule {
+    std::optional<policy::PeerRule> source;  // The routing mesh has none.
+    std::set<ServiceId> services;
+    vxlan::InboundRule resolved;  // Its peers are sorted.
+
+    bool matches(const EndpointIdentity& identity) const;
+  };
+
+  std::vector<Rule> rules_;
+};
 
 }  // namespace shoal::worker

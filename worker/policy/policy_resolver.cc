@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "worker/policy/inbound_rules.h"
-
 namespace shoal::worker {
 
 WorkloadPolicyPtr standalone_policy(const manager::EndpointSpec& spec) {
@@ -43,6 +41,8 @@ void PolicyResolver::add_to(Catalogue::Content& cache) const {
 }
 
 bool PolicyResolver::apply(const Assignments& update) {
+  // A network may have been unknown, and turn out to be the ingress network.
+  for (const manager::Network& network : update.networks) mark_stale(network.id);
   follow_identities(update);
   const bool changed = follow_services(update);
   for (const manager::Endpoint& endpoint : update.endpoints) {
@@ -72,11 +72,26 @@ void PolicyResolver::follow_identities(const Assignments& update) {
       const auto known = index.all().find(id);
       if (known != index.all().end()) removed.push_back(known->second);
     }
-    for (const IdentityPtr& each : removed) index.remove(each->id, view_of(each->service));
-    if (!removed.empty()) mark_stale(network);
+    for (const IdentityPtr& each : removed) {
+      if (index.all().contains(each->id)) edit_rules(*each, false);
+      index.remove(each->id, view_of(each->service));
+    }
   }
   for (const EndpointIdentity& identity : update.identities) {
-    if (identities_[identity.network].put(identity)) mark_stale(identity.network);
+    IdentityIndex& index = identities_[identity.network];
+    const auto known = index.all().find(identity.id);
+    const IdentityPtr before = known == index.all().end() ? nullptr : known->second;
+    if (!index.put(identity)) continue;
+    if (before) edit_rules(*before, false);
+    edit_rules(identity, true);
+  }
+}
+
+void PolicyResolver::edit_rules(const EndpointIdentity& identity, bool added) {
+  for (auto& [key, resolved] : resolved_) {
+    if (key.second == identity.network && resolved.rules.change(identity, added)) {
+      resolved.edited = inbound_stale_ = true;
+    }
   }
 }
 
@@ -244,46 +259,58 @@ std::optional<NamedPeer> PolicyResolver::peer(const NetworkId& network, const Ip
 
 const EndpointPolicies& PolicyResolver::inbound() {
   if (!std::exchange(inbound_stale_, false)) return inbound_;
-  const auto before = std::exchange(resolved_, {});
+  auto before = std::exchange(resolved_, {});
   inbound_ = {{}, confirmed_};
   for (const auto& [id, endpoint] : guarded_) {
     const auto [entry, is_new] = resolved_.try_emplace({endpoint.policy, endpoint.network});
+    Resolved& resolved = entry->second;
     if (is_new) {
       const auto known = before.find(entry->first);
-      if (known != before.end()) entry->second = known->second;
+      if (known != before.end()) resolved = std::move(known->second);
       if (known == before.end() || stale_networks_.contains(endpoint.network)) {
-        entry->second = resolve(endpoint, entry->second);
+        resolved.rules = resolve(endpoint);
+        resolved.edited = true;
       }
     }
-    if (entry->second != nullptr) inbound_.by_endpoint.emplace(id, entry->second);
+    if (std::exchange(resolved.edited, false)) publish(endpoint, resolved);
+    if (resolved.policy != nullptr) inbound_.by_endpoint.emplace(id, resolved.policy);
   }
   for (const EndpointId& id : unknown_) inbound_.by_endpoint.emplace(id, nullptr);
   stale_networks_.clear();
   return inbound_;
 }
 
-// Returns `before` if it is still right, and null if the overlay has nothing to enforce or record.
-PolicyResolver::Resolved PolicyResolver::resolve(const Guarded& endpoint, const Resolved& before) {
+bool PolicyResolver::is_ingress(const NetworkId& network) const {
+  const auto known = catalogue_.networks().find(network);
+  return known != catalogue_.networks().end() && known->second->spec.ingress;
+}
+
+InboundRules PolicyResolver::resolve(const Guarded& endpoint) {
   const WorkloadPolicy& workload = *endpoint.policy;
-  const auto network = catalogue_.networks().find(endpoint.network);
-  const bool ingress = network != catalogue_.networks().end() && network->second->spec.ingress;
-  vxlan::EndpointPolicy out;
-  out.audit = workload.rules.audit;
-  out.restricted = workload.rules.in.has_value();
-  out.replies_only = workload.rules.out.has_value();
-  // The host's namespace records what arrives through the routing mesh.
-  if (!out.restricted && !out.replies_only && (ingress || !out.audit)) return nullptr;
-  if (workload.rules.in) {
-    const IdentityIndex& identities = identities_[endpoint.network];
-    out.rules =
-        resolve_peer_rules(*workload.rules.in, workload.service, service_index(), identities);
-    const ServiceView* const view = view_of(workload.service);
-    if (ingress && view != nullptr) {
-      if (auto mesh = routing_mesh_rule(view->ports, identities)) out.rules.push_back(*mesh);
-    }
+  InboundRules rules;
+  if (!workload.rules.in) return rules;
+  const IdentityIndex& identities = identities_[endpoint.network];
+  rules.allow_peers(*workload.rules.in, workload.service, service_index(), identities);
+  const ServiceView* const view = view_of(workload.service);
+  if (is_ingress(endpoint.network) && view != nullptr) {
+    rules.allow_routing_mesh(view->ports, identities);
   }
-  if (before != nullptr && *before == out) return before;
-  return std::make_shared<const vxlan::EndpointPolicy>(std::move(out));
+  return rules;
+}
+
+// The pointer stays the same while the policy is still right.
+void PolicyResolver::publish(const Guarded& endpoint, Resolved& resolved) const {
+  const policy::Policy& rules = endpoint.policy->rules;
+  vxlan::EndpointPolicy next{.audit = rules.audit,
+                             .restricted = rules.in.has_value(),
+                             .rules = resolved.rules.resolved(),
+                             .replies_only = rules.out.has_value()};
+  // The host's namespace records what arrives through the routing mesh.
+  if (!next.restricted && !next.replies_only && (is_ingress(endpoint.network) || !next.audit)) {
+    resolved.policy = nullptr;
+  } else if (resolved.policy == nullptr || *resolved.policy != next) {
+    resolved.policy = std::make_shared<const vxlan::EndpointPolicy>(std::move(next));
+  }
 }
 
 }  // namespace shoal::worker

@@ -20,6 +20,7 @@
 #include "model/policy/match.h"
 #include "worker/overlay/reconcile/endpoint_policies.h"
 #include "worker/policy/identity_index.h"
+#include "worker/policy/inbound_rules.h"
 #include "worker/session/catalogue.h"
 
 namespace shoal::worker {
@@ -85,10 +86,17 @@ class PolicyResolver {
     ServiceId service;
     bool restored = false;
   };
-  using Resolved = std::shared_ptr<const vxlan::EndpointPolicy>;
+  // One policy on one network.
+  struct Resolved {
+    InboundRules rules;
+    // It is null if the overlay has nothing to enforce or record.
+    std::shared_ptr<const vxlan::EndpointPolicy> policy;
+    bool edited = false;  // `policy` lacks a change of `rules`.
+  };
 
   bool apply(const Assignments& update);
   void follow_identities(const Assignments& update);
+  void edit_rules(const EndpointIdentity& identity, bool added);
   bool follow_services(const Assignments& update);
   bool put_service(ServicePtr view);
   bool drop_departed();
@@ -100,7 +108,9 @@ class PolicyResolver {
   void mark_stale(const NetworkId& network);
   const ServiceView* view_of(const ServiceId& service) const;
   std::optional<NamedPeer> with_names(const NamedPeer* peer) const;
-  Resolved resolve(const Guarded& endpoint, const Resolved& before);
+  bool is_ingress(const NetworkId& network) const;
+  InboundRules resolve(const Guarded& endpoint);
+  void publish(const Guarded& endpoint, Resolved& resolved) const;
 
   const Catalogue& catalogue_;
   bool confirmed_ = false;

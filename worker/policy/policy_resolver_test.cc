@@ -5,6 +5,10 @@
 #include <algorithm>
 
 #include "base/ports/ports.h"
+#include "base/types/list_changes.h"
+#include "tests/fakes/counted_work.h"
+#include "vxlan/filter/policy_table.h"
+#include "worker/overlay/reconcile/guarded.h"
 #include "worker/session/wire.h"
 
 namespace shoal::worker {
@@ -221,6 +225,39 @@ TEST_F(PolicyResolverTest, RemovedPeersKeepTheirNamesWithinABound) {
   }
   EXPECT_FALSE(resolver_->peer(back_, api_.mac).has_value());
   EXPECT_EQ(resolver_->peer(back_, api_.addresses[0]).value().identity->name, "tool");
+}
+
+TEST_F(PolicyResolverTest, AClientCostsTheSameWithTenTimesTheAllowedClients) {
+  SHOAL_RUN_COUNTED();
+  start_database("api:80");
+  std::shared_ptr<const vxlan::EndpointPolicy> policy;
+  vxlan::PolicyPeers peers;
+  SharedList<vxlan::MapElement> elements;
+  TrackedSet<vxlan::GuardMember> guarded;
+  const auto changed_elements = [&](const Assignments& update) {
+    follow(update);
+    const auto before = std::exchange(policy, resolver_->inbound().by_endpoint.at(db_.id));
+    guard_listed_peers(before.get(), policy.get(), guarded);
+    const SharedList<vxlan::MapElement> written = elements;
+    if (!peers.edit(*policy, {}, elements)) {
+      elements = vxlan::policy_elements("ve1", *policy, {}, {}, &peers);
+    }
+    const auto changes = list_changes(written, elements);
+    return changes.added.size() + changes.removed.size();
+  };
+  const auto cost_with = [&](uint32_t clients) {
+    Assignments all;
+    for (uint32_t i = 0; i < clients; ++i) all.identities.push_back(identity(10 + i, "api"));
+    changed_elements(all);
+    return count_instructions([&] {
+      for (uint32_t i = 0; i < clients; i += clients / 10) {
+        EXPECT_EQ(changed_elements({.removed_identities = {all.identities[i].id}}), 1U);
+        EXPECT_EQ(changed_elements({.identities = {all.identities[i]}}), 1U);
+      }
+    });
+  };
+  const uint64_t small = cost_with(100);
+  EXPECT_LE(cost_with(1000), 2 * small);
 }
 
 // The reference is policy::find_rule(), on an index that is built again in each step.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/types/list_changes.h"
 #include "vxlan/netlink/open_flows.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/overlay/reconcile/revocation.h"
@@ -17,14 +18,15 @@ bool is_revoked_flow(const vxlan::MapElement& element) {
   return element.map == vxlan::kRevokedFlows.v4 || element.map == vxlan::kRevokedFlows.v6;
 }
 
-bool forbids_more(const PolicyElements::Elements& before, const PolicyElements::Elements& after) {
-  const auto any_only_in = [](const auto& these, const auto& others, bool added) {
-    return std::ranges::any_of(these, [&](const vxlan::MapElement& element) {
-      return vxlan::can_forbid(element, added) &&
-             !std::binary_search(others.begin(), others.end(), element);
+bool forbids_more(const PolicyElements::PortElements& before,
+                  const PolicyElements::PortElements& after) {
+  const auto any_forbids = [](const auto& elements, bool added) {
+    return std::ranges::any_of(elements, [added](const vxlan::MapElement* element) {
+      return vxlan::can_forbid(*element, added);
     });
   };
-  return any_only_in(before, after, false) || any_only_in(after, before, true);
+  const auto changes = list_changes(before, after);
+  return any_forbids(changes.removed, false) || any_forbids(changes.added, true);
 }
 
 // Returns nothing if the workload has exited, or its runtime has not named its namespace yet.
@@ -128,8 +130,10 @@ void OverlayPolicy::set_policy(const EndpointId& id, bool has_port,
   Port& port = found->second;
   const auto before = std::exchange(port.policy, std::move(policy));
   if (before && !addresses_changed && (before == port.policy || *before == *port.policy)) return;
-  PolicyElements::Elements elements =
-      vxlan::policy_elements(name, *port.policy, floating_, nearby_);
+  PolicyElements::PortElements elements = port.elements;
+  if (addresses_changed || !port.peers.edit(*port.policy, floating_, elements)) {
+    elements = vxlan::policy_elements(name, *port.policy, floating_, nearby_, &port.peers);
+  }
   // An earlier process may have exited between a change and its survey.
   if (added ? has_port
             : !before || !port.revoked.empty() || forbids_more(port.elements, elements)) {
@@ -156,11 +160,12 @@ Status OverlayPolicy::write(const OverlayModel& model) {
   PolicyElements::ByPort wanted;
   PolicyElements::Elements timed;
   for (const std::string& name : unwritten_) {
-    PolicyElements::Elements& elements = wanted[name];
+    PolicyElements::PortElements& elements = wanted[name];
     const auto found = ports_.find(name);
     if (found == ports_.end()) continue;
     const Port& port = found->second;
-    std::ranges::merge(port.elements, port.revoked, std::back_inserter(elements));
+    elements = port.elements;
+    for (const vxlan::MapElement& flow : port.revoked) elements.insert_sorted(flow);
     if (port.needs_survey && !(kernel_.intact() && kernel_.held().contains(name))) {
       std::ranges::move(earlier_flows(model, name), std::back_inserter(timed));
     }
@@ -236,7 +241,7 @@ Status OverlayPolicy::revoke(const OverlayModel& model, const std::string& name,
   }
   const bool more = !std::ranges::includes(port.revoked, elements);
   if (!std::ranges::equal(port.revoked, elements)) {
-    port.revoked.assign(elements.begin(), elements.end());
+    port.revoked = PolicyElements::Elements(elements.begin(), elements.end());
     unwritten_.insert(name);
     SHOAL_TRY(write(model));
   }

@@ -40,8 +40,9 @@ class OverlayPolicy {
   struct Port {
     EndpointId endpoint;
     std::shared_ptr<const vxlan::EndpointPolicy> policy;  // null: The elements were adopted.
-    PolicyElements::Elements elements;                    // without the revoked flows
-    PolicyElements::Elements revoked;
+    PolicyElements::PortElements elements;                // without the revoked flows
+    PolicyElements::PortElements revoked;
+    vxlan::PolicyPeers peers;   // of `policy`
     bool needs_survey = false;  // It may have open flows that are forbidden and not revoked.
   };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/list_changes.h"
 #include "vxlan/filter/nft_encode.h"
 
 namespace shoal::worker {
@@ -21,21 +22,24 @@ Result<bool> PolicyElements::refresh(const vxlan::NamespaceFd& space, bool thoro
                                              : State::kAbsent;
   bool changed = found != believed;
   if (thorough || changed) {
-    ByPort ports;
+    std::map<std::string, Elements> dumped;
     const std::vector<std::string> names = listed.set_names(false);
     for (const vxlan::nft::Set& set : vxlan::policy_table().sets) {
       if (set.timeout_ms != 0 || std::ranges::count(names, set.name) == 0) continue;
       for (vxlan::MapElement& element : SHOAL_TRY(list(set.name))) {
-        ports[vxlan::port_in_key(element.key)].push_back(std::move(element));
+        dumped[vxlan::port_in_key(element.key)].push_back(std::move(element));
       }
     }
-    for (auto& [port, elements] : ports) {
+    ByPort ports;
+    for (auto& [port, elements] : dumped) {
       // A dump repeats elements if the kernel resizes the set meanwhile.
       std::sort(elements.begin(), elements.end());
       elements.erase(std::unique(elements.begin(), elements.end()), elements.end());
+      ports.emplace(port, std::move(elements));
     }
     changed = changed || ports != held_;
-    held_ = std::move(ports);
+    // Equal lists are kept, because they share their chunks with the next ones to be written.
+    if (changed) held_ = std::move(ports);
     elements_generation_ = generation;
   }
   rules_generation_ = generation;
@@ -50,13 +54,10 @@ Result<PolicyElements::Elements> PolicyElements::list(std::string_view set) {
 Status PolicyElements::write(ByPort&& ports, const Elements& timed) {
   std::vector<vxlan::ElementChange> changes;
   for (auto& [port, elements] : ports) {
-    Elements& before = held_[port];
-    for (const bool add : {false, true}) {
-      Elements only;
-      std::ranges::set_difference(add ? elements : before, add ? before : elements,
-                                  std::back_inserter(only));
-      for (vxlan::MapElement& element : only) changes.push_back({add, std::move(element)});
-    }
+    PortElements& before = held_[port];
+    const auto [removed, added] = list_changes(before, elements);
+    for (const vxlan::MapElement* const element : removed) changes.push_back({false, *element});
+    for (const vxlan::MapElement* const element : added) changes.push_back({true, *element});
     before = std::move(elements);
     if (before.empty()) held_.erase(port);
   }
@@ -81,9 +82,10 @@ Status PolicyElements::write_table(const ByPort& ports, const Elements& timed) {
   // Any removal costs an RCU grace period, even that of a table that does not exist.
   if (state_ != State::kAbsent) transaction.removed.push_back(kPolicyTable);
   if (!ports.empty()) {
+    Elements all = timed;
+    for (const auto& [port, own] : ports) all.insert(all.end(), own.begin(), own.end());
     for (vxlan::nft::Set& set : transaction.added.emplace_back(vxlan::policy_table()).sets) {
-      for (const auto& [port, elements] : ports) set.add_own(elements);
-      set.add_own(timed);
+      set.add_own(all);
     }
   }
   return socket_->commit(vxlan::nft::encode(transaction), kPolicyTable.str());

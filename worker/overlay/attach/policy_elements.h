@@ -18,8 +18,9 @@ namespace shoal::worker {
 
 class PolicyElements {
  public:
-  using Elements = std::vector<vxlan::MapElement>;  // sorted
-  using ByPort = std::map<std::string, Elements>;
+  using Elements = std::vector<vxlan::MapElement>;
+  using PortElements = SharedList<vxlan::MapElement>;  // sorted
+  using ByPort = std::map<std::string, PortElements>;
 
   // Reads the table unless it is known to be unchanged. Without `thorough`, it trusts the elements
   // of a table whose rules are intact. Returns true if held() or intact() has changed. `space` is

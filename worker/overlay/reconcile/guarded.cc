@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/list_changes.h"
 #include "worker/overlay/paths/probe_target.h"
 
 namespace shoal::worker {
@@ -20,14 +21,18 @@ std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote) {
   return {{"", remote.mac, remote.ips}, {.mac = probe_mac(remote.node)}};
 }
 
-std::set<vxlan::GuardMember> guard_members(const std::set<const vxlan::EndpointPolicy*>& policies) {
-  std::set<vxlan::GuardMember> members;
-  for (const vxlan::EndpointPolicy* const policy : policies) {
-    for (const vxlan::InboundRule& rule : policy->rules) {
-      for (const auto& peer : rule.peers) members.insert({"", peer.mac, peer.addresses});
-    }
+void guard_listed_peers(const vxlan::EndpointPolicy* before, const vxlan::EndpointPolicy* after,
+                        TrackedSet<vxlan::GuardMember>& members) {
+  if (before == after) return;
+  const size_t old_rules = before == nullptr ? 0 : before->rules.size();
+  const size_t new_rules = after == nullptr ? 0 : after->rules.size();
+  const SharedList<vxlan::AllowedPeer> none;
+  for (size_t i = 0; i < std::max(old_rules, new_rules); ++i) {
+    const auto [removed, added] = list_changes(i < old_rules ? before->rules[i].peers : none,
+                                               i < new_rules ? after->rules[i].peers : none);
+    for (const auto* const peer : added) members.count({"", peer->mac, peer->addresses}, 1);
+    for (const auto* const peer : removed) members.count({"", peer->mac, peer->addresses}, -1);
   }
-  return members;
 }
 
 vxlan::GuardRules guard_rules(const manager::LanOptions& lan,

@@ -236,11 +236,11 @@ void OverlayModel::follow_guarded(Extras& extras) {
   }
   vips_ = std::move(extras.vips);
   if (extras.policies == policies_) return;
+  for (const auto& [id, policy] : extras.policies) {
+    guard_listed_peers(std::exchange(policies_[id], nullptr).get(), policy.get(), guarded_);
+  }
+  for (const auto& [id, gone] : policies_) guard_listed_peers(gone.get(), nullptr, guarded_);
   policies_ = std::move(extras.policies);
-  std::set<const vxlan::EndpointPolicy*> policies;
-  for (const auto& policy : policies_) policies.insert(policy.get());
-  const std::set<vxlan::GuardMember> peers = guard_members(policies);
-  replace(policy_entries_, {.guarded = {peers.begin(), peers.end()}});
 }
 
 void OverlayModel::plan_groups(const TunnelKeys& keys) {

@@ -38,7 +38,7 @@ class OverlayModel {
     // The spoof check protects these members, the VIPs, and the peers that the policies list.
     std::vector<vxlan::GuardMember> guarded;
     SharedList<Ip> vips;
-    std::set<std::shared_ptr<const vxlan::EndpointPolicy>> policies;
+    std::map<EndpointId, std::shared_ptr<const vxlan::EndpointPolicy>> policies;
   };
   struct Changes {
     std::set<EndpointId> endpoints;  // local ones that were added, removed or changed
@@ -169,8 +169,7 @@ class OverlayModel {
   OverlayEntries floating_entries_;
   OverlayEntries guarded_entries_;
   SharedList<Ip> vips_;
-  std::set<std::shared_ptr<const vxlan::EndpointPolicy>> policies_;
-  OverlayEntries policy_entries_;
+  std::map<EndpointId, std::shared_ptr<const vxlan::EndpointPolicy>> policies_;
   bool groups_outdated_ = false;
   bool floating_outdated_ = false;
 

@@ -177,7 +177,7 @@ void OverlayModels::update(uint32_t link_mtu) {
   for (const auto& [id, policy] : state_.policies.by_endpoint) {
     const LocalEndpoint* const endpoint = local(id);
     const auto own = policy && endpoint != nullptr ? extras.find(endpoint->network) : extras.end();
-    if (own != extras.end()) own->second.policies.insert(policy);
+    if (own != extras.end()) own->second.policies.emplace(id, policy);
   }
   for (const RemoteGroups& report : state_.groups) {
     const auto own = extras.find(report.network);

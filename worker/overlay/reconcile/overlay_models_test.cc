@@ -46,7 +46,8 @@ class RandomChanges {
   explicit RandomChanges(unsigned seed) : random_(seed) {}
 
   void change() {
-    const unsigned kind = below(12);
+    const unsigned kind = below(13);
+    if (kind == 12) return change_policy();
     if (kind < 3) return change_local();
     if (kind < 7) return change_remote();
     OverlayNetwork& overlay = state.networks[below(2)];
@@ -94,6 +95,13 @@ class RandomChanges {
                            .mac = mac(below(16)),
                            .gate = below(8) == 0,
                            .established = below(2) == 0});
+  }
+
+  void change_policy() {
+    auto policy = std::make_shared<vxlan::EndpointPolicy>();
+    policy->rules.resize(below(3));
+    for (auto& rule : policy->rules) rule.peers = {{mac(below(3)), {v4(1)}}, {mac(below(3)), {}}};
+    state.policies.by_endpoint[endpoint(below(6))] = below(4) == 0 ? nullptr : policy;
   }
 
   void change_remote() {
