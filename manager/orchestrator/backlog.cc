@@ -46,7 +46,8 @@ std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
       store.slot_records().contains({service.spec.name, task.slot})) {
     return std::nullopt;
   }
-  return SlotKind{.replica = true, .backlog = true, .pending = reason_to_wait(task)};
+  return SlotKind{
+      .replica = true, .backlog = true, .at_work = true, .pending = reason_to_wait(task)};
 }
 
 // This follows plan_tasks(): the highest numbers go first, and pending tasks go before others

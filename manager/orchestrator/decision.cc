@@ -48,7 +48,9 @@ class Digester {
  public:
   explicit Digester(const Decision::Context& context)
       : context_(context),
-        homes_(context.store, context.service, {}, context.summarize),
+        tracks_slots_(tracks_slots(context.store, context.service,
+                                   context.summarize(context.service.spec.task))),
+        homes_(homes_of({}, {})),
         rooms_(context.store, context.scheduler, context.loads, context.service, homes_,
                context.now),
         around_(leaders_surroundings(context, homes_, rooms_)) {
@@ -62,7 +64,8 @@ class Digester {
     const Service& service = context_.service;
     describe_nodes(store, service, homes_, tasks, {&key.second, service.is_global() ? 1U : 0U},
                    around_);
-    SlotDigest out = digest_slot(service, tasks, around_, context_.now);
+    SlotDigest out = tracks_slots_ ? digest_with_homes(key.first, tasks)
+                                   : digest_slot(service, tasks, around_, context_.now);
     for (const Task* task : tasks) {
       watch_for_orphan(context_.absences, *task, context_.now, out);
       const bool keeps_address = task->is_over() && !store.endpoints_of_task(task->id).empty();
@@ -78,11 +81,35 @@ class Digester {
   }
 
  private:
+  SlotHomes homes_of(const std::vector<uint32_t>& slots, std::span<const Task* const> tasks) const {
+    return {
+        context_.store, context_.service, {tasks.begin(), tasks.end()}, &slots, context_.summarize};
+  }
+
+  SlotDigest digest_with_homes(uint32_t slot, std::span<const Task* const> tasks) const {
+    const SlotHomes homes = homes_of({slot}, tasks);
+    Surroundings around = around_;
+    around.retains = [&homes](const Task& task) { return homes.retains(task); };
+    SlotDigest out = digest_slot(context_.service, tasks, around, context_.now);
+    // Such a task waits for a node of its own, so no other pending task can stand for it.
+    const bool waits_for_home =
+        !homes.all().empty() &&
+        std::ranges::any_of(tasks, [](const Task* task) { return is_pending(*task); });
+    if (waits_for_home || !homes.is_settled()) out.kind.reset();
+    return out;
+  }
+
   const Decision::Context& context_;
-  const SlotHomes homes_;
+  const bool tracks_slots_;
+  const SlotHomes homes_;  // of no slot
   Rooms rooms_;
   Surroundings around_;
 };
+
+bool outlasts_its_tasks(const Store& store, const Service& service, const SlotKey& key) {
+  if (service.spec.mode != ServiceMode::kReplicated) return store.node(key.second) != nullptr;
+  return store.slot_records().contains({service.spec.name, key.first});
+}
 
 void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks) {
   index.expire(context.now);
@@ -93,7 +120,7 @@ void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool p
     const std::vector<const Task*> tasks = index.tasks_of(context.store, key);
     if (std::optional<SlotKind> kind = backlog_kind(context.store, context.service, tasks)) {
       index.file(key, {std::move(kind), {}});
-    } else if (tasks.empty() && context.store.node(key.second) == nullptr) {
+    } else if (tasks.empty() && !outlasts_its_tasks(context.store, context.service, key)) {
       index.file(key, {SlotKind(), {}});
     } else if (!parks) {
       index.file(key, {});
@@ -108,7 +135,9 @@ void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool p
 
 Decision::Decision(const Context& context, SlotView view)
     : tasks(std::move(view.tasks)),
-      homes(context.store, context.service, tasks, context.summarize),
+      // Any other plan may add a slot, which must find its record.
+      homes(context.store, context.service, tasks, view.parked.narrow ? &view.numbers : nullptr,
+            context.summarize),
       rooms(context.store, context.scheduler, context.loads, context.service, homes, context.now),
       around(leaders_surroundings(context, homes, rooms)) {
   const Service& service = context.service;
@@ -129,11 +158,7 @@ Decision::Decision(const Context& context, SlotView view)
 }
 
 bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container) {
-  const auto record = store.slot_records().lower_bound({service.spec.name, 0});
-  const bool has_records =
-      record != store.slot_records().end() && record->first.first == service.spec.name;
-  return !service.is_job() && !has_records && !parse_slot_labels(service.spec).stable &&
-         (service.is_global() || container.local_volumes.empty());
+  return store.check_version(kSlotRecordsVersion).ok() || !tracks_slots(store, service, container);
 }
 
 std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks) {

@@ -39,8 +39,8 @@ struct Decision {
   ServicePlan plan;
 };
 
-// Returns false for a job, and for a service with stable slots, slot records or volumes to record.
-// The rules of these relate all slots to each other, so only their backlog is parked.
+// Returns false for a service that tracks its slots while a manager is too old for slot records.
+// The leader then remembers the homes of all slots, and parks only the backlog.
 bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container);
 
 // Files the stale slots, and plans. `parks` is the result of can_park_slots().

@@ -33,14 +33,38 @@ inline std::string first_difference(const ServicePlan& plan, const ServicePlan& 
   return late ? "look_again" : "";
 }
 
+inline std::string first_difference(const Decision& decision, const Decision& complete) {
+  const SlotHomes& homes = decision.homes;
+  if (homes.changed_records() != complete.homes.changed_records()) return "slot records";
+  if (homes.release_command({}) != complete.homes.release_command({})) return "released homes";
+  if (homes.unused_endpoint(decision.tasks) != complete.homes.unused_endpoint(complete.tasks)) {
+    return "the unused endpoint";
+  }
+  const auto same = [](std::span<const Home> a, std::span<const Home> b) {
+    return std::ranges::equal(a, b, {}, &Home::task, &Home::task);
+  };
+  for (const auto& [slot, all] : complete.homes.all()) {
+    if (!same(homes.left_behind(slot), complete.homes.left_behind(slot))) return "data left behind";
+  }
+  for (const NewTask& task : complete.plan.create) {
+    if (!same(homes.of(task.slot), complete.homes.of(task.slot))) return "a new task's homes";
+  }
+  for (const Task* task : complete.tasks) {
+    if (is_pending(*task) && !same(homes.of(task->slot), complete.homes.of(task->slot))) {
+      return "a pending task's homes";
+    }
+  }
+  return first_difference(decision.plan, complete.plan);
+}
+
 // Returns "" if each service's incremental plan equals its complete plan.
 inline std::string compare_plans(const Store& store, Orchestrator& orchestrator, WallTime now) {
   using Scope = Orchestrator::Scope;
   if (!orchestrator.leading()) return "";
   for (const Service* service : store.services()) {
     const std::string part =
-        first_difference(orchestrator.preview(service->id, Scope::kIncremental, now),
-                         orchestrator.preview(service->id, Scope::kComplete, now));
+        first_difference(*orchestrator.preview(service->id, Scope::kIncremental, now),
+                         *orchestrator.preview(service->id, Scope::kComplete, now));
     if (!part.empty()) return "the plans of service " + service->spec.name + " differ in " + part;
   }
   return "";
@@ -53,7 +77,7 @@ inline std::string find_missed_work(const Store& store, Orchestrator& orchestrat
   const std::optional<WallTime> deadline = orchestrator.next_deadline();
   if (deadline && *deadline <= now + kRefusedAgain) return "";  // Work may be left over.
   for (const Service* service : store.services()) {
-    ServicePlan plan = orchestrator.preview(service->id, Orchestrator::Scope::kComplete, now);
+    ServicePlan plan = orchestrator.preview(service->id, Orchestrator::Scope::kComplete, now)->plan;
     // StartPace holds such tasks back for a while.
     std::erase_if(plan.create, [&](const NewTask& task) {
       return deadline &&

@@ -139,7 +139,11 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
 
 void Orchestrator::touch_all_slots(Tracked& tracked, bool with_backlog) {
   tracked.slots.touch_all(with_backlog);
-  if (!tracked.service || !tracked.service->is_global()) return;
+  if (!tracked.service) return;
+  for (const SlotRecord* record : store_.slot_records_of(tracked.service->spec.name)) {
+    tracked.slots.touch({record->slot, NodeId()});
+  }
+  if (!tracked.service->is_global()) return;
   for (const Node* node : store_.nodes()) tracked.slots.touch({0, node->id});
 }
 
@@ -200,7 +204,11 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
   if (!only_progress && (took_room || loads_.takes_room(task.id))) {
     waiting_.room_changed(task.node_id);
   }
-  services_[task.service_id].slots.note(task, removed);
+  Tracked& tracked = services_[task.service_id];
+  tracked.slots.note(task, removed);
+  if (removed && tracked.service && has_slot_records(store_, *tracked.service)) {
+    tracked.slots.touch(SlotIndex::key_of(task));  // The slot's record outlasts its last task.
+  }
   agenda_.wake(task.service_id);
 }
 
@@ -266,10 +274,11 @@ std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallT
   return decide(context_of(service, now), tracked.slots, parks);
 }
 
-ServicePlan Orchestrator::preview(const ServiceId& service, Scope scope, WallTime now) {
+std::unique_ptr<Decision> Orchestrator::preview(const ServiceId& service, Scope scope,
+                                                WallTime now) {
   absences_.expire(now);
-  if (scope == Scope::kIncremental) return decide_for(*store_.service(service), now)->plan;
-  return decide_completely(context_of(*store_.service(service), now))->plan;
+  if (scope == Scope::kIncremental) return decide_for(*store_.service(service), now);
+  return decide_completely(context_of(*store_.service(service), now));
 }
 
 std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
@@ -343,7 +352,7 @@ std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked
   const auto removed = store_.removed_services().find(id);
   if (removed != store_.removed_services().end() &&
       store_.service_named(removed->second.spec.name) == nullptr &&
-      !can_park_slots(store_, removed->second, summarize_(removed->second.spec.task))) {
+      tracks_slots(store_, removed->second, summarize_(removed->second.spec.task))) {
     const SlotHomes homes(store_, removed->second, summarize_);
     change.slots = records_that_fit(homes.changed_records());
   }
@@ -356,9 +365,7 @@ std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked
 }
 
 void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
-  if (!store_.slot_records_of(service.spec.name).empty()) {
-    last_homes_.erase(service.spec.name);
-  }
+  if (has_slot_records(store_, service)) last_homes_.erase(service.spec.name);
   if (store_.check_version(kSlotRecordsVersion)) return;
   for (const auto& [slot, own] : homes.all()) {
     last_homes_[service.spec.name][slot] = own.front().node;

@@ -83,7 +83,7 @@ class Orchestrator {
   // Returns the plan that an existing service would get now, and carries nothing out. kComplete
   // plans all slots from the store alone, and must decide the same.
   enum class Scope { kIncremental, kComplete };
-  ServicePlan preview(const ServiceId& service, Scope scope, WallTime now);
+  std::unique_ptr<Decision> preview(const ServiceId& service, Scope scope, WallTime now);
 
  private:
   struct Tracked {

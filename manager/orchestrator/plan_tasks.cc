@@ -8,6 +8,7 @@
 #include "manager/orchestrator/adoption.h"
 #include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/extra_tasks.h"
+#include "manager/orchestrator/jobs.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/plan_moves.h"
 #include "manager/orchestrator/plan_update.h"
@@ -18,12 +19,6 @@
 
 namespace shoal::manager {
 namespace {
-
-bool is_done(const Service& service, const Slot& slot) {
-  return service.is_job() && std::any_of(slot.over.begin(), slot.over.end(), [&](const Task* task) {
-           return task->revision == service.revision && task->status.state == TaskState::kComplete;
-         });
-}
 
 void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victim,
                  ServicePlan& plan) {
@@ -65,7 +60,8 @@ void shrink(size_t replicas, const Surroundings& around, Slots& slots, ServicePl
 }
 
 void choose_slots(const Service& service, const Surroundings& around,
-                  const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& plan) {
+                  const std::set<SlotKey>& occupied, WallTime now, Slots& slots,
+                  ServicePlan& plan) {
   if (service.is_global()) {
     const std::set<NodeId> wanted(around.eligible.begin(), around.eligible.end());
     for (const auto& [key, slot] : slots) {
@@ -83,7 +79,9 @@ void choose_slots(const Service& service, const Surroundings& around,
   const size_t replicas =
       service.spec.replicas - std::min<size_t>(parked.replicas, service.spec.replicas);
   if (parked.narrow) {
-    plan.needs_all_slots = slots.size() != replicas;
+    if (slots.size() == replicas) return;
+    plan.needs_all_slots =
+        !service.is_job() || !add_next_slots(service, parked, occupied, now, slots);
     return;
   }
   const auto add = [&](uint32_t number) {
@@ -106,16 +104,10 @@ void choose_slots(const Service& service, const Surroundings& around,
 }
 
 // Gives each empty slot its next task.
-void fill(const Service& service, const Slots& slots, size_t parked, WallTime now,
+void fill(const Service& service, const Slots& slots, const Parked& parked, WallTime now,
           Replacer& replacer, ServicePlan& plan) {
-  // As in Swarm, a job's task that waits for its restart counts against the concurrency.
-  const auto is_at_work = [&](const Slot& slot) {
-    if (slot.is_inhabited() || slot.ready != nullptr) return true;
-    return slot.last != nullptr && !is_done(service, slot) && next_start(service, slot, now);
-  };
   const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
-  size_t at_work = parked;
-  for (const auto& [key, slot] : slots) at_work += limit != 0 && is_at_work(slot) ? 1 : 0;
+  size_t at_work = limit == 0 ? 0 : count_at_work(service, slots, parked, now);
   for (const auto& [key, slot] : slots) {
     if (slot.is_inhabited() || is_done(service, slot)) continue;
     const std::optional<NextStart> next = next_start(service, slot, now);
@@ -124,7 +116,7 @@ void fill(const Service& service, const Slots& slots, size_t parked, WallTime no
     if (!next && window != Duration() && !slot.last->is_over()) {
       is_ahead(plan, slot.last->created_at + window, now);
     }
-    if (!next || (limit != 0 && !is_at_work(slot) && at_work++ >= limit)) continue;
+    if (!next || (limit != 0 && !is_at_work(service, slot, now) && at_work++ >= limit)) continue;
     if (!is_ahead(plan, next->at, now) && !slot.leaves) {
       replacer.start(slot, next->attempt);
       continue;
@@ -351,12 +343,12 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   SlotFinder found(service, around, now, plan);
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
-  choose_slots(service, around, found.occupied, slots, plan);
+  choose_slots(service, around, found.occupied, now, slots, plan);
   if (plan.needs_all_slots) return plan;
   set_up_slots(service, around, found, plan);
 
   Replacer replacer(service, around, slots, found.occupied, plan);
-  fill(service, slots, around.parked.replicas, now, replacer, plan);
+  fill(service, slots, around.parked, now, replacer, plan);
   bool rebalancing = false;
   if (!service.is_job()) {
     rebalancing = plan_rebalance(service, around, slots, now, replacer, plan);
@@ -381,7 +373,7 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
   SlotFinder found(service, around, now, plan);
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
-  if (service.is_global()) choose_slots(service, around, found.occupied, slots, plan);
+  if (service.is_global()) choose_slots(service, around, found.occupied, now, slots, plan);
   set_up_slots(service, around, found, plan);
 
   Replacer replacer(service, around, slots, found.occupied, plan);
@@ -398,12 +390,17 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
       kind.pending = reason_to_wait(*slot.fresh);
       kind.lost = slot.lost;
     }
-    fill(service, slots, 0, now, replacer, plan);
-    open = !digest_update(service, around, slots, now, replacer, plan, kind) ||
-           depends_on_others(service, slot);
+    fill(service, slots, {}, now, replacer, plan);
+    if (service.is_job()) {
+      kind.at_work = is_at_work(service, slot, now);
+    } else {
+      open = !digest_update(service, around, slots, now, replacer, plan, kind);
+    }
+    open = open || depends_on_others(service, slot);
     replacer.finish();
     trim_history(service, around, slot, false, plan);
   }
+  trim_earlier_runs(around, found, plan);
   if (open || plan.changes_anything()) return {std::nullopt, plan.look_again};
   return {std::move(kind), plan.look_again};
 }

@@ -43,7 +43,9 @@ using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a glob
 struct Parked {
   std::map<SlotKey, size_t> weights;  // These slots stand for so many, including themselves.
   size_t replicas = 0;                // the slots left out that the service is to have
-  // A narrow plan cannot add or remove slots, among other steps, and sets needs_all_slots instead.
+  uint32_t last_replica = 0;          // the highest number among those
+  size_t at_work = 0;                 // those of them that count against the concurrency of a job
+  // A narrow plan cannot scale a service, among other steps, and sets needs_all_slots instead.
   bool narrow = false;
   std::vector<bool> numbers;  // the slots left out, unless the plan is narrow
 };
@@ -155,6 +157,7 @@ struct SlotKind {
   bool serves = false;      // A drain may rely on it.
   bool frees_room = false;  // It has a surplus task.
   bool lost = false;        // See ServicePlan::lost_slots.
+  bool at_work = false;     // It counts against the concurrency of its job.
   // The next eight describe its part in a running update.
   bool failed = false;
   bool busy = false;      // It counts against the parallelism.
@@ -174,7 +177,7 @@ struct SlotDigest {
   std::optional<WallTime> until;  // when time alone changes the digest
 };
 
-// Applies the rules of plan_tasks() to the tasks of one slot. The service must not be a job.
+// Applies the rules of plan_tasks() to the tasks of one slot.
 SlotDigest digest_slot(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now);
 

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/store/stable_addresses.h"
 #include "manager/store/store_fixture.h"
 #include "tests/fakes/counted_work.h"
 
@@ -31,7 +32,7 @@ class CountedCluster {
       apply(CreateService{id_of<ServiceId>(other.name), other});
     }
     settle();
-    if (web_.mode == ServiceMode::kReplicated) web_.replicas = size.replicas;
+    if (web_.mode != ServiceMode::kGlobal) web_.replicas = size.replicas;
   }
 
   void create() {
@@ -61,7 +62,9 @@ class CountedCluster {
     TaskStatus status{state, now_};
     if (state == TaskState::kRunning) status.running_at = now_;
     started_ += state == TaskState::kRunning ? 1 : 0;
-    apply(ReportTasks{task.node_id, {{task.id, status}}});
+    ReportTasks op{task.node_id, {{task.id, status}}};
+    keep_stable_addresses(store_, op);
+    apply(op);
   }
   void set_availability(const NodeId& node, Availability availability) {
     UpdateNode op{.id = node, .spec = store_.node(node)->spec};
@@ -78,10 +81,16 @@ class CountedCluster {
         tasks, false, [](const Task* task) { return is_pending(*task) || task->is_over(); });
   }
   const Service& service() const { return *store_.service(id_); }
+  size_t started() const { return started_; }
 
   bool obeys = true;
 
  private:
+  static ContainerSummary summarize(const TaskSpec& task) {
+    ContainerSummary summary;
+    if (!task.container.empty()) summary.local_volumes = {task.container};
+    return summary;
+  }
   void add_node(size_t number) {
     Node node = test_node("h" + std::to_string(number) + "x");
     node.description.state_version = state_version();
@@ -125,7 +134,7 @@ class CountedCluster {
   Store store_;
   SeededRng rng_{1};
   WallTime now_{1'700'000'000'000'000'000};
-  Orchestrator orchestrator_{store_, rng_, [](const TaskSpec&) { return ContainerSummary(); }};
+  Orchestrator orchestrator_{store_, rng_, summarize};
   std::vector<TaskId> changed_;
   size_t started_ = 0;
 };
@@ -216,6 +225,35 @@ TEST(PlanningCost, OfAServiceThatStartsFirstAndIsSpreadOverZones) {
 TEST(PlanningCost, OfAGlobalService) {
   SHOAL_RUN_COUNTED();
   expect_same_costs(web_with_port(ServiceMode::kGlobal));
+}
+
+TEST(PlanningCost, OfStableSlotsWithVolumes) {
+  SHOAL_RUN_COUNTED();
+  ServiceSpec spec = web_with_port(ServiceMode::kReplicated);
+  spec.labels[kStableLabel] = "true";
+  spec.task.container = "data";
+  expect_same_costs(spec);
+}
+
+TEST(PlanningCost, OfAJobThatIsUnderWay) {
+  SHOAL_RUN_COUNTED();
+  const auto cost_with = [](uint32_t replicas) {
+    ServiceSpec spec{.name = "web", .mode = ServiceMode::kReplicatedJob};
+    spec.task.image = "web:1";
+    spec.most_concurrent = replicas / 2;
+    CountedCluster cluster({10, 0, replicas}, spec);
+    cluster.create();
+    const auto complete = [&](const Task& task) {
+      cluster.report(task, TaskState::kComplete);
+      cluster.settle();
+    };
+    for (uint32_t i = 0; i < replicas / 10; ++i) complete(cluster.some_task());
+    Costs costs;
+    count_step(costs, "", cluster, complete);
+    EXPECT_EQ(cluster.started(), replicas / 2 + replicas / 10 + 2);
+    return costs.at("");
+  };
+  EXPECT_LE(cost_with(1000), 2 * cost_with(100));
 }
 
 TEST(PlanningCost, OfAServiceWhoseOtherTasksArePending) {

@@ -23,18 +23,29 @@ bool is_trial_beside(const Store& store, const Task& task, const Task& older) {
 
 }  // namespace
 
+bool has_slot_records(const Store& store, const Service& service) {
+  const auto record = store.slot_records().lower_bound({service.spec.name, 0});
+  return record != store.slot_records().end() && record->first.first == service.spec.name;
+}
+
+bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container) {
+  const bool has_volumes =
+      service.spec.mode == ServiceMode::kReplicated && !container.local_volumes.empty();
+  return has_volumes || has_slot_records(store, service) || parse_slot_labels(service.spec).stable;
+}
+
 SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
-                     const SummarizeContainer& summarize)
+                     const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize)
     : store_(store),
       service_(service),
       stores_records_(store.check_version(kSlotRecordsVersion).ok()) {
   const bool replicated = service.spec.mode == ServiceMode::kReplicated;
   if (replicated) container_ = summarize(service.spec.task);
   stable_ = parse_slot_labels(service.spec).stable;
-  if (!stable_ && !has_volumes() && store.slot_records_of(service.spec.name).empty()) return;
+  if (!stable_ && !has_volumes() && !has_slot_records(store, service)) return;
   std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
   if (has_stable_addresses(store, service.id)) find_address_holders(tasks);
-  if (replicated) find_homes(tasks, summarize);
+  if (replicated) find_homes(tasks, numbers, summarize);
 }
 
 void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) {
@@ -47,9 +58,17 @@ void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) 
 }
 
 void SlotHomes::find_homes(std::span<const Task* const> newest_first,
+                           const std::vector<uint32_t>* numbers,
                            const SummarizeContainer& summarize) {
   std::map<uint32_t, std::vector<const Task*>> slots;
-  for (const SlotRecord* record : store_.slot_records_of(service_.spec.name)) slots[record->slot];
+  const std::string& name = service_.spec.name;
+  if (numbers == nullptr) {
+    for (const SlotRecord* record : store_.slot_records_of(name)) slots[record->slot];
+  } else {
+    for (const uint32_t slot : *numbers) {
+      if (store_.slot_records().contains({name, slot})) slots[slot];
+    }
+  }
   for (const Task* task : newest_first) {
     const bool placed = !task->is_over() && !is_pending(*task);
     if ((placed || may_have_run(*task, stable_)) && task->desired != TaskState::kRemove) {
@@ -136,6 +155,17 @@ bool SlotHomes::has_remote_home() const {
     return current == current_nodes_.end() || homes.size() > 1 ||
            homes.front().node != current->second;
   });
+}
+
+bool SlotHomes::is_settled() const {
+  for (const auto& [slot, homes] : homes_) {
+    const auto current = current_nodes_.find(slot);
+    for (const Home& home : homes) {
+      const bool left = current != current_nodes_.end() && home.node != current->second;
+      if (left || home.released) return false;
+    }
+  }
+  return changed_records_.empty();
 }
 
 std::string SlotHomes::node_name(const Home& home) const {

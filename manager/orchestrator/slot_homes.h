@@ -32,13 +32,18 @@ struct Home {
   bool released = false;  // by the label shoal.release
 };
 
+bool has_slot_records(const Store& store, const Service& service);
+// Returns true for a service with stable slots, slot records or volumes to record.
+bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container);
+
 class SlotHomes {
  public:
   SlotHomes(const Store& store, const Service& service, const SummarizeContainer& summarize)
-      : SlotHomes(store, service, store.tasks_of(service.id), summarize) {}
-  // `tasks` are those of the slots that are not parked. A slot with a home is never parked.
+      : SlotHomes(store, service, store.tasks_of(service.id), nullptr, summarize) {}
+  // Knows only the slots in `numbers`, whose tasks are `tasks`. If `numbers` is null, `tasks` must
+  // include those of all slots that have a record.
   SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
-            const SummarizeContainer& summarize);
+            const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize);
 
   bool stable() const { return stable_; }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
@@ -49,6 +54,8 @@ class SlotHomes {
   std::vector<Home> left_behind(uint32_t slot) const;
   // Returns true if a slot has a home on which its task is not.
   bool has_remote_home() const;
+  // Returns true if no record must be written, and no warning or remedy can name a home.
+  bool is_settled() const;
   // Names the home's node, also after its removal.
   std::string node_name(const Home& home) const;
   // A host that is restored, or that leaves and joins, is a new node with the old hostname. Returns
@@ -73,7 +80,8 @@ class SlotHomes {
 
  private:
   void find_address_holders(std::span<const Task* const> newest_first);
-  void find_homes(std::span<const Task* const> newest_first, const SummarizeContainer& summarize);
+  void find_homes(std::span<const Task* const> newest_first, const std::vector<uint32_t>* numbers,
+                  const SummarizeContainer& summarize);
   // Returns the recorded homes that matter to the service's present spec, and retains their tasks.
   std::vector<Home> select_homes(const std::vector<RecordedHome>& recorded);
   // Returns the released nodes that the slot has left.

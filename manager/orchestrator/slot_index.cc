@@ -32,11 +32,7 @@ void SlotIndex::note(const Task& task, bool removed) {
   }
 }
 
-void SlotIndex::touch(const SlotKey& key) {
-  // A node is a slot of a global service even without a task.
-  const auto found = key.second.empty() ? entries_.find(key) : entries_.try_emplace(key).first;
-  if (found != entries_.end()) make_stale(key, found->second);
-}
+void SlotIndex::touch(const SlotKey& key) { make_stale(key, entries_[key]); }
 
 void SlotIndex::touch_all(bool with_backlog) {
   for (auto& [key, entry] : entries_) {
@@ -83,7 +79,7 @@ SlotView SlotIndex::view(const Store& store, const Shown& shown) const {
   const auto add = [&](const SlotKey& key) {
     const std::vector<const Task*> tasks = tasks_of(store, key);
     out.tasks.insert(out.tasks.end(), tasks.begin(), tasks.end());
-    if (!key.second.empty()) out.nodes.push_back(key.second);
+    key.second.empty() ? out.numbers.push_back(key.first) : out.nodes.push_back(key.second);
   };
   std::ranges::for_each(stale_, add);
   std::ranges::for_each(open_, add);
@@ -93,7 +89,10 @@ SlotView SlotIndex::view(const Store& store, const Shown& shown) const {
     for (size_t i = 0; i < count; ++i) add(*slot++);
     if (slot == slots.end()) continue;
     out.parked.weights[*std::prev(slot)] = 1 + slots.size() - count;
-    if (kind.replica) out.parked.replicas += slots.size() - count;
+    if (!kind.replica) continue;
+    out.parked.replicas += slots.size() - count;
+    out.parked.last_replica = std::max(out.parked.last_replica, slots.rbegin()->first);
+    if (kind.at_work) out.parked.at_work += slots.size() - count;
   }
   std::ranges::sort(out.tasks, {}, &Task::id);
   std::ranges::sort(out.nodes);

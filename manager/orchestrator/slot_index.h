@@ -30,6 +30,7 @@ struct SlotView {
   std::vector<const Task*> tasks;  // by ID
   std::vector<NodeId> nodes;       // the slots of a global service, by ID
   Parked parked = {};
+  std::vector<uint32_t> numbers = {};  // the slots of any other service
 };
 
 class SlotIndex {
@@ -44,6 +45,7 @@ class SlotIndex {
 
   // These four make slots stale.
   void note(const Task& task, bool removed);
+  // A slot without tasks can still have a record, or be the node of a global service.
   void touch(const SlotKey& key);
   // A slot of the backlog depends on nothing but its task, its record and the wanted revision.
   void touch_all(bool with_backlog);

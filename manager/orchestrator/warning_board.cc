@@ -78,7 +78,7 @@ void WarningBoard::update(const Service& service, const SlotHomes& homes,
                           const ContainerSummary& container, std::vector<HealthWarning> passing) {
   const auto [standing, fresh] = standing_.try_emplace(service.id);
   const bool follows_tasks =
-      !homes.all().empty() || (older_nodes_ != 0 && has_log_settings(container));
+      homes.has_remote_home() || (older_nodes_ != 0 && has_log_settings(container));
   if (fresh || follows_tasks) standing->second = find_standing(service, homes, container);
   passing.insert(passing.begin(), standing->second.begin(), standing->second.end());
   if (follows_tasks) standing_.erase(standing);

@@ -13,9 +13,11 @@
 namespace shoal::manager {
 namespace {
 
+enum class Workload { kServices, kJobs, kData };
+
 class RandomCluster {
  public:
-  explicit RandomCluster(uint64_t seed) : rng_(seed) {
+  RandomCluster(uint64_t seed, Workload workload) : workload_(workload), rng_(seed) {
     for (int i = 0; i < 6; ++i) add_node();
     CreateNetwork small{network_, {.name = "small"}};
     small.spec.subnets = {{prefix("10.9.0.0/27")}};
@@ -100,11 +102,11 @@ class RandomCluster {
 
   void change_spec(ServiceSpec& spec) {
     TaskSpec& task = spec.task;
+    const bool global = spec.mode == ServiceMode::kGlobal || spec.mode == ServiceMode::kGlobalJob;
     if (chance(60)) ++task.force;
-    if (chance(30) && spec.mode != ServiceMode::kGlobal) spec.replicas = pick({2U, 9U, 16U, 30U});
+    if (chance(30) && !global) spec.replicas = pick({2U, 9U, 16U, 30U});
     if (chance(15)) task.placement.constraints.resize(rng_.below(2), "node.labels.zone==a");
-    if (chance(15) && spec.mode != ServiceMode::kGlobal)
-      task.placement.most_per_node = pick({0U, 2U});
+    if (chance(15) && !global) task.placement.most_per_node = pick({0U, 2U});
     if (chance(15)) task.reserved.memory = pick({0, 1, 3}) << 20;
     if (chance(8)) spec.ports.resize(rng_.below(2), {80, 8080, Protocol::kTcp, PublishMode::kHost});
     if (chance(15)) task.networks.resize(rng_.below(2), {network_});
@@ -123,6 +125,21 @@ class RandomCluster {
               pick({0.0, 0.2, 0.5}),
               pick({UpdateOrder::kStopFirst, UpdateOrder::kStartFirst})};
     }
+    if (spec.mode == ServiceMode::kReplicatedJob) spec.most_concurrent = pick({0U, 1U, 3U, 5U});
+    if (workload_ == Workload::kData) change_data(spec);
+  }
+
+  void change_data(ServiceSpec& spec) {
+    spec.task.container = pick({"data", "data", "data", "other", ""});
+    if (chance(30)) spec.labels[kStableLabel] = pick({"true", "true", "false"});
+    std::string released;
+    for (const SlotRecord* record : store_.slot_records_of(spec.name)) {
+      for (const RecordedHome& home : record->homes) {
+        if (chance(15)) released += (released.empty() ? "" : ",") + home.task.str();
+      }
+    }
+    spec.labels[kReleaseLabel] = released;
+    if (released.empty()) spec.labels.erase(kReleaseLabel);
   }
 
   void change_service() {
@@ -132,6 +149,10 @@ class RandomCluster {
       ServiceSpec spec{.name = name};
       spec.mode = chance(35) ? ServiceMode::kGlobal : ServiceMode::kReplicated;
       if (spec.mode == ServiceMode::kReplicated) spec.replicas = 12;
+      if (workload_ == Workload::kJobs) {
+        spec.mode = spec.mode == ServiceMode::kGlobal ? ServiceMode::kGlobalJob
+                                                      : ServiceMode::kReplicatedJob;
+      }
       spec.task.image = "web:1";
       change_spec(spec);
       apply(CreateService{id_of<ServiceId>(name + std::to_string(++services_) + "x"), spec});
@@ -154,6 +175,10 @@ class RandomCluster {
         TaskStatus status{std::min(task->desired, TaskState::kShutdown), now_};
         if (chance(task->status.state < TaskState::kRunning ? 12 : 1)) {
           status.state = TaskState::kFailed;
+        }
+        if (workload_ == Workload::kJobs && task->status.state == TaskState::kRunning &&
+            chance(60)) {
+          status.state = TaskState::kComplete;
         }
         if (status.state == TaskState::kRunning) status.running_at = now_;
         if (status.state > task->status.state) op.reports.push_back({task->id, status});
@@ -191,6 +216,7 @@ class RandomCluster {
   }
 
   const NetworkId network_ = id_of<NetworkId>("small");
+  const Workload workload_;
   SeededRng rng_;
   Store store_;
   WallTime now_{1'700'000'000'000'000'000};
@@ -200,11 +226,18 @@ class RandomCluster {
   std::string fault_;
 };
 
-TEST(IncrementalPlans, EqualCompletePlans) {
-  const Seeds range = seeds(100);
+void expect_equal_plans(Workload workload, const Seeds& range) {
   for (uint64_t seed = range.first; seed < range.last; ++seed) {
-    EXPECT_EQ(RandomCluster(seed).run(), "") << "replay with SHOAL_SEED=" << seed;
+    EXPECT_EQ(RandomCluster(seed, workload).run(), "") << "replay with SHOAL_SEED=" << seed;
   }
+}
+
+TEST(IncrementalPlans, EqualCompletePlans) { expect_equal_plans(Workload::kServices, seeds(100)); }
+
+TEST(IncrementalPlans, OfJobsEqualCompletePlans) { expect_equal_plans(Workload::kJobs, seeds(50)); }
+
+TEST(IncrementalPlans, OfSlotsWithDataEqualCompletePlans) {
+  expect_equal_plans(Workload::kData, seeds(50));
 }
 
 }  // namespace
