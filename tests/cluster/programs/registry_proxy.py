@@ -5,6 +5,10 @@ usage: registry_proxy.py DIRECTORY
 Each request adds a line `METHOD PATH` to DIRECTORY/requests. Other files there steer the proxy:
 
     cut       The proxy removes it, and breaks the download of a blob above 100 kB halfway.
+    short     Every such download breaks halfway.
+    range     A request with a Range header has the status in the file. 200 ignores the header.
+    busy      A request for a blob above 100 kB has status 429. The proxy takes the first line out
+              of the file, and sends it as Retry-After.
     hold      While it exists, such a download pauses halfway, and the proxy creates `held`.
     damage    Such a blob has a wrong byte.
     spent     A GET of a manifest has status 429, as when Docker Hub's quota is used up.
@@ -87,15 +91,26 @@ class Handler(BaseHTTPRequestHandler):
     def forward(self, path):
         registry = http.client.HTTPConnection("127.0.0.1", 5000)
         headers = {key: ", ".join(self.headers.get_all(key)) for key in self.headers}
+        if steered("range") and headers.pop("Range", None):
+            if (status := int((DIRECTORY / "range").read_text())) != 200:
+                self.answer(status)
+                return
         registry.request(self.command, path, headers=headers)
         answer = registry.getresponse()
         body = answer.read()
+        delays = (DIRECTORY / "busy").read_text().splitlines() if steered("busy") else []
+        if delays and len(body) > 100_000:
+            (DIRECTORY / "busy").write_text("\n".join(delays[1:]))
+            self.answer(429, Retry_After=delays[0])
+            return
         self.send_response_only(answer.status)
         for header in answer.getheaders():
             self.send_header(*header)
         self.end_headers()
         self.wfile.write(body[:len(body) // 2])
         if len(body) > 100_000:
+            if steered("short"):
+                return
             if steered("cut"):
                 (DIRECTORY / "cut").unlink()
                 return

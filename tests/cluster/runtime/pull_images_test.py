@@ -222,7 +222,32 @@ class PullImagesTest(ImagesTest):
     def test_a_broken_connection_is_retried(self):
         name = self.push("app:1").replace(":5000", ":5001")
         (self.files / "cut").touch()
+        self.steer("range", "503")
         self.assertIn("Retrying", self.shoal("pull", name).stdout)
+        self.assertEqual(self.version(name), "1")
+
+    def test_a_layer_continues_where_it_was_cut(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        self.steer("short")
+        self.steer("tokens")  # The bodies of challenges and redirects must not enter the layer.
+        self.assertNotIn("Retrying", self.shoal("pull", name).stdout)
+        self.assertEqual(self.version(name), "1")
+
+    def test_a_layer_starts_over_if_the_registry_ignores_ranges(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        (self.files / "cut").touch()
+        self.steer("range", "200")
+        self.assertNotIn("Retrying", self.shoal("pull", name).stdout)
+        self.assertEqual(self.version(name), "1")
+
+    def test_a_layer_waits_only_for_a_short_retry_after(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        self.steer("busy")
+        for delays in ("3600", "-1", "soon", "0\n0\n0\n0"):
+            (self.files / "busy").write_text(delays)
+            self.assert_refused(name, UNAVAILABLE, "limits the rate of requests")
+        (self.files / "busy").write_text("1\n0")
+        self.shoal("pull", name)
         self.assertEqual(self.version(name), "1")
 
     def test_an_image_is_known_by_the_digest_of_its_list(self):

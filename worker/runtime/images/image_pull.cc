@@ -191,7 +191,8 @@ class ImagePull {
     std::vector<Blob> layers;
     uint64_t max_bytes = reader.needs_policy_check() ? kSpareBytesWithPolicy : kSpareBytes;
     for (const Blob& layer : image.manifest.layers) {
-      max_bytes += static_cast<uint64_t>(layer.size);
+      // The rest of a resumed layer is on the disk twice while it is appended.
+      max_bytes += 2 * static_cast<uint64_t>(layer.size);
       const bool listed = std::ranges::find(layers, layer.digest, &Blob::digest) != layers.end();
       if (missing_.contains(layer.digest) && !listed) layers.push_back(layer);
     }

@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <charconv>
+#include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
+#include <mutex>
 #include <sstream>
 
 #include "base/codec/json.h"
 #include "base/codec/text.h"
+#include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/registry_errors.h"
@@ -22,6 +26,9 @@ constexpr int kHttpTooManyRequests = 429;
 constexpr int kMaxRegistryRedirects = 10;  // as in Go
 constexpr size_t kMaxHeaderBytes = 64U << 10;
 constexpr size_t kMaxTokenBytes = 64U << 10;
+// The waits for one layer stay below the two minutes after which a pull counts as stalled.
+constexpr unsigned kMaxRetryAfterSeconds = 30;
+constexpr int kMaxRateLimitWaits = 3;
 constexpr char kAcceptManifests[] =
     "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
     "application/vnd.docker.distribution.manifest.list.v2+json, "
@@ -67,6 +74,23 @@ std::string string_in_body(const RegistryAnswer& answer, std::string_view pointe
   boost::json::error_code error;
   const boost::json::value* value = document ? document->find_pointer(pointer, error) : nullptr;
   return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+}
+
+bool serves(const RegistryAnswer& answer, const RegistryRequest& request) {
+  return answer.status == kHttpOk || (answer.status == kHttpPartialContent && request.offset > 0);
+}
+
+// Waits as long as a Retry-After header asks. Returns false if that is too long, or is no number.
+bool wait_as_asked(const std::string& retry_after, const std::stop_token& stop) {
+  unsigned seconds = 0;
+  const char* const end = retry_after.data() + retry_after.size();
+  const auto [rest, error] = std::from_chars(retry_after.data(), end, seconds);
+  if (error != std::errc() || rest != end || seconds > kMaxRetryAfterSeconds) return false;
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(seconds),
+                                         [] { return false; });
+  return !stop.stop_requested();
 }
 
 Error oversized_answer() {
@@ -203,7 +227,10 @@ class RegistryHttp::Call {
       config += "max-time = 20\n";
     } else {
       config += curl_option("output", request.file);
+      // curl opens the file only for the first byte, so the body of a redirect could stay in it.
+      SHOAL_TRY(write_file_atomic(request.file, "", 0600, Outlives::kProcess));
     }
+    if (request.offset > 0) config += curl_option("range", std::to_string(request.offset) + "-");
     std::string printed;
     const auto fits = [&printed] {
       return printed.size() <= kMaxHeaderBytes + kMaxImageDocumentBytes;
@@ -235,8 +262,10 @@ class RegistryHttp::Call {
         run_program({"setpriv", "--pdeathsig", "KILL", "curl", "--disable", "--config", file},
                     deadline_ - std::chrono::steady_clock::now(), stop_, options);
     if (!fits()) return oversized_answer();
-    if (!ran) return ran.error();
-    return parse_registry_answer(printed);
+    Result<RegistryAnswer> answer = parse_registry_answer(printed);
+    const bool has_part = !request.file.empty() && answer && serves(*answer, request);
+    if (!ran && !has_part) return ran.error();
+    return answer;
   }
 
   Endpoint& endpoint_;
@@ -281,15 +310,20 @@ Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,
 Result<RegistryAnswer> RegistryHttp::fetch(const RegistryRequest& request, Duration timeout,
                                            const std::stop_token& stop) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
-  for (;; endpoints_.erase(endpoints_.begin())) {
+  for (int waits = 0;;) {
     Endpoint& endpoint = endpoints_.front();
     auto answer = Call(endpoint, deadline, stop).run(request);
-    if (answer && answer->status == kHttpOk) return answer;
-    if (endpoints_.size() > 1) continue;
+    if (answer && serves(*answer, request)) return answer;
+    if (endpoints_.size() > 1) {
+      endpoints_.erase(endpoints_.begin());
+      continue;
+    }
     if (!answer) return answer;
     if (answer->status != kHttpTooManyRequests) {
       return unavailable("the answer has status " + std::to_string(answer->status));
     }
+    const bool may_wait = !request.file.empty() && ++waits <= kMaxRateLimitWaits;
+    if (may_wait && wait_as_asked(answer->headers["retry-after"], stop)) continue;
     const std::string message = string_in_body(*answer, "/errors/0/message").substr(0, 300);
     return registry_error("toomanyrequests: " + (message.empty() ? "status 429" : message),
                           endpoint.host, endpoint.auth);

@@ -20,12 +20,15 @@
 
 namespace shoal::worker {
 
+inline constexpr int kHttpPartialContent = 206;
+
 struct RegistryRequest {
   std::string path;  // below the repository, such as "manifests/latest"; empty for /v2/
   bool head = false;
   // If set, the body goes into this file, and the request ends if the file exceeds `file_bytes`.
   std::string file{};
   int64_t file_bytes = 0;
+  int64_t offset = 0;  // The body should begin there. If it does, the answer has status 206.
 };
 
 struct RegistryAnswer {
@@ -45,7 +48,8 @@ class RegistryHttp {
   RegistryHttp(const RegistrySettings& settings, const ImageReference& image,
                const RegistryAccess& access);
 
-  // Returns an answer with status 200. The registry's status 429 has the reason
+  // Returns an answer with status 200 or 206. A request for a file waits for a short Retry-After,
+  // and also succeeds if the body was cut off. The registry's status 429 has the reason
   // kRegistryRateLimited, and too large an answer is kResourceExhausted. Other errors only say that
   // this way has failed: skopeo finds their cause.
   Result<RegistryAnswer> fetch(const RegistryRequest& request, Duration timeout,

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <future>
 
 #include "base/runtime/files.h"
@@ -19,6 +20,27 @@ namespace {
 // This is the default of Docker's max-concurrent-downloads.
 constexpr size_t kConcurrentDownloads = 3;
 constexpr std::chrono::milliseconds kDownloadPollTime{200};
+// This lets 10 GB through a proxy that ends each response after 10 MB.
+constexpr int kMaxRequestsPerLayer = 1000;
+
+// Requests what follows the `offset` bytes that `partial` has. Returns the file's new size.
+Result<int64_t> download_rest(RegistryHttp& http, const Blob& blob, const std::string& partial,
+                              int64_t offset, const RegistryAccess& access) {
+  const std::string rest = partial + ".rest";
+  RegistryAnswer answer = SHOAL_TRY(http.fetch(
+      {"blobs/" + blob.digest, false, rest, blob.size, offset}, access.timeout, access.stop));
+  std::error_code error;
+  if (answer.status != kHttpPartialContent) {
+    std::filesystem::rename(rest, partial, error);
+  } else if (answer.headers["content-range"].starts_with("bytes " + std::to_string(offset) + "-")) {
+    // A write that fails leaves a shorter beginning of the layer, which the size shows.
+    std::ofstream(partial, std::ios::app) << std::ifstream(rest).rdbuf();
+    std::filesystem::remove(rest, error);
+  }
+  const uintmax_t size = error ? 0 : std::filesystem::file_size(partial, error);
+  if (error) return internal_error("cannot write " + partial + ": " + error.message());
+  return static_cast<int64_t>(size);
+}
 
 Status download_blob(RegistryHttp& http, const Blob& blob, const std::string& directory,
                      const RegistryAccess& access) {
@@ -26,10 +48,16 @@ Status download_blob(RegistryHttp& http, const Blob& blob, const std::string& di
   std::error_code error;
   if (std::filesystem::exists(complete, error)) return ok_status();
   const std::string partial = directory + "/layout/" + complete.filename().string();
-  SHOAL_TRY(
-      http.fetch({"blobs/" + blob.digest, false, partial, blob.size}, access.timeout, access.stop));
-  if (std::filesystem::file_size(partial, error) != static_cast<uintmax_t>(blob.size)) {
-    return data_loss("the layer " + blob.digest + " has the wrong size");
+  int64_t size = 0;
+  for (int requests = 1;; ++requests) {
+    const int64_t before = size;
+    size = SHOAL_TRY(download_rest(http, blob, partial, before, access));
+    if (size == blob.size) break;
+    if (size > blob.size) return data_loss("the layer " + blob.digest + " has the wrong size");
+    if (size <= before || requests == kMaxRequestsPerLayer || access.stop.stop_requested()) {
+      return unavailable("the layer " + blob.digest + " ended after " + std::to_string(size) +
+                         " of " + std::to_string(blob.size) + " bytes");
+    }
   }
   std::filesystem::rename(partial, complete, error);
   if (error) return internal_error("cannot rename " + partial + ": " + error.message());
