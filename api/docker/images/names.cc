@@ -51,8 +51,9 @@ Error registry_failure(Error error) {
 
 Error pull_failure(const Error& error, const std::string& name) {
   if (error.reason == ErrorReason::kRegistryDeniedAccess) {
-    return not_found("pull access denied for " + without_tag_or_digest(name) +
-                     ", repository does not exist or may require 'docker login'");
+    return not_found(
+        "pull access denied for " + without_tag_or_digest(name) +
+        ", repository does not exist or may require 'docker login': " + image_error(error).message);
   }
   if (error.reason == ErrorReason::kNotInRegistry) {
     return error.wrap("manifest for " + name + " not found");

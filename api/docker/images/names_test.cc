@@ -24,7 +24,8 @@ TEST(ImageErrors, TheReasonChoosesTheReplyToAPull) {
   EXPECT_EQ(
       pull_failure(refused.because(ErrorReason::kRegistryDeniedAccess, "r"), "r/a:1"),
       not_found(
-          "pull access denied for r/a, repository does not exist or may require 'docker login'"));
+          "pull access denied for r/a, repository does not exist or may require 'docker login': "
+          "the registry denied access"));
   EXPECT_EQ(pull_failure(refused, "r/a:1").code, ErrorClass::kInternal);
   EXPECT_EQ(pull_failure(not_found("no").because(ErrorReason::kNotInRegistry), "a:1").message,
             "manifest for a:1 not found: no");

@@ -69,10 +69,10 @@ Error registry_error(std::string_view complaint, const std::string& host,
         .because(ErrorReason::kRegistryRateLimited);
   }
   if (has_phrase(complaint, {"access to the resource is denied", " denied: ", "(Forbidden)"})) {
-    return unauthenticated("authentication required: " + registry +
-                           " denied access, so the repository does not exist or requires "
-                           "`shoal login " +
-                           host + "`")
+    // A registry also denies access for a full quota or a quarantined image, and then says so.
+    return unauthenticated("authentication required: " + registry + " denied access" + detail +
+                           ": if the repository exists and is private, run `shoal login " + host +
+                           "`")
         .because(ErrorReason::kRegistryDeniedAccess, host);
   }
   if (has_phrase(complaint, {" unauthorized: ", "authentication required", "Unauthorized",

@@ -58,6 +58,13 @@ TEST(RegistryErrors, HaveTheReasonsThatDockersRepliesNeed) {
   EXPECT_EQ(registry_error("manifest unknown", "r", {}).reason, ErrorReason::kNotInRegistry);
 }
 
+TEST(RegistryErrors, KeepTheReasonOfADenial) {
+  const Error denied = registry_error("r/a: denied: the storage quota is used up", "r", {});
+  EXPECT_EQ(denied.reason, ErrorReason::kRegistryDeniedAccess);
+  EXPECT_NE(denied.message.find("denied: the storage quota is used up"), std::string::npos)
+      << denied.message;
+}
+
 TEST(RegistryErrors, ShowNoCredentialsAndNoControlCharacters) {
   containers::RegistryAuth auth;
   auth.set_username("alice");
