@@ -16,6 +16,7 @@ void describe_health(const worker::ImageHealth& health, containers::Health& out)
   out.set_interval(health.interval);
   out.set_timeout(health.timeout);
   out.set_start_period(health.start_period);
+  out.set_start_interval(health.start_interval);
   out.set_retries(health.retries);
 }
 

@@ -250,6 +250,16 @@ class PullImagesTest(ImagesTest):
         self.shoal("pull", name)
         self.assertEqual(self.version(name), "1")
 
+    def test_a_container_inherits_the_start_interval_of_its_image(self):
+        check = {"Test": ["CMD", "true"], "StartPeriod": 10**10, "StartInterval": 5 * 10**8}
+        name = self.push("app:1", Healthcheck=check)
+        self.shoal("create", "--name", "checked", "--network", "none", name)
+        self.addCleanup(self.shoal, "rm", "checked")
+        api = Api(self.lab.env("h1")["DOCKER_SOCKET"], "1.44")
+        for route in (f"/images/{name}/json", "/containers/checked/json"):
+            self.assertEqual(api("GET", route)["Config"]["Healthcheck"].get("StartInterval"),
+                             check["StartInterval"], route)
+
     def test_an_image_is_known_by_the_digest_of_its_list(self):
         self.push("multi:here", "here")
         foreign = self.push("multi:there", "there", architecture="s390x")

@@ -114,6 +114,7 @@ containers::ContainerSpec settings_of(const ImageConfig& image) {
   health.set_interval(image.health.interval);
   health.set_timeout(image.health.timeout);
   health.set_start_period(image.health.start_period);
+  health.set_start_interval(image.health.start_interval);
   health.set_retries(image.health.retries);
   return out;
 }

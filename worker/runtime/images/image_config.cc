@@ -99,7 +99,8 @@ ImageHealth health_of(const json::object& config) {
       .interval = number_of(health, "Interval"),
       .timeout = number_of(health, "Timeout"),
       .start_period = number_of(health, "StartPeriod"),
-      .retries = static_cast<uint32_t>(std::clamp<int64_t>(number_of(health, "Retries"), 0, 1000))};
+      .retries = static_cast<uint32_t>(std::clamp<int64_t>(number_of(health, "Retries"), 0, 1000)),
+      .start_interval = number_of(health, "StartInterval")};
 }
 
 // A JSON array as it is; else a line for the shell.

@@ -36,6 +36,7 @@ struct ImageHealth {
   int64_t timeout = 0;
   int64_t start_period = 0;
   uint32_t retries = 0;
+  int64_t start_interval = 0;
 };
 
 // In Go's words, as images have them. A part that the image does not name is empty.
