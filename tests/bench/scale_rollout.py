@@ -171,7 +171,10 @@ def measure(hosts, managers, seconds, logs):
                     rollout.run(managers, archive)
             except (Overdue, RuntimeError, OSError, subprocess.TimeoutExpired) as error:
                 rollout.failures.append(f"stopped: {error}; last seen: {rollout.progress}")
-                rollout.check_nodes()
+                # The daemons of an overloaded lab leave no CPU time for questions or its removal.
+                for host in lab.hosts:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(int(host.env["PID"]), signal.SIGKILL)
             begun = time.monotonic()
     say(f"the lab is removed after {time.monotonic() - begun:.0f} s")
     if rollout.failures:
