@@ -320,6 +320,21 @@ class PullImagesTest(ImagesTest):
         self.assert_curl_downloaded(plain)
         self.assertIn('"HEAD /v2/library/mirrored/', (self.registry.directory / "log").read_text())
 
+    @slow
+    def test_a_silent_mirror_is_skipped_and_remembered(self):
+        self.lab.on("h1", "nft", "table ip wall { chain in { type filter hook input priority 0; "
+                    "tcp dport 5009 counter drop; }; }")
+        self.addCleanup(self.lab.on, "h1", "nft", "delete table ip wall")
+        self.configure({"registry-mirrors": ["http://127.0.0.1:5009", self.registry.url]})
+        attempts = []
+        for name in ("first", "second"):
+            self.push(f"library/{name}:1", name)
+        for name in ("first", "second"):
+            self.shoal("pull", f"{name}:1")
+            attempts.append(self.lab.on("h1", "nft", "list table ip wall").stdout)
+        self.assertEqual(self.version("second:1"), "second")
+        self.assertEqual(attempts[0], attempts[1])
+
     def test_the_hosts_policy_is_enforced(self):
         allowed, other = self.push("app:1"), self.push("app:2", "2")
         policy = self.etc / "policy.json"

@@ -9,6 +9,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/tar/decompress.h"
 #include "model/container/image_name.h"
 
 namespace shoal::worker {
@@ -280,6 +282,28 @@ Result<BlobFile> copy_layer(const std::string& path, const std::string& to,
   // This is a plain tar whose first name looks like the magic number of a compression.
   if (layer.blob.type.empty()) layer.blob.type = kLayerType;
   return layer;
+}
+
+Result<BlobFile> readable_layer(const BlobFile& layer, const std::string& diff_id,
+                                const std::stop_token& stop) {
+  std::ifstream input(layer.path);
+  std::string buffer(kChunkBytes, 0);
+  if (!input.read(buffer.data(), kMagicBytes) || !layer_type_of(buffer).empty()) return layer;
+  input.seekg(0);
+  const tar::Source source = [&]() -> Result<std::string_view> {
+    input.read(buffer.data(), std::ssize(buffer));
+    return std::string_view(buffer.data(), static_cast<size_t>(input.gcount()));
+  };
+  const tar::Source plain = SHOAL_TRY(tar::decompressed(source));
+  BlobFile out{layer.path + ".tar", {kLayerType, diff_id, 0}};
+  std::ofstream output(out.path);
+  while (!stop.stop_requested()) {
+    const std::string_view chunk = SHOAL_TRY(plain());
+    if (chunk.empty()) return out;
+    if (!(output << chunk).flush()) return resource_exhausted("cannot write " + out.path);
+    out.blob.size += std::ssize(chunk);
+  }
+  return unavailable("the pull was cancelled");
 }
 
 }  // namespace shoal::worker

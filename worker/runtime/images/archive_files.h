@@ -46,4 +46,10 @@ class ArchiveFiles {
 Result<BlobFile> copy_layer(const std::string& path, const std::string& to,
                             const std::stop_token& stop);
 
+// Returns `layer` if containerd can read its compression, and otherwise replaces it with a plain
+// tar, which containerd must verify against `diff_id`. Its memory is bounded, unlike
+// copy_layer()'s.
+Result<BlobFile> readable_layer(const BlobFile& layer, const std::string& diff_id,
+                                const std::stop_token& stop);
+
 }  // namespace shoal::worker

@@ -68,6 +68,8 @@ Result<Blob> blob_of(const json::value* value, const char* what) {
 
 Result<std::vector<Blob>> blobs_of(const json::object& object, const char* name, const char* what) {
   const json::value* value = find_json(object, name);
+  // Go writes an empty list as null.
+  if (object.contains(name) && object.at(name).is_null()) return std::vector<Blob>();
   if (value == nullptr || !value->is_array()) return not_a(what);
   std::vector<Blob> out;
   for (const json::value& each : value->get_array()) out.push_back(SHOAL_TRY(blob_of(&each, what)));

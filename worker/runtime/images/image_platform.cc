@@ -140,6 +140,8 @@ Result<std::vector<IndexEntry>> parse_image_index(std::string_view text) {
   for (const boost::json::value& each : manifests->get_array()) {
     IndexEntry entry;
     entry.manifest = {string_member(&each, "mediaType"), string_member(&each, "digest"), 0};
+    // containerd stores only SHA-256, but the entry may be for another platform.
+    if (entry.manifest.digest.starts_with("sha512:")) continue;
     if (!is_sha256(entry.manifest.digest)) return invalid;
     const boost::json::value* platform = find_json(each.get_object(), "platform");
     entry.platform = {platform_word(string_member(platform, "os")),

@@ -30,6 +30,7 @@ constexpr std::chrono::minutes kStallTime{2};
 constexpr std::chrono::hours kMaxDownloadTime{12};
 // A pull starts over if its tag is pushed again meanwhile.
 constexpr int kMaxPullRounds = 3;
+constexpr int kMaxNestedLists = 8;
 // skopeo compares a layer with its size only at the end, so an endless one would fill the disk. It
 // also stores the documents, and under a trust policy it may find another image with the name.
 constexpr uint64_t kSpareBytes = uint64_t{16} << 20;
@@ -125,14 +126,18 @@ class ImagePull {
       if (!chosen.empty()) return fetch(chosen);
     }
     std::string text = SHOAL_TRY(fetch(digest));
-    if (!is_image_index(text)) return text;
-    const auto entries = SHOAL_TRY(parse_image_index(text));
-    std::optional<IndexEntry> entry = choose_entry(entries, wanted);
-    for (const IndexEntry& each : entries) {
-      if (each.manifest.digest == preferred) entry = each;
+    for (int depth = 0; is_image_index(text); ++depth) {
+      if (depth == kMaxNestedLists)
+        return invalid_argument("the image's manifest lists are nested too deeply");
+      const auto entries = SHOAL_TRY(parse_image_index(text));
+      std::optional<IndexEntry> entry = choose_entry(entries, wanted);
+      for (const IndexEntry& each : entries) {
+        if (each.manifest.digest == preferred) entry = each;
+      }
+      if (!entry) return no_matching_manifest(entries, wanted);
+      text = SHOAL_TRY(fetch(entry->manifest.digest));
     }
-    if (!entry) return no_matching_manifest(entries, wanted);
-    return fetch(entry->manifest.digest);
+    return text;
   }
 
   Result<ImageDocuments> fetch_documents(RegistryReader& reader,
@@ -191,10 +196,12 @@ class ImagePull {
     std::vector<Blob> layers;
     uint64_t max_bytes = reader.needs_policy_check() ? kSpareBytesWithPolicy : kSpareBytes;
     for (const Blob& layer : image.manifest.layers) {
+      const auto missing = missing_.find(layer.digest);
+      const int64_t size = missing == missing_.end() ? layer.size : missing->second;
       // The rest of a resumed layer is on the disk twice while it is appended.
-      max_bytes += 2 * static_cast<uint64_t>(layer.size);
+      max_bytes += 2 * static_cast<uint64_t>(size);
       const bool listed = std::ranges::find(layers, layer.digest, &Blob::digest) != layers.end();
-      if (missing_.contains(layer.digest) && !listed) layers.push_back(layer);
+      if (missing != missing_.end() && !listed) layers.push_back({layer.type, layer.digest, size});
     }
     last_change_ = std::chrono::steady_clock::now();
     bool exceeded = false;
@@ -203,6 +210,7 @@ class ImagePull {
       exceeded = exceeded || last_bytes_ > max_bytes;
       return !exceeded && std::chrono::steady_clock::now() - last_change_ < kStallTime;
     });
+    for (const Blob& layer : layers) missing_[layer.digest] = layer.size;
     if (exceeded) return data_loss("the registry sent more data than the image's manifest lists");
     if (downloaded) report_download();
     return downloaded;
@@ -234,26 +242,47 @@ class ImagePull {
     report_(progress);
   }
 
-  Status unpack(const ImageDocuments& image) {
-    const auto chains = chain_ids(image.config.diff_ids);
-    for (size_t i = 0; i < chains.size(); ++i) {
-      const Blob& layer = image.manifest.layers[i];
-      if (unpacked_[i] && !missing_.contains(layer.digest)) continue;
-      if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
-      if (missing_.erase(layer.digest) != 0) {
-        const Status stored = writer_.store({path_of(layer.digest), layer});
-        // containerd reports a wrong digest as a failed precondition.
-        if (!stored && stored.error().code == ErrorClass::kConflict) {
-          return data_loss("the registry sent a damaged image (" + stored.error().message + ")");
-        }
-        SHOAL_TRY(stored);
-        SHOAL_TRY(remove_file(path_of(layer.digest)));
-      }
-      if (!unpacked_[i]) {
-        SHOAL_TRY(writer_.unpack(layer, image.config.diff_ids[i], i == 0 ? "" : chains[i - 1]));
-      }
-      report_layer(PullProgress::LAYER_UNPACKED, layer.digest);
+  // Returns the layer as containerd has it afterwards.
+  Result<Blob> store(Blob layer, const std::string& diff_id) {
+    const auto missing = missing_.find(layer.digest);
+    if (missing == missing_.end()) {
+      layer.size = SHOAL_TRY(writer_.stored_size(layer.digest));
+      return layer;
     }
+    layer.size = missing->second;
+    const BlobFile file =
+        SHOAL_TRY(readable_layer({path_of(layer.digest), layer}, diff_id, access_.stop));
+    const Status stored = writer_.store(file);
+    // containerd reports a wrong digest as a failed precondition.
+    if (!stored && stored.error().code == ErrorClass::kConflict) {
+      return data_loss("the registry sent a damaged image (" + stored.error().message + ")");
+    }
+    SHOAL_TRY(stored);
+    SHOAL_TRY(remove_file(file.path));
+    missing_.erase(file.blob.digest);
+    return file.blob;
+  }
+
+  // If the manifest does not describe the stored blobs, the image gets one that does.
+  Status unpack(ImageDocuments& image) {
+    const auto chains = chain_ids(image.config.diff_ids);
+    ImageManifest actual = image.manifest;
+    actual.config.size = std::ssize(image.config_text);
+    for (size_t i = 0; i < chains.size(); ++i) {
+      if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
+      const Blob& listed = image.manifest.layers[i];
+      const std::string& diff_id = image.config.diff_ids[i];
+      const bool existed = unpacked_[i] && !missing_.contains(listed.digest);
+      actual.layers[i] = SHOAL_TRY(store(listed, diff_id));
+      if (!unpacked_[i])
+        SHOAL_TRY(writer_.unpack(actual.layers[i], diff_id, i == 0 ? "" : chains[i - 1]));
+      if (!existed) report_layer(PullProgress::LAYER_UNPACKED, listed.digest);
+    }
+    if (actual.config == image.manifest.config && actual.layers == image.manifest.layers)
+      return ok_status();
+    actual.config.type = kConfigType;
+    image.manifest_text = render_image_manifest(actual);
+    image.manifest = std::move(actual);
     return ok_status();
   }
 

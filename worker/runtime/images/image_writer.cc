@@ -24,7 +24,7 @@ constexpr Method<containerd::ListLeasesRequest, containerd::ListLeasesResponse> 
     "/containerd.services.leases.v1.Leases/List"};
 constexpr Method<containerd::AddLeaseResourceRequest> kAddToLease{
     "/containerd.services.leases.v1.Leases/AddResource"};
-constexpr Method<containerd::ContentInfoRequest> kContentInfo{
+constexpr Method<containerd::ContentInfoRequest, containerd::ContentInfoResponse> kContentInfo{
     "/containerd.services.content.v1.Content/Info"};
 constexpr Method<containerd::DiffRequest, containerd::DiffResponse> kComputeDiff{
     "/containerd.services.diff.v1.Diff/Diff"};
@@ -141,9 +141,13 @@ Result<bool> ImageWriter::hold_snapshot(const std::string& chain_id) {
 
 Result<bool> ImageWriter::hold_blob(const std::string& digest) {
   SHOAL_TRY(add_to_lease("content", digest));
+  return was_found(stored_size(digest));
+}
+
+Result<int64_t> ImageWriter::stored_size(const std::string& digest) {
   containerd::ContentInfoRequest request;
   request.set_digest(digest);
-  return was_found(call(kContentInfo, request));
+  return SHOAL_TRY(call(kContentInfo, request)).info().size();
 }
 
 Status ImageWriter::store(const BlobFile& file) {
@@ -182,6 +186,9 @@ Result<std::string> ImageWriter::unpack(const Blob& layer, const std::string& ex
   const auto prepared = SHOAL_TRY(call(kPrepareSnapshot, prepare));
   containerd::ApplyRequest apply;
   *apply.mutable_diff() = to_descriptor(layer);
+  // Manifests often name the wrong compression. For this type containerd detects it, as Docker
+  // does.
+  apply.mutable_diff()->set_media_type("application/vnd.docker.image.rootfs.diff.tar");
   *apply.mutable_mounts() = prepared.mounts();
   auto diff_id = apply_and_commit(apply, prepare, expected_diff_id);
   // The active snapshot is still there unless it was committed. If this fails, it goes with the

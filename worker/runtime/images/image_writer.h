@@ -55,6 +55,7 @@ class ImageWriter {
   // These two return whether containerd has the object. If so, it stays while the writer lives.
   Result<bool> hold_snapshot(const std::string& chain_id);
   Result<bool> hold_blob(const std::string& digest);
+  Result<int64_t> stored_size(const std::string& digest);
 
   Status store(const BlobFile& file);
   Status store(const Blob& blob, const Containerd::Source& source, Duration time) {

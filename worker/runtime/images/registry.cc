@@ -97,6 +97,11 @@ bool has_credentials(const containers::RegistryAuth& auth) {
   return !auth.username().empty() || !auth.identity_token().empty();
 }
 
+RegistrySettings Registries::settings_for(const std::string& host,
+                                          const RegistryAccess& access) const {
+  return host == kDockerHub ? mirrors_.without_silent(settings_, access) : settings_;
+}
+
 Result<std::string> Registries::skopeo(const std::string& host, std::vector<std::string> arguments,
                                        const RegistryAccess& access,
                                        const std::function<bool()>& keep_going) const {
@@ -130,7 +135,8 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     if (!variant.empty()) command.push_back("--override-variant=" + variant);
   }
   if (!push && host == kDockerHub && !settings_.registry_mirrors.empty()) {
-    command.push_back("--registries-conf=" + options.add_input(mirrors_conf(settings_)));
+    command.push_back("--registries-conf=" +
+                      options.add_input(mirrors_conf(settings_for(host, access))));
   }
   command.push_back(arguments.front());
   const containers::RegistryAuth auth = credentials_for(host, access);

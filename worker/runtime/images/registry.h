@@ -20,6 +20,7 @@
 #include "proto/containers.pb.h"
 #include "worker/runtime/images/document_cache.h"
 #include "worker/runtime/images/image_config.h"
+#include "worker/runtime/images/mirror_health.h"
 #include "worker/runtime/images/registry_settings.h"
 
 namespace shoal::worker {
@@ -59,6 +60,8 @@ class Registries {
   explicit Registries(RegistrySettings settings) : settings_(std::move(settings)) {}
 
   const RegistrySettings& settings() const { return settings_; }
+  // Returns the settings for reading from `host`. It may have to wait for a mirror.
+  RegistrySettings settings_for(const std::string& host, const RegistryAccess& access) const;
   DocumentCache& documents() const { return documents_; }
 
   // Checks that `server`, in any form that registry_host() takes, accepts the credentials.
@@ -90,6 +93,7 @@ class Registries {
 
   RegistrySettings settings_;
   mutable DocumentCache documents_;
+  mutable MirrorHealth mirrors_;
 };
 
 }  // namespace shoal::worker

@@ -293,6 +293,10 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
   }
 }
 
+bool RegistryHttp::answers(Duration timeout, const std::stop_token& stop) {
+  return Call(endpoints_.front(), std::chrono::steady_clock::now() + timeout, stop).send({}).ok();
+}
+
 Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,
                                                      const std::stop_token& stop) {
   Endpoint endpoint = endpoints_.back();

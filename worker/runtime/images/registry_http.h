@@ -55,6 +55,8 @@ class RegistryHttp {
   Result<RegistryAnswer> fetch(const RegistryRequest& request, Duration timeout,
                                const std::stop_token& stop);
 
+  // Returns whether the first mirror, or else the registry, gives any answer for /v2/.
+  bool answers(Duration timeout, const std::stop_token& stop);
   // Requests /v2/ without credentials. Returns the HOST[:PORT] outside the registry's domain that
   // asks for them after a redirect, or else an empty string. Fails if the answer shows neither.
   Result<std::string> foreign_challenger(Duration timeout, const std::stop_token& stop);

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <utility>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
@@ -93,6 +94,21 @@ Status download_blobs(const RegistryHttp& http, const std::vector<Blob>& blobs,
   return outcome && stop.stop_requested() ? unavailable("it did not answer in time") : outcome;
 }
 
+// Docker ignores the sizes in a manifest, so images with wrong ones exist. Returns whether any was.
+bool correct_sizes(RegistryHttp& http, std::vector<Blob>& blobs, const std::string& directory,
+                   const RegistryAccess& access) {
+  bool corrected = false;
+  for (Blob& blob : blobs) {
+    std::error_code ignored;
+    if (std::filesystem::exists(directory + "/" + blob_path(blob.digest), ignored)) continue;
+    auto head = http.fetch({"blobs/" + blob.digest, true}, access.timeout, access.stop);
+    if (!head) break;
+    const int64_t size = std::strtoll(head->headers["content-length"].c_str(), nullptr, 10);
+    if (size > 0 && std::exchange(blob.size, size) != size) corrected = true;
+  }
+  return corrected;
+}
+
 }  // namespace
 
 RegistryReader::RegistryReader(const Registries& registries, ImageReference image,
@@ -101,8 +117,8 @@ RegistryReader::RegistryReader(const Registries& registries, ImageReference imag
       image_(std::move(image)),
       access_(std::move(access)),
       deadline_(std::chrono::steady_clock::now() + total) {
-  const RegistrySettings& settings = registries.settings();
   const std::string& host = image_.registry;
+  const RegistrySettings settings = registries.settings_for(host, access_);
   const auto has_login = [](const std::string& url) { return host_has_login(registry_host(url)); };
   const bool mirror_login =
       host == kDockerHub && std::ranges::any_of(settings.registry_mirrors, has_login);
@@ -195,7 +211,7 @@ Result<std::string> RegistryReader::config(const std::string& manifest_text) {
 }
 
 Result<std::string> RegistryReader::download(const std::string& manifest_text,
-                                             const std::vector<Blob>& layers,
+                                             std::vector<Blob>& layers,
                                              const std::string& directory,
                                              const std::function<bool()>& keep_going) {
   const std::string digest = digest_of(manifest_text);
@@ -206,7 +222,7 @@ Result<std::string> RegistryReader::download(const std::string& manifest_text,
     if (done) return digest;
     if (is_rate_limit(done.error())) return done.error();
     // The caller retries after this class of error.
-    http_.reset();
+    if (!correct_sizes(*http_, layers, directory, limited(access_.timeout))) http_.reset();
     return unavailable("the download from registry " + image_.registry + " failed (" +
                        done.error().message + ")");
   }

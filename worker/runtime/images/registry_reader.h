@@ -35,8 +35,9 @@ class RegistryReader {
   bool needs_policy_check() const { return needs_policy_check_; }
   // Downloads `layers` of the image with this manifest, as Registries::download() does. Returns the
   // digest of the manifest that they belong to. It differs if skopeo, which checks the policy for
-  // the name that the user gave, found another image under that name.
-  Result<std::string> download(const std::string& manifest_text, const std::vector<Blob>& layers,
+  // the name that the user gave, found another image under that name. If the registry has a
+  // layer with another size, this corrects it and fails with kUnavailable.
+  Result<std::string> download(const std::string& manifest_text, std::vector<Blob>& layers,
                                const std::string& directory,
                                const std::function<bool()>& keep_going);
 
