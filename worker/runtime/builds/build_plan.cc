@@ -7,6 +7,7 @@
 #include "base/codec/json.h"
 #include "base/codec/option_text.h"
 #include "base/codec/unicode.h"
+#include "base/runtime/duration.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/builds/build_scope.h"
 #include "worker/runtime/builds/cache_from.h"
@@ -45,6 +46,7 @@ struct PlannedStage {
   bool has_only_layers = true;  // Each step is a RUN, COPY or ADD without a key.
   bool has_run = false;
   bool is_mounted = false;
+  int64_t start_interval = 0;
 };
 
 std::string key_step(const std::string& inputs) {
@@ -72,6 +74,37 @@ std::string take_step_flag(std::string_view& text) {
     flag += text.front();
   }
   return flag;
+}
+
+// Removes the flag of HEALTHCHECK that buildah refuses, and returns its value.
+Result<int64_t> take_start_interval(const DockerfileInstruction& instruction, PlannedStep& step) {
+  constexpr std::string_view kFlag = "--start-interval=";
+  for (std::string_view rest = instruction.rest; skip_space(rest).starts_with("--");) {
+    const size_t before = instruction.rest.size() - rest.size();
+    const std::string flag = take_step_flag(rest);
+    if (!flag.starts_with(kFlag)) continue;
+    const Duration interval = SHOAL_TRY(parse_duration(flag.substr(kFlag.size())));
+    if (interval != Duration::zero() && interval < std::chrono::milliseconds(1)) {
+      return invalid_argument("--start-interval cannot be less than 1ms");
+    }
+    step.text = instruction.spelling + instruction.rest.substr(0, before).append(rest) + "\n";
+    return interval.count();
+  }
+  return 0;
+}
+
+// Splits the arguments of a COPY, which may be a JSON array.
+std::vector<std::string> copy_arguments(std::string_view text) {
+  std::vector<std::string> words;
+  if (const auto list = parse_json(text); list && list->is_array()) {
+    for (const boost::json::value& each : list->get_array()) {
+      if (each.is_string()) words.emplace_back(each.get_string());
+    }
+    return words;
+  }
+  for (std::string_view word; !(word = take_dockerfile_field(text)).empty();)
+    words.emplace_back(word);
+  return words;
 }
 
 class BuildPlanner {
@@ -104,6 +137,7 @@ class BuildPlanner {
       }
       rest.remove_prefix(std::min(rest.size(), line.size() + 1));
     }
+    if (!stages_.empty()) plan_.start_interval = stages_.back().start_interval;
     return std::move(plan_);
   }
 
@@ -185,9 +219,11 @@ class BuildPlanner {
     if (parent != nullptr) {
       stage.scope = parent->scope;
       triggers = parent->triggers;
+      stage.start_interval = parent->start_interval;
     } else if (const auto image = inputs_.images.find(base); image != inputs_.images.end()) {
       for (const std::string& each : image->second.env) SHOAL_TRY(stage.scope.inherit_env(each));
       triggers = image->second.triggers;
+      stage.start_interval = image->second.start_interval;
       if (cached_steps_.contains(base)) stage.cached_steps = cached_steps_.at(base);
     }
     SHOAL_TRY(charge(stage.scope.bytes() + stage.from.size()));
@@ -217,6 +253,9 @@ class BuildPlanner {
     }
     const bool is_layer = keyword == "run" || keyword == "copy" || keyword == "add";
     if (is_layer) SHOAL_TRY(rewrite_flags(stage, instruction, step));
+    if (keyword == "copy") SHOAL_TRY(replace_sources(stage, instruction, step));
+    if (keyword == "healthcheck")
+      stage.start_interval = SHOAL_TRY(take_start_interval(instruction, step));
     if (keyword != "run") step.key += instruction.documents;
     if (!is_layer || !step.key.empty() || !stage.mounts.empty() || !stage.mounts_are_valid) {
       stage.has_only_layers = false;
@@ -259,6 +298,37 @@ class BuildPlanner {
     }
     if (flags.append(rest) == instruction.rest) return ok_status();
     step.text = instruction.spelling + flags + "\n" + instruction.documents;
+    return ok_status();
+  }
+
+  Status replace_sources(const PlannedStage& stage, const DockerfileInstruction& instruction,
+                         PlannedStep& step) const {
+    std::string_view rest = instruction.rest;
+    while (skip_space(rest).starts_with("--")) {
+      if (take_step_flag(rest).starts_with("--from=")) return ok_status();
+    }
+    const std::string flags = instruction.rest.substr(0, instruction.rest.size() - rest.size());
+    std::vector<std::string> words = copy_arguments(rest);
+    if (words.size() < 2 || !inputs_.replace_sources) return ok_status();
+    const std::string arguments = boost::json::serialize(boost::json::array{"/", words.back()});
+    for (std::string& word : words) {
+      const Result<std::string> expanded = stage.scope.expand(word);
+      if (!expanded) return ok_status();
+      word = *expanded;
+    }
+    const bool to_directory = words.back().ends_with('/') || words.back() == ".";
+    words.pop_back();
+    const std::vector<std::string> contexts = SHOAL_TRY(inputs_.replace_sources(words));
+    if (contexts.empty()) return ok_status();
+    if (!to_directory) {
+      return invalid_argument(
+          "a source has [, * or ? in its name: end the destination with a slash");
+    }
+    step.text.clear();
+    step.key += instruction.rest;
+    for (const std::string& name : contexts) {
+      step.text.append("COPY --from=" + name).append(flags + " ").append(arguments + "\n");
+    }
     return ok_status();
   }
 
@@ -370,8 +440,9 @@ Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inp
   return BuildPlanner(inputs, cached_steps).plan(dockerfile);
 }
 
-Result<std::string> finish_config(const std::string& config, const BuildVariables& labels) {
-  if (labels.empty() && config.find(kKeyLabel) == config.npos) return config;
+Result<std::string> finish_config(const std::string& config, const BuildVariables& labels,
+                                  int64_t start_interval) {
+  if (labels.empty() && start_interval == 0 && config.find(kKeyLabel) == config.npos) return config;
   boost::json::value parsed = SHOAL_TRY(parse_json(config));
   if (!parsed.is_object()) return internal_error("buildah wrote an invalid image configuration");
   boost::json::object& whole = parsed.get_object();
@@ -380,8 +451,22 @@ Result<std::string> finish_config(const std::string& config, const BuildVariable
   }
   boost::json::object& own = object_member(object_member(whole, "config"), "Labels");
   for (const auto& [name, value] : labels) own[name] = value;
+  if (start_interval != 0) {
+    object_member(object_member(whole, "config"), "Healthcheck")["StartInterval"] = start_interval;
+  }
   if (boost::json::array* const history = whole["history"].if_array()) clean_history(*history);
   return boost::json::serialize(parsed);
+}
+
+std::string normalize_ignore_file(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  std::string out;
+  for (const std::string& line : split_at(text, '\n')) {
+    const std::string_view pattern = trim_space(line);
+    const size_t mark = pattern.starts_with('!') ? 1 : 0;
+    out.append(mark, '!').append(trim_space(pattern.substr(mark))).append("\n");
+  }
+  return out;
 }
 
 }  // namespace shoal::worker

@@ -23,6 +23,7 @@ namespace shoal::worker {
 struct BuildBase {
   std::vector<std::string> env;
   std::vector<std::string> triggers;  // buildah's copy of the image must not have them.
+  int64_t start_interval = 0;  // of its health check, in nanoseconds; buildah does not know it
 };
 
 struct BuildInputs {
@@ -35,12 +36,17 @@ struct BuildInputs {
   // Returns a text that changes with each --no-cache build that asks for the same key. buildah
   // would otherwise go back to the oldest result after such a build.
   std::function<Result<std::string>(const std::string& key)> generation;
+  // Returns the names of the build contexts that replace the sources of a COPY
+  // (wildcard_sources.h).
+  std::function<Result<std::vector<std::string>>(const std::vector<std::string>&)>
+      replace_sources{};
 };
 
 struct BuildPlan {
   std::string dockerfile;
   std::vector<RunMount> mounts;
-  std::string warnings;  // lines for the build's output
+  std::string warnings;        // lines for the build's output
+  int64_t start_interval = 0;  // as in BuildBase
 };
 
 // `dockerfile` comes from pin_base_images(). Fails with kInvalidArgument if it exceeds a limit, or
@@ -49,6 +55,10 @@ Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inp
 
 // Returns the configuration of the built image without the plan's traces, and with `labels`.
 // buildah's --label would stay in the cached steps.
-Result<std::string> finish_config(const std::string& config, const BuildVariables& labels);
+Result<std::string> finish_config(const std::string& config, const BuildVariables& labels,
+                                  int64_t start_interval = 0);
+
+// Removes the white space that Docker ignores in a .dockerignore file, and buildah does not.
+std::string normalize_ignore_file(std::string_view text);
 
 }  // namespace shoal::worker

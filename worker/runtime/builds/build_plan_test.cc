@@ -195,6 +195,15 @@ TEST_F(BuildPlanning, RandomTextIsPlannedOrRefused) {
   }
 }
 
+TEST_F(BuildPlanning, AStartIntervalIsTakenFromBuildahAndInheritedByLaterStages) {
+  const std::string check = "FROM scratch AS a\nHEALTHCHECK --retries=2 --start-interval=";
+  const auto plan = plan_build(check + "2s CMD true\nFROM a\n", inputs);
+  ASSERT_TRUE(plan.ok());
+  EXPECT_EQ(plan->start_interval, 2'000'000'000);
+  EXPECT_THAT(plan->dockerfile, HasSubstr("HEALTHCHECK --retries=2 CMD true"));
+  EXPECT_FALSE(plan_build(check + "soon CMD true\n", inputs).ok());
+}
+
 TEST_F(BuildPlanning, TheImageHasItsLabelsAndNoKeys) {
   const std::string config = *finish_config(
       R"({"config":{"Labels":{"shoal.cache-key":"1","a":"old"}},"history":[

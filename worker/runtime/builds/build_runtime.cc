@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <set>
 
@@ -180,8 +181,13 @@ Result<std::string> prepare_step_mounts(const std::string& work, const std::stri
   // If the directory exists, the last step may have left mount points in the image.
   if (mkdir((work + "/step").c_str(), 0700) != 0) return tar::file_error("create", work + "/step");
   StepMounts mounts(work, parsed);
+  const std::string hostname = spec_text(parsed, "/hostname");
   for (boost::json::value& mount : std::exchange(*all, {})) {
     const std::string target = spec_text(mount, "/destination");
+    if (target == "/etc/hosts" && !hostname.empty()) {
+      std::ofstream(spec_text(mount, "/source"), std::ios::app)
+          << "127.0.0.1\t" << hostname << "\n";
+    }
     if (target.starts_with(kMountPlaceholder)) {
       SHOAL_TRY(
           mounts.add(target.substr(sizeof kMountPlaceholder - 1), spec_text(mount, "/source")));

@@ -1,5 +1,5 @@
-// The OCI runtime that buildah calls in a build with `RUN --mount`. It puts the real mounts in the
-// place of their placeholders, and then executes runc.
+// The OCI runtime that buildah calls. It puts the real mounts of `RUN --mount` in the place of
+// their placeholders, adds the step's hostname to its hosts file, and then executes runc.
 //
 // buildah's own mounts differ from Docker's. Version 1.28 deletes the image's files at each target,
 // keeps what a step writes to a bind mount, and follows a source's links on the host.

@@ -20,6 +20,7 @@
 #include "worker/runtime/builds/build_context.h"
 #include "worker/runtime/builds/build_runtime.h"
 #include "worker/runtime/builds/cache_from.h"
+#include "worker/runtime/builds/wildcard_sources.h"
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/images/archive_writer.h"
 #include "worker/runtime/images/image_platform.h"
@@ -145,8 +146,9 @@ class ImageBuild {
     if (ignore && std::ranges::count(*ignore, '\n') > kMaxIgnoreLines) {
       return invalid_argument(".dockerignore has more than 10000 lines: use wildcards");
     }
-    SHOAL_TRY(
-        write_file_atomic(call_.work + "/ignore", ignore ? *ignore : "", 0600, Outlives::kProcess));
+    SHOAL_TRY(write_file_atomic(call_.work + "/ignore",
+                                ignore ? normalize_ignore_file(*ignore) : "", 0600,
+                                Outlives::kProcess));
     inputs_.arguments = {request_.arguments().begin(), request_.arguments().end()};
     BuildVariables& predefined = inputs_.predefined;
     add_platform_arguments("BUILD", host_platform(), predefined);
@@ -229,17 +231,30 @@ class ImageBuild {
       }
       return known;
     };
+    inputs_.replace_sources = std::bind_front(&ImageBuild::add_contexts, this);
     const BuildPlan plan = SHOAL_TRY(plan_build(dockerfile, inputs_, cached_steps_));
     if (!plan.warnings.empty()) output_(plan.warnings);
-    if (!plan.mounts.empty()) {
-      SHOAL_TRY(cache_.provide_mounts(plan.mounts, inputs_, call_.work));
-      runtime_ = call_.work + "/" + kBuildRuntimeProgram;
-      std::error_code error;
-      const auto programs = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
-      if (!error) std::filesystem::create_symlink(programs / "shoald", runtime_, error);
-      if (error) return internal_error("cannot create " + runtime_ + ": " + error.message());
-    }
+    start_interval_ = plan.start_interval;
+    if (!plan.mounts.empty()) SHOAL_TRY(cache_.provide_mounts(plan.mounts, inputs_, call_.work));
+    std::error_code error;
+    const auto programs = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+    if (!error) std::filesystem::create_symlink(programs / "shoald", runtime_, error);
+    if (error) return internal_error("cannot create " + runtime_ + ": " + error.message());
     return write_file_atomic(call_.work + "/Dockerfile", plan.dockerfile, 0600, Outlives::kProcess);
+  }
+
+  Result<std::vector<std::string>> add_contexts(const std::vector<std::string>& sources) {
+    if (call_.stop.stop_requested()) return unavailable("the build was cancelled");
+    const auto next_name = [this] {
+      return "shoal-files-" + std::to_string(context_flags_.size());
+    };
+    std::vector<std::string> names;
+    for (const std::string& directory : SHOAL_TRY(gather_wildcard_sources(
+             call_.work + "/context", sources, call_.work + "/" + next_name()))) {
+      context_flags_.push_back("--build-context=" + names.emplace_back(next_name()) + "=" +
+                               directory);
+    }
+    return names;
   }
 
   Result<std::string> pin(const std::string& name, const std::string& stage_platform) {
@@ -288,6 +303,7 @@ class ImageBuild {
     const std::string stored = SHOAL_TRY(store_.containerd().read_blob(image.manifest.config));
     const ImageConfig settings = SHOAL_TRY(parse_image_config(stored));
     base.env = settings.env;
+    base.start_interval = settings.health.start_interval;
     for (size_t i = 0; i < layers.size(); ++i) base_layers_[settings.diff_ids[i]] = layers[i];
     const std::string plain = SHOAL_TRY(without_triggers(stored, base.triggers));
     const std::string config = SHOAL_TRY(with_complete_history(plain, layers.size()));
@@ -340,7 +356,9 @@ class ImageBuild {
       detach.set_network(network);
       detach.set_endpoint(attached->endpoint().id());
     }
-    const auto built = buildah_.run(buildah_.build_arguments(request_, runtime_, call), call);
+    std::vector<std::string> arguments = buildah_.build_arguments(request_, runtime_, call);
+    arguments.insert(arguments.end() - 1, context_flags_.begin(), context_flags_.end());
+    const auto built = buildah_.run(arguments, call);
     // If this fails, the endpoint goes away with its namespace.
     if (netns.valid()) (void)networks.detach_one(detach);
     return built ? ok_status() : Status(built.error());
@@ -354,8 +372,8 @@ class ImageBuild {
     const ImageManifest manifest =
         SHOAL_TRY(parse_image_manifest(SHOAL_TRY(read_file(out + "/manifest.json"))));
     const std::string built = SHOAL_TRY(read_file(out + "/" + digits_of(manifest.config.digest)));
-    const std::string config =
-        SHOAL_TRY(finish_config(built, {request_.labels().begin(), request_.labels().end()}));
+    const std::string config = SHOAL_TRY(finish_config(
+        built, {request_.labels().begin(), request_.labels().end()}, start_interval_));
     const std::vector<std::string> diff_ids = SHOAL_TRY(parse_image_config(config)).diff_ids;
     std::vector<BlobFile> layers;
     for (size_t i = 0; i < std::min(manifest.layers.size(), diff_ids.size()); ++i) {
@@ -378,7 +396,9 @@ class ImageBuild {
   const Buildah::Call call_;
   BuildInputs inputs_{.nonce = new_id()};
   BuildCacheUse cache_{buildah_.cache_directory(), request_.no_cache() ? inputs_.nonce : ""};
-  std::string runtime_ = "runc";
+  const std::string runtime_ = call_.work + "/" + kBuildRuntimeProgram;
+  std::vector<std::string> context_flags_;
+  int64_t start_interval_ = 0;
   size_t base_bytes_ = 0;
   CachedSteps cached_steps_;
   std::multimap<std::string, std::string> base_states_;  // IDs in buildah's store, by image_state()
