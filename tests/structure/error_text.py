@@ -16,6 +16,7 @@ EDGES = {
     "error_of": "gRPC",
     "start_error": "runc",
     "Registries::skopeo": "skopeo",
+    "says_that_volume_is_missing": "volume plugins",
     "name_docker_login": "none: the reason chooses the error, and only a remedy is reworded",
 }
 NOT_PRODUCT = re.compile(r"tests/|.*_(test\.cc|fakes\.h|fixture\.h)$")

@@ -2,6 +2,7 @@
 """Volume plugins on a socket, and subpaths of volumes."""
 import json
 import tempfile
+import threading
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -61,6 +62,15 @@ class VolumePlugins(DockerTest):
 
     def once(self, *flags, script):
         return self.shoal("run", "--rm", *OFFLINE, *flags, "busybox", "sh", "-c", script)
+
+    def test_a_start_waits_for_a_plugin_that_restarts(self):
+        self.once(*DATA, script="echo kept >/d/file")
+        wait_until(lambda: not self.mounts(), "the volume is unmounted")
+        self.stop_plugin()
+        restart = threading.Timer(2, self.start_plugin)
+        restart.start()
+        self.addCleanup(restart.join)
+        self.assertEqual(self.once(*DATA, script="cat /d/file"), "kept")
 
     def test_a_plugins_volume_from_creation_to_removal(self):
         self.api("POST", "/volumes/create", {"Name": "data", "Driver": "store",

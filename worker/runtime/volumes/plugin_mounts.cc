@@ -50,7 +50,7 @@ Result<std::string> PluginMounts::mount(const std::string& container,
   make_pending([&](const std::string& other, const Entry&) { return other == id; });
   SHOAL_TRY(flush_locked(entry.volume));
   // A plugin that is down must not get an Unmount for a Mount that it never saw.
-  SHOAL_TRY(plugins_.get(entry.plugin, entry.volume));
+  SHOAL_TRY(plugins_.reach(entry.plugin, entry.volume));
   SHOAL_TRY(make_directories(directory_));
   SHOAL_TRY(write_file_atomic(directory_ + "/" + id, container + " " + entry.plugin + " " +
                                                          entry.volume + " " + boot_id_ + "\n"));

@@ -1,5 +1,6 @@
 #include "worker/runtime/volumes/volume_drivers.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/runtime/events.h"
@@ -24,6 +25,13 @@ Error as_plugin_outage(Error error) {
   return error;
 }
 
+Result<std::optional<containers::Volume>> search_plugins(VolumePlugins& plugins, Volumes& records,
+                                                         const std::string& name) {
+  return plugins.search(name, [&records](const std::string& plugin) {
+    return std::ranges::count(records.list(), plugin, &containers::Volume::plugin) != 0;
+  });
+}
+
 Error missing_in_plugin(const std::string& name, const std::string& plugin) {
   return not_found("no such volume: " + name + ": plugin " + plugin + " does not have it");
 }
@@ -41,7 +49,8 @@ Result<std::string> VolumeDrivers::choose_plugin(const std::string& name,
     return record->plugin();
   }
   if (!driver.empty() || record.error().code != ErrorClass::kNotFound) return plugin;
-  const std::optional<containers::Volume> found = plugins_.search(name);
+  const std::optional<containers::Volume> found =
+      SHOAL_TRY(search_plugins(plugins_, records_, name));
   return found ? found->plugin() : plugin;
 }
 
@@ -92,7 +101,8 @@ Result<containers::Volume> VolumeDrivers::inspect(const std::string& name) {
   if (record ? record->plugin().empty() : record.error().code != ErrorClass::kNotFound) {
     return record;
   }
-  auto found = record ? plugins_.get(record->plugin(), name) : plugins_.search(name);
+  auto found =
+      record ? plugins_.get(record->plugin(), name) : search_plugins(plugins_, records_, name);
   if (!found) return as_plugin_outage(found.error());
   std::optional<containers::Volume>& volume = *found;
   if (!volume) return record ? missing_in_plugin(name, record->plugin()) : record.error();

@@ -139,7 +139,8 @@ class VolumeDriversTest : public testing::Test {
   const RuntimePlaces places_{.directory = "/tmp/shoal-drivers-" + std::to_string(getpid())};
   const VolumePluginSettings settings_{.places = {places_.directory + "/run", {}},
                                        .query_timeout = std::chrono::minutes(1),
-                                       .retry_interval = std::chrono::milliseconds(5)};
+                                       .retry_interval = std::chrono::milliseconds(5),
+                                       .restart_time = {}};
   const std::string socket_ = settings_.places.sockets + "/store.sock";
   const std::string journal_ = places_.directory + "/journal";
   std::stop_source stopping_;
@@ -179,6 +180,24 @@ TEST_F(VolumeDriversTest, AVolumeOfAnotherHostIsFoundByItsName) {
   EXPECT_EQ(list("shared")->volumes(0).plugin(), "store");
   EXPECT_EQ(create("shared", "")->volume().plugin(), "store");
   EXPECT_THAT(take_calls(), IsEmpty());
+}
+
+TEST_F(VolumeDriversTest, APluginsErrorDoesNotMakeItsVolumeMissing) {
+  store("shared");
+  script("Get", refusal_);
+  for (const std::string& listing : {std::string(), refusal_}) {
+    script("List", listing);
+    for (const char* driver : {"", "store"}) {
+      const auto created = create("shared", driver);
+      ASSERT_FALSE(created.ok());
+      EXPECT_THAT(created.error().message, HasSubstr("no can do"));
+    }
+    EXPECT_EQ(list("shared").error().code, ErrorClass::kUnavailable);
+  }
+  EXPECT_THAT(take_calls(), IsEmpty());
+  // The error offers this way out.
+  ASSERT_TRUE(create("mine", "local").ok());
+  EXPECT_TRUE(create("mine", "").ok());
 }
 
 TEST_F(VolumeDriversTest, AFailedCreateLeavesNothing) {

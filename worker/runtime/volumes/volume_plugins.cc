@@ -7,6 +7,7 @@
 #include <future>
 #include <mutex>
 
+#include "base/codec/option_text.h"
 #include "model/quote.h"
 #include "model/spec/container_rules.h"
 #include "worker/host/plugins/volume_messages.h"
@@ -29,6 +30,17 @@ containers::Volume plugin_volume_of(const std::string& plugin, const plugin::Vol
     volume.set_created_at(std::clamp<int64_t>(time.seconds(), 0, INT64_MAX / kSecond) * kSecond);
   }
   return volume;
+}
+
+// Some plugins report a missing volume with the HTTP status 404.
+bool is_plugins_answer(const Error& error) {
+  return error.code == ErrorClass::kConflict || error.code == ErrorClass::kUnimplemented;
+}
+
+bool says_that_volume_is_missing(const Error& error) {
+  const std::string text = to_lowercase(error.message);
+  const auto has = [&text](const char* words) { return text.find(words) != text.npos; };
+  return has("no such volume") || has("not found") || has("not exist");
 }
 
 // Starts `job` for every plugin, each on a thread of its own.
@@ -83,26 +95,60 @@ bool VolumePlugins::is_installed(const std::string& plugin) const {
   return address || address.error().code != ErrorClass::kNotFound;
 }
 
-Result<std::optional<containers::Volume>> VolumePlugins::get(const std::string& plugin,
-                                                             const std::string& name) {
-  return get(plugin, name, settings_.change_timeout / 2);  // Docker waits one minute too.
-}
-
-Result<std::optional<containers::Volume>> VolumePlugins::get(const std::string& plugin,
-                                                             const std::string& name,
-                                                             Duration timeout) {
+VolumePlugins::Lookup VolumePlugins::ask_for(const std::string& plugin, const std::string& name,
+                                             Duration timeout) {
   const auto found = ask(plugin::volume_call(plugin, "Get", name), timeout, plugin::parse_volume);
-  std::optional<containers::Volume> volume;
-  // Some plugins report a missing volume with the HTTP status 404.
-  if (!found && found.error().code != ErrorClass::kConflict &&
-      found.error().code != ErrorClass::kUnimplemented) {
-    return found.error();
+  if (found || is_plugins_answer(found.error())) {
+    const std::lock_guard lock(mutex_);
+    answered_.insert(plugin);
   }
-  if (!found) return volume;
+  if (!found) return found.error();
+  std::optional<containers::Volume> volume;
   if (const std::optional<plugin::VolumeInfo>& info = *found) {
     volume.emplace(plugin_volume_of(plugin, *info)).set_name(name);
   }
   return volume;
+}
+
+// A plugin that restarts refuses connections, or has no socket.
+VolumePlugins::Lookup VolumePlugins::await(const std::string& plugin, const std::string& name,
+                                           bool was_there) {
+  constexpr std::chrono::milliseconds kPause{250};
+  const auto deadline = std::chrono::steady_clock::now() + settings_.restart_time;
+  for (;;) {
+    Lookup found =
+        ask_for(plugin, name, settings_.change_timeout / 2);  // Docker waits one minute too.
+    if (found || stopping_.stop_requested() || std::chrono::steady_clock::now() >= deadline)
+      return found;
+    std::unique_lock lock(mutex_);
+    const ErrorClass code = found.error().code;
+    was_there = was_there || code == ErrorClass::kUnavailable || answered_.contains(plugin);
+    if (!was_there || (code != ErrorClass::kUnavailable && code != ErrorClass::kNotFound))
+      return found;
+    std::condition_variable_any().wait_for(lock, stopping_, kPause, [] { return false; });
+  }
+}
+
+VolumePlugins::Lookup VolumePlugins::confirm(const std::string& plugin, const std::string& name,
+                                             Lookup found) {
+  if (found || !is_plugins_answer(found.error())) return found;
+  const auto listed =
+      ask(plugin::list_volumes(plugin), settings_.query_timeout, plugin::parse_volumes);
+  // Without a list, only the plugin's own words remain.
+  const bool missing = listed ? std::ranges::count(*listed, name, &plugin::VolumeInfo::name) == 0
+                              : listed.error().code == ErrorClass::kUnimplemented ||
+                                    says_that_volume_is_missing(found.error());
+  if (missing) return std::optional<containers::Volume>();
+  return unavailable(found.error().message);
+}
+
+Status VolumePlugins::reach(const std::string& plugin, const std::string& name) {
+  const Lookup found = await(plugin, name, true);
+  return found || is_plugins_answer(found.error()) ? ok_status() : Status(found.error());
+}
+
+VolumePlugins::Lookup VolumePlugins::get(const std::string& plugin, const std::string& name) {
+  return confirm(plugin, name, await(plugin, name, false));
 }
 
 bool VolumePlugins::is_global(const std::string& plugin) {
@@ -142,15 +188,27 @@ Status VolumePlugins::unmount(const std::string& plugin, const std::string& name
              plugin::parse_done);
 }
 
-std::optional<containers::Volume> VolumePlugins::search(const std::string& name) {
-  if (!check_volume_name(name)) return std::nullopt;
+VolumePlugins::Lookup VolumePlugins::search(
+    const std::string& name, const std::function<bool(const std::string& plugin)>& has_volumes) {
+  Lookup result = std::optional<containers::Volume>();
+  if (!check_volume_name(name)) return result;
   const auto job = [&](const std::string& each) {
-    return get(each, name, settings_.query_timeout);
+    return ask_for(each, name, settings_.query_timeout);
   };
-  for (auto& each : for_all_plugins(settings_.places, job)) {
-    if (auto found = each.second.get(); found && found->has_value()) return std::move(*found);
+  for (auto& [each, pending] : for_all_plugins(settings_.places, job)) {
+    Lookup found = pending.get();
+    if (!found && !is_plugins_answer(found.error())) {
+      if (!has_volumes(each)) continue;
+      if (found.error().code == ErrorClass::kUnavailable) found = await(each, name, true);
+    }
+    found = confirm(each, name, std::move(found));
+    if (found && found->has_value()) return found;
+    if (found) continue;
+    result =
+        unavailable("cannot tell whether volume " + name + " exists (" + found.error().message +
+                    "): repair the plugin, or run `shoal volume create -d local " + name + "`");
   }
-  return std::nullopt;
+  return result;
 }
 
 VolumePlugins::VolumeList VolumePlugins::list(const std::string& plugin) {

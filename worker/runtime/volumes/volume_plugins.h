@@ -1,4 +1,4 @@
-// VolumePlugins makes the calls of Docker's volume plugin protocol, and keeps no state.
+// VolumePlugins makes the calls of Docker's volume plugin protocol.
 //
 // Every error names the plugin. It is kNotFound if the plugin is not installed, and kConflict if
 // the plugin has answered with an error. After other errors, the call may have had its effect.
@@ -7,8 +7,11 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -24,6 +27,7 @@ struct VolumePluginSettings {
   Duration query_timeout = std::chrono::seconds(10);  // Many calls ask every plugin on the host.
   Duration change_timeout = std::chrono::minutes(2);  // Docker's timeout for Create and Mount.
   Duration retry_interval = std::chrono::seconds(2);  // of an Unmount that got no response
+  Duration restart_time = std::chrono::seconds(15);   // Docker waits as long for a plugin.
 };
 
 class VolumePlugins {
@@ -36,7 +40,10 @@ class VolumePlugins {
   const VolumePluginSettings& settings() const { return settings_; }
   bool is_installed(const std::string& plugin) const;
 
-  // The protocol has no code for a missing volume, so any error in the response means that.
+  // Waits until the plugin gives any answer about the volume.
+  Status reach(const std::string& plugin, const std::string& name);
+  // The protocol has no code for a missing volume, so the plugin's list must confirm that. It waits
+  // for a plugin that is down, unless the plugin was never there.
   Result<std::optional<containers::Volume>> get(const std::string& plugin, const std::string& name);
   // Adds the scope to a result of get(), and the path if it has none. Both calls are optional.
   void describe(containers::Volume& volume);
@@ -47,22 +54,28 @@ class VolumePlugins {
                             const std::string& id);
   Status unmount(const std::string& plugin, const std::string& name, const std::string& id);
 
-  // These two calls ask all plugins concurrently. The first one ignores their errors.
-  std::optional<containers::Volume> search(const std::string& name);
+  // These two calls ask all plugins concurrently. A search fails if a plugin may have the volume. A
+  // silent plugin may be of another kind, so it counts only if `has_volumes` says so.
+  Result<std::optional<containers::Volume>> search(
+      const std::string& name, const std::function<bool(const std::string& plugin)>& has_volumes);
   std::map<std::string, VolumeList> list_all();
 
  private:
   template <typename Parse>
   auto ask(const plugin::Call& call, Duration timeout, Parse parse) -> decltype(parse(""));
   Result<std::string> send(const plugin::Call& call, Duration timeout);
-  Result<std::optional<containers::Volume>> get(const std::string& plugin, const std::string& name,
-                                                Duration timeout);
+  using Lookup = Result<std::optional<containers::Volume>>;
+  Lookup ask_for(const std::string& plugin, const std::string& name, Duration timeout);
+  Lookup await(const std::string& plugin, const std::string& name, bool was_there);
+  Lookup confirm(const std::string& plugin, const std::string& name, Lookup found);
   VolumeList list(const std::string& plugin);
   bool is_global(const std::string& plugin);
 
   const VolumePluginSettings settings_;
   const std::stop_token stopping_;
   plugin::Client client_;
+  std::mutex mutex_;  // guards `answered_`
+  std::set<std::string> answered_;
 };
 
 }  // namespace shoal::worker
