@@ -74,6 +74,11 @@ Result<const Value*> select_fields(const Value& from, std::span<const std::strin
     const bool optional = at->is_null() || (i > 0 && fields[i - 1] == "Labels") ||
                           std::ranges::count(kOptionalFields, fields[i]) != 0;
     if (format && in_condition && optional) return null_value();
+    // Only the root of a tag's data is a struct.
+    if (dialect == Dialect::kLogTag && at->as_object() != nullptr &&
+        at->find("FullID") == nullptr) {
+      return null_value();
+    }
     return unknown_field(*at, fields[i]);
   }
   return at;

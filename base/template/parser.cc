@@ -276,6 +276,9 @@ Result<Command> Parser::parse_command(size_t depth, bool piped) {
     // Docker's method `.Label "key"` becomes a call with .Labels as its first argument.
     command[0].fields.back() = "Labels";
     command.insert(command.begin(), Term{.kind = Term::Kind::kFunction, .function = &kLabelMethod});
+  } else if (tree_.dialect == Dialect::kLogTag && command.size() == 2 && !head.fields.empty() &&
+             head.fields.back() == "ExtraAttributes") {
+    command.pop_back();  // The argument is a Go function, for which a template can only pass nil.
   } else if (arguments != 0) {
     return invalid_argument("only a function can take arguments");
   } else if (head.kind == Term::Kind::kConstant && head.constant.is_null()) {

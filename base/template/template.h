@@ -33,6 +33,8 @@ enum class Dialect {
   kTask,
   // A secret or config: as kTask, with the functions `env`, `secret` and `config`.
   kFile,
+  // As kTask, with the method `.ExtraAttributes nil`. A missing key of a map is "<no value>".
+  kLogTag,
 };
 
 // The work that executions may still do. Several executions can share one budget.

@@ -6,20 +6,46 @@
 #include "model/quote.h"
 
 namespace shoal {
+namespace {
+
+gotemplate::Value tag_map(const std::map<std::string, std::string>& entries) {
+  return gotemplate::Value::object({entries.begin(), entries.end()});
+}
+
+}  // namespace
 
 Result<std::string> expand_log_tag(const std::string& tag, const LogTagValues& values) {
   constexpr size_t kShortIdLength = 12;
   const std::string image_hex = values.image_id.substr(values.image_id.find(':') + 1);
-  const auto data = gotemplate::Value::object({{"ID", values.id.substr(0, kShortIdLength)},
-                                               {"FullID", values.id},
-                                               {"Name", values.name},
-                                               {"ImageID", image_hex.substr(0, kShortIdLength)},
-                                               {"ImageFullID", values.image_id},
-                                               {"ImageName", values.image_name},
-                                               {"DaemonName", "shoal"}});
+  const std::vector<std::string>& words = values.command;
+  std::string command;
+  for (const std::string& word : words) command.append(command.empty() ? "" : " ").append(word);
+  using Array = gotemplate::Value::Array;
+  const auto data = gotemplate::Value::object(
+      {{"ID", values.id.substr(0, kShortIdLength)},
+       {"FullID", values.id},
+       {"Name", values.name},
+       {"ImageID", image_hex.substr(0, kShortIdLength)},
+       {"ImageFullID", values.image_id},
+       {"ImageName", values.image_name},
+       {"DaemonName", "shoal"},
+       {"Hostname", values.hostname},
+       {"Command", command},
+       {"Config", tag_map(values.options)},
+       {"LogPath", ""},
+       {"ExtraAttributes", tag_map(values.attributes)},
+       {"ContainerID", values.id},
+       {"ContainerName", "/" + values.name},
+       {"ContainerEntrypoint", words.empty() ? "" : words.front()},
+       {"ContainerArgs", Array(words.begin() + (words.empty() ? 0 : 1), words.end())},
+       {"ContainerImageID", values.image_id},
+       {"ContainerImageName", values.image_name},
+       {"ContainerCreated", values.created},
+       {"ContainerEnv", Array(values.env.begin(), values.env.end())},
+       {"ContainerLabels", tag_map(values.labels)}});
   // The tag is expanded for every chunk of a log.
   gotemplate::Budget budget{.steps = 10'000, .bytes = size_t{64} << 10};
-  const auto parsed = gotemplate::Template::parse(tag, gotemplate::Dialect::kTask);
+  const auto parsed = gotemplate::Template::parse(tag, gotemplate::Dialect::kLogTag);
   auto expanded = parsed ? parsed->execute(data, budget) : Result<std::string>(parsed.error());
   if (expanded) return expanded;
   return invalid_argument("invalid log tag: " + expanded.error().message);
@@ -32,7 +58,9 @@ Status check_log_tag(const std::string& tag) {
                             std::to_string(kMaxTagBytes) + " bytes");
   }
   const std::string id(64, '0');
-  SHOAL_TRY(expand_log_tag(tag, {id, "name", "sha256:" + id, "image"}));
+  // The container's lists are not known yet, so any usual index must be valid.
+  const std::vector<std::string> list(64, "name=value");
+  SHOAL_TRY(expand_log_tag(tag, {id, "name", "sha256:" + id, "image", "host", list, "", list}));
   return ok_status();
 }
 

@@ -1,9 +1,9 @@
-// The template of `--log-opt tag`. It has Docker's fields: .ID, .FullID, .Name, .ImageID,
-// .ImageFullID, .ImageName and .DaemonName. Pure.
+// The template of `--log-opt tag`. It has the fields and methods of Docker's logger.Info. Pure.
 #pragma once
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "base/types/result.h"
 
@@ -14,6 +14,14 @@ struct LogTagValues {
   std::string name;
   std::string image_id;  // "sha256:..."
   std::string image_name;
+  std::string hostname{};  // of the host
+  std::vector<std::string> command{};
+  std::string created{};
+  std::vector<std::string> env{};
+  std::map<std::string, std::string> labels{};
+  std::map<std::string, std::string> options{};
+  std::map<std::string, std::string>
+      attributes{};  // the labels and variables that the options select
 };
 
 Result<std::string> expand_log_tag(const std::string& tag, const LogTagValues& values);

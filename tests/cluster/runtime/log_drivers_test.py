@@ -8,9 +8,11 @@ import gzip
 import json
 import os
 import random
+import re
 import socket
 import ssl
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -182,6 +184,27 @@ class LogDrivers(DockerTest):
         wait_until(lambda: not run("pgrep", "-f", f"shoal-log .*{container}", check=False).stdout,
                    "the forwarder has exited")
         wait_until(lambda: "brief" not in str(warnings(self.lab, "h1")), "the warning is gone")
+
+    def test_an_idle_connection_has_keep_alive_also_with_a_pinned_certificate(self):
+        ca, leaf = self.files / "ca.pem", self.files / "leaf.pem"
+        for file, signer in ((ca, ()), (leaf, ("-CA", ca, "-CAkey", f"{ca}.key"))):
+            run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                "-nodes", "-subj", f"/CN={file.stem}", "-addext", "subjectAltName=IP:127.0.0.1",
+                "-keyout", f"{file}.key", "-out", file, *signer)
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        context.load_cert_chain(leaf, f"{leaf}.key")
+        for scheme, options in (("tcp", {}), ("tcp+tls", {"syslog-tls-ca-cert": leaf})):
+            server, address = self.server(socket.SOCK_STREAM)
+            with ThreadPoolExecutor() as pool:  # dockerd connects before the container starts.
+                pool.submit(self.start, scheme[-3:], "syslog",
+                            {"syslog-address": f"{scheme}://{address}", **options},
+                            "echo first; exec sleep 999")
+                peer, _ = self.accept(server)
+                if options:
+                    peer = self.enterContext(context.wrap_socket(peer, server_side=True))
+            self.assertIn(b"first", peer.recv(9000))
+            wait_until(lambda address=address: re.search(r"keepalive,1?\dsec", self.lab.on(
+                "h1", "ss", "-tno", "dst", address).stdout), "a keep-alive is due within seconds")
 
     @slow
     def test_syslog_over_tls_verifies_the_server(self):

@@ -2,8 +2,10 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <zlib.h>
@@ -23,6 +25,7 @@
 namespace shoal::worker {
 namespace {
 
+constexpr char kHostRoots[] = "/etc/ssl/certs";
 constexpr int kConnectMs = 5000;
 constexpr int kStallMs = 5000;
 constexpr int kAckMs = 60'000;
@@ -53,10 +56,29 @@ int pending_error(int socket) {
   return number;
 }
 
+// A firewall forgets a silent connection, and then drops its packets. These are Go's times.
+void keep_alive(int socket) {
+  constexpr int kSeconds = 15;
+  const int on = 1;
+  if (setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &kSeconds, sizeof kSeconds) != 0) return;
+  setsockopt(socket, IPPROTO_TCP, TCP_KEEPINTVL, &kSeconds, sizeof kSeconds);
+  setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}
+
+// openssl has no option for it, so this borrows the first descriptors that the child has opened.
+void keep_alive_in(pid_t child) {
+  constexpr int kDescriptors = 16;
+  const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, child, 0)));
+  for (int fd = STDERR_FILENO + 1; fd < kDescriptors; ++fd) {
+    keep_alive(UniqueFd(static_cast<int>(syscall(SYS_pidfd_getfd, process.get(), fd, 0))).get());
+  }
+}
+
 // Returns 0 or the number of the error.
 template <typename Address>
 int connect_socket(UniqueFd& out, int family, int type, const Address& address) {
   out = UniqueFd(socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  keep_alive(out.get());
   if (connect(out.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
     return 0;
   if (errno != EINPROGRESS) return errno;
@@ -89,7 +111,12 @@ std::vector<std::string> tls_command(const LoggerConfig& config) {
   // As in Docker, the value of this option does not matter.
   if (!config.values.contains("syslog-tls-skip-verify")) {
     const char* const check = Ip::parse(host) ? "-verify_ip" : "-verify_hostname";
-    words.insert(words.end(), {"-verify_return_error", check, host});
+    // As in Docker, the CA file may hold any certificate of the chain, and adds to the host's
+    // roots.
+    words.insert(words.end(), {"-verify_return_error", "-partial_chain", check, host});
+    if (!config["syslog-tls-ca-cert"].empty() && access(kHostRoots, F_OK) == 0) {
+      words.insert(words.end(), {"-CApath", kHostRoots});
+    }
   }
   for (const auto& [key, flag] : {std::pair("syslog-tls-ca-cert", "-CAfile"),
                                   {"syslog-tls-cert", "-cert"},
@@ -190,6 +217,7 @@ Status LogCollector::connect_tls() {
     }
   }
   SHOAL_TRY(await_text(tls_errors_.get(), "CONNECTION ESTABLISHED", kConnectMs));
+  keep_alive_in(tls_client_);
   if (!wait_for(socket_.get(), POLLRDHUP, kFirstErrorMs)) return ok_status();
   return unavailable("the collector closed the connection; it may need a client certificate");
 }

@@ -1,8 +1,10 @@
 #include "worker/runtime/logs/log_settings.h"
 
 #include <re2/re2.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "base/codec/option_text.h"
@@ -36,13 +38,6 @@ LoggerConfig applied_log_options(const containers::Container& record) {
     (*options)["compress"] = options->at("cache-compress");
   }
   return {std::move(*options), {}};
-}
-
-std::string expanded_tag(const containers::Container& record, const std::string& tag) {
-  const containers::ContainerSpec& spec = record.spec();
-  const auto out =
-      expand_log_tag(tag, {record.id(), spec.name(), record.image_digest(), spec.image()});
-  return out ? *out : tag;
 }
 
 // `option` is "labels" or "env".
@@ -93,6 +88,31 @@ LogAttributes selected_attributes(const LoggerConfig& config,
     }
   }
   return out;
+}
+
+std::string expanded_tag(const containers::Container& record, const std::string& tag) {
+  if (tag.empty()) return tag;
+  const containers::ContainerSpec& spec = record.spec();
+  utsname host{};
+  uname(&host);
+  // This is how Go prints a time.
+  std::string created = to_rfc3339({record.created_at()});
+  std::ranges::replace(created, 'T', ' ');
+  created.replace(created.size() - 1, 1, " +0000 UTC");
+  const auto& command = record.status().command();
+  const LogOptions options = log_options_of(spec);
+  const auto out = expand_log_tag(tag, {record.id(),
+                                        spec.name(),
+                                        record.image_digest(),
+                                        spec.image(),
+                                        host.nodename,
+                                        {command.begin(), command.end()},
+                                        created,
+                                        {spec.env().begin(), spec.env().end()},
+                                        candidates_for("labels", spec),
+                                        {options.begin(), options.end()},
+                                        selected_attributes(applied_log_options(record), spec)});
+  return out ? *out : tag;
 }
 
 }  // namespace
