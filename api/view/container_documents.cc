@@ -80,6 +80,10 @@ std::vector<JoinedNetwork> joined_networks(const containers::Container& containe
   };
   const std::string& mode = container.spec().network_mode();
   if (mode == "host" || mode == "none") add(mode);
+  // A task without networks is on the default bridge.
+  if (container.spec().networks().empty() && !status.endpoints().empty()) {
+    add("bridge").endpoint = &status.endpoints(0);
+  }
   for (int i = 0; i < container.spec().networks_size(); ++i) {
     const containers::Attachment& attachment = container.spec().networks(i);
     if (attachment.network() == "none") continue;  // The container left its last network.

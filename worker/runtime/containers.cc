@@ -304,7 +304,7 @@ Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t
   return ok_status();
 }
 
-// Null for what is no container with networks of its own; those of a task are its service's.
+// Returns null unless `reference` names a container with networks of its own.
 ContainerPtr Containers::connectable(const std::string& reference) {
   const std::lock_guard lock(table_.mutex());
   const bool named = std::ranges::any_of(
@@ -312,13 +312,16 @@ ContainerPtr Containers::connectable(const std::string& reference) {
   for (const auto& [id, of] : table_.all()) {
     const bool by_id = !named && reference.size() >= kShortestId && id.starts_with(reference);
     if (!by_id && of->spec().name() != reference) continue;
-    const bool is_task =
-        std::any_of(of->spec().labels().begin(), of->spec().labels().end(),
-                    [](const auto& label) { return label.first.starts_with(kTaskLabels); });
-    const bool has_own = !is_task && of->spec().network_mode().empty();
-    return has_own && !is_placeholder(of->record) ? of : nullptr;
+    return of->spec().network_mode().empty() && !is_placeholder(of->record) ? of : nullptr;
   }
   return nullptr;
+}
+
+bool Containers::has_running_with_network() {
+  const std::lock_guard lock(table_.mutex());
+  return std::ranges::any_of(table_.all(), [](const auto& each) {
+    return each.second->is_running() && each.second->spec().network_mode() != "none";
+  });
 }
 
 template <typename Response, typename Change, typename Otherwise>

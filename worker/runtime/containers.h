@@ -61,6 +61,8 @@ class Containers {
   // calls try again.
   void start() { adopter_.start(); }
 
+  bool has_running_with_network();
+
   // What failed meanwhile says nothing of containers.
   bool is_stopping() const { return stopping_.stop_requested(); }
   std::stop_token stop_token() const { return stopping_.get_token(); }

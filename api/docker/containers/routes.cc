@@ -107,6 +107,7 @@ Status get_container_details(Exchange& exchange) {
   const auto found = exchange.call(rpc::kInspectContainer, std::move(request));
   if (!found) return container_error(found.error(), exchange.id());
   Value document = cli::container_details(*found);
+  adapt_details(exchange.api_version(), found->container(), document);
   if (exchange.query_bool("size")) {
     containers::MeasureRequest measure;
     measure.add_ids(found->container().id());

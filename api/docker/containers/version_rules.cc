@@ -1,5 +1,6 @@
 #include "api/docker/containers/version_rules.h"
 
+#include <algorithm>
 #include <map>
 
 #include "api/view/values.h"
@@ -12,6 +13,7 @@ namespace shoal::api::docker {
 namespace {
 
 constexpr int kSubpathVersion = 45;
+constexpr int kOwnAliasesVersion = 45;
 constexpr int kListedAnnotationsVersion = 46;
 constexpr int kNoSysctlMigrationVersion = 48;
 constexpr int kVolumeDriverWarningVersion = 48;
@@ -46,6 +48,30 @@ Status migrate_interface_sysctls(int api_version, containers::ContainerSpec& spe
   return ok_status();
 }
 
+// Compose 1 connects a container again unless its short ID is among the aliases.
+void add_implicit_aliases(const containers::Container& container, Value& network) {
+  constexpr size_t kShortId = 12;
+  if (network.find("DNSNames")->is_null()) return;
+  Value& aliases = *settings::member_of(&network, "Aliases");
+  for (const std::string& name :
+       {container.id().substr(0, kShortId), container.spec().hostname()}) {
+    if (aliases.is_null() || std::ranges::count(*aliases.as_array(), name, &Value::text) == 0) {
+      aliases.push(name);
+    }
+  }
+}
+
+// A client that copies the container would take a mode of 0 for a setting.
+void omit_unset_tmpfs_options(Value* mounts) {
+  if (mounts == nullptr || mounts->as_array() == nullptr) return;
+  for (Value& mount : *mounts->mutable_array()) {
+    Value* const options = settings::member_of(&mount, "TmpfsOptions");
+    if (options == nullptr || options->as_object() == nullptr) continue;
+    std::erase_if(*options->mutable_object(),
+                  [](const auto& each) { return each.second.json() == "0"; });
+  }
+}
+
 }  // namespace
 
 Status apply_create_rules(int api_version, const JsonInput& body, containers::ContainerSpec& spec,
@@ -68,6 +94,15 @@ Status apply_create_rules(int api_version, const JsonInput& body, containers::Co
         "type=volume,volume-driver=NAME");
   }
   return migrate_interface_sysctls(api_version, spec, warnings);
+}
+
+void adapt_details(int api_version, const containers::Container& container, Value& document) {
+  using settings::member_of;
+  omit_unset_tmpfs_options(member_of(member_of(&document, "HostConfig"), "Mounts"));
+  if (api_version >= kOwnAliasesVersion) return;
+  Value* const networks = member_of(member_of(&document, "NetworkSettings"), "Networks");
+  for (auto& [name, network] : *networks->mutable_object())
+    add_implicit_aliases(container, network);
 }
 
 void adapt_summary(int api_version, const containers::Container& container, Value& document) {

@@ -16,4 +16,7 @@ Status apply_create_rules(int api_version, const JsonInput& body, containers::Co
 // Adapts the result of container_summary().
 void adapt_summary(int api_version, const containers::Container& container, Value& document);
 
+// Adapts the result of container_details() to Docker's API.
+void adapt_details(int api_version, const containers::Container& container, Value& document);
+
 }  // namespace shoal::api::docker
