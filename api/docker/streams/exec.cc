@@ -1,6 +1,8 @@
 // The routes of execs: further processes in a running container.
 #include <sys/eventfd.h>
 
+#include <future>
+
 #include "api/docker/containers/lookup.h"
 #include "api/docker/streams/handlers.h"
 #include "api/docker/streams/relay.h"
@@ -45,6 +47,19 @@ Status report_failed_exec(Exchange& exchange, bool raw, const std::string& reaso
   return send_to_client(client, out);
 }
 
+// Unlike Exchange::call(), this also waits if the client leaves. The input of a process can be
+// closed only after its start.
+Status start_exec_process(rpc::Handler& backend, const containers::StartExecRequest& start) {
+  const auto answer = std::make_shared<std::promise<Status>>();
+  std::future<Status> started = answer->get_future();
+  const rpc::Deadline deadline = std::chrono::system_clock::now() + rpc::kDefaultCallDeadline;
+  backend.call(rpc::kStartExec, start, deadline, [answer](const auto& result, const std::string&) {
+    answer->set_value(result ? ok_status() : Status(result.error()));
+  });
+  if (started.wait_until(deadline) == std::future_status::ready) return started.get();
+  return deadline_exceeded("the process did not start in time");
+}
+
 Status run_attached_exec(Exchange& exchange, const streams::PrepareExecResponse& prepared,
                          const containers::StartExecRequest& start, bool raw) {
   const streams::Exec& exec = prepared.exec();
@@ -58,11 +73,13 @@ Status run_attached_exec(Exchange& exchange, const streams::PrepareExecResponse&
   if (!exited->valid()) return unavailable("the daemon has too many open files: try again later");
 
   // The process starts before the response, so the client's first resize finds its terminal.
-  if (const auto started = exchange.call(rpc::kStartExec, start); !started) {
+  if (const Status started = start_exec_process(exchange.backend(), start); !started) {
     return report_failed_exec(exchange, raw, started.error().message);
   }
-  const Hijacked client =
-      SHOAL_TRY(exchange.hijack(output_content_type(raw, exchange.api_version())));
+  const auto end_input = input_closer(exchange.backend(), start.container(), start.exec());
+  Result<Hijacked> hijacked = exchange.hijack(output_content_type(raw, exchange.api_version()));
+  if (!hijacked && exec.process().open_stdin() && !exec.process().tty()) end_input(nullptr);
+  const Hijacked client = SHOAL_TRY(std::move(hijacked));
   if (!exec.process().open_stdin() && !exec.attach_stdout() && !exec.attach_stderr()) {
     return ok_status();
   }
@@ -75,7 +92,7 @@ Status run_attached_exec(Exchange& exchange, const streams::PrepareExecResponse&
   if (exec.process().tty()) {
     options.detach.emplace(exec.detach_keys());
   } else {
-    options.end_input = input_closer(exchange.backend(), start.container(), start.exec());
+    options.end_input = end_input;
   }
   guard.request.set_detach_keys(relay.run(client, std::move(options)) == Relay::End::kDetachKeys);
   return ok_status();
