@@ -1,5 +1,7 @@
 #include "node/host_part.h"
 
+#include <net/if.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <future>
@@ -11,6 +13,7 @@
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
+#include "worker/host/local/predefined.h"
 #include "worker/overlay/worker.h"
 #include "worker/sandbox/external/mount_watch.h"
 
@@ -151,6 +154,8 @@ void HostPart::configure(const Config& config) {
   const auto bridge = default_bridge_of(config);
   SHOAL_CHECK(bridge.ok(), "a configuration is checked when it is read");
   settings.default_bridge = *bridge;
+  settings.bridge_exists =
+      if_nametoindex(std::string(worker::kDefaultBridgeInterface).c_str()) != 0;
   if (config.gwbridge_subnets) settings.gwbridge.subnets = *config.gwbridge_subnets;
   // An administrator who disables IPv6 by sysctl gets it only on networks that ask for it.
   const Result<std::string> disabled = read_file("/proc/sys/net/ipv6/conf/all/disable_ipv6");

@@ -56,7 +56,8 @@ std::optional<diagnose::NodeIdentity> public_identity(const std::optional<Identi
 }
 
 AddressSettings address_settings(const Config& config) {
-  return {config.advertise_addr.value_or(""), config.data_path_addr.value_or("")};
+  return {config.advertise_addr.value_or(""), config.data_path_addr.value_or(""),
+          config.public_addr.value_or("")};
 }
 
 // Returns whether some node's names are known only from an earlier daemon, because that node's own
@@ -172,6 +173,15 @@ void Node::start_containers() {
     return c.strand.call(
         [&c] { return c.host ? c.host->name_defaults() : worker::NameDefaults(); });
   };
+  places.provide_gateway = [&c] {
+    constexpr std::chrono::seconds kMaxWait{2};
+    const auto kept = std::make_shared<std::promise<void>>();
+    const std::future<void> done = kept->get_future();
+    c.strand.post([&c, kept] {
+      if (c.host) c.host->networks().keep_default_bridge([kept] { kept->set_value(); });
+    });
+    done.wait_for(kMaxWait);
+  };
   c.containers =
       std::make_unique<worker::Containers>(std::move(places), c.attachments.for_containers());
   c.image_supply =
@@ -221,7 +231,9 @@ void Node::schedule_tick() {
     context_.queue([this] {
       context_.description.hostname = diagnose::read_hostname();
       context_.member.tick();
-      context_.on_strand([this] {
+      const bool has_containers = context_.containers->has_running_with_network();
+      context_.on_strand([&] {
+        if (has_containers && context_.host) context_.host->networks().keep_default_bridge([] {});
         if (!context_.stopping.stop_requested()) schedule_tick();
       });
     });

@@ -26,6 +26,8 @@ struct RuntimePlaces {
   // Returns the current settings of the configuration, and may block. It may be empty.
   std::function<NameDefaults()> name_defaults{};
   OciRuntimes runtimes{};
+  // Makes the default bridge's gateway address answer. It may block, and it may be empty.
+  std::function<void()> provide_gateway{};
 
   // Returns `response` once its client can open the pipes that it names.
   template <typename Response>

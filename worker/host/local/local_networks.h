@@ -42,6 +42,7 @@ struct LocalSettings {
   // The same; null: there is none.
   std::optional<manager::NetworkSpec> default_bridge = predefined_spec(kDefaultBridge);
   Gwbridge::Settings gwbridge;
+  bool bridge_exists = false;  // An earlier daemon left it in the kernel. Read by start() only.
 };
 
 class LocalNetworks final : private NetworkDriver {
@@ -83,6 +84,9 @@ class LocalNetworks final : private NetworkDriver {
   // reserved here too.
   void rename_endpoint(const EndpointId& id, const std::string& name,
                        const std::function<void(Status)>& done);
+  // Keeps the default bridge in the kernel for Gwbridge::kLinger, unless its subnet collides.
+  // Containers on any network expect the host at its gateway address.
+  void keep_default_bridge(const std::function<void()>& done);
   // From the plane.
   void on_endpoint_gone(const EndpointId& id, const std::string& reason);
   // Nothing of it is left: it need not be remembered.
@@ -158,6 +162,7 @@ class LocalNetworks final : private NetworkDriver {
   void review_default_bridge(std::function<void()> done);
   void prepare_network(const NetworkId& network, std::function<void()> done);
   void leave_default_bridge();
+  void linger();
   bool is_made(const manager::Network& network) const;
 
   void take_ports_again(std::function<void()> done);
@@ -233,7 +238,8 @@ class LocalNetworks final : private NetworkDriver {
   std::string bridge_problem_;                         // why it is not so; empty: it is
   // Endpoints that the kernel should have on it.
   size_t on_default_bridge_ = 0;
-  bool bridge_lingers_ = false;  // Its last endpoint left less than Gwbridge::kLinger ago.
+  bool bridge_lingers_ = false;          // It was needed less than Gwbridge::kLinger ago.
+  Instant bridge_check_due_{INT64_MIN};  // of keep_default_bridge()
   const std::unique_ptr<Timer> linger_timer_ = ports_.make_timer();
   // The desired kernel state of each plumbed endpoint.
   std::map<EndpointId, std::shared_ptr<const HostEndpoint>> wanted_;

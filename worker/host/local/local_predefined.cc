@@ -1,8 +1,8 @@
 // LocalNetworks: the networks that every host has; see predefined.h.
 //
-// The default bridge is in the kernel while it has an endpoint, and for ten more seconds, so that a
-// series of short containers does not create and remove it each time. A host that does not use it
-// has no interface, rule or forwarding for it. Its subnets are allocated at the first start. While
+// The default bridge is in the kernel while it has an endpoint or a container runs, and for ten
+// more seconds, so that a series of short containers does not create and remove it each time. Other
+// hosts have no interface, rule or forwarding for it. Its subnets are allocated at the start. While
 // it has no endpoint, they are allocated again if the host uses them elsewhere or no pool has them.
 // A changed configuration also takes effect only while it has no endpoint. If that fails, the
 // bridge stays unchanged or absent, and the problem is reported. Other networks are not affected.
@@ -41,6 +41,13 @@ bool is_misplaced(const manager::Network& network, const std::vector<LocalPool>&
   });
 }
 
+bool collides(const manager::Network& network, const std::vector<Prefix>& routes) {
+  return std::ranges::any_of(routes, [&](const Prefix& route) {
+    const auto overlaps = [&](const manager::Subnet& own) { return route.overlaps(own.prefix); };
+    return manager::route_takes_addresses(route) && std::ranges::any_of(network.subnets, overlaps);
+  });
+}
+
 }  // namespace
 
 Status LocalNetworks::predefine(const LocalRecords& records, const EndpointRecords& attachments,
@@ -69,7 +76,9 @@ Status LocalNetworks::predefine(const LocalRecords& records, const EndpointRecor
         "configuration applies after the last one is detached";
     log::warn(kLog, "{}", bridge_problem_);
   }
-  if ((!used && renew_default_bridge(routes)) || changed) {
+  const bool renewed = !used && renew_default_bridge(routes);
+  if (settings_.bridge_exists && !renewed && bridge_problem_.empty()) linger();
+  if (renewed || changed) {
     save_networks(lifetime_.guard([](const Status& saved) {
       if (!saved)
         log::error(kLog, "cannot persist the predefined networks error={}", saved.error().message);
@@ -136,7 +145,33 @@ void LocalNetworks::review_default_bridge(std::function<void()> done) {
 void LocalNetworks::leave_default_bridge() {
   if (--on_default_bridge_ > 0) return;
   bridge_lingers_ = bridge_problem_.empty();
-  if (!bridge_lingers_) return note_networks();
+  bridge_lingers_ ? linger() : note_networks();
+}
+
+void LocalNetworks::keep_default_bridge(const std::function<void()>& done) {
+  const Instant now = ports_.clock.now();
+  if (stopping_ || !wanted_bridge_ || on_default_bridge_ > 0 || now < bridge_check_due_)
+    return done();
+  bridge_check_due_ = now + Gwbridge::kLinger / 3;
+  ports_.kernel.host_routes(
+      lifetime_.guard([this, done](const Result<std::vector<Prefix>>& routes) {
+        std::vector<Prefix> others = ports_.cluster_subnets();
+        if (routes) others.insert(others.end(), routes->begin(), routes->end());
+        const manager::Network* const bridge = book_->network(default_bridge_);
+        const bool usable = bridge != nullptr && bridge_problem_.empty();
+        const bool keep = usable && !collides(*bridge, others);
+        const bool changed = std::exchange(bridge_lingers_, keep) != keep;
+        if (keep) linger();
+        // A subnet that the user has not named moves out of the way, and the next call keeps it.
+        if (usable && !keep) review_default_bridge([] {});
+        if (!changed) return done();
+        note_networks();
+        refresh_kernel([done](const HostPass&) { done(); });
+      }));
+}
+
+void LocalNetworks::linger() {
+  bridge_lingers_ = true;
   linger_timer_->wake_at(ports_.clock.now() + Gwbridge::kLinger, lifetime_.guard([this] {
     if (!std::exchange(bridge_lingers_, false) || on_default_bridge_ > 0) return;
     note_networks();

@@ -152,8 +152,8 @@ void ContainerEndpoints::note_networks(const ContainerPtr& of) {
   std::vector<std::string> references;
   const std::string& mode = of->spec().network_mode();
   if (mode == "host" || mode == kNoNetwork) references.push_back(mode);
-  for (const containers::Attachment& each : of->spec().networks()) {
-    if (each.network() != kNoNetwork) references.push_back(each.network());
+  for (const containers::Attachment& each : attachments_of(of->spec())) {
+    if (mode.empty() && each.network() != kNoNetwork) references.push_back(each.network());
   }
   google::protobuf::Map<std::string, containers::NetworkInfo> all;
   for (const std::string& reference : references) {
@@ -171,6 +171,9 @@ void ContainerEndpoints::note_networks(const ContainerPtr& of) {
 
 Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
   Attachments wanted = attachments_of(of->spec());
+  const std::string& mode = of->spec().network_mode();
+  const bool elsewhere = mode.empty() ? wanted[0].network() != kDefaultNetwork : mode != kNoNetwork;
+  if (elsewhere && places_.provide_gateway) places_.provide_gateway();
   if (!of->spec().network_mode().empty()) note_networks(of);
   if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
   bool has_run = false;
@@ -262,7 +265,10 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
     index = static_cast<int>(all.size()) - 1;
   }
   control::AttachResponse response;
-  if (const uint32_t pid = before.status().pid(); pid != 0) {
+  if (is_task_spec(before.spec())) {
+    // The endpoint is the user's, so it gets none of a task's rights.
+    response = SHOAL_TRY(networks_.attach_one(request, deadline));
+  } else if (const uint32_t pid = before.status().pid(); pid != 0) {
     // The link goes with the last endpoint, and the record may list endpoints that are gone.
     SHOAL_TRY(link_names(of, pid));
     control::AttachRequest own =
