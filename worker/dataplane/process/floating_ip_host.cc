@@ -2,6 +2,8 @@
 
 #include <linux/rtnetlink.h>
 
+#include "base/runtime/log.h"
+#include "vxlan/filter/elements.h"
 #include "vxlan/netlink/dump.h"
 
 namespace shoal::worker::dataplane {
@@ -12,6 +14,16 @@ bool is_host_address_in(const Prefix& subnet, const Ip& ip) {
   // RFC 3021: a subnet of two addresses reserves none.
   if (subnet.length + 1 == ip.bits()) return true;
   return ip != subnet.first() && (ip.is_v6() || ip != subnet.last());
+}
+
+Status forget_untranslated_udp(const Ip& address) {
+  vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open_here());
+  for (const vxlan::LedFlow& flow : SHOAL_TRY(socket.all_flows())) {
+    if (flow.protocol != vxlan::nft::kUdp || flow.asked != address || flow.answered != address)
+      continue;
+    SHOAL_TRY(socket.forget(flow));
+  }
+  return ok_status();
 }
 
 }  // namespace
@@ -55,6 +67,18 @@ Result<FloatingIpHost::Place> FloatingIpHost::place_of(const Ip& address, int cu
   }
   place.held = place.link && place.link->index == held_on;
   return place;
+}
+
+void FloatingIpHost::restart_udp_flows(const Ip& address) {
+  constexpr size_t kMaxQueued = 256;
+  if (!conntrack_) conntrack_ = std::make_unique<WorkThread>("shoal-conntrack");
+  if (conntrack_->queued() >= kMaxQueued) return;
+  conntrack_->post([address] {
+    const Status done = forget_untranslated_udp(address);
+    if (done) return;
+    log::warn("floating_ip", "cannot delete stale conntrack entries address={} error={}",
+              address.str(), done.error().message);
+  });
 }
 
 bool FloatingIpHost::has_mac(const Mac& mac) {

@@ -3,10 +3,12 @@
 // Thread rule: one thread at a time.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
 
+#include "base/runtime/strand.h"
 #include "vxlan/model/model.h"
 #include "vxlan/netlink/floating_ip.h"
 
@@ -30,6 +32,9 @@ class FloatingIpHost {
   Result<Place> place_of(const Ip& address, int current);
   // With several links on one LAN, the host answers its own probes.
   bool has_mac(const Mac& mac);
+  // Deletes the conntrack entries of UDP flows that went to the address while another host had it.
+  // The kernel translates only a flow's first packet, so they would never reach a task.
+  void restart_udp_flows(const Ip& address);
   vxlan::NetlinkSocket& socket() { return socket_; }
 
  private:
@@ -40,6 +45,8 @@ class FloatingIpHost {
   vxlan::NetlinkMonitor monitor_;
   std::vector<vxlan::HostAddress> addresses_;
   std::optional<std::set<Mac>> macs_;  // They are read on demand.
+  // A dump of a large conntrack table must not delay the claims.
+  std::unique_ptr<WorkThread> conntrack_;
 };
 
 }  // namespace shoal::worker::dataplane

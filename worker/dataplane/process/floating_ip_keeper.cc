@@ -114,6 +114,7 @@ void FloatingIpKeeper::apply(Instant now) {
     if (!added) return fail(added.error(), now);
     log::info(kFloatingIpLog, "took a floating IP address={} interface={}", address_.str(),
               link.name);
+    host_.restart_udp_flows(address_);
     place_.held = true;
     renewed_at_ = now;
   } else if (!election_->holds() && place_.held) {
