@@ -125,6 +125,7 @@ class EntryWalk {
     for (const Catalog::Service& service : directory_.catalog().services()) {
       for (const Catalog::Port& port : service.ports()) {
         if (std::to_string(port.published()) + "/" + port.protocol() != port_) continue;
+        if (service_ != nullptr && !covers(port.address(), flow_.address())) continue;
         service_ = &service;
         mesh_address_ = port.address();
         out_.set_destination("service " + service.name());

@@ -165,6 +165,13 @@ void add_limited_port(uint8_t protocol, uint16_t port, uint32_t list,
                                  Fields().mark(list)));
 }
 
+void add_limited_address(uint8_t protocol, const HostPort& at, uint32_t list,
+                         std::vector<MapElement>& out) {
+  const Fields key = Fields().ip(at.ip).protocol(protocol).port(at.port);
+  out.push_back(MapElement::make(edge::kLimitedAt(at.ip.family()), key));
+  out.push_back(MapElement::make(edge::kListsAt(at.ip.family()), key, Fields().mark(list)));
+}
+
 void add_pinned_port(std::string_view port, std::span<const Ip> addresses,
                      std::vector<MapElement>& out) {
   out.push_back(MapElement::make(edge::kPinnedPorts, Fields().ifname(port)));
@@ -207,12 +214,15 @@ std::optional<EdgeRecord> parse_edge_record(ByteView key) {
   return out;
 }
 
-MapElement cause_of(const TableId& table, const EdgeRecordSet& set, const EdgeRecord& record) {
-  if (set.outgoing) return edge::address_element(edge::kSenders, record.local);
+std::vector<MapElement> causes_of(const TableId& table, const EdgeRecordSet& set,
+                                  const EdgeRecord& record) {
+  if (set.outgoing) return {edge::address_element(edge::kSenders, record.local)};
   if (table == kMeshPolicyTable || record.local.is_loopback()) {
-    return edge::limited_port_element(record.protocol, record.port);
+    const Fields at = Fields().ip(record.local).protocol(record.protocol).port(record.port);
+    return {edge::limited_port_element(record.protocol, record.port),
+            MapElement::make(edge::kLimitedAt(record.local.family()), at)};
   }
-  return edge::address_element(edge::kPublishers, record.local);
+  return {edge::address_element(edge::kPublishers, record.local)};
 }
 
 }  // namespace shoal::vxlan

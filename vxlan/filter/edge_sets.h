@@ -34,6 +34,8 @@ inline constexpr Name kPublisherLists{"publisher_lists4", "publisher_lists6"};
 inline constexpr Name kDirectLists{"direct_lists4", "direct_lists6"};
 inline constexpr std::string_view kLimitedPorts = "limited_ports";
 inline constexpr std::string_view kPortLists = "port_lists";
+inline constexpr Name kLimitedAt{"limited_at4", "limited_at6"};
+inline constexpr Name kListsAt{"lists_at4", "lists_at6"};
 
 inline constexpr Name kNeighbours{"neighbours4", "neighbours6"};
 inline constexpr Name kNodes{"nodes4", "nodes6"};

@@ -327,12 +327,19 @@ std::vector<nft::Table> render_mesh_policy_tables() {
   for (const Family family : edge::kFamilies) {
     const edge::Judge judge(false, family, original_daddr(family));
     const Mapped list = edge::list_in(edge::kPortLists, edge::port_key());
-    judge.add_to(table, {edge::with_ports().set_from(edge::kList, list).go_to(judge.lookup())});
-    const Rule enter = edge::with_ports(Rule(meshed).family(family))
-                           .in(edge::port_key(), edge::kLimitedPorts)
-                           .go_to(judge.entry());
-    forward.rules.push_back(enter);
-    output.rules.push_back(enter);
+    const Key at{original_daddr(family), kCtProtocol, kCtOriginalDport};
+    edge::add_set(table, edge::kLimitedAt(family), at);
+    edge::add_set(table, edge::kListsAt(family), at).value = {edge::kList};
+    const Mapped list_at = edge::list_in(edge::kListsAt(family), at);
+    judge.add_to(
+        table, {edge::with_ports(judge.rule()).set_from(edge::kList, list_at).go_to(judge.lookup()),
+                edge::with_ports().set_from(edge::kList, list).go_to(judge.lookup())});
+    const Rule enter = edge::with_ports(Rule(meshed).family(family));
+    for (Chain* const chain : {&forward, &output}) {
+      chain->rules.push_back(
+          Rule(enter).in(edge::port_key(), edge::kLimitedPorts).go_to(judge.entry()));
+      chain->rules.push_back(Rule(enter).in(at, edge::kLimitedAt(family)).go_to(judge.entry()));
+    }
     if (family == Family::kV6) output.rules.push_back(edge::to_loopback6().go_to(judge.entry()));
   }
   table.chains.insert(table.chains.end(), {forward, output});

@@ -66,6 +66,9 @@ void add_sender(const Ip& address, uint32_t list, std::vector<MapElement>& out);
 void add_publisher(const Ip& address, uint32_t list, uint32_t direct, std::vector<MapElement>& out);
 // This is a port of [::1] in kEdgeTable, and a port of the routing mesh in kMeshPolicyTable.
 void add_limited_port(uint8_t protocol, uint16_t port, uint32_t list, std::vector<MapElement>& out);
+// This is a port of the routing mesh at a single address.
+void add_limited_address(uint8_t protocol, const HostPort& at, uint32_t list,
+                         std::vector<MapElement>& out);
 // Lets a bridge port send only from these addresses.
 void add_pinned_port(std::string_view port, std::span<const Ip> addresses,
                      std::vector<MapElement>& out);
@@ -93,7 +96,8 @@ struct EdgeRecord {
   uint16_t port = 0;  // the original destination port; 0 for a protocol without ports
 };
 std::optional<EdgeRecord> parse_edge_record(ByteView key);
-// Returns the element that makes the rules write this record.
-MapElement cause_of(const TableId& table, const EdgeRecordSet& set, const EdgeRecord& record);
+// Returns the elements that can make the rules write this record.
+std::vector<MapElement> causes_of(const TableId& table, const EdgeRecordSet& set,
+                                  const EdgeRecord& record);
 
 }  // namespace shoal::vxlan

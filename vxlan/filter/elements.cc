@@ -31,12 +31,17 @@ int error_of(ByteView message) {
 }  // namespace
 
 Result<NetfilterSocket> NetfilterSocket::open(const NamespaceFd& space) {
-  UniqueFd fd;
+  std::optional<NetfilterSocket> opened;
   SHOAL_TRY(run_in_namespace(space, [&]() -> Status {
-    fd = UniqueFd(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER));
-    if (!fd.valid()) return errno_error(errno, "open a netfilter netlink socket");
+    opened.emplace(SHOAL_TRY(open_here()));
     return ok_status();
   }));
+  return *std::move(opened);
+}
+
+Result<NetfilterSocket> NetfilterSocket::open_here() {
+  UniqueFd fd(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER));
+  if (!fd.valid()) return errno_error(errno, "open a netfilter netlink socket");
   // Otherwise each error would quote the whole request.
   const int on = 1;
   setsockopt(fd.get(), SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof on);

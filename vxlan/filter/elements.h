@@ -25,6 +25,8 @@ namespace shoal::vxlan {
 class NetfilterSocket {
  public:
   static Result<NetfilterSocket> open(const NamespaceFd& space);
+  // It needs no privilege to enter a namespace.
+  static Result<NetfilterSocket> open_here();
 
   // The kernel names this number as nlmsg_pid in the notifications of this socket's changes.
   uint32_t port_id() const;

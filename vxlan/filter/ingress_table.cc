@@ -67,6 +67,11 @@ Chain draw_by_client(size_t lots) {
 nft::Set ingress_map(std::string_view name) {
   using namespace nft;
   const Field address = name.back() == '4' ? kIpDaddr : kIp6Daddr;
+  if (name.starts_with("sizeat"))
+    return {std::string(name), {kL4proto, kDport, address}, {kPriority}};
+  if (name.starts_with("lotat")) {
+    return {std::string(name), {kL4proto, kDport, kPriority, address}, {address, kDport}};
+  }
   if (name.starts_with("size")) return {std::string(name), {kL4proto, kDport}, {kPriority}};
   if (name.starts_with("lot"))
     return {std::string(name), {kL4proto, kDport, kPriority}, {address, kDport}};
@@ -100,7 +105,9 @@ void add_draw_chains(std::vector<Chain>& out) {
        {},
        {Rule().set_from(kCtMark, keeping_detour).set_from(kMark, with_ingress_mark(kMark)),
         Rule().dnat_with_port(Family::kV4, {lot, "lot4"}),
-        Rule().dnat_with_port(Family::kV6, {lot, "lot6"})}});
+        Rule().dnat_with_port(Family::kV6, {lot, "lot6"}),
+        Rule().dnat_with_port(Family::kV4, {{kL4proto, kDport, kPriority, kIpDaddr}, "lotat4"}),
+        Rule().dnat_with_port(Family::kV6, {{kL4proto, kDport, kPriority, kIp6Daddr}, "lotat6"})}});
   std::vector<std::pair<uint32_t, std::string>> by_mark;
   for (size_t size = 1; size <= kMostEvenLots; ++size) {
     by_mark.emplace_back(mark_of(size), out.emplace_back(draw_by_chance(size)).name);
@@ -117,6 +124,11 @@ void add_draw_chains(std::vector<Chain>& out) {
       Rule().family(Family::kV4).set_from(kPriority, Mapped{{kL4proto, kDport}, "size4"}));
   rules.push_back(
       Rule().family(Family::kV6).set_from(kPriority, Mapped{{kL4proto, kDport}, "size6"}));
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const Mapped size{{kL4proto, kDport, daddr(family)},
+                      family == Family::kV4 ? "sizeat4" : "sizeat6"};
+    rules.push_back(Rule().family(family).set_from(kPriority, size));
+  }
   rules.push_back(Rule().vmap(kPriority, std::move(by_mark)));
   out.push_back({"draw", {}, rules});
 }
@@ -147,14 +159,18 @@ std::vector<Ip> spread_clients(std::span<const Ip> backends) {
 MapElement size_element(const IngressLead& lead) {
   const uint32_t size = lead.by_client ? mark_of(lead.lots.size()) | kByClient
                                        : mark_of(random_range(lead.lots.size()));
-  return MapElement::make(lead.lots.front().is_v4() ? "size4" : "size6",
-                          Fields().protocol(lead.protocol).port(lead.port), Fields().mark(size));
+  const bool v4 = lead.lots.front().is_v4();
+  Fields key = Fields().protocol(lead.protocol).port(lead.port);
+  if (!lead.address) return MapElement::make(v4 ? "size4" : "size6", key, Fields().mark(size));
+  return MapElement::make(v4 ? "sizeat4" : "sizeat6", key.ip(*lead.address), Fields().mark(size));
 }
 
 MapElement lot_element(const IngressLead& lead, size_t index) {
-  return MapElement::make(lead.lots[index].is_v4() ? "lot4" : "lot6",
-                          Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(index)),
-                          Fields().ip(lead.lots[index]).port(lead.target));
+  const bool v4 = lead.lots[index].is_v4();
+  Fields key = Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(index));
+  const Fields backend = Fields().ip(lead.lots[index]).port(lead.target);
+  if (!lead.address) return MapElement::make(v4 ? "lot4" : "lot6", key, backend);
+  return MapElement::make(v4 ? "lotat4" : "lotat6", key.ip(*lead.address), backend);
 }
 
 std::vector<MapElement> elements_of(const IngressLead& lead) {
@@ -169,11 +185,16 @@ std::vector<MapElement> elements_of(const IngressLead& lead) {
 std::optional<IngressLot> parse_lot(const MapElement& element) {
   constexpr size_t kField = 4;  // protocol, port and mark are padded to it
   const Bytes& key = element.key;
-  if (key.size() != 3 * kField || element.value.size() < kField) return std::nullopt;
+  if (key.size() < 3 * kField || element.value.size() < kField) return std::nullopt;
   const auto backend =
       Ip::from_bytes(std::span(element.value).first(element.value.size() - kField));
   if (!backend.ok()) return std::nullopt;
-  return IngressLot{key[0], static_cast<uint16_t>(key[kField] << 8 | key[kField + 1]), *backend};
+  IngressLot lot{key[0], static_cast<uint16_t>(key[kField] << 8 | key[kField + 1]), *backend};
+  if (key.size() == 3 * kField) return lot;
+  const auto address = Ip::from_bytes(std::span(key).subspan(3 * kField));
+  if (!address.ok()) return std::nullopt;
+  lot.address = *address;
+  return lot;
 }
 
 MapElement held_element(uint8_t protocol, uint16_t port) {

@@ -15,6 +15,8 @@
 //     held      protocol . port          (a set)          one a published port
 //     bound4,6  protocol . port          (a set)          ports that are not at all addresses
 //     at4,6     address . protocol . port                 where these are
+//     sizeat4,6 and lotat4,6 are like size and lot, for a port at a single address. Their keys end
+//     with that address, so several services can have one port number.
 //
 // "table netdev shoal-ingress" is at the bridge that kIngressLink is upon, in the network's
 // namespace: no other packet pays for it, and no ruleset saved on the host names a missing device.
@@ -49,8 +51,10 @@
 namespace shoal::vxlan {
 
 inline constexpr std::string_view kIngressTable = "shoal-ingress";
-inline constexpr std::string_view kIngressMaps[] = {"size4",  "size6",  "lot4", "lot6", "held",
-                                                    "bound4", "bound6", "at4",  "at6"};
+inline constexpr std::string_view kIngressMaps[] = {"size4",   "size6",  "lot4",  "lot6", "held",
+                                                    "bound4",  "bound6", "at4",   "at6",  "sizeat4",
+                                                    "sizeat6", "lotat4", "lotat6"};
+inline constexpr std::string_view kLotMaps[] = {"lot4", "lot6", "lotat4", "lotat6"};
 // The host's interface on the ingress network.
 inline constexpr std::string_view kIngressLink = "shoal_ingress";
 // The mark of packets and connections. In a task's namespace, the bits below the mask hold a gate's
@@ -78,11 +82,12 @@ std::vector<Ip> spread_clients(std::span<const Ip> backends);
 
 // A published port in one family.
 struct IngressLead {
-  uint8_t protocol = 0;    // IPPROTO_TCP, _UDP, _SCTP
-  uint16_t port = 0;       // of the host
-  uint16_t target = 0;     // of the tasks
-  std::vector<Ip> lots;    // the backends, or the result of spread_clients()
-  bool by_client = false;  // of the latter
+  uint8_t protocol = 0;         // IPPROTO_TCP, _UDP, _SCTP
+  uint16_t port = 0;            // of the host
+  uint16_t target = 0;          // of the tasks
+  std::vector<Ip> lots;         // the backends, or the result of spread_clients()
+  bool by_client = false;       // of the latter
+  std::optional<Ip> address{};  // of the host, if the port is at a single one
 
   friend auto operator<=>(const IngressLead&, const IngressLead&) = default;
 };
@@ -97,6 +102,7 @@ struct IngressLot {
   uint8_t protocol = 0;
   uint16_t port = 0;
   Ip backend;
+  std::optional<Ip> address{};  // as in IngressLead
 };
 std::optional<IngressLot> parse_lot(const MapElement& element);
 MapElement held_element(uint8_t protocol, uint16_t port);

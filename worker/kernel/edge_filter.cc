@@ -205,7 +205,10 @@ Status EdgeFilter::remove_records(const Elements& removed) {
     if (!has_edge_set(table, set.name)) continue;
     for (vxlan::MapElement& each : SHOAL_TRY(socket_->list(table.id.name, set.name))) {
       const std::optional<vxlan::EdgeRecord> record = vxlan::parse_edge_record(each.key);
-      if (record && std::ranges::binary_search(removed, vxlan::cause_of(table.id, set, *record))) {
+      const auto is_removed = [&](const auto& cause) {
+        return std::ranges::binary_search(removed, cause);
+      };
+      if (record && std::ranges::any_of(vxlan::causes_of(table.id, set, *record), is_removed)) {
         changes.push_back({false, std::move(each)});
       }
     }

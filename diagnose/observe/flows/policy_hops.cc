@@ -107,8 +107,10 @@ void add_published_policy(const RunningParts& parts,
   const policy::Target target = policy_target(request.port(), request.udp());
   const worker::EdgeOwners owners = parts.host->networks().edge_owners();
   worker::WorkloadPolicyPtr policy;
-  const auto mesh = owners.mesh.find({target.protocol, target.port});
-  if (mesh != owners.mesh.end()) policy = policy_of(parts, mesh->second);
+  const Result<Ip> address = Ip::parse(out.address());
+  const auto* const mesh =
+      owners.mesh_owner(target.protocol, {address ? *address : Ip(), target.port});
+  if (mesh != nullptr) policy = policy_of(parts, *mesh);
   // Without the routing mesh, the DNAT rule leads to the publisher's address on a bridge.
   if (!out.routing_mesh() && !out.backends().empty()) {
     const Result<Ip> backend = Ip::parse(out.backends(0).address());

@@ -79,12 +79,17 @@ Result<std::set<HostPort>> endpoint_backends(vxlan::NetfilterSocket& socket,
 }
 
 Result<std::set<HostPort>> mesh_backends(vxlan::NetfilterSocket& socket, const InboundFlow& flow) {
-  const auto elements =
-      SHOAL_TRY(map_elements(socket, vxlan::kIngressTable, flow.to.ip.is_v4() ? "lot4" : "lot6"));
+  std::vector<vxlan::MapElement> elements;
+  for (const std::string_view map : vxlan::kLotMaps) {
+    if (map.ends_with('4') != flow.to.ip.is_v4()) continue;
+    std::ranges::move(SHOAL_TRY(map_elements(socket, vxlan::kIngressTable, map)),
+                      std::back_inserter(elements));
+  }
   std::set<HostPort> out;
   for (const vxlan::MapElement& element : elements) {
     const std::optional<vxlan::IngressLot> lot = vxlan::parse_lot(element);
-    if (!lot || lot->port != flow.to.port) continue;
+    if (!lot || lot->port != flow.to.port || lot->address.value_or(flow.to.ip) != flow.to.ip)
+      continue;
     if (lot->protocol != static_cast<uint8_t>(flow.protocol)) continue;
     out.insert({lot->backend, port_at(element.value, element.value.size() - kMapField)});
     if (out.size() == kMaxReportedBackends) break;

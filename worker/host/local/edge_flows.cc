@@ -36,8 +36,7 @@ uint16_t published_port_of(const EdgeOwner& owner, const vxlan::EdgeRecord& reco
 const EdgeOwner* owner_of_record(const EdgeOwners& owners, const vxlan::TableId& table,
                                  const vxlan::EdgeRecord& record) {
   if (table == vxlan::kMeshPolicyTable) {
-    const auto found = owners.mesh.find({record.protocol, record.port});
-    return found == owners.mesh.end() ? nullptr : &found->second;
+    return owners.mesh_owner(record.protocol, {record.local, record.port});
   }
   const auto relays = [&](const auto& item) { return publishes_port(item.second, record); };
   const auto found = record.local.is_loopback() ? std::ranges::find_if(owners.workloads, relays)
@@ -81,6 +80,12 @@ std::vector<EdgeFlow> merge_edge_flows(std::vector<EdgeFlow> flows) {
 }
 
 }  // namespace
+
+const EdgeOwner* EdgeOwners::mesh_owner(uint8_t protocol, const HostPort& at) const {
+  auto found = mesh.find({protocol, at.port, at.ip});
+  if (found == mesh.end()) found = mesh.find({protocol, at.port, std::nullopt});
+  return found == mesh.end() ? nullptr : &found->second;
+}
 
 Result<EdgeFlows> read_edge_flows(const vxlan::NamespaceFd& host, const EdgeOwners& owners) {
   EdgeFlows out;

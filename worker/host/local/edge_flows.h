@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -31,9 +33,11 @@ struct EdgeOwner {
 
 // LocalNetworks::edge_owners() returns this. It is empty if nothing is recorded on this host.
 struct EdgeOwners {
-  std::map<Ip, EdgeOwner> workloads;                       // by each address on a bridge
-  std::map<std::pair<uint8_t, uint16_t>, EdgeOwner> mesh;  // by protocol and published port
+  std::map<Ip, EdgeOwner> workloads;  // by each address on a bridge
+  // The key is the protocol, the published port, and its address if it has a single one.
+  std::map<std::tuple<uint8_t, uint16_t, std::optional<Ip>>, EdgeOwner> mesh;
 
+  const EdgeOwner* mesh_owner(uint8_t protocol, const HostPort& at) const;
   bool empty() const { return workloads.empty() && mesh.empty(); }
 };
 

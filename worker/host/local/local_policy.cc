@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/bound_port.h"
 #include "worker/host/hostnet/edge_policy.h"
 #include "worker/host/local/edge_flows.h"
 #include "worker/host/local/local_networks.h"
@@ -56,7 +57,8 @@ EdgeOwners LocalNetworks::edge_owners() const {
   for (const auto& [id, service] : policies_.catalogue()->services()) {
     if (!service->policy.published && !service->policy.audit) continue;
     for (const manager::ServicePort& port : service->ports) {
-      out.mesh.emplace(std::pair(static_cast<uint8_t>(port.protocol), port.published),
+      out.mesh.emplace(std::tuple(static_cast<uint8_t>(port.protocol), port.published,
+                                  manager::single_address(port.address)),
                        EdgeOwner{id, {}, service->name, {}});
     }
   }

@@ -29,7 +29,8 @@ std::optional<FloatingIpObstacle> port_obstacle(const Ip& address, const Service
                                                 const MeshCondition& mesh) {
   FloatingIpObstacle out;
   for (const PublishedFlow& flow : flows_at(address, service)) {
-    if (mesh.faults.taken.contains({address.family(), flow.protocol, flow.published})) {
+    if (mesh.faults.taken.contains({address.family(), flow.protocol, flow.published}) ||
+        mesh.faults.taken.contains({address.family(), flow.protocol, flow.published, address})) {
       out.reason = "another program has a published port";
     } else if (mesh.firewalled.contains(flow)) {
       out.reason = "the host firewall drops a published port";

@@ -3,15 +3,22 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
-#include <tuple>
 
 #include "base/types/ip.h"
 
 namespace shoal::worker {
 
 struct MeshFaults {
-  using Port = std::tuple<Family, uint8_t, uint16_t>;  // The numbers are the protocol and the port.
+  struct Port {
+    Family family = Family::kV4;
+    uint8_t protocol = 0;
+    uint16_t number = 0;
+    std::optional<Ip> address{};  // if it is published at a single one
+
+    friend auto operator<=>(const Port&, const Port&) = default;  // NOLINT
+  };
 
   bool unconfigured = false;  // The kernel refuses the mesh's interface, routes or rules.
   bool unfiltered = false;    // Ports with shoal.allow.published are closed, for lack of a filter.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "model/bound_port.h"
+
 namespace shoal::worker {
 
 void MeshPolicy::want(const PublishedServices& services, bool confirmed) {
@@ -23,7 +25,11 @@ void MeshPolicy::want(const PublishedServices& services, bool confirmed) {
   for (const auto& [id, limit] : limits_) {
     const uint32_t list = lists_.use(limit.clients);
     for (const IngressPort& port : limit.ports) {
-      vxlan::add_limited_port(port.protocol, port.published, list, elements);
+      if (const std::optional<Ip> address = manager::single_address(port.address)) {
+        vxlan::add_limited_address(port.protocol, {*address, port.published}, list, elements);
+      } else {
+        vxlan::add_limited_port(port.protocol, port.published, list, elements);
+      }
     }
   }
   lists_.collect(elements);

@@ -52,7 +52,7 @@ std::vector<Ip> PortBackends::usable(const SharedList<Ip>& backends) const {
 
 void PortBackends::rebuild(const SharedList<Ip>& backends) {
   std::vector<Ip> wanted = usable(backends);
-  lead_ = {spec_.protocol, spec_.port, spec_.target, {}, spec_.by_client};
+  lead_ = {spec_.protocol, spec_.port, spec_.target, {}, spec_.by_client, spec_.address};
   const size_t limit = max_slots();
   has_all_ = !spec_.by_client && wanted.size() <= limit;
   if (spec_.by_client) {

@@ -31,7 +31,8 @@ class PortBackends {
     uint16_t target = 0;
     size_t siblings = 1;  // The number of the service's ports.
     bool by_client = false;
-    bool open = false;  // A closed port has no elements.
+    bool open = false;            // A closed port has no elements.
+    std::optional<Ip> address{};  // as in IngressLead
 
     friend bool operator==(const Spec&, const Spec&) = default;
   };

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "model/bound_port.h"
 #include "vxlan/filter/filter.h"
 
 namespace shoal::worker {
@@ -18,12 +19,6 @@ using vxlan::MapElement;
 constexpr const char* kComponent = "ingress";
 constexpr vxlan::TableId kTables[] = {{vxlan::TableFamily::kInet, vxlan::kIngressTable}};
 
-// A port in one family, as a name for its reservation.
-EndpointId holding(uint8_t protocol, uint16_t port, Family family) {
-  return EndpointId((family == Family::kV4 ? "4." : "6.") + std::to_string(protocol) + "." +
-                    std::to_string(port));
-}
-
 // Only this many conflicts are reported one by one, because naming a port's owner scans /proc.
 constexpr size_t kMaxNamedConflicts = 16;
 
@@ -31,12 +26,21 @@ std::string holder_text(const std::string& service) { return "service \"" + serv
 
 }  // namespace
 
+EndpointId PortLeads::Key::holding(Family family) const {
+  // An ID is too short for an IPv6 address, so it has a digest.
+  const std::string where = address ? address->str() : "";
+  const size_t digest = std::hash<std::string>()(where) % 1'000'000'000'000;
+  return EndpointId((family == Family::kV4 ? "4." : "6.") + std::to_string(protocol) + "." +
+                    std::to_string(number) + "." + std::to_string(digest));
+}
+
 void PortLeads::want(PublishedServices services) {
   const auto [before, after] = PublishedServices::between(services_, services);
   // A port may go from one service to another.
   for (const auto& service : before) {
     for (const IngressPort& port : service->ports) {
-      const auto found = ports_.find({port.protocol, port.published});
+      const auto found =
+          ports_.find({port.protocol, port.published, manager::single_address(port.address)});
       if (found != ports_.end()) gone_.insert(ports_.extract(found));
     }
   }
@@ -51,7 +55,7 @@ void PortLeads::want_ports(const PublishedServices::Ptr& shared) {
   // The earlier lists of backends, and whether a UDP port had each.
   std::map<List, bool> earlier;
   for (const IngressPort& each : service.ports) {
-    const Key key{each.protocol, each.published};
+    const Key key{each.protocol, each.published, manager::single_address(each.address)};
     auto known = gone_.extract(key);
     Port& port = known.empty() ? ports_[key] : ports_.insert(std::move(known)).position->second;
     if (port.held && port.address != each.address) {
@@ -59,10 +63,10 @@ void PortLeads::want_ports(const PublishedServices::Ptr& shared) {
       port.held = false;
     }
     port.address = each.address;
-    if (!port.backends->empty()) earlier[port.backends] |= key.first == IPPROTO_UDP;
+    if (!port.backends->empty()) earlier[port.backends] |= key.protocol == IPPROTO_UDP;
     if (port.held && port.owner != service.name) {
       for (const Family family : {Family::kV4, Family::kV6}) {
-        reservations_.rename(holding(key.first, key.second, family), holder_text(service.name));
+        reservations_.rename(key.holding(family), holder_text(service.name));
       }
     }
     port.owner = service.name;
@@ -84,12 +88,12 @@ void PortLeads::want_ports(const PublishedServices::Ptr& shared) {
 
 void PortLeads::hold(const Key& key, Port& port) {
   const auto take = [&](const std::vector<Ip>& ips, Reservations::Detail detail) {
-    const PortRange range{key.second, key.second};
-    const PortRequest request{static_cast<PortProtocol>(key.first), ips, range, range};
-    const EndpointId id = holding(key.first, key.second, ips.back().family());
+    const PortRange range{key.number, key.number};
+    const PortRequest request{static_cast<PortProtocol>(key.protocol), ips, range, range};
+    const EndpointId id = key.holding(ips.back().family());
     auto taken = reservations_.take(id, holder_text(port.owner), {&request, 1}, detail);
     if (taken.ok() && reservations_.lacks_sockets(id)) unreserved_.insert(key);
-    if (taken.ok() && key.first == IPPROTO_TCP && ips.back().is_v6() && !port.address) {
+    if (taken.ok() && key.protocol == IPPROTO_TCP && ips.back().is_v6() && !port.address) {
       unrelayed_.insert(key);
     }
     return taken;
@@ -117,7 +121,7 @@ void PortLeads::hold(const Key& key, Port& port) {
     if (!port.held || port.taken6) port.taken6 = take_family(Ip::v6({}));
   }
   port.held = true;
-  if (key.first == IPPROTO_UDP && held() != before) begun_.insert(key);
+  if (key.protocol == IPPROTO_UDP && held() != before) begun_.insert(key);
   if (port.taken4 || port.taken6) {
     taken_.insert(key);
   } else {
@@ -155,14 +159,14 @@ Status PortLeads::hold_all(const vxlan::NamespaceFd& host, bool look) {
 void PortLeads::note_udp_backends_gone() {
   std::set<const SharedList<Ip>*> seen;
   for (const auto& [key, port] : gone_) {
-    if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
+    if (key.protocol != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
     left_.insert(port.backends->begin(), port.backends->end());
   }
 }
 
 // The kernel leads nothing from [::1]; by way of 127.0.0.1 it is led.
 void PortLeads::relay(const Key& key) {
-  const EndpointId id = holding(key.first, key.second, Family::kV6);
+  const EndpointId id = key.holding(Family::kV6);
   std::vector<LoopbackRelay::Listener> listeners;
   for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
     listeners.push_back({std::move(socket), Ip::v4({127, 0, 0, 1}), port});
@@ -172,7 +176,7 @@ void PortLeads::relay(const Key& key) {
     auto started = LoopbackRelay::start();
     if (!started.ok()) {
       return log::warn(kComponent, "cannot relay published port from [::1] port={} error={}",
-                       key.second, started.error().message);
+                       key.number, started.error().message);
     }
     relay_ = std::move(*started);
   }
@@ -184,23 +188,23 @@ void PortLeads::release(const Key& key) {
   unreserved_.erase(key);
   unrelayed_.erase(key);
   for (const Family family : {Family::kV4, Family::kV6}) {
-    const EndpointId id = holding(key.first, key.second, family);
+    const EndpointId id = key.holding(family);
     if (relay_ != nullptr && !reservations_.loopback_sockets(id).empty()) relay_->drop(id);
     reservations_.release(id);
   }
 }
 
-std::vector<MapElement> PortLeads::Port::all_elements() const {
-  std::vector<MapElement> out = elements;
-  std::ranges::move(backends4.elements(), std::back_inserter(out));
+std::vector<MapElement> PortLeads::Port::backend_elements() const {
+  std::vector<MapElement> out = backends4.elements();
   std::ranges::move(backends6.elements(), std::back_inserter(out));
   return out;
 }
 
 std::vector<MapElement> PortLeads::all_elements() const {
   std::vector<MapElement> out;
+  for (const auto& [element, references] : shared_.all()) out.push_back(element);
   for (const auto& [key, port] : ports_) {
-    std::ranges::move(port.all_elements(), std::back_inserter(out));
+    std::ranges::move(port.backend_elements(), std::back_inserter(out));
   }
   return out;
 }
@@ -208,7 +212,8 @@ std::vector<MapElement> PortLeads::all_elements() const {
 std::vector<ElementChange> PortLeads::take_changes(bool lead) {
   std::vector<ElementChange> out;
   for (const auto& [key, port] : std::exchange(gone_, {})) {
-    add_element_changes(port.all_elements(), {}, out);
+    add_element_changes(port.backend_elements(), {}, out);
+    for (const MapElement& each : port.elements) shared_.count(each, -1);
   }
   // The ports of a service share their lists, so each pair is compared once.
   std::map<std::pair<List, List>, ListChanges<Ip>> compared;
@@ -221,19 +226,27 @@ std::vector<ElementChange> PortLeads::take_changes(bool lead) {
     port.applied = port.backends;
     for (const Family family : {Family::kV4, Family::kV6}) {
       const bool v4 = family == Family::kV4;
-      const bool open = lead && !(v4 ? port.taken4 : port.taken6);
+      const bool open = lead && !(v4 ? port.taken4 : port.taken6) &&
+                        (!key.address || key.address->family() == family);
       (v4 ? port.backends4 : port.backends6)
-          .update({family, key.first, key.second, port.target, port.siblings, port.by_client, open},
+          .update({family, key.protocol, key.number, port.target, port.siblings, port.by_client,
+                   open, key.address},
                   *port.backends, changes->second, out);
     }
     std::vector<MapElement> elements;
-    if (port.address) elements = vxlan::bound_elements(key.first, key.second, *port.address);
+    if (port.address) elements = vxlan::bound_elements(key.protocol, key.number, *port.address);
     // What another program has here is that one's.
     if (!port.taken4 && !port.taken6) {
-      elements.push_back(vxlan::held_element(key.first, key.second));
+      elements.push_back(vxlan::held_element(key.protocol, key.number));
+    } else if (key.address) {
+      elements.clear();
     }
-    add_element_changes(std::exchange(port.elements, elements), elements, out);
+    for (const MapElement& each : elements) shared_.count(each, 1);
+    for (const MapElement& each : std::exchange(port.elements, elements)) shared_.count(each, -1);
   }
+  auto [removed, added] = shared_.take_changes();
+  for (MapElement& each : removed) out.push_back({false, std::move(each)});
+  for (MapElement& each : added) out.push_back({true, std::move(each)});
   return out;
 }
 
@@ -253,7 +266,7 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
               vxlan::kIngressTable);
     known_ = false;
     for (const auto& [key, port] : ports_) {
-      if (key.first == IPPROTO_UDP) begun_.insert(key);
+      if (key.protocol == IPPROTO_UDP) begun_.insert(key);
     }
   }
   const bool in_place = known_ && changes.empty();
@@ -274,21 +287,20 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
 
 // What an earlier process led goes on, as long as its task is one of the port's.
 Status PortLeads::adopt_flows(const vxlan::NamespaceFd& host) {
-  for (const char* const map : {"lot4", "lot6"}) {
+  for (const std::string_view map : vxlan::kLotMaps) {
     const auto lots = SHOAL_TRY(socket(host))->list(vxlan::kIngressTable, map);
-    if (!lots.ok()) {
-      return lots.error().code == ErrorClass::kNotFound ? ok_status() : Status(lots.error());
-    }
+    if (!lots.ok() && lots.error().code == ErrorClass::kNotFound) continue;
+    if (!lots.ok()) return lots.error();
     for (const vxlan::MapElement& element : *lots) {
       const auto lot = vxlan::parse_lot(element);
       if (!lot || lot->protocol != IPPROTO_UDP) continue;
-      begun_.erase({lot->protocol, lot->port});
+      begun_.erase({lot->protocol, lot->port, lot->address});
       left_.insert(lot->backend);
     }
   }
   std::set<const SharedList<Ip>*> seen;
   for (const auto& [key, port] : ports_) {
-    if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
+    if (key.protocol != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
     for (const Ip& ip : *port.backends) left_.erase(ip);
   }
   return ok_status();
@@ -363,10 +375,12 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
     // the same port next, for the two minutes that the kernel would remember the first question.
     const bool waits = !flow.settled && query.unsettled.contains(flow.answered);
     // Only its first packet could be led.
-    const bool early = begun.contains({flow.protocol, flow.port});
+    Key key{flow.protocol, flow.port, flow.asked};
+    if (!begun.contains(key)) key.address.reset();
+    const bool early = begun.contains(key);
     const bool stale = orphaned || waits || query.any.contains(flow.answered);
     // The port's previous owner, such as Swarm's routing mesh, may have translated the flow.
-    const bool foreign = early && !has_backend({flow.protocol, flow.port}, flow.answered);
+    const bool foreign = early && !has_backend(key, flow.answered);
     return flow.led ? stale || foreign : early;
   };
   flows_.remove(**opened, query, is_stale, [this] { generation_.count_own_change(); });
@@ -377,6 +391,7 @@ Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
   for (const auto& [key, port] : gone_) release(key);
   note_udp_backends_gone();
   gone_.clear();
+  shared_ = {};
   touched_.clear();
   relay_.reset();
   const bool there = known_ || (look && !SHOAL_TRY(vxlan::list_rules(host, kTables)).empty());
@@ -392,8 +407,8 @@ Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
 
 bool PortLeads::has_freed_port(const vxlan::NamespaceFd& host) {
   const auto is_free = [this](const Key& key, const Ip& ip) {
-    const PortRange range{key.second, key.second};
-    const PortRequest request{static_cast<PortProtocol>(key.first), {ip}, range, range};
+    const PortRange range{key.number, key.number};
+    const PortRequest request{static_cast<PortProtocol>(key.protocol), {ip}, range, range};
     const EndpointId id("probe");
     const bool free = reservations_.take(id, "", {&request, 1}, Reservations::Detail::kNone).ok();
     reservations_.release(id);
@@ -417,8 +432,8 @@ std::set<MeshFaults::Port> PortLeads::taken() const {
   std::set<MeshFaults::Port> out;
   for (const Key& key : taken_) {
     const Port& port = ports_.at(key);
-    if (port.taken4) out.emplace(Family::kV4, key.first, key.second);
-    if (port.taken6) out.emplace(Family::kV6, key.first, key.second);
+    if (port.taken4) out.insert({Family::kV4, key.protocol, key.number, key.address});
+    if (port.taken6) out.insert({Family::kV6, key.protocol, key.number, key.address});
   }
   return out;
 }

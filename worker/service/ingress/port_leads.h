@@ -29,6 +29,7 @@
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
+#include "worker/overlay/reconcile/tracked_set.h"
 #include "worker/service/ingress/ingress_state.h"
 #include "worker/service/ingress/mesh_faults.h"
 #include "worker/service/ingress/port_backends.h"
@@ -54,7 +55,15 @@ class PortLeads {
   bool has_freed_port(const vxlan::NamespaceFd& host);
 
  private:
-  using Key = std::pair<uint8_t, uint16_t>;  // protocol, port
+  struct Key {
+    uint8_t protocol = 0;
+    uint16_t number = 0;
+    std::optional<Ip> address{};  // if the port is at a single one
+
+    // Names the port's reservation in one family.
+    EndpointId holding(Family family) const;
+    friend auto operator<=>(const Key&, const Key&) = default;
+  };
   // The ports of a service share such a list. It is never null.
   using List = std::shared_ptr<const SharedList<Ip>>;
   struct Port {
@@ -73,7 +82,7 @@ class PortLeads {
     bool held = false;                        // tried to be
     std::vector<vxlan::MapElement> elements;  // of `held`, `bound` and `at`, as the table has them
 
-    std::vector<vxlan::MapElement> all_elements() const;
+    std::vector<vxlan::MapElement> backend_elements() const;
   };
 
   void want_ports(const PublishedServices::Ptr& shared);
@@ -94,10 +103,11 @@ class PortLeads {
 
   PublishedServices services_;
   std::map<Key, Port> ports_;
-  std::set<Key> touched_;     // since the last apply()
-  std::set<Key> taken_;       // of ports_, that others have in a family
-  std::set<Key> unreserved_;  // of ports_, that lack a socket (reserve.h)
-  std::set<Key> unrelayed_;   // of ports_, that wait for the table before their sockets listen
+  TrackedSet<vxlan::MapElement> shared_;  // Each Port::elements holds a reference.
+  std::set<Key> touched_;                 // since the last apply()
+  std::set<Key> taken_;                   // of ports_, that others have in a family
+  std::set<Key> unreserved_;              // of ports_, that lack a socket (reserve.h)
+  std::set<Key> unrelayed_;  // of ports_, that wait for the table before their sockets listen
   // Removed since then; the table still has them.
   std::map<Key, Port> gone_;
   std::set<Ip> left_;    // backends of UDP ports that are none any more
