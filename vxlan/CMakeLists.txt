@@ -3,7 +3,7 @@ shoal_library(vxlan_records PURE HOT
   SOURCES crypt/coalescer.cc crypt/door.cc crypt/esp.cc crypt/headers.cc crypt/key_exchange.cc
           crypt/key_exchange_receive.cc crypt/message.cc crypt/noise.cc crypt/packet.cc
           crypt/path_selector.cc crypt/record.cc crypt/relay_table.cc crypt/segmenter.cc
-          crypt/tunnel_core.cc
+          crypt/mtu_search.cc crypt/stream.cc crypt/tunnel_core.cc
   FOLDERS model ALONE crypt/version.cc
   DEPS base_crypto shoal_sodium)
 shoal_library(vxlan_plan PURE

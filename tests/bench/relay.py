@@ -13,8 +13,10 @@ from measure import Place, program, run, servers, tcp_gbps, verdict_row, wait_un
 from tunnel import rounds
 
 HOSTS, RELAY = (1, 2), 3
-# The hosts cannot reach each other on the ports of the relayed systems.
-PORTS = {"direct": 7001, "relayed": 7002, "Nebula direct": 7003, "Nebula relayed": 7004}
+# The hosts cannot reach each other on the ports of the relayed systems. For "stream", the sender
+# has no UDP at all.
+PORTS = {"direct": 7001, "relayed": 7002, "Nebula direct": 7003, "Nebula relayed": 7004,
+         "stream": 7005}
 
 
 def space(name):
@@ -41,6 +43,8 @@ def network(stack):
         place.run("ip", "addr", "add", f"{address(host)}/24", "dev", "eth0")
         place.run("ip", "link", "set", "eth0", "up")
         place.run("nft", "table ip cut { chain in { type filter hook input priority 0; "
+                  f"ip saddr {address(1)} udp dport {PORTS['stream']} drop; "
+                  f"ip daddr {address(1)} udp dport {PORTS['stream']} drop; "
                   f"ip daddr != {address(RELAY)} ip saddr != {address(RELAY)} "
                   f"udp dport {{ {PORTS['relayed']}, {PORTS['Nebula relayed']} }} drop; }}; }}")
 
@@ -54,10 +58,11 @@ def start(stack, *command, **options):
 
 def shoal(stack, name):
     port, places = PORTS[name], []
-    relay = [f"{address(RELAY)}:{port}"] if name == "relayed" else []
+    relay = [f"{address(RELAY)}:{port}"] if name != "direct" else []
     for host in (RELAY, *HOSTS) if relay else HOSTS:
         inside = add_space(stack, f"{name}{host}")
-        node = start(stack, program("tunnel_node"), host, f"/run/netns/{space(host)}",
+        node = start(stack, "ip", "netns", "exec", space(host),
+                     program("tunnel_node"), host, f"/run/netns/{space(host)}",
                      f"{address(host)}:{port}", f"{address(3 - host)}:{port}",
                      f"/run/netns/{space(f'{name}{host}')}", "tap0", os.cpu_count(), *relay,
                      stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -100,7 +105,7 @@ def nebula(stack, name):
 def measure(options):
     with contextlib.ExitStack() as stack:
         network(stack)
-        systems = {name: shoal(stack, name) for name in ("direct", "relayed")}
+        systems = {name: shoal(stack, name) for name in ("direct", "relayed", "stream")}
         serving = [server for _, server in systems.values()]
         if shutil.which("nebula"):
             systems |= {name: nebula(stack, name) for name in ("Nebula direct", "Nebula relayed")}
@@ -112,8 +117,8 @@ def measure(options):
                        f"a path ({name})")
             tcp_gbps(client, server, 1)
         series = rounds(options, systems, tcp_gbps)
-    rows = [("relayed", "direct", 0.5), ("direct", "Nebula direct", 1),
-            ("relayed", "Nebula relayed", 1)]
+    rows = [("relayed", "direct", 0.5), ("stream", "relayed", 0.5),
+            ("direct", "Nebula direct", 1), ("relayed", "Nebula relayed", 1)]
     return "\n".join([
         "| what | tunnel | against | ratio (median, min to max) | target | |",
         "|---|---|---|---|---|---|",

@@ -1,5 +1,6 @@
 // SiteWorld runs TunnelCores at several sites in virtual time. Its routers translate addresses as
 // Linux does. The data path is a model of the lanes: a record has a real header and no cipher.
+// A stream delivers everything in order, until one of its ends restarts or changes its address.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +33,15 @@ struct SiteRouter {
   bool firewall = true;
   Duration timeout = std::chrono::seconds(30);
   std::vector<Flow> flows;
+  bool passes_udp = true;
+  bool has_uplink = true;
+  // The line silently drops larger datagrams.
+  size_t max_upstream = SIZE_MAX;
+  size_t max_downstream = SIZE_MAX;
 
+  bool carries(size_t size, size_t limit) const {
+    return passes_udp && has_uplink && size <= limit;
+  }
   HostPort out(const HostPort& inside, const HostPort& remote, Instant now, Rng& rng) {
     std::erase_if(flows, [&](const Flow& flow) { return now - flow.last > timeout; });
     for (Flow& flow : flows) {
@@ -77,10 +86,14 @@ struct SiteNode {
 
   KeyPair identity;
   HostPort address;
+  std::optional<HostPort> second_address;    // Only nodes behind NAT know it.
+  std::set<const SiteNode*> needs_second;    // These nodes cannot reach `address`.
+  std::map<PublicKey, HostPort> remembered;  // where it last met its peers
   SiteRouter* router = nullptr;
   bool relay = false;
-  uint8_t version = kRelayTunnelVersion;
+  uint8_t version = kMtuTunnelVersion;
   std::unique_ptr<TunnelCore> core;  // none: the node is down
+  uint64_t starts = 0;
   std::map<uint32_t, Session> sessions;
   std::map<PublicKey, UseKeys> sealing;
   std::map<std::pair<HostPort, uint32_t>, HostPort> routes;
@@ -93,6 +106,7 @@ struct SiteNode {
 class SiteWorld {
  public:
   static constexpr uint16_t kPort = 7947;
+  static constexpr size_t kMaxDatagram = 1472;
   static constexpr Duration kStep = std::chrono::milliseconds(100);
 
   explicit SiteWorld(uint64_t seed = 1) : rng(seed) {}
@@ -134,10 +148,9 @@ class SiteWorld {
         node.identity, as_bytes("sites"), node.address, rng, now, WallTime{now.nanoseconds},
         TunnelTerms{1, Cipher::kChaCha20Poly1305, node.version});
     node.report_at = now + Duration(rng.below(1'000'000'000));
-    node.core->set_role({node.relay, node.router != nullptr}, now);
-    for (const SiteNode& peer : nodes) {
-      node.core->set_peer({peer.key(), peer.address, {}, peer.relay, peer.router != nullptr}, now);
-    }
+    ++node.starts;
+    node.core->set_role({node.relay, node.router != nullptr, kMaxDatagram}, now);
+    for (const SiteNode& peer : nodes) node.core->set_peer(as_known_to(node, peer), now);
     settle(node);
   }
   static void stop(SiteNode& node) {
@@ -222,10 +235,14 @@ class SiteWorld {
 
   void post(SiteNode& sender, const HostPort& to, Bytes packet, uint8_t hops = 0) {
     ++sender.packets_sent;
-    UnderWay sent{&sender, sender.address, to, std::move(packet), nullptr};
+    if (is_stream_address(to)) return post_on_stream(sender, to, std::move(packet));
+    const auto called = called_at_.find({&sender, to});
+    const HostPort from = called == called_at_.end() ? sender.address : called->second;
+    UnderWay sent{&sender, from, to, std::move(packet), nullptr};
     if (sender.router != nullptr && to.ip.bytes()[0] == 192) {
       sent.lan = sender.router;
     } else if (sender.router != nullptr) {
+      if (!sender.router->carries(sent.packet.size(), sender.router->max_upstream)) return;
       sent.from = sender.router->out(sender.address, to, now, rng);
       if (hops != 0 || (to.ip == sender.router->address && !sender.router->hairpin)) return;
     }
@@ -249,18 +266,71 @@ class SiteWorld {
     HostPort to;
     Bytes packet;
     SiteRouter* lan;  // none: on the internet
+    SiteNode* stream_end = nullptr;
+  };
+  struct Stream {
+    SiteNode* dialer;
+    SiteNode* relay;
+    Ip dialed_from;
+    uint64_t starts;  // of both ends
+
+    bool is_open() const {
+      return dialer->router->has_uplink && dialer->router->address == dialed_from &&
+             dialer->starts + relay->starts == starts;
+    }
   };
 
+  static TunnelPeer as_known_to(const SiteNode& node, const SiteNode& peer) {
+    TunnelPeer known{peer.key(), peer.address, {}, peer.relay, peer.router != nullptr};
+    if (node.router == nullptr) return known;
+    if (peer.second_address) known.other_addresses = {*peer.second_address};
+    if (node.remembered.contains(peer.key()))
+      known.other_addresses = {node.remembered.at(peer.key())};
+    if (peer.relay && std::min(node.version, peer.version) >= kMtuTunnelVersion)
+      known.tcp_ports = {peer.address};
+    return known;
+  }
+
+  void post_on_stream(SiteNode& sender, const HostPort& to, Bytes packet) {
+    const auto deliver = [&](SiteNode* end, const HostPort& from) {
+      under_way_.emplace(now + delay + jitter,
+                         UnderWay{&sender, from, to, std::move(packet), nullptr, end});
+    };
+    for (size_t i = 0; i < streams_.size(); ++i) {
+      const Stream& stream = streams_[i];
+      if (!stream.is_open()) continue;
+      const HostPort dialed = dialed_stream_address(stream.relay->key());
+      const HostPort accepted = accepted_stream_address(i);
+      if (stream.dialer == &sender && to == dialed) return deliver(stream.relay, accepted);
+      if (stream.relay == &sender && to == accepted) return deliver(stream.dialer, dialed);
+    }
+    for (SiteNode& relay : nodes) {
+      if (to != dialed_stream_address(relay.key()) || !relay.core || !sender.router->has_uplink)
+        continue;
+      streams_.push_back({&sender, &relay, sender.router->address, sender.starts + relay.starts});
+      return deliver(&relay, accepted_stream_address(streams_.size() - 1));
+    }
+  }
+
   void arrive(UnderWay sent) {
+    if (SiteNode* const end = sent.stream_end) {
+      if (end->core && !broken.contains({sent.sender, end}) && !broken.contains({end, sent.sender}))
+        take(*end, sent);
+      return;
+    }
     for (SiteRouter& router : routers_) {
       if (sent.lan != nullptr || router.address != sent.to.ip) continue;
+      if (!router.carries(sent.packet.size(), router.max_downstream)) return;
       const auto inside = router.in(sent.from, sent.to.port, now);
       if (!inside) return;
       sent.to = *inside;
       sent.lan = &router;
     }
     for (SiteNode& node : nodes) {
-      if (node.router != sent.lan || node.address != sent.to || !node.core) continue;
+      const bool at_first = node.address == sent.to && !node.needs_second.contains(sent.sender);
+      if (node.router != sent.lan || (!at_first && node.second_address != sent.to) || !node.core)
+        continue;
+      if (node.second_address) called_at_[{&node, sent.from}] = sent.to;
       if (!broken.contains({sent.sender, &node})) take(node, sent);
     }
   }
@@ -292,6 +362,9 @@ class SiteWorld {
   }
 
   std::deque<SiteRouter> routers_;
+  std::vector<Stream> streams_;
+  // A node answers each address from the one of its own that was called.
+  std::map<std::pair<const SiteNode*, HostPort>, HostPort> called_at_;
   uint32_t last_address_ = 0;
   std::multimap<Instant, UnderWay> under_way_;
 };

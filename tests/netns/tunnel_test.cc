@@ -31,7 +31,7 @@ class TunnelTest : public ::testing::Test {
     lanes_ = lanes;
     for (int host = 1; host <= 2; ++host) {
       vxlan::TunnelOptions options{{vtep(host), kPort}, lanes, {}};
-      options.events.on_message = [this](const HostPort&, ByteView message) {
+      options.events.on_message = [this](const HostPort&, ByteView message, const auto&) {
         messages_ += message.size() == 5 ? 1 : 0;
       };
       auto started = Tunnel::start(lab_.space(lab_.host_name(host)), options);

@@ -43,14 +43,18 @@ struct TunnelPeer {
   // It cannot be reached at `address` from everywhere. Nothing is sent there unless the peer
   // itself names that address as a candidate for a direct path.
   bool behind_nat = false;
+  // A relay may be reached at these too. For a peer behind NAT, they are where it was last met.
+  std::vector<HostPort> other_addresses{};
+  std::vector<HostPort> tcp_ports{};  // where a relay accepts streams (stream.h)
 
   friend bool operator==(const TunnelPeer&, const TunnelPeer&) = default;
 };
 
-// The same two facts about this node.
+// Facts about this node.
 struct TunnelRole {
   bool relay = false;
   bool behind_nat = false;
+  size_t max_datagram = 0;  // the largest UDP payload that its link carries; 0: no MTU is searched
 
   friend bool operator==(const TunnelRole&, const TunnelRole&) = default;
 };
@@ -252,7 +256,9 @@ class KeyExchange {
   KeyPair draw_ephemeral();
   uint64_t timestamp(Instant now);
 
-  bool can_call(const Peer& peer) const { return !peer.attempt && (peer.address || has_relays_); }
+  bool can_call(const Peer& peer) const {
+    return !peer.attempt && (peer.address || has_relays_ || !peer.known.other_addresses.empty());
+  }
   void start(Peer& peer, Instant now);
   void start_in_turn(Peer& peer, Instant now);
   void start_queued(Instant now);

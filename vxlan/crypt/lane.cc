@@ -64,17 +64,20 @@ Lane::Session::Session(const TunnelSession& told, uint8_t lane,
       shared(std::move(common)),
       count(shared->counts[lane]) {}
 
-Lane::Lane(uint8_t number, UniqueFd socket, LaneEvents events)
+Lane::Lane(uint8_t number, UniqueFd socket, SidePaths& side, LaneEvents events)
     : number_(number),
       socket_(std::move(socket)),
+      side_(side),
       events_(std::move(events)),
       poll_(epoll_create1(EPOLL_CLOEXEC)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       frame_(new uint8_t[kFrameRoom]),
-      outgoing_(socket_.get()),
+      outgoing_(socket_.get(), &side),
       coalescer_(false) {
   watch(wake_.get(), &wake_);
   watch(socket_.get(), this);
+  if (number == 0) watch(side.streams.descriptor(), &side.streams);
+  if (number == 0) watch(side.sockets.descriptor(), &side.sockets);
   thread_ = std::thread([this] { work(); });
 }
 
@@ -139,6 +142,8 @@ void Lane::work() {
       void* const what = events[i].data.ptr;
       if (what == &wake_) {
         change = true;
+      } else if (what == &side_.streams || what == &side_.sockets) {
+        receive_side(what);
       } else {
         serve(what);
       }
@@ -322,6 +327,15 @@ bool Lane::receive() {
   return received_ != 0;
 }
 
+void Lane::receive_side(const void* source) {
+  const auto take = [this](const ReceiveBatch::Datagram& datagram) {
+    run_posted();
+    open(datagram);
+  };
+  source == &side_.streams ? side_.streams.receive(take) : side_.sockets.receive(incoming_, take);
+  deliver();
+}
+
 void Lane::open(const ReceiveBatch::Datagram& datagram) {
   Session* session = nullptr;
   uint32_t id = kMaxSession + 1;  // of `session`: none yet
@@ -335,7 +349,9 @@ void Lane::open(const ReceiveBatch::Datagram& datagram) {
     if (!header || record.size() > Coalescer::kMaxPlaintext) {
       if (is_port_probe(record)) continue;
       const bool message = !header && (record[0] & 0x80) == 0;
-      if (message && events_.on_message) events_.on_message(datagram.from.host_port(), record);
+      if (message && events_.on_message) {
+        events_.on_message(datagram.from.host_port(), record, datagram.side);
+      }
       if (!message || !events_.on_message) ++counters_.unknown;
       continue;
     }

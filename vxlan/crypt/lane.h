@@ -18,6 +18,7 @@
 #include "vxlan/crypt/coalescer.h"
 #include "vxlan/crypt/relay_forwarder.h"
 #include "vxlan/crypt/session.h"
+#include "vxlan/crypt/side_paths.h"
 
 struct epoll_event;
 
@@ -25,8 +26,9 @@ namespace shoal::vxlan {
 
 // Called on a lane's thread, which does nothing else meanwhile.
 struct LaneEvents {
-  // A datagram that is no record: a message of a handshake.
-  std::function<void(const HostPort& from, ByteView message)> on_message;
+  // A datagram that is no record: a message of a handshake. `side` is as in ReceiveBatch.
+  std::function<void(const HostPort& from, ByteView message, const std::optional<Ip>& side)>
+      on_message;
   // There are frames for a peer without keys. Said again every kHoldFor at most.
   // `copy`: the frame is a copy of a broadcast or multicast frame.
   std::function<void(PeerNumber peer, bool copy)> on_wanted;
@@ -43,7 +45,8 @@ class Lane {
   static constexpr size_t kMaxHeldCopies = 256;
   static constexpr std::chrono::seconds kHoldFor{3};
 
-  Lane(uint8_t number, UniqueFd socket, LaneEvents events);
+  // `side` outlives this.
+  Lane(uint8_t number, UniqueFd socket, SidePaths& side, LaneEvents events);
   // Stops the thread; what was not sent yet is lost.
   ~Lane();
 
@@ -130,6 +133,7 @@ class Lane {
   void follow(Session& session);
 
   bool receive();
+  void receive_side(const void* source);
   void open(const ReceiveBatch::Datagram& datagram);
   void open_record_of(Session& session, const RecordHeader& header, ByteView record,
                       const SocketAddress& from);
@@ -137,6 +141,7 @@ class Lane {
 
   const uint8_t number_;
   const UniqueFd socket_;
+  SidePaths& side_;
   const LaneEvents events_;
   UniqueFd poll_;
   UniqueFd wake_;

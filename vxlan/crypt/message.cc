@@ -14,6 +14,8 @@ enum class MessageKind : uint8_t {
   kAnswer = 4,
   kToRelay = 5,
   kFromRelay = 6,
+  kSizeProbe = 7,
+  kSizeReply = 8,
 };
 
 void write_kind(ByteWriter& out, MessageKind kind) { out.u8(static_cast<uint8_t>(kind)); }
@@ -53,6 +55,12 @@ RelayEnvelope read_envelope(ByteReader& in, bool from_relay) {
   return envelope;
 }
 
+SizeProbe read_size_probe(ByteReader& in, bool is_reply) {
+  const SizeProbe probe{is_reply, in.u32(), in.u16(), in.remaining()};
+  if (std::ranges::any_of(in.raw(probe.padding), [](uint8_t byte) { return byte != 0; })) in.fail();
+  return probe;
+}
+
 }  // namespace
 
 Bytes encode_message(const TunnelMessage& message) {
@@ -76,6 +84,11 @@ Bytes encode_message(const TunnelMessage& message) {
     write_kind(out, envelope->from_relay ? MessageKind::kFromRelay : MessageKind::kToRelay);
     out.raw(envelope->peer);
     out.raw(envelope->packet);
+  } else if (const auto* sized = std::get_if<SizeProbe>(&message)) {
+    write_kind(out, sized->is_reply ? MessageKind::kSizeReply : MessageKind::kSizeProbe);
+    out.u32(sized->search);
+    out.u16(sized->size);
+    out.raw(Bytes(sized->padding));
   }
   return out.take();
 }
@@ -97,6 +110,10 @@ std::optional<TunnelMessage> decode_message(ByteView bytes) {
     case MessageKind::kToRelay:
     case MessageKind::kFromRelay:
       message = read_envelope(in, kind == MessageKind::kFromRelay);
+      break;
+    case MessageKind::kSizeProbe:
+    case MessageKind::kSizeReply:
+      message = read_size_probe(in, kind == MessageKind::kSizeReply);
       break;
   }
   if (!in.done()) return std::nullopt;

@@ -1,4 +1,4 @@
-// The messages of protocol version 2. A session seals them like its control packets. They measure
+// The messages of versions 2 and 3. A session seals them like its control packets. They measure
 // paths, exchange addresses, and carry key exchange packets through a relay.
 // docs/protocol/relays.md draws the bytes.
 #pragma once
@@ -52,7 +52,19 @@ struct RelayEnvelope {
   friend bool operator==(const RelayEnvelope&, const RelayEnvelope&) = default;
 };
 
-using TunnelMessage = std::variant<PathProbe, PathReply, AddressOffer, RelayEnvelope>;
+// Tests whether a path carries datagrams of a size. The reply is just as large.
+struct SizeProbe {
+  static constexpr size_t kUnpadded = 7;
+
+  bool is_reply = false;
+  uint32_t search = 0;  // Only the sender interprets it.
+  uint16_t size = 0;    // of the datagram, which includes an envelope
+  size_t padding = 0;
+
+  friend bool operator==(const SizeProbe&, const SizeProbe&) = default;
+};
+
+using TunnelMessage = std::variant<PathProbe, PathReply, AddressOffer, RelayEnvelope, SizeProbe>;
 
 Bytes encode_message(const TunnelMessage& message);
 // Returns nothing for a malformed message or an unknown kind.

@@ -14,6 +14,9 @@ using std::chrono::seconds;
 constexpr Duration kReport = seconds(1);
 // A thousand peers may call at once, twice.
 constexpr size_t kMostMessages = 4096;
+// Only size probes are longer, and they give way first.
+constexpr size_t kLongMessage = 512;
+constexpr size_t kMaxBeforeLongMessage = 256;
 constexpr Duration kLongestSleep = std::chrono::hours(1);
 
 }  // namespace
@@ -42,13 +45,15 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(std::vector<UniqueFd> sock
   std::unique_ptr<NodeTunnel> node(new NodeTunnel(options, lanes));
   NodeTunnel* const self = node.get();  // outlives the lanes
   TunnelOptions told;
-  told.events.on_message = [self](const HostPort& from, ByteView message) {
+  told.events.on_message = [self](const HostPort& from, ByteView message,
+                                  const std::optional<Ip>& side) {
     const std::lock_guard lock(self->inbox_guard_);
-    if (self->messages_.size() == kMostMessages || message.size() > kMaxTunnelPacket) {
+    const size_t limit = message.size() > kLongMessage ? kMaxBeforeLongMessage : kMostMessages;
+    if (self->messages_.size() >= limit || message.size() > kMaxTunnelPacket) {
       ++self->not_heard_;
       return;
     }
-    self->messages_.push_back({from, Bytes(message.begin(), message.end())});
+    self->messages_.push_back({from, Bytes(message.begin(), message.end()), side});
     self->came_.notify_one();
   };
   told.events.on_wanted = [self](PeerNumber peer, bool copy) {
@@ -103,9 +108,12 @@ void NodeTunnel::take(const std::vector<Message>& messages, const Wanted& wanted
   Instant now = clock_.now();
   for (const Message& message : messages) {
     now = clock_.now();  // Round-trip times are measured with it.
-    core_.receive(message.from, message.bytes, now);
+    if (core_.receive(message.from, message.bytes, now)) {
+      tunnel_->side().streams.prove(message.from, now);
+      tunnel_->side().sockets.prove(message.from, message.side, now);
+    }
     // A response must not wait for a long backlog, because a retry makes it useless.
-    settle();
+    settle(&message);
   }
   for (const auto& [number, unicast] : wanted) {
     const auto peer = numbers_.find(number);
@@ -136,21 +144,38 @@ void NodeTunnel::report(const Peer& peer, Instant now) {
   }
 }
 
-void NodeTunnel::settle() {
+void NodeTunnel::settle(const Message* cause) {
   // One may lead to others only by way of the core, not by being carried out.
-  for (TunnelEffect& effect : core_.take_effects()) carry_out(effect);
-  const Instant next = std::min(core_.next_deadline(), report_at_);
+  for (TunnelEffect& effect : core_.take_effects()) {
+    const auto* packet = std::get_if<SendPacket>(&effect);
+    packet != nullptr ? send(*packet, cause) : carry_out(effect);
+  }
+  const Instant sweep_at = tunnel_->side().streams.tick(clock_.now());
+  const Instant next = std::min({core_.next_deadline(), report_at_, sweep_at});
   const std::lock_guard lock(inbox_guard_);
   const bool sooner = next < wake_at_;
   wake_at_ = next;
   if (sooner) came_.notify_one();
 }
 
+// A packet that is lost, here or on its way, is repeated by the side that needs an answer.
+void NodeTunnel::send(const SendPacket& packet, const Message* cause) {
+  SidePaths& side = tunnel_->side();
+  const DatagramRun run{packet.packet, packet.packet.size()};
+  const SocketAddress to = SocketAddress::of(packet.to);
+  // A cookie answers a sender that has proven nothing yet.
+  const bool answers = cause != nullptr && cause->from == packet.to;
+  if (is_stream_address(packet.to)) {
+    side.streams.send(packet.to, run, true, clock_.now());
+  } else if (const std::optional<Ip> local = answers ? cause->side : side.sockets.local_for(to)) {
+    side.sockets.send(*local, to, run);
+  } else {
+    (void)tunnel_->send(packet.to, packet.packet, packet.hops);
+  }
+}
+
 void NodeTunnel::carry_out(TunnelEffect& effect) {
-  if (const auto* send = std::get_if<SendPacket>(&effect)) {
-    // One that is lost, here or on its way, is sent again by who needs an answer.
-    (void)tunnel_->send(send->to, send->packet, send->hops);
-  } else if (const auto* keys = std::get_if<InstallKeys>(&effect)) {
+  if (const auto* keys = std::get_if<InstallKeys>(&effect)) {
     Peer& peer = peers_.at(keys->peer);
     const Status added = tunnel_->add_session({peer.number, keys->remote_lanes, keys->index,
                                                keys->remote_index, keys->cipher, keys->receive,
@@ -193,6 +218,11 @@ void NodeTunnel::carry_out(TunnelEffect& effect) {
 void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
   const std::lock_guard lock(guard_);
   const Instant now = clock_.now();
+  std::map<HostPort, std::vector<HostPort>> targets;
+  for (const TunnelPeer& known : peers) {
+    if (!known.tcp_ports.empty()) targets[dialed_stream_address(known.key)] = known.tcp_ports;
+  }
+  tunnel_->side().streams.set_targets(targets);
   std::set<PublicKey> named;
   bool changed = false;
   for (TunnelPeer& known : peers) {
@@ -231,6 +261,16 @@ void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
 void NodeTunnel::set_role(const TunnelRole& role) {
   const std::lock_guard lock(guard_);
   core_.set_role(role, clock_.now());
+  settle();
+}
+
+void NodeTunnel::set_side_sockets(const std::set<Ip>& wanted, std::vector<UniqueFd> added) {
+  tunnel_->side().sockets.set(wanted, std::move(added));
+}
+
+void NodeTunnel::accept_stream(UniqueFd connection) {
+  const std::lock_guard lock(guard_);
+  tunnel_->side().streams.accept(std::move(connection), clock_.now());
   settle();
 }
 
@@ -357,6 +397,9 @@ TunnelStatus NodeTunnel::status() {
     if (path.kind == PathKind::kRelayed) one.relay = path.relay;
     if (path.relay && !one.relay) one.address = peer.known.address;
     one.rtt = path.rtt;
+    one.over_tcp = path.over_tcp;
+    one.max_datagram = core_.max_datagram(key);
+    if (one.address && is_stream_address(*one.address)) one.address = peer.known.address;
     one.heard_at = core_.keys().heard_at(key);
     one.packets_sent = all.past.sent;
     one.packets_received = all.past.received;

@@ -42,10 +42,12 @@ struct TunnelPeerStatus {
   uint64_t packets_received = 0;
   uint64_t bytes_sent = 0;  // as on the underlay, without IP and UDP headers
   uint64_t bytes_received = 0;
-  PathKind path = PathKind::kNone;  // kNone: there are no keys, or no path answers
-  std::optional<PublicKey> relay;   // of a relayed path; `address` is then the relay's
-  std::optional<Duration> rtt;      // of the path in use, as last measured
-  std::optional<Instant> heard_at;  // when the last authentic packet came, to about a second
+  PathKind path = PathKind::kNone;     // kNone: there are no keys, or no path answers
+  std::optional<PublicKey> relay;      // of a relayed path; `address` is then the relay's
+  std::optional<Duration> rtt;         // of the path in use, as last measured
+  std::optional<Instant> heard_at;     // when the last authentic packet came, to about a second
+  bool over_tcp = false;               // The first hop is a stream, so `address` is the listed one.
+  std::optional<size_t> max_datagram;  // as MtuSearch::found()
 };
 
 struct TunnelStatus {
@@ -131,6 +133,10 @@ class NodeTunnel {
   void set_peers(std::vector<TunnelPeer> peers);
 
   void set_role(const TunnelRole& role);
+  // As SideSockets::set().
+  void set_side_sockets(const std::set<Ip>& wanted, std::vector<UniqueFd> added);
+  // Takes a connection that a node has opened to this relay's cluster port.
+  void accept_stream(UniqueFd connection);
   // Asks these peers for a sign of life, with a handshake if there are no keys. It does not wait:
   // an answer advances TunnelPeerStatus::heard_at.
   void check(const std::vector<PublicKey>& peers);
@@ -180,6 +186,7 @@ class NodeTunnel {
   struct Message {
     HostPort from;
     Bytes bytes;
+    std::optional<Ip> side;
   };
 
   // Peers without keys, and whether a unicast frame waits for each.
@@ -193,8 +200,9 @@ class NodeTunnel {
 
   // With `guard_` held, as all that follows. What went through the peer's sessions.
   void report(const Peer& peer, Instant now);
-  // Carries out what the core wants.
-  void settle();
+  // Carries out what the core wants. `cause` is the message that it has just received, if any.
+  void settle(const Message* cause = nullptr);
+  void send(const SendPacket& packet, const Message* cause);
   void carry_out(TunnelEffect& effect);
   void forward(Vni vni);
   void prepare(const Forwarding& forwarding);

@@ -47,6 +47,8 @@ using Mac16 = std::array<uint8_t, kMacSize>;
 inline constexpr uint8_t kBaseTunnelVersion = 1;
 // This version added messages, and with them relays and path selection.
 inline constexpr uint8_t kRelayTunnelVersion = 2;
+// This version added size probes, and with them messages of more than 321 bytes.
+inline constexpr uint8_t kMtuTunnelVersion = 3;
 // The newest protocol version that this program speaks. The handshake can express up to 16.
 uint8_t newest_tunnel_version();
 
@@ -68,9 +70,11 @@ inline constexpr size_t kCookieSize = kTunnelHeader + kCookieNonce + kMacSize + 
 inline constexpr size_t kCounterSize = 8;
 inline constexpr size_t kControlHeader = kTunnelHeader + kCounterSize;
 inline constexpr size_t kControlSize = kControlHeader + 1 + crypto::kTagSize;
-// The largest packet in an envelope, and the largest of all: an envelope around that one.
-inline constexpr size_t kMaxRelayedPacket = 256;
-inline constexpr size_t kMaxTunnelPacket = kControlSize + sizeof(PublicKey) + kMaxRelayedPacket;
+inline constexpr size_t kMessageOverhead = kControlHeader + crypto::kTagSize;
+inline constexpr size_t kEnvelopeOverhead = kControlSize + sizeof(PublicKey);
+// The largest packet is a size probe for jumbo frames.
+inline constexpr size_t kMaxTunnelPacket = 9216;
+inline constexpr size_t kMaxRelayedPacket = kMaxTunnelPacket - kEnvelopeOverhead;
 
 struct TunnelHeader {
   PacketType type = PacketType::kInitiation;

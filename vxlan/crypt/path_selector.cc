@@ -26,7 +26,9 @@ bool is_recent(const std::optional<Instant>& at, Instant now) {
 }  // namespace
 
 int PathSelector::Candidate::rank() const {
-  if (path.relay) return 2;
+  if (path.relay) return 3;
+  // A stream ranks before a relayed path, because only a direct path carries envelopes.
+  if (path.is_stream()) return 2;
   return local ? 0 : 1;
 }
 
@@ -96,7 +98,7 @@ void PathSelector::take_reply(const PathReply& reply, Instant now) {
   one.answered_at = now;
   one.unanswered = one.tries = 0;
   one.probe_at = Instant::max();
-  if (!one.path.relay && reply.observed) observed_ = reply.observed;
+  if (one.path.is_direct_udp() && reply.observed) observed_ = reply.observed;
 }
 
 void PathSelector::take_offer(const AddressOffer& offer, Instant now) {
@@ -151,8 +153,8 @@ PathSelector::Candidate& PathSelector::candidate(const TunnelPath& path) {
   const auto found = std::ranges::find(others_, path, &Candidate::path);
   if (found != others_.end()) return *found;
   const auto is_direct = [](const Candidate& one) { return !one.path.relay; };
-  if (!path.relay &&
-      std::cmp_greater_equal(std::ranges::count_if(others_, is_direct), kMaxDirectPaths)) {
+  if (!path.relay && std::cmp_greater_equal(std::ranges::count_if(others_, is_direct),
+                                            kMaxDirectPaths + settings_.also_listed.size())) {
     others_.erase(std::ranges::find_if(others_, is_direct));
   }
   Candidate& added = others_.emplace_back();
@@ -181,7 +183,11 @@ void PathSelector::probe_alternatives(Instant now) {
   const auto probe_once = [&](const TunnelPath& path) {
     if (path != current_.path) candidate(path).schedule(now, 1);
   };
-  if (settings_.listed && (failing || current_.path.relay)) probe_once({{}, *settings_.listed});
+  if (failing || !current_.path.is_direct_udp()) {
+    if (settings_.listed) probe_once({{}, *settings_.listed});
+    for (const HostPort& address : settings_.also_listed) probe_once({{}, address});
+  }
+  if (settings_.stream && (failing || current_.path.relay)) probe_once({{}, *settings_.stream});
   if (!failing) return;
   for (const PublicKey& relay : settings_.relays) probe_once({relay, {}});
 }
@@ -191,7 +197,7 @@ bool PathSelector::replaces_current(const Candidate& other, Instant now) const {
   const bool newer = other.answered_at > current_.answered_at;
   if (!is_recent(other.answered_at, now) || other.unanswered >= kSuspectAfter) return false;
   if (other.rank() < current_.rank()) return newer || other.answered_at == now;
-  const bool same_kind = !other.path.relay || current_.path.relay;
+  const bool same_kind = other.path.is_direct_udp() || other.rank() == current_.rank();
   return newer && current_.unanswered >= (same_kind ? kSuspectAfter : kDownAfter);
 }
 

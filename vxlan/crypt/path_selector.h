@@ -6,7 +6,7 @@
 // probe is repeated, and the number of probes since the last reply drives every decision:
 //
 //     2  another path of the same kind takes over, if it answers
-//     3  the relays and the listed address are probed too
+//     3  the relays, the listed addresses and the stream (stream.h) are probed too
 //     5  any path that answers takes over; if there is none, a handshake is requested
 //
 // While the path is relayed, the two nodes exchange their addresses at growing intervals, and both
@@ -20,12 +20,16 @@
 
 #include "base/types/time.h"
 #include "vxlan/crypt/message.h"
+#include "vxlan/crypt/stream.h"
 
 namespace shoal::vxlan {
 
 struct TunnelPath {
   std::optional<PublicKey> relay;
   HostPort address;  // of a direct path
+
+  bool is_stream() const { return !relay && is_stream_address(address); }
+  bool is_direct_udp() const { return !relay && !is_stream_address(address); }
 
   friend bool operator==(const TunnelPath&, const TunnelPath&) = default;
 };
@@ -51,6 +55,8 @@ class PathSelector {
     std::vector<PublicKey> relays;
     bool behind_nat = false;  // this node
     bool peer_is_relay = false;
+    std::vector<HostPort> also_listed{};
+    std::optional<HostPort> stream{};
   };
   struct Probe {
     TunnelPath path;
@@ -84,6 +90,7 @@ class PathSelector {
   // The best path, even if it does not answer.
   const TunnelPath& current() const { return current_.path; }
   bool is_up() const;
+  bool answered_at(Instant now) const { return current_.replied && current_.answered_at == now; }
   // A relay forwards the records of a session only after it has forwarded a probe of that session.
   bool carries_records() const { return !current_.path.relay || current_.replied; }
   std::optional<Duration> rtt() const { return current_.rtt; }

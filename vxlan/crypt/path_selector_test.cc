@@ -237,6 +237,121 @@ TEST(PathSelection, PeersOfVersionOneGetNothingNew) {
   }
 }
 
+TEST(PathSelection, ASiteWithoutUdpUsesAStreamUntilUdpWorks) {
+  for (uint64_t seed = 0; seed < 4; ++seed) {
+    SCOPED_TRACE(seed);
+    TwoSites world(seed, (seed & 1) != 0, false);
+    world.a.router->passes_udp = false;
+    world.b.router->passes_udp = (seed & 2) != 0;
+    world.start_all();
+    EXPECT_LE(in_ms(world.talk(world.a, world.b, seconds(10))), 5000);
+    EXPECT_EQ(in_ms(world.talk(world.a, world.b, minutes(3))), 0);
+    EXPECT_TRUE(world.a.core->path(world.b.key()).over_tcp);
+    EXPECT_TRUE(world.a.core->observed().empty());
+    world.a.router->passes_udp = world.b.router->passes_udp = true;
+    EXPECT_LE(in_ms(world.talk(world.a, world.b, seconds(40))), 1500);
+    for (const SiteNode* peer : {&world.b, &world.first, &world.second}) {
+      EXPECT_FALSE(world.a.core->path(peer->key()).over_tcp);
+      EXPECT_FALSE(peer->core->path(world.a.key()).over_tcp);
+    }
+  }
+}
+
+TEST(PathSelection, AStreamTakesOverFromUdpAndOutlivesItsConnections) {
+  for (uint64_t seed = 0; seed < kSiteSeeds; ++seed) {
+    SCOPED_TRACE(seed);
+    TwoSites world(seed, seed % 2 == 0, false);
+    world.connect();
+    world.a.router->passes_udp = false;
+    EXPECT_LE(in_ms(world.talk(world.a, world.b, seconds(15))), 8000);
+    world.a.router->renumber(world.next_public_address());
+    EXPECT_LE(in_ms(world.talk(world.a, world.b, seconds(10))), 5000);
+    SiteWorld::stop(world.relay_of(world.a, world.b));
+    EXPECT_LE(in_ms(world.talk(world.a, world.b, seconds(10))), 5000);
+    EXPECT_TRUE(world.a.core->path(world.b.key()).over_tcp);
+  }
+}
+
+TEST(PathSelection, RandomLossChangesNeitherTheTransportNorTheMtu) {
+  for (uint64_t seed = 0; seed < kSiteSeeds; ++seed) {
+    SCOPED_TRACE(seed);
+    TwoSites world(seed, true, true);
+    world.delay = milliseconds(80);
+    world.connect();
+    world.loss_percent = 3;
+    for (int second = 0; second < 150; ++second) {
+      world.talk(world.a, world.b, seconds(1));
+      ASSERT_FALSE(world.a.core->path(world.b.key()).over_tcp);
+      ASSERT_EQ(world.a.core->max_datagram(world.b.key()), std::nullopt);
+    }
+  }
+}
+
+// The first address is private, or it is of a family that the site does not have.
+TEST(PathSelection, ARelayIsReachedAtItsSecondAddress) {
+  for (const bool ipv6 : {false, true}) {
+    SiteWorld world;
+    SiteNode& relay = world.add_relay();
+    SiteNode& cloud = world.add_node();
+    SiteNode& home = world.add_node(&world.add_router(true));
+    if (ipv6) home.router->address = *Ip::parse("2001:db8::2");
+    relay.second_address =
+        HostPort{ipv6 ? *Ip::parse("2001:db8::1") : world.next_public_address(), SiteWorld::kPort};
+    relay.needs_second = cloud.needs_second = {&home};
+    world.start_all();
+    EXPECT_LE(in_ms(world.talk(home, cloud, seconds(6))), 3000);
+    EXPECT_EQ(in_ms(world.talk(home, cloud, minutes(3))), 0);
+    EXPECT_EQ(home.sealing.at(cloud.key()).to, relay.second_address);
+  }
+}
+
+TEST(PathSelection, NeighborsThatRememberEachOtherNeedNoUplinkAfterRestarts) {
+  SiteWorld world;
+  world.add_relay();
+  SiteRouter& router = world.add_router(true);
+  SiteNode& a = world.add_node(&router);
+  SiteNode& b = world.add_node(&router);
+  router.has_uplink = false;
+  world.start_all();
+  ASSERT_EQ(in_ms(world.talk(a, b, seconds(10))), 10'000);
+  a.remembered[b.key()] = b.address;
+  world.start_all();
+  EXPECT_LE(in_ms(world.talk(a, b, seconds(6))), 3000);
+  EXPECT_EQ(in_ms(world.talk(a, b, minutes(3))), 0);
+}
+
+TEST(PathSelection, BothEndsFindTheMtuOfALineThatIsNarrowInOneDirection) {
+  for (uint64_t seed = 0; seed < 2 * kSiteSeeds; ++seed) {
+    SCOPED_TRACE(seed);
+    TwoSites world(seed, (seed & 1) != 0, false);
+    size_t& limit = (seed & 2) != 0 ? world.a.router->max_upstream : world.a.router->max_downstream;
+    world.connect();
+    world.loss_percent = seed % 3;
+    for (int change = 0; change < 3; ++change) {
+      limit = 600 + world.rng.below(SiteWorld::kMaxDatagram - 600);
+      world.talk(world.a, world.b, seconds(40));
+      EXPECT_EQ(world.a.core->max_datagram(world.b.key()), limit);
+      EXPECT_EQ(world.b.core->max_datagram(world.a.key()), limit);
+    }
+    limit = SIZE_MAX;
+    world.talk(world.a, world.b, seconds(40));
+    EXPECT_EQ(world.a.core->max_datagram(world.b.key()), std::nullopt);
+  }
+}
+
+TEST(PathSelection, PeersAndRelaysOfVersionTwoGetNoSizeProbes) {
+  for (const bool old_relays : {false, true}) {
+    TwoSites world(1, true, true);
+    world.b.version = old_relays ? kMtuTunnelVersion : kRelayTunnelVersion;
+    world.first.version = world.second.version =
+        old_relays ? kRelayTunnelVersion : kMtuTunnelVersion;
+    world.a.router->max_upstream = 1000;
+    world.connect();
+    EXPECT_EQ(in_ms(world.talk(world.a, world.b, seconds(40))), 0);
+    EXPECT_EQ(world.a.core->max_datagram(world.b.key()), std::nullopt);
+  }
+}
+
 // One random fault. It leaves at least one relay that all nodes can reach.
 void disturb_sites(SiteWorld& world) {
   SiteNode& node = world.nodes[2 + world.rng.below(world.nodes.size() - 2)];
@@ -252,7 +367,7 @@ void disturb_sites(SiteWorld& world) {
 }
 
 TEST(PathSelection, EveryPairRecoversFromRandomFaults) {
-  for (uint64_t seed = 0; seed < 2 * kSiteSeeds; ++seed) {
+  for (uint64_t seed = 0; seed < 3 * kSiteSeeds; ++seed) {
     SiteWorld world(seed);
     world.add_relay();
     world.add_relay();
@@ -261,6 +376,7 @@ TEST(PathSelection, EveryPairRecoversFromRandomFaults) {
       SiteRouter& router = world.add_router(world.rng.below(2) == 0);
       router.hairpin = world.rng.below(2) == 0;
       router.firewall = world.rng.below(2) == 0;
+      router.passes_udp = seed < 2 * kSiteSeeds || world.rng.below(2) == 0;
       for (int i = 0; i <= site % 2; ++i) world.add_node(&router);
     }
     world.delay = milliseconds(1 + world.rng.below(40));

@@ -1,8 +1,5 @@
 #include "vxlan/crypt/relay_forwarder.h"
 
-#include <linux/sockios.h>
-#include <sys/ioctl.h>
-
 #include <algorithm>
 #include <ctime>
 
@@ -10,9 +7,6 @@
 
 namespace shoal::vxlan {
 namespace {
-
-// Bytes of one lane that wait for the link: 4 ms at 1 Gbit/s, and 40 ms at 100 Mbit/s.
-constexpr int kMaxQueued = 512 << 10;
 
 Duration thread_cpu_time() {
   timespec time{};
@@ -36,7 +30,7 @@ size_t RelayForwarder::forward(const ReceiveBatch::Datagram& datagram, ByteView 
   const HostPort sender = datagram.from.host_port();
   const auto route = routes_.find({session, sender});
   if (route == routes_.end()) return 0;
-  const bool admitted = budget_.admits(sender, is_congested(), SystemClock().now());
+  const bool admitted = budget_.admits(sender, is_congested(socket_), SystemClock().now());
   const Duration started = admitted ? thread_cpu_time() : Duration::zero();
   size_t taken = 0;
   uint64_t records = 0;
@@ -56,11 +50,6 @@ size_t RelayForwarder::forward(const ReceiveBatch::Datagram& datagram, ByteView 
   counters_.relayed_bytes += taken;
   budget_.charge(sender, taken, thread_cpu_time() - started);
   return taken;
-}
-
-bool RelayForwarder::is_congested() {
-  int queued = 0;
-  return ioctl(socket_, SIOCOUTQ, &queued) == 0 && queued > kMaxQueued;
 }
 
 }  // namespace shoal::vxlan

@@ -24,8 +24,6 @@ class RelayForwarder {
   size_t forward(const ReceiveBatch::Datagram& datagram, ByteView rest, uint32_t session);
 
  private:
-  bool is_congested();
-
   const int socket_;
   SendBatch& outgoing_;
   TunnelCounters& counters_;

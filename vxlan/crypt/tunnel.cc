@@ -28,7 +28,8 @@ Result<std::unique_ptr<Tunnel>> Tunnel::start(std::vector<UniqueFd> sockets,
   std::unique_ptr<Tunnel> tunnel(new Tunnel);
   for (UniqueFd& socket : sockets) {
     const auto number = static_cast<uint8_t>(tunnel->lanes_.size());
-    tunnel->lanes_.push_back(std::make_unique<Lane>(number, std::move(socket), events));
+    tunnel->lanes_.push_back(
+        std::make_unique<Lane>(number, std::move(socket), tunnel->side_, events));
   }
   return tunnel;
 }

@@ -58,6 +58,7 @@ class Tunnel {
   Status send(const HostPort& to, ByteView message, uint8_t hops = 0);
   TunnelCounters counters();
   uint16_t port() const;
+  SidePaths& side() { return side_; }
 
  private:
   Tunnel() = default;
@@ -72,6 +73,7 @@ class Tunnel {
     std::string ifname;
   };
 
+  SidePaths side_;
   std::mutex guard_;  // of what follows: callers come one by one
   std::map<Vni, Device> networks_;
   std::map<uint32_t, std::shared_ptr<SharedSession>> sessions_;  // by receive_id

@@ -82,7 +82,11 @@ void TunnelCore::configure_all(Instant now) {
 
 PathSelector::Settings TunnelCore::settings_of(const Peer& peer) const {
   PathSelector::Settings settings;
-  if (!peer.known.behind_nat) settings.listed = peer.known.address;
+  if (!peer.known.behind_nat) {
+    settings.listed = peer.known.address;
+    settings.also_listed = peer.known.other_addresses;
+  }
+  if (!peer.known.tcp_ports.empty()) settings.stream = dialed_stream_address(peer.known.key);
   settings.relays = relays_;
   settings.behind_nat = role_.behind_nat;
   settings.peer_is_relay = std::erase(settings.relays, peer.known.key) != 0;
@@ -138,23 +142,24 @@ void TunnelCore::note_traffic(const PublicKey& key, uint32_t index, Traffic traf
   settle(now);
 }
 
-void TunnelCore::receive(const HostPort& from, ByteView packet, Instant now) {
-  take({{std::nullopt, from}, {}}, from, packet, now);
+bool TunnelCore::receive(const HostPort& from, ByteView packet, Instant now) {
+  const bool authentic = take({{std::nullopt, from}, {}}, from, packet, now);
   settle(now);
+  return authentic;
 }
 
-void TunnelCore::take(const Origin& origin, const HostPort& from, ByteView packet, Instant now) {
+bool TunnelCore::take(const Origin& origin, const HostPort& from, ByteView packet, Instant now) {
   const bool handshake =
       has_type(packet, PacketType::kInitiation) || has_type(packet, PacketType::kResponse);
-  if (handshake && take_copy(origin, packet, now)) return;
+  if (handshake && take_copy(origin, packet, now)) return false;
   const bool relayed = origin.path.relay.has_value();
   const TunnelDrop drop = keys_.receive(from, packet, now, relayed);
   std::vector<KeyEffect> effects = keys_.take_effects();
-  if (handshake && !relays_.empty() &&
+  if (handshake && (role_.relay || !relays_.empty()) &&
       (drop == TunnelDrop::kNone || drop == TunnelDrop::kCrossed)) {
     const Bytes key(packet.begin(), packet.end());
     Accepted& accepted = accepted_[key];
-    accepted.relayed = relayed;
+    accepted.by_udp = origin.path.is_direct_udp();
     accepted_until_.set(key, now + kCopiesFollow);
     for (const KeyEffect& effect : effects) {
       const auto* sent = std::get_if<SendPacket>(&effect);
@@ -162,6 +167,7 @@ void TunnelCore::take(const Origin& origin, const HostPort& from, ByteView packe
     }
   }
   carry_out(std::move(effects), &origin, now);
+  return drop == TunnelDrop::kNone && !has_type(packet, PacketType::kCookie);
 }
 
 // A copy is no replay. It is answered again, because the first path may work in one direction only.
@@ -170,7 +176,7 @@ bool TunnelCore::take_copy(const Origin& origin, ByteView packet, Instant now) {
   const auto found = accepted_.find(Bytes(packet.begin(), packet.end()));
   if (found == accepted_.end()) return false;
   const Accepted& accepted = found->second;
-  if (!origin.path.relay) return accepted.relayed;
+  if (origin.path.is_direct_udp()) return !accepted.by_udp;
   if (!accepted.response.empty()) send(origin.peer, origin.path, accepted.response, now);
   return true;
 }
@@ -187,10 +193,13 @@ void TunnelCore::take_message(Peer& peer, const TunnelPath& path, ByteView bytes
     peer.paths->take_reply(*reply, now);
     return;
   }
+  if (const auto* sized = std::get_if<SizeProbe>(&*message)) {
+    return take_size_probe(peer, path, *sized, now);
+  }
   peer.paths->heard(path, now);
   if (const auto* probe = std::get_if<PathProbe>(&*message)) {
     PathReply reply{*probe, {}};
-    if (!path.relay) reply.observed = path.address;
+    if (path.is_direct_udp()) reply.observed = path.address;
     send_message(peer, path, reply, now);
   } else if (auto* offer = std::get_if<AddressOffer>(&*message)) {
     take_offer(peer, path, std::move(*offer), now);
@@ -208,10 +217,17 @@ void TunnelCore::take_offer(Peer& peer, const TunnelPath& path, AddressOffer off
     const Ip& ip = offered.address.ip;
     return ip.family() != local_.ip.family() || ip.is_unspecified() || ip.is_loopback() ||
            ip.is_multicast() || ip.is_link_local() || offered.address.port == 0 ||
-           offered.address == local_;
+           offered.address == local_ || is_stream_address(offered.address);
   });
   peer.paths->take_offer(offer, now);
   if (!offer.is_answer) send_message(peer, path, own_offer(true), now);
+}
+
+// A stream, or fragments, may bring a probe that is too large for this node's own overlays.
+void TunnelCore::take_size_probe(Peer& peer, const TunnelPath& path, SizeProbe probe, Instant now) {
+  if (std::exchange(probe.is_reply, true)) return peer.mtu.take_reply(probe.search, probe.size);
+  if (role_.max_datagram != 0 && probe.size > role_.max_datagram) return;
+  send_message(peer, path, probe, now);
 }
 
 void TunnelCore::forward(Peer& source, const HostPort& from, RelayEnvelope envelope, Instant now) {
@@ -348,7 +364,29 @@ void TunnelCore::run_selector(Peer& peer, Instant now) {
     const UseKeys use{key, peer.session, *next_hop->direct};
     if (std::exchange(peer.sealing, use) != use) effects_.emplace_back(use);
   }
-  deadlines_.set(key, paths.next_deadline());
+  run_mtu_search(peer, paths, now);
+  deadlines_.set(key, std::min(paths.next_deadline(), peer.mtu.next_deadline()));
+}
+
+void TunnelCore::run_mtu_search(Peer& peer, const PathSelector& paths, Instant now) {
+  const TunnelPath path = paths.current();
+  const auto takes_probes = [this](const Peer* each) {
+    return each != nullptr && keys_.version_of(each->known.key, each->session) >= kMtuTunnelVersion;
+  };
+  if (!takes_probes(&peer) || (path.relay && !takes_probes(find(*path.relay)))) {
+    return peer.mtu.path_changed();
+  }
+  if (std::exchange(peer.measured_path, path) != path) peer.mtu.path_changed();
+  if (paths.answered_at(now)) {
+    const size_t limit = std::min(role_.max_datagram, kMaxTunnelPacket);
+    peer.mtu.path_answered(limit, paths.rtt().value_or(Duration()), now);
+  }
+  const size_t fixed =
+      SizeProbe::kUnpadded + kMessageOverhead + (path.relay ? kEnvelopeOverhead : 0);
+  for (const size_t size : peer.mtu.tick(now)) {
+    const SizeProbe probe{false, peer.mtu.search(), static_cast<uint16_t>(size), size - fixed};
+    send_message(peer, path, probe, now);
+  }
 }
 
 void TunnelCore::set_direct(Peer& peer, const std::optional<HostPort>& address) {
@@ -373,6 +411,10 @@ void TunnelCore::route(Peer& peer, const SendPacket& packet, Instant now) {
     }
     // A packet to an expired mapping could keep the peer's router from opening it again.
     if (has_address && (packet.retry || !unlikely || paths.empty())) add({{}, packet.to});
+    for (const HostPort& address : peer.known.other_addresses) {
+      if (packet.retry || !peer.known.behind_nat) add({{}, address});
+    }
+    if (const auto stream = settings_of(peer).stream; stream && packet.retry) add({{}, *stream});
   } else if (!peer.paths && has_address) {
     add({{}, packet.to});
   }
@@ -409,7 +451,7 @@ void TunnelCore::send_envelope(Peer& next_hop, Bytes message, Instant now) {
   if (!next_hop.paths) return;  // It speaks version 1.
   keys_.note_use(key, now);
   next_hop.paths->note_traffic(now);
-  deadlines_.set(key, next_hop.paths->next_deadline());
+  deadlines_.set(key, std::min(next_hop.paths->next_deadline(), next_hop.mtu.next_deadline()));
   const TunnelPath& path = next_hop.paths->current();
   if (path.relay) return;
   if (auto sealed = keys_.seal(key, message)) {
@@ -432,7 +474,7 @@ std::vector<HostPort> TunnelCore::observed() const {
   std::vector<HostPort> addresses;
   for (const PublicKey& relay : relays_) {
     const std::optional<PathSelector>& paths = peers_.at(relay).paths;
-    if (!paths || !paths->is_up() || paths->current().relay) continue;
+    if (!paths || !paths->is_up() || !paths->current().is_direct_udp()) continue;
     const std::optional<HostPort>& seen = paths->observed();
     if (seen && std::ranges::count(addresses, *seen) == 0) addresses.push_back(*seen);
   }
@@ -446,7 +488,13 @@ TunnelCore::PathStatus TunnelCore::path(const PublicKey& key) const {
   if (!paths) return {keys_.unanswered_since(key) ? PathKind::kNone : PathKind::kDirect, {}, {}};
   const std::optional<PublicKey>& relay = paths->current().relay;
   if (!paths->is_up()) return {PathKind::kNone, relay, {}};
-  return {relay ? PathKind::kRelayed : PathKind::kDirect, relay, paths->rtt()};
+  const std::optional<UseKeys>& sealing = found->second.sealing;
+  return {relay ? PathKind::kRelayed : PathKind::kDirect, relay, paths->rtt(),
+          sealing && is_stream_address(sealing->to)};
+}
+
+std::optional<size_t> TunnelCore::max_datagram(const PublicKey& key) const {
+  return peers_.contains(key) ? peers_.at(key).mtu.found() : std::nullopt;
 }
 
 }  // namespace shoal::vxlan

@@ -2,6 +2,7 @@
 //
 //     KeyExchange    agrees on keys, and knows nothing of relays
 //     PathSelector   one for each peer with a session of version 2; chooses where packets go
+//     MtuSearch      one for each peer; measures the chosen path
 //     RelayTable     the routes of the records that this node forwards for others
 //
 // Packets of the key exchange cross a relay in envelopes, which the sessions with that relay seal.
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "vxlan/crypt/key_exchange.h"
+#include "vxlan/crypt/mtu_search.h"
 #include "vxlan/crypt/path_selector.h"
 #include "vxlan/crypt/relay_table.h"
 
@@ -36,6 +38,7 @@ class TunnelCore {
     PathKind kind = PathKind::kNone;
     std::optional<PublicKey> relay;  // also if the path does not answer
     std::optional<Duration> rtt;
+    bool over_tcp = false;  // on the first hop
   };
   struct RelayDrops {
     uint64_t refused = 0;  // This node is no relay, or has no direct path to the destination.
@@ -55,8 +58,9 @@ class TunnelCore {
   void prepare(const PublicKey& key, Instant now);
   void renew(const PublicKey& key, Instant now);
   void check(const PublicKey& key, Instant now);
-  void receive(const HostPort& from, ByteView packet, Instant now);
   void note_traffic(const PublicKey& key, uint32_t index, Traffic traffic, Instant now);
+  // Returns whether the packet was new, and came from a peer.
+  bool receive(const HostPort& from, ByteView packet, Instant now);
 
   void tick(Instant now);
   Instant next_deadline() const;
@@ -64,6 +68,8 @@ class TunnelCore {
 
   const KeyExchange& keys() const { return keys_; }
   PathStatus path(const PublicKey& key) const;
+  // As MtuSearch::found().
+  std::optional<size_t> max_datagram(const PublicKey& key) const;
   // This node's addresses as its relays see them, without duplicates.
   std::vector<HostPort> observed() const;
   const RelayDrops& drops() const { return drops_; }
@@ -77,6 +83,8 @@ class TunnelCore {
     TunnelPeer known;
     uint32_t session = 0;  // the current one of the key exchange
     std::optional<PathSelector> paths;
+    MtuSearch mtu;
+    TunnelPath measured_path;
     TunnelPath handshake_path;       // of the last initiation or response
     std::optional<HostPort> direct;  // the address of the current path, if that is direct
     std::optional<UseKeys> sealing;  // as the data path was told
@@ -92,7 +100,7 @@ class TunnelCore {
   };
   // An initiation or a response that was accepted a moment ago. Its copies follow on other paths.
   struct Accepted {
-    bool relayed = false;
+    bool by_udp = false;  // It came neither through a relay nor on a stream.
     Bytes response;
   };
 
@@ -102,10 +110,11 @@ class TunnelCore {
   void configure_all(Instant now);
   PathSelector::Settings settings_of(const Peer& peer) const;
 
-  void take(const Origin& origin, const HostPort& from, ByteView packet, Instant now);
+  bool take(const Origin& origin, const HostPort& from, ByteView packet, Instant now);
   bool take_copy(const Origin& origin, ByteView packet, Instant now);
   void take_message(Peer& peer, const TunnelPath& path, ByteView bytes, Instant now);
   void take_offer(Peer& peer, const TunnelPath& path, AddressOffer offer, Instant now);
+  void take_size_probe(Peer& peer, const TunnelPath& path, SizeProbe probe, Instant now);
   void forward(Peer& source, const HostPort& from, RelayEnvelope envelope, Instant now);
 
   // Handles the key exchange's effects, and runs the selectors that had input, until both rest.
@@ -114,6 +123,7 @@ class TunnelCore {
   void carry_out(std::vector<KeyEffect> effects, const Origin* origin, Instant now);
   void adopt_keys(const UseKeys& use, const Origin* origin, Instant now);
   void run_selector(Peer& peer, Instant now);
+  void run_mtu_search(Peer& peer, const PathSelector& paths, Instant now);
   void set_direct(Peer& peer, const std::optional<HostPort>& address);
   void route(Peer& peer, const SendPacket& packet, Instant now);
 

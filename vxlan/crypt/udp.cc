@@ -1,7 +1,9 @@
 #include "vxlan/crypt/udp.h"
 
 #include <linux/filter.h>
+#include <linux/sockios.h>
 #include <netinet/udp.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -74,6 +76,13 @@ Result<std::vector<UniqueFd>> open_tunnel_port(const NamespaceFd& space, const H
   return sockets;
 }
 
+bool is_congested(int socket) {
+  // This takes 4 ms at 1 Gbit/s, and 40 ms at 100 Mbit/s.
+  constexpr int kMaxQueued = 512 << 10;
+  int queued = 0;
+  return ioctl(socket, SIOCOUTQ, &queued) == 0 && queued > kMaxQueued;
+}
+
 uint8_t* SendBatch::add(SocketAddress& to, size_t size) {
   if (used_ + size > kRoom) send();
   Message* last = count_ == 0 ? nullptr : &messages_[count_ - 1];
@@ -83,6 +92,7 @@ uint8_t* SendBatch::add(SocketAddress& to, size_t size) {
   if (!joins) {
     if (count_ == kMaxMessages) send();
     last = &messages_[count_];
+    last->to = &to;
     last->part = {&room_[used_], 0};
     last->record = size;
     last->count = 0;
@@ -95,7 +105,24 @@ uint8_t* SendBatch::add(SocketAddress& to, size_t size) {
   return &room_[used_ - size];
 }
 
+void SendBatch::divert() {
+  size_t kept = 0;
+  for (size_t i = 0; i < count_; ++i) {
+    const Message& message = messages_[i];
+    const ByteView records(static_cast<uint8_t*>(message.part.iov_base), message.part.iov_len);
+    const Diversion::Outcome outcome = diversion_->divert(*message.to, records, message.record);
+    if (outcome == Diversion::Outcome::kDropped) ++refused_;
+    if (outcome != Diversion::Outcome::kNotDiverted) continue;
+    messages_[kept] = message;
+    headers_[kept] = headers_[i];
+    headers_[kept].msg_hdr.msg_iov = &messages_[kept].part;
+    ++kept;
+  }
+  count_ = kept;
+}
+
 void SendBatch::send() {
+  if (diversion_ != nullptr) divert();
   // A record by itself is a request or an answer that somebody waits for: the shortest call.
   if (count_ == 1 && messages_[0].count == 1) {
     send_apart(0);

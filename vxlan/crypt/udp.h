@@ -4,7 +4,9 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/codec/bytes.h"
@@ -21,12 +23,26 @@ using shoal::SocketAddress;
 Result<std::vector<UniqueFd>> open_tunnel_port(const NamespaceFd& space, const HostPort& local,
                                                size_t count);
 
+// Returns whether so much of the socket's data waits for the link that Raft's packets would be
+// late.
+bool is_congested(int socket);
+
+// Takes the records for destinations that a SendBatch's own socket does not serve.
+class Diversion {
+ public:
+  enum class Outcome : uint8_t { kNotDiverted, kSent, kDropped };
+
+  virtual ~Diversion() = default;
+  virtual Outcome divert(const SocketAddress& to, ByteView records, size_t each) = 0;
+};
+
 // Records gathered for one sendmmsg(), those of one size to one peer in one datagram that the
 // kernel cuts (UDP_SEGMENT).
 class SendBatch {
  public:
-  // The socket outlives this.
-  explicit SendBatch(int socket) : socket_(socket), room_(new uint8_t[kRoom]) {}
+  // Both outlive this.
+  explicit SendBatch(int socket, Diversion* diversion = nullptr)
+      : socket_(socket), diversion_(diversion), room_(new uint8_t[kRoom]) {}
 
   // Where a record of `size` bytes is to be written before the next call. Sends what is there when
   // there is no room left. `to` stays where it is until send().
@@ -43,6 +59,7 @@ class SendBatch {
   static constexpr size_t kMaxDatagram = 65'487;  // 65,535 less the headers of IPv6 and UDP
 
   struct Message {
+    const SocketAddress* to = nullptr;
     iovec part{};
     size_t record = 0;  // size of all but the last
     size_t count = 0;
@@ -50,10 +67,12 @@ class SendBatch {
     alignas(cmsghdr) std::array<uint8_t, CMSG_SPACE(sizeof(uint16_t))> control{};
   };
 
+  void divert();
   void send_together();
   void send_apart(size_t index);
 
   int socket_;
+  Diversion* diversion_;
   std::unique_ptr<uint8_t[]> room_;
   size_t used_ = 0;
   std::array<Message, kMaxMessages> messages_;
@@ -69,7 +88,8 @@ class ReceiveBatch {
   struct Datagram {
     SocketAddress from;
     ByteView bytes;
-    size_t record = 0;  // size of each but the last
+    size_t record = 0;         // size of each but the last
+    std::optional<Ip> side{};  // the local address, if it is one of SideSockets
   };
 
   ReceiveBatch();
@@ -90,5 +110,7 @@ class ReceiveBatch {
   };
   std::array<Control, kDatagrams> controls_{};
 };
+
+using OnDatagram = std::function<void(const ReceiveBatch::Datagram&)>;
 
 }  // namespace shoal::vxlan

@@ -6,8 +6,12 @@
 // it counted. The identities are made of the hosts' numbers, and so no secret.
 //
 // RELAY is the address of host 3. Hosts 1 and 2 then count as behind NAT, and host 3 only relays.
+// It accepts streams on the TCP port with the same number, so all three must run in their UNDERLAY.
+#include <sys/socket.h>
+
 #include <cstdio>
 #include <cstdlib>
+#include <thread>
 
 #include "vxlan/crypt/node_tunnel.h"
 
@@ -21,6 +25,22 @@ KeyPair identity_of(uint8_t host) {
   crypto::Key secret{};
   secret.fill(host);
   return KeyPair::from_secret(secret);
+}
+
+// The thread ends with its object.
+Result<std::jthread> accept_streams(const HostPort& local, NodeTunnel& tunnel) {
+  const SocketAddress address = SocketAddress::of(local);
+  UniqueFd listener(socket(AF_INET, SOCK_STREAM, 0));
+  if (bind(listener.get(), reinterpret_cast<const sockaddr*>(&address.storage), address.size) !=
+          0 ||
+      listen(listener.get(), 8) != 0) {
+    return unavailable("cannot listen at " + local.str());
+  }
+  return std::jthread([&tunnel, listener = std::move(listener)](const std::stop_token& stop) {
+    const std::stop_callback wake(stop, [&] { shutdown(listener.get(), SHUT_RDWR); });
+    for (int fd = 0; (fd = accept4(listener.get(), nullptr, nullptr, SOCK_NONBLOCK)) >= 0;)
+      tunnel.accept_stream(UniqueFd(fd));
+  });
 }
 
 Status run(char** arguments) {
@@ -42,7 +62,10 @@ Status run(char** arguments) {
     const HostPort relay = SHOAL_TRY(HostPort::parse(arguments[8]));
     peers = {{.key = identity_of(1).public_key, .behind_nat = true},
              {.key = identity_of(2).public_key, .behind_nat = true},
-             {.key = identity_of(kRelay).public_key, .address = relay, .relay = true}};
+             {.key = identity_of(kRelay).public_key,
+              .address = relay,
+              .relay = true,
+              .tcp_ports = {relay}}};
     peers.erase(peers.begin() + host - 1);
   }
   tunnel->set_peers(std::move(peers));
@@ -51,6 +74,8 @@ Status run(char** arguments) {
                                   NodeTunnel::mtu(1500, options.local.ip.family())));
     tunnel->set_forwarding(kVni, {{{Mac({2, 0, 0, 0, 0x77, other}), key}}, {key}});
   }
+  std::jthread acceptor;
+  if (host == kRelay) acceptor = SHOAL_TRY(accept_streams(options.local, *tunnel));
   std::puts("ready");
   std::fflush(stdout);
   while (std::getchar() != EOF) continue;
