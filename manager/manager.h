@@ -80,7 +80,9 @@ struct ManagerStatus {
   std::vector<Member> members;
   std::optional<HealthWarning> no_quorum;  // Set while this manager is not part of a quorum.
   bool cut_off = false;                    // The quorum exists without this manager.
-  std::optional<uint64_t> generation;      // of the cluster; absent while this manager has no state
+  bool electing = false;            // It has had no leader for no longer than an election may take.
+  bool awaits_node_update = false;  // It has forwarded one, and the leader has not answered yet.
+  std::optional<uint64_t> generation;  // of the cluster; absent while this manager has no state
   // A cluster that was forced or restored without this manager, once this manager has met it.
   struct Successor {
     uint64_t generation = 0;

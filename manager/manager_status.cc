@@ -41,6 +41,8 @@ ManagerStatus ManagerImpl::status() const {
   const auto raft = driver_->status();
   out.is_leader = driver_->is_leader();
   out.leader_raft_id = raft.leader;
+  out.electing = no_leader_since_ && clock_.now() - *no_leader_since_ < kNoLeaderPatience;
+  out.awaits_node_update = calls_->awaits_node_update();
   out.error = !raft.error.empty() ? raft.error : machine_->disk_error();
   if (out.error.empty()) out.error = data_key_error_;
   out.halted = raft.halted;

@@ -4,6 +4,9 @@
 // address. When the first such node appears, every node gets a virtual address, which only the
 // encrypted tunnel carries. A node behind NAT is known to the others by its virtual address. The
 // other nodes keep their real address, and use the virtual one only to talk to nodes behind NAT.
+//
+// A remote node is treated in the same way, although nothing translates its address. It has the
+// label shoal.remote=true, or another address family than the managers. Its NAT address is its own.
 #pragma once
 
 #include <optional>
@@ -16,6 +19,10 @@ namespace shoal::manager {
 inline constexpr uint32_t kNatVersion = 10;
 // The node label that adds a relay ("true") or removes a manager from the relays ("false").
 inline constexpr char kRelayLabel[] = "shoal.relay";
+inline constexpr char kRemoteLabel[] = "shoal.remote";
+// Managers of this command version accept the tunnel on their cluster port.
+inline constexpr uint32_t kStreamsVersion = 11;
+inline constexpr size_t kMaxAlternates = 6;
 
 // It lies in 240.0.0.0/4, which is reserved, so that neither a LAN nor Tailscale uses it. The
 // addresses are IPv4 on any underlay.
@@ -23,6 +30,11 @@ inline Prefix virtual_range() { return {Ip::v4({247, 83, 0, 0}), 16}; }
 inline bool is_virtual(const Ip& ip) { return ip.is_v4() && virtual_range().contains(ip); }
 
 inline bool is_behind_nat(const Node& node) { return node.addresses.nat_address.has_value(); }
+
+inline bool has_remote_label(const Labels& labels) {
+  const auto label = labels.find(kRemoteLabel);
+  return label != labels.end() && label->second == "true";
+}
 
 // Returns the virtual address of a node that the others reach only there.
 inline std::optional<Ip> virtual_address_in_use(const NodeAddresses& addresses) {

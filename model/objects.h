@@ -264,6 +264,8 @@ struct NodeAddresses {
   // The leader sets these two; see model/nat.h.
   std::optional<Ip> nat_address{};
   std::optional<Ip> virtual_address{};
+  // A manager's cluster port is also reached at these, each "HOST:PORT" with an address or a name.
+  std::vector<std::string> alternates{};
 
   friend bool operator==(const NodeAddresses&, const NodeAddresses&) = default;
 };

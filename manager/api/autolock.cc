@@ -110,7 +110,9 @@ void ClusterApi::update_settings(const CallPtr& call, StatusDone done) {
   const auto build = [this, call]() -> Result<Command> {
     const auto& request = request_of<shoal::control::UpdateSettingsRequest>(*call);
     SetClusterSettings op;
-    op.expected_version = request.version();
+    const Store& store = replica_.store();
+    const uint64_t version = store.cluster() == nullptr ? 0 : store.cluster()->version;
+    op.expected_version = caught_up(request.version(), store.cluster_spec_version(), version);
     op.settings = SHOAL_TRY(wire::from_wire(request.settings()));
     op.heartbeat_period = std::chrono::milliseconds(request.dispatcher_heartbeat_ms());
     op.node_certificate_validity = SHOAL_TRY(certificate_validity(request.cert_expiry_seconds()));
@@ -128,6 +130,7 @@ Status ClusterApi::inspect_cluster(const ClusterCall& call) {
   out.Clear();
   out.set_id(cluster->id.str());
   out.set_version(cluster->version);
+  out.set_spec_version(replica_.store().cluster_spec_version());
   out.set_created_at(cluster->created_at.nanoseconds);
   ClusterSettings settings = cluster->settings;
   const raft::DriverConfig defaults;

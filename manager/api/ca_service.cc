@@ -219,11 +219,16 @@ Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
   response.set_role(wire::to_wire(node->spec.role));
   response.set_root_certificate(store.cluster()->trusted_roots());
   response.set_data_path_port(store.cluster()->data_path_port);
+  std::vector<std::string> alternates;
   for (const Node* other : store.nodes()) {
     if (other->spec.role == Role::kManager && other->addresses.control) {
       response.add_managers(other->addresses.control->str());
+      const bool leads = other->raft_id == replica_.leader_raft_id();
+      const std::vector<std::string>& own = other->addresses.alternates;
+      alternates.insert(leads ? alternates.begin() : alternates.end(), own.begin(), own.end());
     }
   }
+  response.mutable_alternates()->Assign(alternates.begin(), alternates.end());
   return ok_status();
 }
 

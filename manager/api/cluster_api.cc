@@ -101,6 +101,7 @@ void ClusterApi::start(const CallPtr& call) {
     });
   };
   leader_call.single_try = is_single_try(*call);
+  leader_call.updates_node = call->method == ClusterMethod::kUpdateNode;
   if (is_read(call->method) && !leader_call.single_try) {
     // What this manager holds is better than nothing, when no manager can know better.
     leader_call.without_quorum = [this, call](const Error& lost) {
@@ -340,8 +341,10 @@ void ClusterApi::update_node(const CallPtr& call, StatusDone done) {
     const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()));
     if (!node) return done(node.error());
     if (node->spec.role != Role::kManager) return apply_rest(wanted);
-    const Status current = check_sequence(wanted.version, node->version,
-                                          "node " + replica_.store().node_name(node->id));
+    const uint64_t expected =
+        caught_up(wanted.version, replica_.store().spec_version(*node), node->version);
+    const Status current =
+        check_sequence(expected, node->version, "node " + replica_.store().node_name(node->id));
     if (!current) return done(current);
     control::NodeChange rest = wanted;
     rest.version = 0;  // The demotion itself changes the version.
@@ -413,6 +416,7 @@ common::Node ClusterApi::node_view(const Node& node) const {
     out.mutable_manager()->set_leader(node.raft_id == replica_.leader_raft_id());
     out.mutable_manager()->set_reachable(replica_.reachable(node.raft_id));
   }
+  out.set_spec_version(replica_.store().spec_version(node));
   if (const auto* paths = tunnel_of_ ? tunnel_of_(node.id) : nullptr)
     *out.mutable_tunnel() = *paths;
   if (!health_of_) return out;

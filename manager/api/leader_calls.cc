@@ -63,6 +63,11 @@ void LeaderCalls::start(Call call) {
   step(state);
 }
 
+bool LeaderCalls::awaits_node_update() const {
+  return std::ranges::any_of(
+      calls_, [](const auto& state) { return state->call.updates_node && state->context; });
+}
+
 void LeaderCalls::step(const std::shared_ptr<State>& state) {
   if (state->finished) return;
   state->waiting = false;
@@ -172,6 +177,8 @@ void LeaderCalls::quorum_lost() {
 void LeaderCalls::leader_changed() {
   const auto address = replica_.leader_address();
   for (const auto& state : std::set(calls_)) {
+    // A manager that is being demoted loses its leader, who still answers.
+    if (state->call.updates_node && replica_.leader_raft_id() == 0) continue;
     if (state->context && (!address || address->str() != state->sent_to)) {
       state->context->TryCancel();
       if (state->call.single_try) finish(state, unavailable("the leader changed: try again"));

@@ -67,6 +67,7 @@ class LeaderCalls {
     // The call changes nothing, and fails at the first error or change of leader. Such calls are
     // counted separately, so that a burst of them cannot make the manager refuse changes.
     bool single_try = false;
+    bool updates_node = false;
     std::map<std::string, std::string> metadata;  // for the leader, beside the request id
     // Here, as the leader.
     std::function<void(const Call&, StatusDone)> local;
@@ -83,6 +84,7 @@ class LeaderCalls {
   ~LeaderCalls();
 
   void start(Call call);
+  bool awaits_node_update() const;
   // Wakes what waits and gives up on answers from a former leader.
   void leader_changed();
   // Ends every call that waits for a leader: none can come.

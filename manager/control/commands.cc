@@ -46,9 +46,11 @@ std::string random_bytes(Rng& rng, size_t size) {
 // would halt on it, or silently lose it. Version 0 is that of a node that has not described itself.
 Status check_can_manage(const Store& store, const Node& node) {
   if (const std::optional<Ip>& seen_at = node.addresses.nat_address) {
-    return conflict("node " + printable(node.description.hostname) + " is behind NAT at " +
-                    seen_at->str() +
-                    ", so it cannot become a manager: all nodes must reach a manager directly");
+    return conflict(
+        "node " + printable(node.description.hostname) +
+        (seen_at == node.addresses.data_path ? " is remote at " : " is behind NAT at ") +
+        seen_at->str() +
+        ", so it cannot become a manager: all nodes must reach a manager directly");
   }
   const uint32_t version = node.description.state_version;
   if (version == 0 || version >= state_version() || !store.check_version(version + 1)) {
@@ -60,17 +62,23 @@ Status check_can_manage(const Store& store, const Node& node) {
 }
 
 // A value that is already stored stays, because 0.2.0 accepted any.
-Status check_relay_label(const Node& node, const Labels& labels) {
-  const auto label = labels.find(kRelayLabel);
-  const auto stored = node.spec.labels.find(kRelayLabel);
+Status check_site_label(const Node& node, const Labels& labels, const std::string& key) {
+  const auto label = labels.find(key);
+  const auto stored = node.spec.labels.find(key);
   if (label == labels.end() || (stored != node.spec.labels.end() && *stored == *label)) {
     return ok_status();
   }
   if (label->second != "true" && label->second != "false") {
-    return invalid_argument("invalid label " + std::string(kRelayLabel) + "=" +
-                            printable(label->second) + ": expected true or false");
+    return invalid_argument("invalid label " + key + "=" + printable(label->second) +
+                            ": expected true or false");
   }
-  if (label->second == "false" || !is_behind_nat(node)) return ok_status();
+  if (label->second == "false") return ok_status();
+  if (key == kRemoteLabel && node.spec.role == Role::kManager) {
+    return conflict(
+        "node " + printable(node.description.hostname) +
+        " is a manager, so it cannot be remote: all nodes must reach a manager directly");
+  }
+  if (key != kRelayLabel || !is_behind_nat(node)) return ok_status();
   return conflict("node " + printable(node.description.hostname) +
                   " is behind NAT, so it cannot be a relay: choose a node that all others reach");
 }
@@ -266,9 +274,10 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   UpdateNode op;
   op.id = found.id;
   op.spec = found.spec;
-  SHOAL_TRY(check_sequence(change.version, found.version, "node " + store.node_name(found.id)));
+  const uint64_t expected = caught_up(change.version, store.spec_version(found), found.version);
+  SHOAL_TRY(check_sequence(expected, found.version, "node " + store.node_name(found.id)));
   // Older managers cannot repeat the check when they apply the command.
-  if (store.check_version(kDockerApiVersion)) op.expected_version = change.version;
+  if (store.check_version(kDockerApiVersion)) op.expected_version = expected;
   if (change.name) op.spec->name = *change.name;
   if (change.role == Role::kManager && found.spec.role != Role::kManager) {
     SHOAL_TRY(check_can_manage(store, found));
@@ -278,7 +287,9 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   if (change.labels) {
     // Not when it is applied: to older managers it is a label like any other.
     SHOAL_TRY(weight_of(*change.labels));
-    SHOAL_TRY(check_relay_label(found, *change.labels));
+    for (const char* key : {kRelayLabel, kRemoteLabel}) {
+      SHOAL_TRY(check_site_label(found, *change.labels, key));
+    }
     op.spec->labels = *change.labels;
   }
   return propose(store, std::move(op), draw);

@@ -45,6 +45,11 @@ void NatWatch::registered(const NodeId& node, const NodeDescription& description
   Verdict& verdict =
       verdicts_.try_emplace(node, Verdict{false, stored->addresses.nat_address, joins_as_manager})
           .first->second;
+  if (stored->raft_id == 0 && origin.observed && has_other_family(addresses)) {
+    // No ping could reach it. A node that joins as a manager is refused like one behind NAT.
+    const bool translated = is_translated(description, addresses, origin);
+    return decide(node, translated ? origin.observed : addresses.data_path);
+  }
   if (stored->raft_id != 0 || !is_translated(description, addresses, origin)) {
     return decide(node, std::nullopt);
   }
@@ -53,6 +58,17 @@ void NatWatch::registered(const NodeId& node, const NodeDescription& description
   Check& check = checks_[node];
   check = {*addresses.gossip, *origin.observed, now, now + kSilentNatCheckTime, now};
   schedule(node, check, now);
+}
+
+bool NatWatch::has_other_family(const NodeAddresses& addresses) const {
+  bool differs = false;
+  for (const auto& [raft_id, id] : store_.raft_members()) {
+    const std::optional<HostPort>& theirs = store_.node(id)->addresses.gossip;
+    if (!theirs || !addresses.gossip) continue;
+    if (theirs->ip.family() == addresses.gossip->ip.family()) return false;
+    differs = true;
+  }
+  return differs;
 }
 
 void NatWatch::session_ended(const NodeId& node) {
@@ -66,7 +82,13 @@ void NatWatch::node_changed(const NodeId& node) {
   allocation_due_ = true;
   const Node* stored = store_.node(node);
   if (stored == nullptr || stored->addresses.virtual_address) allocated_.erase(node);
-  if (stored != nullptr && stored->raft_id == 0) return;
+  if (stored != nullptr && stored->raft_id == 0) {
+    // The label shoal.remote may have changed.
+    if (addresses_of(*stored, stored->addresses).nat_address != stored->addresses.nat_address) {
+      changed_.insert(node);
+    }
+    return;
+  }
   session_ended(node);
   verdicts_.erase(node);
   if (stored != nullptr) verdicts_.emplace(node, Verdict());
@@ -181,6 +203,10 @@ NodeAddresses NatWatch::addresses_of(const Node& stored, NodeAddresses advertise
   if (verdict != verdicts_.end() && !verdict->second.joins_as_manager) {
     advertised.nat_address = verdict->second.nat_address;
   }
+  if (!advertised.nat_address && stored.spec.role == Role::kWorker &&
+      has_remote_label(stored.spec.labels)) {
+    advertised.nat_address = advertised.data_path;
+  }
   advertised.virtual_address = stored.addresses.virtual_address;
   const auto allocated = allocated_.find(stored.id);
   if (allocated != allocated_.end()) advertised.virtual_address = allocated->second;
@@ -192,7 +218,7 @@ bool NatWatch::is_checking(const Node& stored) const {
   if (found == verdicts_.end()) return false;
   const Verdict& verdict = found->second;
   return verdict.open ||
-         (!verdict.joins_as_manager && verdict.nat_address != stored.addresses.nat_address);
+         addresses_of(stored, stored.addresses).nat_address != stored.addresses.nat_address;
 }
 
 std::optional<Ip> NatWatch::refused_manager(const NodeId& node) const {

@@ -83,6 +83,7 @@ class NatWatch {
 
   void decide(const NodeId& node, const std::optional<Ip>& nat_address);
   void schedule(const NodeId& node, Check& check, Instant when);
+  bool has_other_family(const NodeAddresses& addresses) const;
   bool may_allocate() const;
   void allocate();
 

@@ -105,6 +105,7 @@ void DispatcherServer::receive_tunnel(StreamId id, const common::TunnelSummary& 
   common::TunnelSummary& kept = tunnels_[id];
   kept.set_direct(tunnel.direct());
   kept.set_relayed(tunnel.relayed());
+  kept.set_over_tcp(tunnel.over_tcp());
   kept.set_round_trip_us(tunnel.round_trip_us());
   kept.set_max_round_trip_us(tunnel.max_round_trip_us());
   for (const std::string& relay : tunnel.relay_ids()) {

@@ -4,7 +4,9 @@
 
 #include "base/types/check.h"
 #include "manager/store/store.h"
+#include "model/bound_port.h"
 #include "model/rules/rules.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 namespace {
@@ -45,6 +47,11 @@ void Store::put(const Cluster& cluster) {
   for (size_t i = removed_nodes_.size(); i < cluster.removed_nodes.size(); ++i) {
     removed_nodes_.insert(cluster.removed_nodes[i].id);
   }
+  const auto spec_of = [](const Cluster& of) {
+    return std::tie(of.settings, of.heartbeat_period, of.node_certificate_validity, of.unlock_key,
+                    of.worker_secret, of.manager_secret, of.certificate_grace);
+  };
+  if (!cluster_ || spec_of(*cluster_) != spec_of(cluster)) cluster_spec_version_ = cluster.version;
   cluster_ = cluster;
   vni_drawn_at_ = cluster.version;
 }
@@ -144,13 +151,14 @@ void Store::put(const Service& service) {
   for (const NetworkUse& use : service.spec.task.networks) {
     state_of(use.network).services.insert(service.id);
   }
-  for (const ServicePort& port : service.ports) {
+  for (const ServicePort& port :
+       with_port_labels(service.ports, parse_service_labels(service.spec))) {
     if (port.published == 0) continue;  // each host draws its own
     Publishers& publishers = published_[{port.protocol, port.published}];
     if (port.mode == PublishMode::kHost) {
       publishers.host.insert(service.id);
     } else {
-      publishers.ingress = service.id;
+      publishers.ingress[service.id] = single_address(port.address);
     }
   }
 }
@@ -160,7 +168,7 @@ void Store::erase(const Service& service) {
     const auto found = published_.find({port.protocol, port.published});
     if (found == published_.end()) continue;
     found->second.host.erase(service.id);
-    if (found->second.ingress == service.id) found->second.ingress = ServiceId();
+    found->second.ingress.erase(service.id);
     if (found->second.empty()) published_.erase(found);
   }
   for (const NetworkUse& use : service.spec.task.networks) {
@@ -197,14 +205,23 @@ void Store::erase(const Task& task) {
 
 void Store::put(const Node& node) {
   const auto before = nodes_.find(node.id);
+  const bool same_spec = before != nodes_.end() && before->second.spec == node.spec;
+  const uint64_t since = same_spec ? spec_version(node) : node.version;
   if (before != nodes_.end()) erase(Node(before->second));
+  node_spec_versions_[node.id] = since;
   nodes_.emplace(node.id, node);
   hostnames_.emplace(node.description.hostname, node.id);
   if (node.raft_id != 0) raft_ids_.emplace(node.raft_id, node.id);
   if (node.spec.role == Role::kManager) ++managers_;
 }
 
+uint64_t Store::spec_version(const Node& node) const {
+  const auto found = node_spec_versions_.find(node.id);
+  return found == node_spec_versions_.end() ? node.version : found->second;
+}
+
 void Store::erase(const Node& node) {
+  node_spec_versions_.erase(node.id);
   hostnames_.erase({node.description.hostname, node.id});
   if (node.raft_id != 0) raft_ids_.erase(node.raft_id);
   if (node.spec.role == Role::kManager) --managers_;

@@ -56,7 +56,8 @@ Result<Store::Plan> Store::plan(const RemoveNetwork& op, const Context& context)
   Plan result{state.network, {}};
   if (state.network.spec.ingress) {
     for (const auto& [port, publishers] : published_) {
-      if (const Service* user = service(publishers.ingress)) {
+      if (!publishers.ingress.empty()) {
+        const Service* user = service(publishers.ingress.begin()->first);
         return conflict(
             "network \"" + state.network.spec.name + "\" is in use by service \"" +
             user->spec.name + "\", which publishes port " + std::to_string(port.second) +

@@ -6,9 +6,11 @@
 #include "manager/store/file_versions.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
+#include "model/bound_port.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/rules/service_rules.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 namespace {
@@ -91,29 +93,45 @@ Status Store::check_networks(const ServiceSpec& spec) const {
   return ok_status();
 }
 
+// An older manager refuses every shared port. This one does so too while the cluster has an older
+// node, so that all replicas agree.
+Status Store::check_port_free(const ServicePort& port, const ServiceId& self) const {
+  const auto found = published_.find({port.protocol, port.published});
+  if (found == published_.end()) return ok_status();
+  const auto in_use = [&](const ServiceId& other, const std::string& remedy) {
+    return conflict("port " + text_of(port) + " is already in use by service \"" +
+                    service(other)->spec.name + "\": " + remedy)
+        .because(ErrorReason::kPortInUse);
+  };
+  constexpr char kChoose[] = "choose another published port, or omit it to have one assigned";
+  const auto& [ingress, host] = found->second;
+  const bool meshed = port.mode == PublishMode::kIngress;
+  const std::optional<Ip> address = meshed ? single_address(port.address) : std::nullopt;
+  for (const auto& [id, theirs] : ingress) {
+    if (id != self && (!address || !theirs || address == theirs)) return in_use(id, kChoose);
+  }
+  for (const ServiceId& id : host) {
+    if (meshed && id != self) return in_use(id, kChoose);
+  }
+  if (ingress.empty() || ingress.contains(self)) return ok_status();
+  for (const auto& [id, node] : nodes_) {
+    if (node.description.state_version >= kSharedPortsVersion) continue;
+    return in_use(ingress.begin()->first,
+                  "to use it at another address, upgrade node " + node_name(id));
+  }
+  return ok_status();
+}
+
 // With a port for each that is to be drawn. Refused when another service has one of them.
 Result<std::vector<ServicePort>> Store::publish(const ServiceSpec& spec,
                                                 const Service* before) const {
   std::vector<ServicePort> ports = spec.ports;
   std::set<std::pair<Protocol, uint16_t>> taken;
   const ServiceId self = before == nullptr ? ServiceId() : before->id;
-  for (const ServicePort& port : ports) {
+  for (const ServicePort& port : with_port_labels(ports, parse_service_labels(spec))) {
     if (port.published == 0) continue;
     taken.emplace(port.protocol, port.published);
-    const auto found = published_.find({port.protocol, port.published});
-    if (found == published_.end()) continue;
-    const Publishers& publishers = found->second;
-    const Service* other = publishers.ingress == self ? nullptr : service(publishers.ingress);
-    if (other == nullptr && port.mode == PublishMode::kIngress) {
-      for (const ServiceId& id : publishers.host) {
-        if (id != self) other = service(id);
-      }
-    }
-    if (other == nullptr) continue;
-    return conflict("port " + text_of(port) + " is already in use by service \"" +
-                    other->spec.name +
-                    "\": choose another published port, or omit it to have one assigned")
-        .because(ErrorReason::kPortInUse);
+    SHOAL_TRY(check_port_free(port, self));
   }
   std::multimap<PortKey, uint16_t> earlier;
   if (before != nullptr) {

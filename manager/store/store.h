@@ -42,6 +42,11 @@ inline constexpr size_t kHandledRequests = 8192;
 // How many holders a refusal names before "and N more".
 inline constexpr size_t kNamedInRefusal = 5;
 
+// Returns `version` if only Shoal has changed the object since a client read `read`, and else
+// `read`.
+inline uint64_t caught_up(uint64_t read, uint64_t spec_version, uint64_t version) {
+  return read != 0 && spec_version <= read && read <= version ? version : read;
+}
 // Refuses an update of `object` that was made from another version. 0 expects any version.
 Status check_sequence(uint64_t expected, uint64_t version, const std::string& object);
 
@@ -134,6 +139,11 @@ class Store {
   // By id, then unique hostname, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Node*> find_node(std::string_view text) const;
   std::vector<const Node*> nodes() const;  // by id
+  const std::unordered_map<uint64_t, NodeId>& raft_members() const { return raft_ids_; }
+  // Return the oldest versions that are known to have the current spec. After the store was loaded,
+  // those are the loaded versions. Managers may therefore differ, and apply() must not use them.
+  uint64_t spec_version(const Node& node) const;
+  uint64_t cluster_spec_version() const { return cluster_spec_version_; }
   size_t manager_count() const { return managers_; }
   // Refuses (kUnimplemented, naming a node) what not all managers of the raft group can apply.
   Status check_version(uint32_t version) const;
@@ -164,7 +174,8 @@ class Store {
     std::set<ServiceId> services;  // whose tasks are to be on it
   };
   struct Publishers {
-    ServiceId ingress;         // has the port on every node
+    // These have the port on every node. Several need an address each.
+    std::map<ServiceId, std::optional<Ip>> ingress;
     std::set<ServiceId> host;  // have it where their tasks are
     bool empty() const { return ingress.empty() && host.empty(); }
   };
@@ -304,6 +315,7 @@ class Store {
   void erase(const TaskFile& file);
   void erase(const SlotRecord& record);
 
+  Status check_port_free(const ServicePort& port, const ServiceId& self) const;
   static Error does_not_fit(const std::string& what);
   Status check_loaded(const Object& object) const;
   NetworkState& state_of(const NetworkId& id);
@@ -346,6 +358,8 @@ class Store {
   std::map<std::pair<Protocol, uint16_t>, Publishers> published_;
   std::set<std::pair<std::string, NodeId>> hostnames_;
   std::unordered_map<uint64_t, NodeId> raft_ids_;
+  std::unordered_map<NodeId, uint64_t> node_spec_versions_;
+  uint64_t cluster_spec_version_ = 0;
   std::unordered_set<NodeId> removed_nodes_;
   std::set<Rest> resting_;
   std::unordered_map<NetworkId, NetworkState*> network_index_;  // what networks_ holds

@@ -1,3 +1,4 @@
+#include "model/nat.h"
 #include "model/placement/runtime.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
@@ -147,6 +148,7 @@ common::NodeAddresses to_wire(const NodeAddresses& addresses) {
   if (addresses.data_path) out.set_data_path(addresses.data_path->str());
   if (addresses.nat_address) out.set_nat_address(addresses.nat_address->str());
   if (addresses.virtual_address) out.set_virtual_address(addresses.virtual_address->str());
+  for (const std::string& each : addresses.alternates) out.add_alternates(each);
   put_unknown(addresses.unknown, out);
   return out;
 }
@@ -166,6 +168,12 @@ Result<NodeAddresses> from_wire(const common::NodeAddresses& addresses) {
   out.nat_address = SHOAL_TRY(optionally_parsed<Ip>(addresses.nat_address(), "the NAT address"));
   out.virtual_address =
       SHOAL_TRY(optionally_parsed<Ip>(addresses.virtual_address(), "the virtual address"));
+  constexpr size_t kMaxHostAndPort = 260;
+  for (const std::string& each : addresses.alternates()) {
+    if (each.size() <= kMaxHostAndPort && out.alternates.size() < kMaxAlternates) {
+      out.alternates.push_back(each);
+    }
+  }
   out.unknown = SHOAL_TRY(unknown_of(addresses));
   return out;
 }

@@ -60,11 +60,14 @@ Status update_node(Exchange& exchange) {
 
   const common::Node node = SHOAL_TRY(find_node(exchange));
   // An older leader does not check the version, and does not know names.
-  if (request.version() != node.version()) return out_of_sequence("node");
+  if (!has_spec_of(node, request.version())) return out_of_sequence("node");
   if (spec.name() != node.spec().name()) request.add_fields("name");
   for (const char* field : {"role", "availability", "labels"}) request.add_fields(field);
   request.set_node(node.id());
-  SHOAL_TRY(exchange.call(rpc::kUpdateNode, request));
+  SHOAL_TRY(repeat_if_overtaken([&]() -> Status {
+    SHOAL_TRY(exchange.call(rpc::kUpdateNode, request));
+    return ok_status();
+  }));
   return exchange.respond(200);
 }
 

@@ -57,6 +57,15 @@ Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view nou
                           "': expected the Version.Index that inspect returned");
 }
 
+Status repeat_if_overtaken(const std::function<Status()>& update) {
+  constexpr int kMaxTries = 8;
+  for (int tries = 1;; ++tries) {
+    Status done = update();
+    if (done || done.error().reason != ErrorReason::kOutOfSequence || tries == kMaxTries)
+      return done;
+  }
+}
+
 Error out_of_sequence(std::string_view noun) {
   return conflict("update out of sequence: the " + std::string(noun) +
                   " was changed by another request; inspect it and try again")

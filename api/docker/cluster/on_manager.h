@@ -21,4 +21,16 @@ Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view nou
 // The error for an update that was made from another version of the object.
 Error out_of_sequence(std::string_view noun);
 
+// Returns whether the spec of a node or of the cluster is still that of the version `read`. An
+// older leader reports no spec version.
+template <typename Object>
+bool has_spec_of(const Object& object, uint64_t read) {
+  return read <= object.version() &&
+         read >= (object.spec_version() != 0 ? object.spec_version() : object.version());
+}
+
+// Repeats `update` a few times while it is out of sequence. Shoal may change an object's status
+// between the check of its version and the commit.
+Status repeat_if_overtaken(const std::function<Status()>& update);
+
 }  // namespace shoal::api::docker

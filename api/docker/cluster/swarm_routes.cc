@@ -189,8 +189,8 @@ Status update_swarm(Exchange& exchange) {
   SHOAL_TRY(body.status());
   const uint64_t version = SHOAL_TRY(version_in_query(exchange, "swarm"));
   const auto cluster = SHOAL_TRY(exchange.call(rpc::kInspectCluster, {}));
-  if (version != cluster.version()) return out_of_sequence("swarm");
-  SHOAL_TRY(update_swarm_settings(exchange, cluster, spec));
+  if (!has_spec_of(cluster, version)) return out_of_sequence("swarm");
+  SHOAL_TRY(repeat_if_overtaken([&] { return update_swarm_settings(exchange, cluster, spec); }));
   SHOAL_TRY(
       update_swarm_keys(exchange, cluster.autolock(), spec.autolock.value_or(cluster.autolock())));
   const uint64_t rotation = spec.settings.force_rotate();

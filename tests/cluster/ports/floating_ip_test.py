@@ -14,9 +14,19 @@ from containers import main
 from lab import Refused, slow, wait_until
 from metrics_test import PORT, Scrape
 from shop import WHO, ShopTest
+from web import IMAGE, TARGET, import_image
 
 # The kernel's lifetime of the address, after which a move would have happened.
 LIFETIME_SECONDS = 4
+ONE_UDP_FLOW = """
+import socket, sys
+flow = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+flow.settimeout(0.5)
+flow.bind(("", 40000))
+flow.connect((sys.argv[1], 8080))
+flow.send(b"?")
+flow.recv(100)
+"""
 
 
 class FloatingIp(ShopTest):
@@ -99,6 +109,51 @@ class FloatingIp(ShopTest):
         self.timed_move("lost link", first, self.lose_link)
         self.holder(self.ip4, but=first)
         self.holder(self.ip6, but=first)
+
+    def test_two_services_have_one_port_at_different_addresses(self):
+        addresses = {"public": self.ip4, "staff": self.ip4.removesuffix("245") + "246"}
+        for name, address in addresses.items():
+            self.create(name, 8080, address, "--hostname", name,
+                        "-l", f"shoal.publish.8080.ip={address}")
+        for name, address in addresses.items():
+            self.holder(address)
+            for _ in range(5):
+                self.assertIn(name, self.answers(address))
+        for labels in ((), ("-l", f"shoal.publish.8080.ip={self.ip4}")):
+            with self.assertRaisesRegex(Refused, "already in use"):
+                self.create("third", 8080, self.ip4, *labels)
+
+        # A policy or the removal of one service leaves the other alone.
+        self.lab.shoal("h1", "service", "update", "-d", "--label-add",
+                       "shoal.allow.published=192.0.2.0/24", "staff")
+        wait_until(lambda: self.outside("curl", "-s", "-m", 1, f"{addresses['staff']}:8080",
+                                        check=False).returncode, "the policy applies")
+        self.assertIn("public", self.answers(self.ip4))
+        self.remove("staff")
+        self.wait_until_released(addresses["staff"])
+        self.assertIn("public", self.answers(self.ip4))
+
+    @slow
+    def test_a_udp_flow_resumes_at_a_node_that_saw_it_without_the_address(self):
+        import_image(self.lab, self.hosts, self.files)
+        self.lab.shoal("h1", "service", "create", "--name", "udp", "--mode", "global",
+                       "-p", f"8080:{TARGET}/udp", "-l", f"shoal.floating={self.ip4}",
+                       IMAGE, "serve", TARGET)
+        self.addCleanup(self.remove, "udp")
+
+        def ask(check=True):
+            return self.outside("python3", "-c", ONE_UDP_FLOW, self.ip4, check=check)
+
+        wait_until(ask, "the flow has begun")
+        holder, = self.holders(self.ip4)
+        # A client with a stale ARP entry sends to a node that only routes the datagram.
+        for host in set(self.hosts) - {holder}:
+            mac = self.lab.on(host, "cat", "/sys/class/net/eth0/address").stdout.strip()
+            self.outside("ip", "neighbor", "replace", self.ip4, "lladdr", mac, "dev", "fabric")
+            ask(check=False)
+        self.outside("ip", "neighbor", "del", self.ip4, "dev", "fabric")
+        self.lose_link(holder)
+        wait_until(ask, "the flow goes on")
 
     @slow
     def test_it_stays_through_restarts_and_kills(self):
