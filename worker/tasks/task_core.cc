@@ -22,7 +22,7 @@ bool is_over(const TaskStatus& status) { return status.state > TaskState::kRunni
 
 }  // namespace
 
-void TaskCore::assign(const Assignments& news, Moment at) {
+void TaskCore::assign(const Assignments& news, Moment at, Duration delay) {
   evicted_ = false;
   std::vector<TaskId> touched = news.removed_tasks;
   if (news.complete) {
@@ -38,6 +38,8 @@ void TaskCore::assign(const Assignments& news, Moment at) {
   }
   for (const AssignedTask& task : news.tasks) {
     take(task, news.complete, at);
+    Held& held = held_.at(task.task.id);
+    if (held.may_stop && held.stop_at == Instant{INT64_MIN}) held.stop_at = at.now + delay;
     touched.push_back(task.task.id);
   }
   assigned_ = assigned_ || news.complete;
@@ -397,6 +399,10 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     return step(id, held, Kind::kStart);
   }
   if (host_stopping_) return;  // A health check may fail while the container stops.
+  if (at.now < held.stop_at && held.status.state == TaskState::kRunning) {
+    retries_[id] = held.stop_at;
+    return;
+  }
   if (held.may_stop || held.fault) return step(id, held, Kind::kStop);
   if (held.container->health == Health::kUnhealthy) return stop_unhealthy(id, held, at);
   const bool starts = held.container->health == Health::kStarting;

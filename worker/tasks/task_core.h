@@ -33,6 +33,7 @@
 //     to run its program can have reached containerd, and none follows (hang_policy.h).
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -108,7 +109,14 @@ class TaskCore {
   static constexpr Duration kMaxTryAgain = std::chrono::seconds(8);
   static constexpr size_t kMostMessage = 500;  // of a report, bytes; the managers take twice that
 
-  void assign(const Assignments& news, Moment at);
+  // A connection that a distant node opened last needs time for its handshake and a retransmission.
+  static Duration stop_delay(Duration round_trip) {
+    if (round_trip < std::chrono::milliseconds(10)) return {};
+    return std::min<Duration>(20 * round_trip, std::chrono::seconds(5));
+  }
+
+  // A running task that may stop from now on gets its signal after `delay`.
+  void assign(const Assignments& news, Moment at, Duration delay = {});
   // The node was removed from the cluster. Stops all tasks and removes their containers, but keeps
   // their volumes. It needs no earlier assignments.
   void evict(Moment at);
@@ -140,6 +148,7 @@ class TaskCore {
     bool wanted = false;
     bool held_back = false;  // Its desired state is ready, so it must not start yet.
     bool may_stop = false;
+    Instant stop_at{INT64_MIN};
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.
     bool inherited = false;    // An earlier daemon may have had it.

@@ -106,6 +106,21 @@ TEST_F(TaskCoreTest, WhatIsNotWantedRunsUntilItMayStop) {
   EXPECT_EQ(state(), TaskState::kShutdown);
 }
 
+TEST_F(TaskCoreTest, ATaskOutlastsTheHandshakesOfDistantNodes) {
+  EXPECT_EQ(TaskCore::stop_delay(std::chrono::milliseconds(2)), Duration());
+  run('a');
+  Assignments news{.tasks = {task('a', TaskState::kRunning)}};
+  news.tasks[0].task.desired = TaskState::kShutdown;
+  news.tasks[0].stop = true;
+  for (int second = 0; second < 2; ++second) {  // A repetition does not extend the delay.
+    core_.assign(news, at(), TaskCore::stop_delay(std::chrono::milliseconds(100)));
+    EXPECT_THAT(core_.take_steps(), IsEmpty());
+    now_ = now_ + std::chrono::seconds(1);
+    core_.tick(at());
+  }
+  take(Kind::kStop);
+}
+
 TEST_F(TaskCoreTest, AHostShutdownReportsATaskOnlyAfterItsContainerHasExited) {
   run('a', Health::kHealthy);
   core_.set_host_stopping(true, at());

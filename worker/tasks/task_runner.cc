@@ -35,8 +35,10 @@ TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
 
 TaskRunner::~TaskRunner() { timer_->cancel(); }
 
-void TaskRunner::on_assignments(const Assignments& news) {
-  core_.assign(news, now());
+void TaskRunner::on_assignments(const Assignments& news, Duration distance) {
+  const Duration delay = TaskCore::stop_delay(distance);
+  drained_at_ = std::max(drained_at_, clock_.now() + delay);
+  core_.assign(news, now(), delay);
   turn_soon();
 }
 

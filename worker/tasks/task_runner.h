@@ -34,8 +34,8 @@ class TaskRunner {
              Clock& clock, Tell tell);
   ~TaskRunner();
 
-  // After the catalogue has them.
-  void on_assignments(const Assignments& news);
+  // After the catalogue has them. `distance` is the round-trip time of the farthest peer.
+  void on_assignments(const Assignments& news, Duration distance = {});
   // Takes this node's status in the store, which must precede a session's assignments.
   void on_node_status(const manager::NodeStatus& status) { set_hang(host_.set_status(status)); }
   // For a node that was removed from the cluster; see TaskCore.
@@ -44,7 +44,7 @@ class TaskRunner {
   void set_hostname(const std::string& hostname) { place_.hostname = hostname; }
   // For a shutdown of the host; see TaskCore.
   void set_host_stopping(bool stopping);
-  bool is_drained() const { return core_.is_drained(); }
+  bool is_drained() const { return core_.is_drained() && clock_.now() >= drained_at_; }
 
  private:
   using Done = TaskRuntime::Done;
@@ -87,6 +87,7 @@ class TaskRunner {
   Lane starts_;
   Lane ends_{128, 0, {}};
   bool turn_pending_ = false;
+  Instant drained_at_{INT64_MIN};
   std::unique_ptr<Timer> timer_;
   Lifetime lifetime_;
 };

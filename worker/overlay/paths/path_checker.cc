@@ -141,7 +141,10 @@ void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& fram
   } else if (frame.role == ProbeFrame::Role::kReply) {
     if (frame.kind == ProbeKind::kTcp) path.lost_heartbeats = 0;
     if (routine.awaited == frame.number) routine.awaited.reset();
-    if (frame.number == path.newest) path.round_trip = now - path.newest_sent;
+    if (frame.number == path.newest) {
+      path.round_trip = now - path.newest_sent;
+      path.fastest = std::min(path.fastest, path.round_trip);
+    }
   }
   for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
     if (!slot->has_value()) continue;
@@ -410,6 +413,14 @@ std::vector<PathStatus> PathChecker::paths() const {
   out.reserve(paths_.size());
   for (const auto& [key, path] : paths_) out.push_back(status_of(path, path.verdict, path.since));
   return out;
+}
+
+Duration PathChecker::distance() const {
+  Duration farthest{};
+  for (const auto& [key, path] : paths_) {
+    if (path.fastest != Duration::max()) farthest = std::max(farthest, path.fastest);
+  }
+  return farthest;
 }
 
 }  // namespace shoal::worker

@@ -92,6 +92,8 @@ class PathChecker {
   // Hostnames are left empty.
   std::vector<PathStatus> paths() const;
   const PathTotals& totals() const { return totals_; }
+  // Returns the round-trip time of the farthest peer, without the delays of a busy host.
+  Duration distance() const;
 
  private:
   using Purpose = Examination::Purpose;
@@ -108,6 +110,7 @@ class PathChecker {
     Instant since;
     Instant configured;  // when the target or the peer's process last changed
     Duration round_trip{};
+    Duration fastest = Duration::max();  // of all round trips
     LossSample loss;
     uint64_t peer_token = 0;  // 0: unknown
     uint16_t peer_paths = 0;

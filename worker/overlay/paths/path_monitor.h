@@ -38,6 +38,7 @@ class PathMonitor {
   // See PathChecker::check(). `done` gets this node's hostname too.
   void check(const std::function<bool(const ProbeTarget&)>& selected, Checked done);
   PathSnapshot snapshot() const;
+  Duration distance() const { return core_.distance(); }
 
  private:
   void receive_frames();
