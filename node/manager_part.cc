@@ -4,11 +4,13 @@
 #include <grpcpp/server_builder.h>
 
 #include <future>
+#include <thread>
 
 #include "base/codec/shell_word.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
 #include "raft/transport/link.h"
+#include "vxlan/crypt/stream.h"
 
 namespace shoal::node {
 namespace {
@@ -26,6 +28,7 @@ constexpr int kIdleTimeoutMs = 120'000;
 constexpr std::chrono::seconds kShutdownGrace{2};
 // From managers, a few at a time; each costs the strand a handshake, of a millisecond at most.
 constexpr double kRaftLinksPerSecond = 100;
+constexpr double kTunnelStreamsPerSecond = 50;
 
 // Adds the remedy to an error that reports damaged state.
 Error with_remedy(Error error, const std::string& state_dir) {
@@ -39,10 +42,12 @@ Error with_remedy(Error error, const std::string& state_dir) {
 
 }  // namespace
 
-Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
-    const Identity& identity, const Paths& paths, const std::string& unlock_key,
-    manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
-    std::shared_ptr<grpc::Service> image_supply) {
+Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity, const Paths& paths,
+                                                       const std::string& unlock_key,
+                                                       manager::LifeSigns& life_signs,
+                                                       Strand& strand, Clock& clock, Rng& rng,
+                                                       std::shared_ptr<grpc::Service> image_supply,
+                                                       TakeStream take_stream) {
   // The listen address may appear later, so only a port that is in use prevents the start.
   const Status free = diagnose::check_port_free(identity.listen, true, false, "cluster");
   if (!free && free.error().code == ErrorClass::kAlreadyExists) return free.error();
@@ -58,11 +63,12 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
   if (!opened) return with_remedy(opened.error(), paths.state_dir);
   std::unique_ptr<ManagerPart> part(new ManagerPart(std::move(*opened), paths.state_dir, strand));
   part->image_supply_ = std::move(image_supply);
-  SHOAL_TRY(part->serve(identity.listen, config.identity));
+  SHOAL_TRY(part->serve(identity.listen, config.identity, std::move(take_stream)));
   return part;
 }
 
-Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& files) {
+Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& files,
+                          TakeStream take_stream) {
   grpc::ServerBuilder builder;
   listener_ = SHOAL_TRY(Listener::open(listen));
   auto acceptor = builder.experimental().AddExternalConnectionAcceptor(
@@ -91,12 +97,23 @@ Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& 
   listener_->start(std::move(acceptor),
                    {.first_byte = static_cast<uint8_t>(raft::kPreface.front()),
                     .per_second = kRaftLinksPerSecond,
-                    .take = [this](UniqueFd link) { manager_->take_raft_link(std::move(link)); }});
+                    .take = [this](UniqueFd link) { manager_->take_raft_link(std::move(link)); }},
+                   {.first_byte = static_cast<uint8_t>(vxlan::kStreamPreface.front()),
+                    .per_second = kTunnelStreamsPerSecond,
+                    .take = std::move(take_stream)});
   return ok_status();
 }
 
 ManagerPart::~ManagerPart() {
-  strand_.call([this] { manager_->stop(); });
+  // A manager can learn of its own demotion before the leader has answered the user's request.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(3);
+  for (bool waits = true; waits;) {
+    strand_.call([&] {
+      waits = manager_->status().awaits_node_update && std::chrono::steady_clock::now() < deadline;
+      if (!waits) manager_->stop();
+    });
+    if (waits) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
   if (listener_) listener_->stop();
   if (server_) server_->Shutdown(std::chrono::system_clock::now() + kShutdownGrace);
   server_.reset();

@@ -21,13 +21,17 @@ inline constexpr std::chrono::seconds kBootstrapTimeout{30};
 
 class ManagerPart {
  public:
+  // Takes a connection of the tunnel (vxlan/crypt/stream.h), on the listener's thread.
+  using TakeStream = std::function<void(UniqueFd)>;
+
   // Opens the state, with the unlock key if it is locked, and listens on the cluster port.
   // kAlreadyExists when that is taken; else as Manager::open().
   static Result<std::unique_ptr<ManagerPart>> open(const Identity& identity, const Paths& paths,
                                                    const std::string& unlock_key,
                                                    manager::LifeSigns& life_signs, Strand& strand,
                                                    Clock& clock, Rng& rng,
-                                                   std::shared_ptr<grpc::Service> image_supply);
+                                                   std::shared_ptr<grpc::Service> image_supply,
+                                                   TakeStream take_stream);
   // Stops; what is on disk stays.
   ~ManagerPart();
 
@@ -54,7 +58,7 @@ class ManagerPart {
   ManagerPart(std::unique_ptr<manager::Manager> manager, std::string state_dir, Strand& strand)
       : manager_(std::move(manager)), state_dir_(std::move(state_dir)), strand_(strand) {}
 
-  Status serve(const HostPort& listen, const manager::IdentityFiles& files);
+  Status serve(const HostPort& listen, const manager::IdentityFiles& files, TakeStream take_stream);
   // Runs `work(done)` on the strand and waits for done.
   Status await(std::function<void(manager::Manager::Done)> work, std::chrono::milliseconds timeout,
                const char* what, const std::stop_token& stop,

@@ -21,6 +21,8 @@ struct Paths {
   std::string manager_dir() const { return state_dir + "/manager"; }
   // The generation of the cluster that this node follows (worker/session/generation_fence.h).
   std::string generation() const { return state_dir + "/generation"; }
+  // See worker/session/known_addresses.h.
+  std::string known_addresses() const { return state_dir + "/known-addresses"; }
   // There from the start of an init, join or clean-up to its end.
   std::string unfinished() const { return state_dir + "/unfinished"; }
   // There from the moment a leave is decided to its end.

@@ -16,8 +16,8 @@
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
 #include "model/ingress.h"
-#include "node/address/addresses.h"
 #include "node/context.h"
+#include "node/host/overlay_removal.h"
 #include "node/identity/host_record.h"
 #include "node/identity/renewal.h"
 #include "node/images/supply_ports.h"
@@ -256,9 +256,14 @@ class RealManager final : public membership::ManagerSteps {
   bool is_open() override { return context_.manager != nullptr; }
   Status open(const Identity& identity, const std::string& unlock_key) override {
     Context& c = context_;
-    std::unique_ptr<ManagerPart> opened = SHOAL_TRY(
-        ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
-                          worker::make_supply_service(*c.image_supply, make_image_admission(c))));
+    const auto take_stream = [&c](UniqueFd connection) {
+      c.strand.post([&c, held = std::make_shared<UniqueFd>(std::move(connection))] {
+        if (c.worker) c.worker->accept_stream(std::move(*held));
+      });
+    };
+    std::unique_ptr<ManagerPart> opened = SHOAL_TRY(ManagerPart::open(
+        identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
+        worker::make_supply_service(*c.image_supply, make_image_admission(c)), take_stream));
     c.on_strand([&] {
       c.manager.swap(opened);
       c.parts.manager = &raw().local_cluster();
@@ -388,9 +393,9 @@ class RealDaemon final : public membership::DaemonSteps {
   }
   Result<Identity> with_advertise(Identity identity, const std::string& advertise) override {
     const uint16_t port = diagnose::default_ports(diagnose::is_swarm_running()).cluster;
-    const HostPort chosen =
-        SHOAL_TRY(choose_advertise(SHOAL_TRY(diagnose::interface_addresses()), advertise, port));
-    set_advertise(identity, chosen, context_.host_watch->network(identity));
+    const AdvertiseChoice chosen = SHOAL_TRY(resolve_advertise(advertise, port));
+    set_advertise(identity, chosen.address, context_.host_watch->network(identity));
+    identity.advertise_name = chosen.name;
     return identity;
   }
   void forget_addresses() override { context_.host_watch->reset(); }

@@ -1,7 +1,6 @@
 #include "node/worker_part.h"
 
 #include <algorithm>
-#include <future>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
@@ -14,7 +13,6 @@
 #include "vxlan/crypt/noise.h"
 #include "worker/overlay/paths/path_monitor.h"
 #include "worker/overlay/paths/probe_sockets.h"
-#include "worker/service/balance/engine.h"
 
 namespace shoal::node {
 namespace {
@@ -43,57 +41,10 @@ void follow_policies(const worker::Worker& worker, worker::LocalNetworks& networ
 manager::NodeAddresses addresses_of(const Identity& identity) {
   manager::NodeAddresses out;
   if (identity.role == manager::Role::kManager) out.control = identity.advertise;
+  if (out.control) out.alternates = identity.alternates;
   out.gossip = HostPort{identity.advertise.ip, identity.gossip_port};
   out.data_path = identity.data_path;
   return out;
-}
-
-std::vector<Error> remove_overlays(
-    const Paths& paths, std::function<bool(const worker::NamespaceRef&)> dns_needed_elsewhere,
-    worker::dataplane::Supervisor* process) {
-  std::vector<Error> errors;
-  worker::WorkerState nothing;
-  nothing.complete = true;
-  const auto loaded = worker::StateDirectory::load(paths.state_dir);
-  const auto balance = worker::BalanceEngine::open();
-  if (loaded) {
-    for (const auto& [id, attachment] : loaded->state.attachments) {
-      if (attachment.space.is_host()) continue;
-      const Status left = balance ? (*balance)->lead(attachment.space, {}) : balance.error();
-      if (!left) errors.push_back(left.error().wrap("endpoint " + id.str()));
-      nothing.departed.push_back({id, attachment.endpoint.network_id, attachment.space});
-    }
-  }
-  worker::DataPlaneOptions options;
-  options.run_dir = paths.run_dir;
-  options.dns_needed_elsewhere = std::move(dns_needed_elsewhere);
-  options.process = process;
-  std::promise<worker::PassResult> passed;
-  const auto data_plane = worker::DataPlane::start(std::move(options));
-  if (!data_plane) {
-    errors.push_back(data_plane.error());
-    return errors;
-  }
-  (*data_plane)->set_state(std::move(nothing), [&passed](worker::PassResult result) {
-    passed.set_value(std::move(result));
-  });
-  const worker::PassResult result = passed.get_future().get();
-  errors.insert(errors.end(), result.problems.begin(), result.problems.end());
-  return errors;
-}
-
-void clear_host(const Paths& paths, HostPart& host) {
-  worker::dataplane::stop_beacons(host.process());
-  worker::dataplane::stop_floating_ips(host.process());
-  clear_ingress(paths);
-  host.close_gwbridge();
-  const auto dns_needed = [&host](const worker::NamespaceRef& space) {
-    return host.dns_needed(space);
-  };
-  for (const Error& error : remove_overlays(paths, dns_needed, &host.process())) {
-    log::error("data_plane", "cannot remove overlay state from the kernel error={}", error.message);
-  }
-  host.process().stop_if_idle();
 }
 
 WorkerPart::WorkerPart(Strand& strand, Hooks hooks) : strand_(strand), hooks_(std::move(hooks)) {}
@@ -108,6 +59,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   WorkerPart* const raw = part.get();
   part->gossip_location_ = gossip_location_of(identity, underlay);
   part->source_ = underlay.source;
+  part->alternates_ = identity.alternates;
 
   const crypto::SecretKey tunnel_secret = SHOAL_TRY(load_or_make_tunnel_key(paths.state_dir, rng));
   const vxlan::PublicKey tunnel_key = vxlan::KeyPair::from_secret(tunnel_secret).public_key;
@@ -165,8 +117,9 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   options.on_repair = [](size_t repairs) {
     log::warn("data_plane", "repaired kernel state changed by another process changes={}", repairs);
   };
-  part->kernel_ = std::make_unique<worker::KernelAdapter>(
-      SHOAL_TRY(worker::DataPlane::start(std::move(options))), strand);
+  auto data_plane = SHOAL_TRY(worker::DataPlane::start(std::move(options)));
+  part->data_plane_ = data_plane.get();
+  part->kernel_ = std::make_unique<worker::KernelAdapter>(std::move(data_plane), strand);
 
   const worker::TaskPlace place{identity.node, description.hostname, description.os,
                                 description.architecture};
@@ -284,6 +237,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     const auto report = [raw] { raw->session_->set_local_ranges(raw->local_networks_->ranges()); };
     part->local_networks_->watch_ranges(report);
     report();
+    part->addresses_ = std::make_unique<AddressKeeper>(
+        identity, paths.known_addresses(), *part->session_, *part->worker_, strand, clock);
     part->session_->start();
     return ok_status();
   }));
@@ -347,6 +302,7 @@ WorkerPart::~WorkerPart() {
     beacons_.reset();
     if (floating_ips_) floating_ips_->review();
     floating_ips_.reset();
+    addresses_.reset();
     routes_.reset();
     paths_.reset();
     logs_.reset();
@@ -375,8 +331,10 @@ void WorkerPart::relocate(const Identity& identity, const Underlay& underlay,
   const gossip::Location before = std::exchange(gossip_location_, location);
   if (location != before) worker_->membership().relocate(location);
   const bool moved = worker_->sites().set_data_path(identity.data_path, underlay.vtep);
+  const bool has_new_alternates =
+      std::exchange(alternates_, identity.alternates) != identity.alternates;
   // A promotion registers the control address by itself, when the cluster port is open.
-  if (moved || location.advertise != before.advertise) {
+  if (moved || has_new_alternates || location.advertise != before.advertise) {
     session_->set_addresses(addresses_of(identity));
   }
   if (std::exchange(source_, underlay.source) != underlay.source) session_->reconnect();
@@ -390,6 +348,7 @@ void WorkerPart::on_session(bool active, const HostPort& manager, const Error& e
   // A later attempt may reach only a follower, whose answer does not undo the removal.
   if (removed_ && !active) return worker_->on_session(false);
   const bool known = refused();
+  if (session_error_.message.empty()) session_lost_at_ = std::chrono::steady_clock::now();
   session_error_ = active ? Error{} : error;
   removed_ = session_->fence().confirms_removal(session_error_);
   if (removed_) {
@@ -431,6 +390,7 @@ void WorkerPart::on_generation(const worker::GenerationFence::Record& record) {
 
 void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
   worker_->on_cluster(cluster);
+  if (addresses_) addresses_->review();
   if (tasks_) tasks_->on_node_status(cluster.node.status);
   hooks_.on_cluster(cluster);
   if (cluster.checking_nat) return;
@@ -459,7 +419,9 @@ void WorkerPart::subscribe_to_assignments() {
   feed.subscribe(Stage::kBeacons, "beacons",
                  [this](const Change& change) { beacons_->review(change.nodes); });
   feed.subscribe(Stage::kTasks, "tasks", [this](const Change& change) {
-    if (tasks_) tasks_->on_assignments(change.update);
+    const bool stops = std::ranges::any_of(change.update.tasks, &worker::AssignedTask::stop);
+    if (tasks_)
+      tasks_->on_assignments(change.update, stops && paths_ ? paths_->distance() : Duration());
   });
 }
 
@@ -476,6 +438,10 @@ void WorkerPart::end_tasks() {
     shutdown_.reset();
     tasks_.reset();
   });
+}
+
+bool WorkerPart::is_reconnecting() const {
+  return std::chrono::steady_clock::now() - session_lost_at_ < std::chrono::seconds(5);
 }
 
 bool WorkerPart::refused() const {

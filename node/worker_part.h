@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "node/address/address_keeper.h"
 #include "node/host/shutdown_watch.h"
 #include "node/host_part.h"
 #include "node/identity/identity.h"
@@ -64,8 +65,11 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
   // Applies the node's current addresses, MTU and hostname. While there is no session, it also
   // points the session at managers that have moved. It is cheap if nothing has changed.
   void relocate(const Identity& identity, const Underlay& underlay, const std::string& hostname);
+  void accept_stream(UniqueFd connection) { data_plane_->accept_stream(std::move(connection)); }
   // Why there is no session; empty message while there is one.
   const Error& session_error() const { return session_error_; }
+  // The session was lost so recently that a change of leader explains it.
+  bool is_reconnecting() const;
   // The managers said that this node is not theirs (any more).
   bool refused() const;
   // Whether a leader has confirmed the removal of this node, which then runs no tasks.
@@ -103,10 +107,12 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
   Strand& strand_;
   Hooks hooks_;
   std::unique_ptr<worker::KernelAdapter> kernel_;
+  worker::DataPlane* data_plane_ = nullptr;  // `kernel_` owns it.
   std::unique_ptr<worker::BalanceAdapter> balance_;
   std::unique_ptr<worker::StateDirectory> disk_;
   std::unique_ptr<worker::SessionClient> session_;
   std::unique_ptr<worker::Worker> worker_;
+  std::unique_ptr<AddressKeeper> addresses_;
   std::unique_ptr<worker::dataplane::BeaconExchange> beacons_;
   std::unique_ptr<worker::dataplane::FloatingIpClient> floating_ips_;
   bool leaving_ = false;
@@ -119,25 +125,17 @@ class WorkerPart final : public worker::SessionObserver, public diagnose::Observ
   worker::LocalNetworks* local_networks_ = nullptr;  // while they report to the session
   gossip::Location gossip_location_;
   Ip source_;  // Underlay::source
+  std::vector<std::string> alternates_;
   std::string generation_path_;
   bool removed_ = false;
   Error session_error_;
+  std::chrono::steady_clock::time_point session_lost_at_;
   std::mutex mutex_;  // guards registered_ and the members after it
   std::condition_variable_any registered_changed_;
   bool registered_ = false;
   bool nat_checked_ = false;
   std::optional<Ip> nat_address_;
 };
-
-// Removes all overlay networks and their endpoints from the kernel, and returns the errors.
-// `dns_needed_elsewhere` is passed to the DataPlane. It blocks, and no worker may run.
-std::vector<Error> remove_overlays(
-    const Paths& paths, std::function<bool(const worker::NamespaceRef&)> dns_needed_elsewhere,
-    worker::dataplane::Supervisor* process = nullptr);
-
-// Takes out of the kernel what the worker of this state directory put there. Blocks, not on the
-// strand; no worker may run.
-void clear_host(const Paths& paths, HostPart& host);
 
 // What this node tells others of where it is reached.
 manager::NodeAddresses addresses_of(const Identity& identity);

@@ -13,7 +13,8 @@ shoal_library(worker_network_core PURE
           service/backends.cc service/floating_ip/candidacy.cc service/floating_ip/obstacles.cc
           service/floating_ip/stale_holders.cc service/peer_liveness.cc service/peer_reach.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
-          session/identity_guard.cc session/record.cc session/session.cc
+          session/identity_guard.cc session/known_addresses.cc session/manager_addresses.cc
+          session/record.cc session/session.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile
           sandbox/state
   EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc

@@ -58,11 +58,12 @@ std::string labels_text(const std::string& title, const Value& labels) {
 
 // Returns a text such as "behind NAT, 1 direct, 2 relayed, 12.5 ms".
 std::string paths_text(const common::Node& node) {
-  std::string out = node.addresses().nat_address().empty() ? "" : "behind NAT";
+  std::string out = site_text(node.addresses());
   const auto add = [&out](const std::string& part) { out += (out.empty() ? "" : ", ") + part; };
   const common::TunnelSummary& tunnel = node.tunnel();
   if (tunnel.direct() != 0) add(std::to_string(tunnel.direct()) + " direct");
   if (tunnel.relayed() != 0) add(std::to_string(tunnel.relayed()) + " relayed");
+  if (tunnel.over_tcp() != 0) add(std::to_string(tunnel.over_tcp()) + " over TCP");
   if (tunnel.round_trip_us() != 0) {
     const uint64_t tenths = std::max<uint64_t>(1, (uint64_t{tunnel.round_trip_us()} + 50) / 100);
     add(std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " ms");
@@ -170,9 +171,15 @@ Value tunnel_value(const common::Node& node) {
   const common::TunnelSummary& tunnel = node.tunnel();
   return Value::object({{"DirectPaths", tunnel.direct()},
                         {"RelayedPaths", tunnel.relayed()},
+                        {"TCPPaths", tunnel.over_tcp()},
                         {"Relays", list_value(tunnel.relay_ids())},
                         {"RoundTripMicroseconds", tunnel.round_trip_us()},
                         {"MaxRoundTripMicroseconds", tunnel.max_round_trip_us()}});
+}
+
+std::string site_text(const common::NodeAddresses& addresses) {
+  if (addresses.nat_address().empty()) return "";
+  return addresses.nat_address() == addresses.data_path() ? "remote" : "behind NAT";
 }
 
 bool has_indirect_paths(const common::Node& node) {
@@ -216,6 +223,7 @@ std::string node_text(const common::Node& node) {
   if (!row.find("ManagerStatus")->text().empty()) {
     out += "Manager Status:\n";
     line(" Address", node.addresses().control());
+    for (const std::string& each : node.addresses().alternates()) line(" Also At", each);
     line(" Raft Status", node.manager().reachable() ? "Reachable" : "Unreachable");
     line(" Leader", node.manager().leader() ? "Yes" : "No");
   }

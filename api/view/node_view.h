@@ -25,4 +25,7 @@ Value warnings_value(const google::protobuf::RepeatedPtrField<common::HealthWarn
 Value driver_names();
 std::string gibibytes(uint64_t bytes);  // "7.75GiB"
 
+// Returns "behind NAT", "remote" (model/nat.h), or an empty string.
+std::string site_text(const common::NodeAddresses& addresses);
+
 }  // namespace shoal::cli

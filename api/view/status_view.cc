@@ -107,8 +107,9 @@ std::string join_text(const control::JoinResponse& joined) {
   std::string out = "This node (" + joined.node_id() + ") joined the cluster as a " +
                     (joined.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
   if (!joined.nat_address().empty()) {
-    out += "It is behind NAT at " + joined.nat_address() +
-           ", so only encrypted overlay networks reach it from other sites.\n";
+    out += joined.remote() ? "The managers use another address family"
+                           : "It is behind NAT at " + joined.nat_address();
+    out += ", so only encrypted overlay networks reach it from other sites.\n";
   }
   return joined.port_notice().empty() ? out : out + "\n" + joined.port_notice();
 }
@@ -126,7 +127,7 @@ std::string status_text(const control::StatusResponse& status) {
            escape_line(status.node().description().hostname()) + ", " +
            role_text(status.node().spec().role()) + ")\n";
     if (const auto& addresses = status.node().addresses(); !addresses.nat_address().empty()) {
-      out += "Network:    behind NAT at " + addresses.nat_address();
+      out += "Network:    " + site_text(addresses) + " at " + addresses.nat_address();
       if (!addresses.virtual_address().empty()) {
         out += ", virtual address " + addresses.virtual_address();
       }

@@ -143,10 +143,13 @@ Result<std::unique_ptr<Listener>> Listener::make(UniqueFd socket, size_t max_con
 
 Listener::~Listener() { stop(); }
 
-void Listener::start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest) {
+void Listener::start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest,
+                     GuestProtocol second) {
   acceptor_ = std::move(acceptor);
-  guest_ = std::move(guest);
-  guest_rate_ = RateLimit(guest_.per_second, guest_.per_second);
+  for (GuestProtocol* each : {&guest, &second}) {
+    const RateLimit rate(each->per_second, each->per_second);
+    if (each->take) guests_.push_back({std::move(*each), rate});
+  }
   if (acceptor_) accept_rate_ = RateLimit(kSortedPerSecond, kMaxWaitingConnections);
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "shoal-accept");
@@ -249,8 +252,8 @@ bool Listener::accept_one() {
 }
 
 void Listener::sort(UniqueFd connection) {
-  if (!acceptor_) return guest_.take(std::move(connection));
-  if (!guest_.take) return give_to_grpc(std::move(connection));
+  if (!acceptor_) return guests_.front().protocol.take(std::move(connection));
+  if (guests_.empty()) return give_to_grpc(std::move(connection));
   if (give(connection)) return;
   silent_.push_back({std::move(connection), now() + std::chrono::milliseconds(kFirstByteMs)});
 }
@@ -262,10 +265,12 @@ bool Listener::give(UniqueFd& connection) {
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return false;
   UniqueFd taken = std::move(connection);
   if (got <= 0) return true;
-  if (first != guest_.first_byte) {
+  const auto guest =
+      std::ranges::find(guests_, first, [](const Guest& each) { return each.protocol.first_byte; });
+  if (guest == guests_.end()) {
     give_to_grpc(std::move(taken));
-  } else if (budget_.is_local() || guest_rate_.allow(now())) {
-    guest_.take(std::move(taken));
+  } else if (budget_.is_local() || guest->rate.allow(now())) {
+    guest->protocol.take(std::move(taken));
   } else {
     ++refused_;
   }

@@ -69,7 +69,9 @@ class Listener {
   Listener& operator=(const Listener&) = delete;
 
   // Begins to accept. The server must have been started and must outlive stop().
-  void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {});
+  // Each guest has a rate of its own, and `second` needs a first one.
+  void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {},
+             GuestProtocol second = {});
   // Begins to accept on a socket that gRPC does not share. `take` must not block.
   void start(std::function<void(UniqueFd)> take) { start(nullptr, {.take = std::move(take)}); }
   void stop();
@@ -81,6 +83,10 @@ class Listener {
   Result<HostPort> address() const;
 
  private:
+  struct Guest {
+    GuestProtocol protocol;
+    RateLimit rate;
+  };
   struct Silent {
     UniqueFd fd;
     Instant until;
@@ -107,8 +113,7 @@ class Listener {
   UniqueFd wake_;  // readable when it is time to end
   ConnectionBudget budget_;
   std::unique_ptr<Acceptor> acceptor_;
-  GuestProtocol guest_;
-  RateLimit guest_rate_{0, 0};
+  std::vector<Guest> guests_;
   RateLimit accept_rate_{kAcceptsPerSecond, kAcceptBurst};
   RateLimit grpc_rate_{kAcceptsPerSecond, kAcceptBurst};
   std::deque<UniqueFd> queue_;  // for gRPC

@@ -6,7 +6,7 @@ namespace shoal::cli {
 
 void add_addresses(CLI::App* app, AddressFlags& flags) {
   app->add_option("--advertise-addr", flags.advertise_addr,
-                  "Address advertised to other nodes: IP|INTERFACE[:PORT]");
+                  "Address advertised to other nodes: IP|INTERFACE|NAME[:PORT]");
   app->add_option("--listen-addr", flags.listen_addr,
                   "Listen address for cluster management traffic: IP|INTERFACE[:PORT] (default "
                   "0.0.0.0:2377)");

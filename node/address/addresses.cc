@@ -1,6 +1,7 @@
 #include "node/address/addresses.h"
 
 #include <algorithm>
+#include <cctype>
 #include <optional>
 
 namespace shoal::node {
@@ -123,6 +124,20 @@ Result<HostPort> choose_listen(std::string_view text, Family family, uint16_t de
   const Result<HostPort> both = HostPort::parse(text, default_port);
   if (!both) return both.error().wrap("--listen-addr");
   return *both;
+}
+
+bool is_dns_name(std::string_view text) {
+  constexpr size_t kMaxDnsName = 253;
+  const auto allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '.'; };
+  const size_t dot = text.rfind('.');
+  return dot != text.npos && text.size() <= kMaxDnsName && std::ranges::all_of(text, allowed) &&
+         std::isalnum(text.front()) != 0 &&
+         text.find_first_not_of("0123456789", dot + 1) != text.npos;
+}
+
+bool is_container_bridge(const std::string& interface) {
+  return is_on_docker_bridge({interface, {}}) || interface.starts_with("podman") ||
+         interface.starts_with("cni") || interface.starts_with("virbr");
 }
 
 std::optional<uint16_t> named_port(std::string_view text) {

@@ -25,6 +25,11 @@ Result<HostPort> choose_advertise(const std::vector<InterfaceAddress>& addresses
 // Where to listen: "", "ADDRESS", "ADDRESS:PORT". Default: any address of `family`, `default_port`.
 Result<HostPort> choose_listen(std::string_view text, Family family, uint16_t default_port);
 
+// Returns whether the text is a DNS name with a dot. An interface such as "eth0.100" is none.
+bool is_dns_name(std::string_view text);
+// Returns whether Docker or a similar program names its bridges so.
+bool is_container_bridge(const std::string& interface);
+
 // Returns the port of "ADDRESS:PORT" or "INTERFACE:PORT", and nothing for any other text.
 std::optional<uint16_t> named_port(std::string_view text);
 

@@ -1,7 +1,10 @@
 #include "node/address/addressing.h"
 
 #include <algorithm>
+#include <array>
+#include <set>
 
+#include "model/nat.h"
 #include "node/address/addresses.h"
 
 namespace shoal::node {
@@ -80,7 +83,15 @@ std::optional<Ip> read_setting(const char* key, const std::string& setting, cons
   for (const AssignedAddress* each : eligible_in(network, current.family())) {
     addresses.push_back({each->interface, each->prefix.ip});
   }
+  if (const auto named = network.names.find(setting); named != network.names.end()) {
+    const auto ip = std::ranges::find(named->second, current.family(), &Ip::family);
+    if (ip != named->second.end()) addresses.push_back({setting, *ip});
+  }
   Result<Ip> chosen = choose_address(addresses, setting, key);
+  if (!chosen && is_dns_name(setting)) {
+    chosen = invalid_argument(std::string(key) + " " + setting +
+                              " has no usable address of the same family as " + current.str());
+  }
   if (chosen && chosen->family() != current.family()) {
     chosen = invalid_argument(std::string(key) + " " + setting +
                               " is not of the same family as this node's address " + current.str());
@@ -106,6 +117,45 @@ Ip local_side_of(const Ip& ip, const AddressOrigin& origin, const Addressing& ad
   return all.empty() ? ip : all.front()->prefix.ip;
 }
 
+bool is_public_address(const Ip& ip) {
+  const auto contains = [&ip](const char* range) { return Prefix::parse(range)->contains(ip); };
+  constexpr std::array kPrivate = {"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10",
+                                   "fc00::/7"};
+  return std::ranges::none_of(kPrivate, contains);
+}
+
+std::vector<std::string> alternates_of(const Addressing& addressing,
+                                       const AddressSettings& settings,
+                                       const HostNetwork& network) {
+  std::vector<std::string> out;
+  const auto add = [&](const std::string& host, uint16_t port) {
+    const Result<Ip> ip = Ip::parse(host);
+    const std::string text = ip ? HostPort{*ip, port}.str() : host + ":" + std::to_string(port);
+    const bool known = text == addressing.advertise.str() || std::ranges::count(out, text) != 0;
+    if (!host.empty() && !known && out.size() < manager::kMaxAlternates) out.push_back(text);
+  };
+  add(settings.public_address, addressing.advertise.port);
+  add(addressing.advertise_name, addressing.advertise.port);
+  if (!addressing.listen.ip.is_unspecified()) return out;
+  std::set<std::pair<bool, Ip>> own;
+  for (const AssignedAddress& each : network.addresses) {
+    if (!each.eligible || is_container_bridge(each.interface)) continue;
+    own.emplace(!is_public_address(each.prefix.ip), each.prefix.ip);
+  }
+  for (const auto& [is_private, ip] : own) add(ip.str(), addressing.listen.port);
+  return out;
+}
+
+void follow_name(Addressing& addressing, const HostNetwork& network) {
+  const auto named = network.names.find(addressing.advertise_name);
+  const HostPort current = addressing.advertise;
+  if (named == network.names.end() || std::ranges::count(named->second, current.ip) != 0) return;
+  const auto next = std::ranges::find(named->second, current.ip.family(), &Ip::family);
+  if (next == named->second.end() || !choose_address({}, next->str(), "")) return;
+  set_advertise(addressing, {*next, current.port}, network);
+  addressing.advertise_name = named->first;
+}
+
 }  // namespace
 
 const AssignedAddress* HostNetwork::find(const Ip& ip) const {
@@ -124,11 +174,13 @@ void record_origins(Addressing& addressing, bool automatic, const AddressSetting
   addressing.advertise_origin = record(addressing.advertise.ip, settings.advertise);
   addressing.data_path_origin = record(addressing.data_path, settings.data_path);
   addressing.listen_origin = record(addressing.listen.ip, "");
+  addressing.alternates = alternates_of(addressing, settings, network);
 }
 
 void set_advertise(Addressing& addressing, const HostPort& advertise, const HostNetwork& network) {
   const HostPort old = addressing.advertise;
   addressing.advertise = advertise;
+  addressing.advertise_name.clear();
   addressing.advertise_origin =
       origin_of(advertise.ip, network, addressing.advertise_origin.setting);
   if (addressing.data_path == old.ip && addressing.data_path_origin.setting.empty()) {
@@ -216,7 +268,9 @@ std::vector<HealthWarning> AddressTracker::follow(Addressing& addressing,
   if (const auto ip = read_setting("advertise-addr", settings.advertise, advertise,
                                    addressing.advertise_origin, network, warnings)) {
     set_advertise(addressing, {*ip, addressing.advertise.port}, network);
+    if (network.names.contains(settings.advertise)) addressing.advertise_name = settings.advertise;
   }
+  follow_name(addressing, network);
   if (const auto ip = read_setting("data-path-addr", settings.data_path, data_path,
                                    addressing.data_path_origin, network, warnings)) {
     data_path = *ip;
@@ -230,6 +284,7 @@ std::vector<HealthWarning> AddressTracker::follow(Addressing& addressing,
     const Ip& ip = item.first;
     return network.find(ip) != nullptr || (ip != advertise && ip != data_path && ip != listen);
   });
+  addressing.alternates = alternates_of(addressing, settings, network);
   started_ = true;
   check("advertised", "advertise-addr", advertise, addressing.advertise_origin, now, warnings);
   if (data_path != advertise) {

@@ -10,6 +10,8 @@
 //
 // An address that the host never had is taken to be translated by 1:1 NAT. The node advertises it,
 // binds a local address instead, and warns until another node has reached it there.
+//
+// A node that advertises a DNS name moves when the name no longer has its address.
 #pragma once
 
 #include <map>
@@ -35,7 +37,8 @@ struct AssignedAddress {
 
 struct HostNetwork {
   std::vector<AssignedAddress> addresses;
-  std::vector<Ip> sources;  // of the routes to the managers, best first
+  std::vector<Ip> sources;                         // of the routes to the managers, best first
+  std::map<std::string, std::vector<Ip>> names{};  // those of the settings that are resolved
 
   const AssignedAddress* find(const Ip& ip) const;
 };
@@ -60,14 +63,18 @@ struct Addressing {
   AddressOrigin advertise_origin;
   AddressOrigin listen_origin;
   AddressOrigin data_path_origin;
+  std::string advertise_name{};  // If it is set, `advertise` follows this DNS name.
+  // As in manager::NodeAddresses. They follow from the host, and are not stored.
+  std::vector<std::string> alternates{};
 
   friend bool operator==(const Addressing&, const Addressing&) = default;
 };
 
-// The configuration keys advertise-addr and data-path-addr. A key that is not set is empty.
+// The configuration keys advertise-addr, data-path-addr and public-addr, or empty strings.
 struct AddressSettings {
   std::string advertise;
   std::string data_path;
+  std::string public_address{};
 };
 
 // The host's side of a node's addresses, which differs from the advertised side behind NAT.

@@ -10,6 +10,7 @@
 #include "base/runtime/system_ports.h"
 #include "diagnose/observe/host.h"
 #include "model/nat.h"
+#include "node/address/addresses.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/floating_ip.h"
 #include "worker/host/hostnet/forwarding_claim.h"
@@ -76,6 +77,22 @@ Result<std::vector<AssignedAddress>> dump_assigned(vxlan::NetlinkSocket& socket,
 }
 
 }  // namespace
+
+Result<AdvertiseChoice> resolve_advertise(const std::string& text, uint16_t default_port) {
+  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(diagnose::interface_addresses());
+  const std::string host = text.substr(0, text.rfind(':'));
+  if (!is_dns_name(host) ||
+      std::ranges::count(addresses, host, &InterfaceAddress::interface) != 0) {
+    return AdvertiseChoice{SHOAL_TRY(choose_advertise(addresses, text, default_port))};
+  }
+  const Result<std::vector<HostPort>> found = diagnose::resolve_remote(text, default_port);
+  if (!found) return invalid_argument("--advertise-addr: " + found.error().message);
+  // IPv4 addresses sort first.
+  const Result<HostPort> usable =
+      choose_advertise({}, std::ranges::min(*found).str(), default_port);
+  if (!usable) return usable.error().wrap("cannot advertise " + host);
+  return AdvertiseChoice{*usable, host};
+}
 
 Result<std::unique_ptr<HostWatch>> HostWatch::open() {
   auto socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
@@ -145,8 +162,20 @@ bool HostWatch::take_lost_sibling(const Ip& source) {
   return lost;
 }
 
+void HostWatch::resolve_names(const Identity& identity, Instant now) {
+  constexpr Duration kMaxAge = std::chrono::seconds(10);
+  network_.names.clear();
+  for (const std::string& name : std::set{identity.advertise_name, settings_.advertise}) {
+    if (!is_dns_name(name)) continue;
+    const std::string text = name + ":" + std::to_string(identity.advertise.port);
+    for (const HostPort& each : names_.get(text, kMaxAge, now))
+      network_.names[name].push_back(each.ip);
+  }
+}
+
 Identity HostWatch::follow(Identity identity, Instant now) {
   const Addressing before = static_cast<const Addressing&>(identity);
+  resolve_names(identity, now);
   const HostNetwork& host = network(identity);
   const Underlay underlay = underlay_of(identity, host);
   if (host.find(underlay.source) == nullptr || host.find(underlay.vtep) == nullptr) {

@@ -9,10 +9,18 @@
 
 #include "base/runtime/health.h"
 #include "node/address/addressing.h"
+#include "node/address/name_cache.h"
 #include "node/identity/identity.h"
 #include "vxlan/netlink/socket.h"
 
 namespace shoal::node {
+
+struct AdvertiseChoice {
+  HostPort address;
+  std::string name{};  // as Addressing::advertise_name
+};
+// Like choose_advertise(), but also takes "NAME[:PORT]". It blocks while it resolves the name.
+Result<AdvertiseChoice> resolve_advertise(const std::string& text, uint16_t default_port);
 
 class HostWatch {
  public:
@@ -40,6 +48,7 @@ class HostWatch {
   // Returns whether the waiting notifications may have changed the addresses. Adds the indexes of
   // the links that lost an address to `shrunk`.
   bool read_notifications(std::set<int>& shrunk);
+  void resolve_names(const Identity& identity, Instant now);
 
   vxlan::NetlinkSocket socket_;
   vxlan::NetlinkMonitor monitor_;
@@ -49,6 +58,7 @@ class HostWatch {
   bool stale_ = false;                     // The last dump failed.
   AddressSettings settings_;
   AddressTracker tracker_;
+  NameCache names_;
   uint64_t probes_ = 0;
   health::Source health_;
 };

@@ -9,6 +9,7 @@
 #include "base/codec/nearest.h"
 #include "model/ipam/subnet_index.h"
 #include "model/rules/rules.h"
+#include "node/address/addresses.h"
 #include "node/config/address_pools.h"
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
@@ -63,6 +64,18 @@ Result<std::string> address_or_interface_of(const Value& value, std::string_view
                                 [](char c) { return c > ' ' && c <= '~' && c != ':' && c != '/'; });
   if (name || Ip::parse(text).ok()) return text;
   return wrong(value, key, "expected an IP address or an interface name, without a port");
+}
+
+Result<std::string> advertised_of(const Value& value, std::string_view key) {
+  auto text = SHOAL_TRY(as<std::string>(value, key, "a string"));
+  if (is_dns_name(text)) return text;
+  return address_or_interface_of(value, key);
+}
+
+Result<std::string> public_address_of(const Value& value, std::string_view key) {
+  auto text = SHOAL_TRY(as<std::string>(value, key, "a string"));
+  if (is_dns_name(text) || choose_address({}, text, key)) return text;
+  return wrong(value, key, "expected a reachable IP address or a full DNS name, without a port");
 }
 
 Result<std::string> level_of(const Value& value, std::string_view key) {
@@ -347,7 +360,8 @@ const std::vector<Key>& keys() {
       key("log-level", true, &Config::log_level, level_of),
       key("log-format", true, &Config::log_format, log_format_of),
       key("metrics-addr", true, &Config::metrics_addr, metrics_addr_of),
-      key("advertise-addr", false, &Config::advertise_addr, address_or_interface_of),
+      key("advertise-addr", false, &Config::advertise_addr, advertised_of),
+      key("public-addr", false, &Config::public_addr, public_address_of),
       key("data-path-addr", false, &Config::data_path_addr, address_or_interface_of),
       key("dns", true, &Config::dns, upstreams_of),
       key("dns-search", true, &Config::dns_search, search_of),

@@ -84,6 +84,8 @@ struct Config {
   manager::Labels labels;                // the engine's
   // An IP address or an interface. A new value replaces the address that init or join chose.
   std::optional<std::string> advertise_addr, data_path_addr;
+  // An IP address or a DNS name at which workers at other sites reach this manager.
+  std::optional<std::string> public_addr;
   // Upstreams, instead of resolv.conf's.
   std::optional<std::vector<ZonedIp>> dns;
   // Of resolv.conf in namespaces whose endpoints ask for none.

@@ -208,6 +208,8 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
     const Result<HostPort> manager = HostPort::parse(text);
     if (manager && out.managers.size() < kMaxManagers) out.managers.push_back(*manager);
   }
+  out.from_outside = std::ranges::find_first_of(remotes, out.managers) == remotes.end();
+  out.alternates.assign(response.alternates().begin(), response.alternates().end());
   for (const HostPort& remote : remotes) {
     if (std::find(out.managers.begin(), out.managers.end(), remote) == out.managers.end()) {
       out.managers.push_back(remote);

@@ -29,6 +29,9 @@ struct Issued {
   std::string root_certificate;
   std::vector<HostPort> managers;
   uint16_t data_path_port = 0;
+  // The host named no advertised address, so it may not reach them.
+  bool from_outside = false;
+  std::vector<std::string> alternates;
 };
 
 // `token` as `shoal join-token` prints it. It names the cluster, so the root certificate is fetched

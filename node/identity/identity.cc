@@ -15,7 +15,7 @@ namespace {
 
 constexpr size_t kMaxPem = 64U << 10;
 constexpr size_t kMaxManagers = 64;
-constexpr size_t kMaxName = 64;  // of an interface or an address
+constexpr size_t kMaxName = 260;  // of an interface, an address or a DNS name with its port
 constexpr size_t kMaxFile = 1U << 20;
 
 std::string state_file(const std::string& state_dir) { return state_dir + "/node.state"; }
@@ -85,6 +85,11 @@ Bytes encode_identity(const Identity& identity) {
   put(out, identity.advertise_origin);
   put(out, identity.listen_origin);
   put(out, identity.data_path_origin);
+  if (identity.advertise_name.empty() && identity.manager_names.empty()) {
+    return worker::encode_frame({kIdentityKind.magic, 2, kIdentityKind.noun}, out.view());
+  }
+  out.text(identity.advertise_name);
+  for (const std::string& name : identity.manager_names) out.text(name);
   return worker::encode_frame(kIdentityKind, out.view());
 }
 
@@ -116,6 +121,8 @@ Result<Identity> decode_identity(ByteView file, const std::string& path) {
     out.listen_origin = get_origin(in);
     out.data_path_origin = get_origin(in);
   }
+  if (in.remaining() > 0) out.advertise_name = in.text(kMaxName);
+  while (in.ok() && in.remaining() > 0) out.manager_names.push_back(in.text(kMaxName));
   if (!in.done()) return data_loss(path + " has a valid checksum but invalid content");
   return out;
 }
@@ -170,8 +177,8 @@ void remove_identity(const std::string& state_dir) {
   // node.state first, after its copy: without it the rest is only rubbish.
   for (const std::string& file :
        {MirroredFile::copy_of(state_file(state_dir)), state_file(state_dir),
-        tunnel_key_file(state_dir), host_record_file(state_dir), files.private_key,
-        files.certificate, files.root_certificate}) {
+        tunnel_key_file(state_dir), host_record_file(state_dir), Paths{state_dir}.known_addresses(),
+        files.private_key, files.certificate, files.root_certificate}) {
     const Status removed = remove_file(file);
     if (!removed)
       log::error("node", "cannot remove this node's identity error={}", removed.error().message);

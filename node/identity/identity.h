@@ -17,9 +17,10 @@
 
 namespace shoal::node {
 
-// Version 2 appends the origins of the addresses.
+// Version 2 appends the origins of the addresses, and version 3 the DNS names. A node without
+// names writes version 2.
 inline constexpr worker::FrameKind kIdentityKind{
-    {'S', 'H', 'I', 'D'}, 2, "the identity of this node"};
+    {'S', 'H', 'I', 'D'}, 3, "the identity of this node"};
 
 Bytes encode_identity(const Identity& identity);
 Result<Identity> decode_identity(ByteView file, const std::string& path);

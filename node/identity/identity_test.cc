@@ -50,6 +50,16 @@ TEST_F(IdentityFile, SavesLoadsAndRemoves) {
   EXPECT_TRUE(std::filesystem::is_empty(directory));
 }
 
+TEST_F(IdentityFile, KeepsDnsNames) {
+  Identity named = example();
+  named.manager_names = {"a.example.com:2377", std::string(253, 'b') + ":65535"};
+  for (const char* own : {"", "home.example.com"}) {
+    named.advertise_name = own;
+    ASSERT_TRUE(save_identity(directory, named).ok());
+    EXPECT_EQ(*load_identity(directory), named);
+  }
+}
+
 TEST_F(IdentityFile, ALostOneIsRestoredUnlessTheNodeHasLeft) {
   const Paths paths{.state_dir = directory};
   const std::string path = directory + "/node.state";

@@ -63,7 +63,8 @@ void renew_if_roots_changed(const Context& c, const std::string& roots) {
 
 std::vector<HostPort> known_managers(WorkerPart& part) {
   std::vector<HostPort> out;
-  const auto add = [&out](const std::optional<HostPort>& address) {
+  const auto add = [&](std::optional<HostPort> address) {
+    if (address) address = part.session().addresses().likeliest(*address);
     if (address && std::ranges::count(out, *address) == 0) out.push_back(*address);
   };
   add(part.session().manager());

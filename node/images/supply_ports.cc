@@ -66,15 +66,18 @@ std::vector<worker::ManagerAddress> other_managers(Context& c) {
   std::vector<worker::ManagerAddress> out;
   if (!c.worker || !c.worker->worker().cluster()) return out;
   const worker::ClusterInfo& cluster = *c.worker->worker().cluster();
+  const worker::ManagerAddresses& addresses = c.worker->session().addresses();
   for (const manager::Node& node : cluster.managers) {
     if (node.id == cluster.node.id || !node.addresses.control) continue;
     const bool down = node.status.state == manager::NodeState::kDown;
     const size_t place = down ? out.size() : c.rng.next() % (out.size() + 1);
-    out.insert(out.begin() + static_cast<ptrdiff_t>(place),
-               {node.id.str(), node.description.hostname, *node.addresses.control});
+    out.insert(
+        out.begin() + static_cast<ptrdiff_t>(place),
+        {node.id.str(), node.description.hostname, addresses.likeliest(*node.addresses.control)});
   }
   // A worker may reach its manager only at the address with which it joined.
-  const std::optional<HostPort> session = c.worker->session().manager();
+  std::optional<HostPort> session = c.worker->session().manager();
+  if (session) session = addresses.likeliest(*session);
   if (session && !c.manager &&
       std::ranges::count(out, *session, &worker::ManagerAddress::address) == 0) {
     out.insert(out.begin(), {session->str(), session->str(), *session});

@@ -19,6 +19,7 @@ struct Identity : Addressing {
   std::string private_key;       // PEM
   std::string root_certificate;  // PEM
   std::vector<HostPort> managers;
+  std::vector<std::string> manager_names{};  // "NAME:PORT", as they were given to join
 
   bool is_manager() const { return role == manager::Role::kManager; }
   friend bool operator==(const Identity&, const Identity&) = default;

@@ -149,6 +149,10 @@ Status Member::enter_cluster(Joined& joined, JoinStage& stage) {
   joined.nat_address =
       steps_.worker.wait_nat_address(identity.is_manager() ? kManagerNatWait : kWorkerNatWait);
   if (!identity.is_manager()) return ok_status();
+  if (joined.nat_address == identity.data_path) {
+    return conflict("the managers use another address family than " + identity.advertise.ip.str() +
+                    ", so this host cannot be a manager: join with the worker token");
+  }
   if (joined.nat_address) {
     return conflict("this host is behind NAT at " + joined.nat_address->str() +
                     ", and the managers cannot reach it at " + identity.advertise.ip.str() +
@@ -267,8 +271,10 @@ void Member::tick() {
 
 Identity Member::follow_addresses(const Identity& identity) {
   Identity next = steps_.daemon.follow_addresses(identity);
+  Identity stored = next;
+  stored.alternates = identity.alternates;
   // A full disk must not keep the node at a dead address. The next start finds the new one again.
-  if (next != identity) {
+  if (stored != identity) {
     steps_.warn_if_failed(steps_.disk.save_identity(next), "cannot persist this node's addresses");
   }
   return next;

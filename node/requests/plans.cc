@@ -124,7 +124,9 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
   } else if (advertise.empty() && routed && !routed->is_loopback()) {
     out.advertise = {*routed, ports.cluster};
   } else {
-    out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, ports.cluster));
+    const AdvertiseChoice chosen = SHOAL_TRY(resolve_advertise(advertise, ports.cluster));
+    out.advertise = chosen.address;
+    out.advertise_name = chosen.name;
   }
   const Result<HostPort> listen =
       choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port);
@@ -158,6 +160,28 @@ Result<Identity> plan_manager(const Context& c, const control::InitRequest& requ
   out.managers = {out.advertise};
   out.node = random_id<NodeId>(c.rng);
   SHOAL_TRY(check_ports(out));
+  return out;
+}
+
+// A worker from outside tries the advertised addresses last, because each may cost a timeout.
+std::vector<HostPort> managers_to_dial(const Issued& issued, const std::vector<HostPort>& remotes,
+                                       Family family) {
+  if (!issued.from_outside || issued.role == manager::Role::kManager) return issued.managers;
+  constexpr size_t kMaxTried = 8;
+  std::vector<HostPort> out;
+  const auto add = [&out](const HostPort& address) {
+    if (std::ranges::count(out, address) == 0) out.push_back(address);
+  };
+  std::ranges::for_each(remotes, add);
+  for (const std::string& text :
+       std::span(issued.alternates).first(std::min(kMaxTried, issued.alternates.size()))) {
+    const Result<std::vector<HostPort>> resolved = diagnose::resolve_remote(text, kClusterPort);
+    if (!resolved) continue;
+    for (const HostPort& address : *resolved) {
+      if (address.ip.family() == family) add(address);
+    }
+  }
+  std::ranges::for_each(issued.managers, add);
   return out;
 }
 
@@ -236,9 +260,14 @@ Result<Identity> plan_restore(const Context& c, const control::InitRequest& sett
 Result<membership::Joining> plan_join(const Context& c, const control::JoinRequest& request) {
   SHOAL_TRY(manager::parse_token(request.token()));
   std::vector<HostPort> remotes;
+  std::vector<std::string> names;
   for (const std::string& text : request.remotes()) {
     const std::vector<HostPort> resolved = SHOAL_TRY(diagnose::resolve_remote(text, kClusterPort));
     remotes.insert(remotes.end(), resolved.begin(), resolved.end());
+    constexpr size_t kMaxHost = 254;
+    const std::string host = text.substr(0, text.rfind(':'));
+    if (Ip::parse(text) || HostPort::parse(text, kClusterPort) || host.size() > kMaxHost) continue;
+    names.push_back(host + ":" + std::to_string(resolved.front().port));
   }
   if (remotes.empty()) return invalid_argument("missing manager address: expected HOST:PORT");
   const manager::Availability availability =
@@ -248,6 +277,7 @@ Result<membership::Joining> plan_join(const Context& c, const control::JoinReque
   if (request.advertise_addr().empty())
     routed = SHOAL_TRY(diagnose::address_towards(remotes.front()));
   Identity addresses = SHOAL_TRY(plan_addresses(request, routed, *c.host_watch));
+  addresses.manager_names = names;
   addresses.data_path_port = 0;  // The managers name it.
   SHOAL_TRY(check_ports(addresses));
   const auto certify = [&c, &request, remotes, availability](Identity& identity) -> Status {
@@ -262,7 +292,7 @@ Result<membership::Joining> plan_join(const Context& c, const control::JoinReque
     identity.certificate = issued.certificate;
     identity.private_key = issued.private_key;
     identity.root_certificate = issued.root_certificate;
-    identity.managers = issued.managers;
+    identity.managers = managers_to_dial(issued, remotes, identity.advertise.ip.family());
     identity.data_path_port = issued.data_path_port;
     return ok_status();
   };

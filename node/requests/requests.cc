@@ -33,7 +33,9 @@ membership::RecoveryOptions recovery_options(const control::InitRequest& request
 control::InitResponse init_response(const Identity& identity) {
   control::InitResponse response;
   response.set_node_id(identity.node.str());
-  response.set_manager_address(identity.advertise.str());
+  const std::string& name = identity.advertise_name;
+  response.set_manager_address(name.empty() ? identity.advertise.str()
+                                            : name + ":" + std::to_string(identity.advertise.port));
   return response;
 }
 
@@ -70,6 +72,7 @@ Result<control::JoinResponse> serve_join(Context& c, const control::JoinRequest&
   response.set_node_id(joined.identity.node.str());
   response.set_role(manager::wire::to_wire(joined.identity.role));
   if (joined.nat_address) response.set_nat_address(joined.nat_address->str());
+  response.set_remote(joined.nat_address == joined.identity.data_path);
   response.set_port_notice(port_notice_of(joined.identity));
   return response;
 }

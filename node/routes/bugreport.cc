@@ -98,6 +98,7 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   add("log-level", current.log_level);
   add("advertise-addr", current.advertise_addr);
   add("data-path-addr", current.data_path_addr);
+  add("public-addr", current.public_addr);
   add("dns", current.dns);
   add("dns-search", current.dns_search);
   add("dns-opts", current.dns_opts);

@@ -27,7 +27,7 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
   }
   if (status.no_quorum) {
     out.push_back(*status.no_quorum);
-  } else if (status.leader_raft_id == 0 && !joining) {
+  } else if (status.leader_raft_id == 0 && !joining && !status.electing) {
     out.push_back({"no-leader", "the cluster has no leader, so it cannot be changed",
                    "if this lasts, bring more than half of the managers online"});
   }
@@ -83,7 +83,8 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
                                          "`shoal leave --force`, then join again"
                                        : "it was probably removed, but its tasks keep running; "
                                          "use `shoal leave --force`, then join again"});
-  } else if (!error.message.empty() && !guard.refused() && (!status || !status->cut_off)) {
+  } else if (!error.message.empty() && !c.worker->is_reconnecting() && !guard.refused() &&
+             (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working"});

@@ -82,8 +82,10 @@ WorkerState DesiredState::build() {
   update_endpoints();
   update_vips();
   update_networks();
+  const uint64_t version = sources_.sites.addresses_version();
+  if (std::exchange(addresses_version_, version) != version) hosts_stale_ = true;
   if (std::exchange(hosts_stale_, false)) {
-    SharedList<TunnelHost> hosts = tunnel_hosts_of(context_.catalogue().nodes(), context_.self);
+    SharedList<TunnelHost> hosts = sources_.sites.tunnel_hosts();
     // The data plane compares a list that it has seen without reading it.
     if (hosts != kept_.tunnel_hosts) kept_.tunnel_hosts = std::move(hosts);
   }

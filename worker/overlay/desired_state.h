@@ -46,6 +46,7 @@ class DesiredState {
   bool networks_stale_ = true;
   bool vips_stale_ = true;
   bool hosts_stale_ = true;
+  uint64_t addresses_version_ = 0;
 };
 
 }  // namespace shoal::worker

@@ -113,6 +113,12 @@ void GossipMembership::set_second_network(std::optional<gossip::SecondNetwork> n
   apply_second_network();
 }
 
+void GossipMembership::set_site_seeds(std::vector<HostPort> seeds) {
+  if (seeds == site_seeds_) return;
+  site_seeds_ = std::move(seeds);
+  if (gossip_) gossip_->set_seeds(this->seeds());
+}
+
 void GossipMembership::apply_second_network() {
   if (!gossip_) return;
   const Status set = gossip_->set_second_network(second_network_);
@@ -139,11 +145,12 @@ void GossipMembership::remember_later() {
 }
 
 std::vector<HostPort> GossipMembership::seeds() const {
-  std::vector<HostPort> all;
-  if (context_.cluster) all = context_.cluster->gossip_seeds;
-  for (const HostPort& seed : remembered_) {
+  std::vector<HostPort> all = site_seeds_;
+  const auto add = [&all](const HostPort& seed) {
     if (std::ranges::find(all, seed) == all.end()) all.push_back(seed);
-  }
+  };
+  if (context_.cluster) std::ranges::for_each(context_.cluster->gossip_seeds, add);
+  std::ranges::for_each(remembered_, add);
   if (all.size() > gossip::Gossip::kMaxSeeds) all.resize(gossip::Gossip::kMaxSeeds);
   return all;
 }

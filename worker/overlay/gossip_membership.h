@@ -44,10 +44,11 @@ class GossipMembership {
   // Ports::start_gossip must use the same location from now on.
   void relocate(const gossip::Location& location);
   void set_second_network(std::optional<gossip::SecondNetwork> network);
+  void set_site_seeds(std::vector<HostPort> seeds);
 
   // Returns null while gossip does not run.
   gossip::Gossip* running() const { return gossip_.get(); }
-  // Returns the leader's seeds, followed by the remembered ones.
+  // Returns the site's seeds, the leader's, and then the remembered ones.
   std::vector<HostPort> seeds() const;
   // Returns the new cluster ports of the live managers that have moved.
   std::vector<HostPort> moved_managers() const;
@@ -72,6 +73,7 @@ class GossipMembership {
   uint64_t epoch_ = 0;
   bool epoch_written_ = false;  // A failed write counts too.
   std::optional<gossip::SecondNetwork> second_network_;
+  std::vector<HostPort> site_seeds_;
   std::vector<HostPort> remembered_;
   std::string error_;
 };

@@ -4,10 +4,15 @@
 
 #include "base/runtime/log.h"
 #include "model/nat.h"
+#include "vxlan/crypt/node_tunnel.h"
+#include "worker/overlay/operations.h"
 #include "worker/overlay/reconcile/sites.h"
 
 namespace shoal::worker {
 namespace {
+
+// TCP may win the race after a relay's restart, until the next probes find UDP again.
+constexpr Duration kTcpWarningDelay = std::chrono::seconds(5);
 
 // A node behind NAT may not reach the real address of an ordinary node either, so all of its gossip
 // takes the tunnel, which can use a relay.
@@ -49,6 +54,7 @@ void NatSites::update() {
       own == nodes.end() ? Site() : site_of(own->second, uses_virtual_addresses(nodes));
   const Site before = std::exchange(site_, site);
   membership_.set_second_network(second_network_of(site, nodes));
+  membership_.set_site_seeds(site_seeds(addresses_, site, nodes));
   if (site.nat_address.has_value() == before.nat_address.has_value()) return;
   if (site.nat_address) {
     log::info("worker", "this node is behind NAT address={} virtual_address={}",
@@ -89,17 +95,62 @@ void NatSites::fill(WorkerState& state) const {
   state.site = site_;
   state.keeps_tunnel =
       site_.virtual_address || (site_.relay && context_.catalogue().has_encrypted_network());
+  if (!site_.virtual_address) return;
+  const NodesById& nodes = context_.catalogue().nodes();
+  if (const auto own = nodes.find(context_.self); own != nodes.end()) {
+    state.side_addresses = side_addresses_of(own->second, local_);
+  }
+}
+
+void NatSites::set_addresses(SiteAddresses addresses) {
+  if (addresses == addresses_) return;
+  addresses_ = std::move(addresses);
+  membership_.set_site_seeds(site_seeds(addresses_, site_, context_.catalogue().nodes()));
+  if (!site_.nat_address) return;
+  ++addresses_version_;
+  kernel_.mark_dirty();
+}
+
+std::vector<TunnelHost> NatSites::tunnel_hosts() const {
+  const NodesById& nodes = context_.catalogue().nodes();
+  std::vector<TunnelHost> hosts = tunnel_hosts_of(nodes, context_.self);
+  if (!site_.nat_address) return hosts;
+  for (TunnelHost& host : hosts) {
+    add_site_addresses(addresses_, site_, nodes.at(host.node), vxlan::kTunnelPort, host);
+  }
+  return hosts;
+}
+
+void NatSites::set_tunnel_paths(TunnelPaths paths) {
+  tunnel_paths_ = std::move(paths);
+  std::map<NodeId, Instant> before = std::exchange(over_tcp_since_, {});
+  for (const TunnelPath& path : tunnel_paths_.paths) {
+    if (!site_.nat_address || !path.over_tcp || path.route != TunnelRoute::kDirect) continue;
+    over_tcp_since_.insert(*before.try_emplace(path.peer, context_.ports.clock.now()).first);
+  }
+}
+
+const TunnelPath* NatSites::path_to(const NodeId& peer) const {
+  const auto path = std::ranges::lower_bound(tunnel_paths_.paths, peer, {}, &TunnelPath::peer);
+  return path == tunnel_paths_.paths.end() || path->peer != peer ? nullptr : &*path;
 }
 
 std::optional<NodeId> NatSites::relay_of(const NodeId& peer) const {
-  const auto path = std::ranges::lower_bound(tunnel_paths_.paths, peer, {}, &TunnelPath::peer);
-  if (path == tunnel_paths_.paths.end() || path->peer != peer) return std::nullopt;
-  return path->route == TunnelRoute::kRelayed ? std::optional(path->relay) : std::nullopt;
+  const TunnelPath* const path = path_to(peer);
+  if (path == nullptr || path->route != TunnelRoute::kRelayed) return std::nullopt;
+  return path->relay;
 }
 
 std::vector<HealthWarning> NatSites::warnings(const std::vector<OverlayNetwork>& networks) const {
   const NodesById& nodes = context_.catalogue().nodes();
   std::vector<HealthWarning> out = nat_warnings(nodes, context_.self);
+  std::set<std::string> relays;
+  for (const auto& [relay, since] : over_tcp_since_) {
+    const auto node = nodes.find(relay);
+    if (node == nodes.end() || context_.ports.clock.now() - since < kTcpWarningDelay) continue;
+    relays.insert(node->second.description.hostname);
+  }
+  if (!relays.empty()) out.push_back(tcp_path_warning(relays, vxlan::kTunnelPort));
   for (HealthWarning& warning :
        cut_network_warnings(nodes, context_.self, networks, peers_.remotes())) {
     out.push_back(std::move(warning));

@@ -11,6 +11,7 @@
 #include "worker/overlay/gossip_membership.h"
 #include "worker/overlay/kernel_sync.h"
 #include "worker/overlay/peers.h"
+#include "worker/overlay/reconcile/site_addresses.h"
 
 namespace shoal::worker {
 
@@ -30,10 +31,16 @@ class NatSites {
   Ip vtep_on(const NetworkId& id) const;
   // Sets the addresses and the site of `state`.
   void fill(WorkerState& state) const;
+  void set_addresses(SiteAddresses addresses);
+  // Returns the other nodes. They change only with the catalogue and with addresses_version().
+  std::vector<TunnelHost> tunnel_hosts() const;
+  uint64_t addresses_version() const { return addresses_version_; }
 
   // The paths show how the tunnel reached its peers in the data plane's latest periodic pass.
-  void set_tunnel_paths(TunnelPaths paths) { tunnel_paths_ = std::move(paths); }
+  void set_tunnel_paths(TunnelPaths paths);
   const TunnelPaths& tunnel_paths() const { return tunnel_paths_; }
+  // Returns null if the tunnel has no path to `peer`.
+  const TunnelPath* path_to(const NodeId& peer) const;
   // Returns nothing unless the path to `peer` is relayed.
   std::optional<NodeId> relay_of(const NodeId& peer) const;
   // Returns the warnings about nodes behind NAT, and about the `networks` that do not reach them.
@@ -49,6 +56,9 @@ class NatSites {
   Ip local_;
   Site site_;
   TunnelPaths tunnel_paths_;
+  std::map<NodeId, Instant> over_tcp_since_;  // of the relays that this node has dialed
+  SiteAddresses addresses_;
+  uint64_t addresses_version_ = 0;
 };
 
 }  // namespace shoal::worker

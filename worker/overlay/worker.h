@@ -121,6 +121,7 @@ class Worker final {
   }
   const TunnelPaths& tunnel_paths() const { return sites_.tunnel_paths(); }
   std::optional<NodeId> relay_of(const NodeId& peer) const { return sites_.relay_of(peer); }
+  const TunnelPath* tunnel_path_to(const NodeId& peer) const { return sites_.path_to(peer); }
   std::vector<HealthWarning> site_warnings() const { return sites_.warnings(desired_.networks()); }
   std::vector<std::string> floating_notes(const manager::Network& network) const;
   std::vector<FloatingAddress> floating_holders(const NetworkId& network) const;

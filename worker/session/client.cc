@@ -47,7 +47,7 @@ void SessionClient::Impl::turn() {
   turning_ = false;
   if (stopped_) return;
   if (session_.active()) {
-    if (const auto when = observer_.heard(*session_.leader())) session_.overheard(*when);
+    if (const auto when = observer_.heard(*advertised_leader())) session_.overheard(*when);
   }
   if (fence_.tick(clock_.now())) {
     session_.add_managers(fence_.record().former_managers, clock_.now());
@@ -88,6 +88,15 @@ void SessionClient::Impl::notice_identity(const Session::Input& input) {
     guard_.on_refused("another host already runs the manager of node " + config_.self.str(), now);
   }
   if (!closed->manager.empty() && !closed->leader) guard_.on_leaderless(now);
+}
+
+void SessionClient::Impl::notice_address(const Session::Input& input) {
+  if (const auto* closed = std::get_if<Session::Closed>(&input)) {
+    if (!session_.active()) addresses_.answered(closed->manager, stream_target_);
+  } else if (std::holds_alternative<Registered>(input)) {
+    addresses_.answered(stream_->manager(), stream_target_);
+    addresses_.end_attempts();
+  }
 }
 
 void SessionClient::Impl::save_generation() {
@@ -178,16 +187,19 @@ void SessionClient::Impl::run(Session::Effect& effect) {
   if (auto* open = std::get_if<Session::OpenStream>(&effect)) {
     if (stream_) stream_->close();
     stream_number_ = open->stream;
-    stream_target_ = open->manager;
+    stream_target_ = addresses_.begin_attempt(open->manager, clock_.now());
     opened_ = clock_.now();
-    stream_ = channel_to(open->manager)->make_stream(strand_);
+    stream_ = channel_to(stream_target_)->make_stream(strand_);
     stream_->open(
         registration(),
         [weak = weak_from_this(), number = open->stream](Session::Input input) {
           const auto self = weak.lock();
           if (!self || self->stopped_) return;
           self->notice_quorum(input);
-          if (self->session_.is_current(number)) self->notice_identity(input);
+          if (self->session_.is_current(number)) {
+            self->notice_identity(input);
+            self->notice_address(input);
+          }
           if (self->session_.is_current(number) && std::holds_alternative<Registered>(input)) {
             self->fence_.on_registered(self->stream_->generation(), self->session_.managers());
             self->save_generation();
@@ -215,10 +227,14 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     observer_.on_read_logs(std::move(read->read));
   } else if (auto* state = std::get_if<Session::StateChanged>(&effect)) {
     if (!session_.active()) fence_.on_lost(clock_.now());
+    if (state->error.code == ErrorClass::kDeadlineExceeded &&
+        addresses_.advertised_for(stream_target_) != stream_target_) {
+      state->error.message += " (dialed at " + stream_target_.str() + ")";
+    }
     refusal_.reset();
     if (!state->active && is_refusal(state->error.code)) refusal_ = state->error;
     if (state->active) {
-      log::info(kLog, "registered with the manager address={}", state->manager.str());
+      log::info(kLog, "registered with the manager address={}", stream_target_.str());
     } else {
       log::debug(kLog, "no session with a manager address={} error={}", state->manager.str(),
                  state->error.message);
@@ -347,10 +363,8 @@ void SessionClient::report_tunnel(const std::vector<TunnelPath>& paths) {
 void SessionClient::serve_calls(rpc::Handler& backend) { impl_->serve_calls(backend); }
 const IdentityGuard& SessionClient::identity_guard() const { return impl_->guard(); }
 bool SessionClient::reachable() const { return impl_->session().active(); }
-std::optional<HostPort> SessionClient::manager() const {
-  if (!reachable()) return std::nullopt;
-  return impl_->session().leader();
-}
+std::optional<HostPort> SessionClient::manager() const { return impl_->advertised_leader(); }
+ManagerAddresses& SessionClient::addresses() { return impl_->addresses(); }
 const std::vector<HostPort>& SessionClient::managers() const { return impl_->session().managers(); }
 
 }  // namespace shoal::worker

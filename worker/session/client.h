@@ -14,6 +14,7 @@
 #include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
 #include "worker/session/identity_guard.h"
+#include "worker/session/manager_addresses.h"
 #include "worker/session/manager_channel.h"
 #include "worker/session/session.h"
 
@@ -136,7 +137,9 @@ class SessionClient final : public ManagerCalls {
 
   const IdentityGuard& identity_guard() const;
   const GenerationFence& fence() const;
-  // The manager of the active session.
+  // It is empty until the owner fills it, and the advertised addresses are then dialed.
+  ManagerAddresses& addresses();
+  // The manager of the active session, by its advertised address if that is known.
   std::optional<HostPort> manager() const;
   // Managers known, for the disk.
   const std::vector<HostPort>& managers() const;

@@ -28,8 +28,7 @@ struct SessionClient::Impl::Call {
 
 void SessionClient::Impl::send_logs(dispatch::SendLogsRequest request,
                                     std::function<void(Status)> done) {
-  const std::optional<HostPort> leader = session_.leader();
-  if (stopped_ || !leader || !session_.active()) {
+  if (stopped_ || !session_.active()) {
     return done(unavailable("this node is not connected to the leader"));
   }
   struct Sending {
@@ -49,18 +48,18 @@ void SessionClient::Impl::send_logs(dispatch::SendLogsRequest request,
     std::exchange(self->done, nullptr)(error);
   };
   waiting_.insert(sending->waiting);
-  sending->cancel =
-      channel_to(*leader)->call("SendLogs", sending->request, sending->response, std::nullopt,
-                                [weak = weak_from_this(), sending, strand = &strand_](
-                                    const grpc::Status& status, const auto&) {
-                                  strand->post([weak, sending, status] {
-                                    if (const auto self = weak.lock())
-                                      self->waiting_.erase(sending->waiting);
-                                    if (!sending->done) return;
-                                    std::exchange(sending->done, nullptr)(
-                                        status.ok() ? ok_status() : Status(error_of(status)));
-                                  });
-                                });
+  sending->cancel = channel_to(stream_target_)
+                        ->call("SendLogs", sending->request, sending->response, std::nullopt,
+                               [weak = weak_from_this(), sending, strand = &strand_](
+                                   const grpc::Status& status, const auto&) {
+                                 strand->post([weak, sending, status] {
+                                   if (const auto self = weak.lock())
+                                     self->waiting_.erase(sending->waiting);
+                                   if (!sending->done) return;
+                                   std::exchange(sending->done, nullptr)(
+                                       status.ok() ? ok_status() : Status(error_of(status)));
+                                 });
+                               });
 }
 
 template <typename Request, typename Response>
@@ -96,8 +95,7 @@ void SessionClient::Impl::attempt(const std::shared_ptr<C>& call) {
     std::exchange(call->done, nullptr)(*refusal);
     return;
   }
-  const std::optional<HostPort> leader = session_.leader();
-  if (!leader || !session_.active()) {
+  if (!session_.active()) {
     if (quorum_lost_ && clock_.now() - quorum_lost_at_ < kQuorumNewsLife) {
       waiting_.erase(call->waiting);
       std::exchange(call->done, nullptr)(*quorum_lost_);
@@ -115,9 +113,10 @@ void SessionClient::Impl::attempt(const std::shared_ptr<C>& call) {
       if (const auto self = weak.lock()) self->finished(call, status, named);
     });
   };
-  call->cancel = channel_to(*leader)->call(call->method, call->request, call->response,
-                                           std::min(kTryDeadline, call->deadline - clock_.now()),
-                                           std::move(finished_on_strand));
+  call->cancel = channel_to(stream_target_)
+                     ->call(call->method, call->request, call->response,
+                            std::min(kTryDeadline, call->deadline - clock_.now()),
+                            std::move(finished_on_strand));
 }
 
 template <typename C>

@@ -43,7 +43,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void doubt(const HostPort& manager) {
     if (stopped_) return;
-    session_.doubt(manager, clock_.now());
+    session_.doubt(manager == advertised_leader() ? *session_.leader() : manager, clock_.now());
     turn_soon();
   }
   void set_host_routes(std::vector<Prefix> routes);
@@ -84,6 +84,11 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   const IdentityGuard& guard() const { return guard_; }
   const GenerationFence& fence() const { return fence_; }
   Session& session() { return session_; }
+  ManagerAddresses& addresses() { return addresses_; }
+  std::optional<HostPort> advertised_leader() const {
+    if (!session_.active()) return std::nullopt;
+    return addresses_.advertised_for(stream_target_);
+  }
   bool stopped() const { return stopped_; }
 
  private:
@@ -96,6 +101,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void run(Session::Effect& effect);
   void notice_quorum(const Session::Input& input);
   void notice_identity(const Session::Input& input);
+  void notice_address(const Session::Input& input);
   void save_generation();
   dispatch::WorkerMessage registration();
   void report_health();
@@ -118,6 +124,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   Rng& rng_;
   SessionObserver& observer_;
   Session session_;
+  ManagerAddresses addresses_;
   IdentityGuard guard_;
   Standing standing_;  // as the observer knows it
   GenerationFence fence_;
@@ -130,7 +137,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::map<HostPort, std::shared_ptr<ManagerChannel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;
-  HostPort stream_target_;
+  HostPort stream_target_;  // as it was dialed
   Instant opened_;
   std::optional<Error> quorum_lost_;  // what a manager said last, until another one serves
   Instant quorum_lost_at_;

@@ -55,6 +55,7 @@ class GrpcWorkerStream final
   void start_write(const dispatch::WorkerMessage& out) override { StartWrite(&out); }
   void stop_writing() override { RemoveHold(); }
   void cancel() override { context_.TryCancel(); }
+  NodeId certified_peer() const override { return certified_node(context_); }
 
   void OnReadDone(bool ok) override { on_read(ok); }
   void OnWriteDone(bool ok) override { on_written(ok); }

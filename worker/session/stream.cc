@@ -147,6 +147,9 @@ void Stream::on_read(bool ok) {
     strand_.post(
         [self = self_, named = in_.registered().generation()] { self->generation_ = named; });
   }
+  if (in_.has_registered()) {
+    strand_.post([self = self_, node = certified_peer()] { self->manager_ = node; });
+  }
   if (*input) deliver(std::move(**input));
   if (in_.has_call()) {
     strand_.post([self = self_, call = std::move(*in_.mutable_call())] {

@@ -52,6 +52,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   size_t unsent_answers() const { return answers_due_.size(); }
   // Returns the cluster's generation, once Registered was delivered and if it named one.
   std::optional<uint64_t> generation() const { return generation_; }
+  // Returns the manager that the certificate names, once Registered was delivered.
+  const NodeId& manager() const { return manager_; }
   void close();
 
  protected:
@@ -70,6 +72,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   virtual void start_write(const dispatch::WorkerMessage& out) = 0;
   virtual void stop_writing() = 0;
   virtual void cancel() = 0;
+  virtual NodeId certified_peer() const { return {}; }
 
   void deliver(Session::Input input);
   void end_writing();
@@ -84,6 +87,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   std::function<void(Session::Input)> on_input_;
   OnCall on_call_;
   std::optional<uint64_t> generation_;
+  NodeId manager_;
   bool writing_ = true;
   std::optional<bool> heartbeat_due_;  // whether it may be quiet
   std::optional<common::NodeDescription> description_due_;

@@ -11,6 +11,7 @@ common::TunnelSummary summarize_tunnel(const std::vector<TunnelPath>& paths) {
   std::vector<uint32_t> round_trips;
   for (const TunnelPath& path : paths) {
     if (path.route == TunnelRoute::kNone) continue;
+    if (path.over_tcp) out.set_over_tcp(out.over_tcp() + 1);
     if (path.route == TunnelRoute::kDirect) {
       out.set_direct(out.direct() + 1);
     } else {
@@ -33,7 +34,7 @@ common::TunnelSummary summarize_tunnel(const std::vector<TunnelPath>& paths) {
 bool is_worth_reporting(const common::TunnelSummary& sent, const common::TunnelSummary& now,
                         Duration age) {
   if (sent.direct() != now.direct() || sent.relayed() != now.relayed() ||
-      !std::ranges::equal(sent.relay_ids(), now.relay_ids())) {
+      sent.over_tcp() != now.over_tcp() || !std::ranges::equal(sent.relay_ids(), now.relay_ids())) {
     return true;
   }
   const auto differ = [](uint64_t a, uint64_t b) {

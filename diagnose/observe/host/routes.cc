@@ -59,7 +59,7 @@ void copy_local_networks(ObservedHost& host, NodeView& view) {
 void copy_known_managers(ObservedWorker& part, const NodeIdentity& identity, Snapshot& out) {
   for (const HostPort& address : part.session().managers()) {
     if (address == identity.advertise || out.known_managers.size() == kMaxManagers) continue;
-    ManagerTarget target{address.str()};
+    ManagerTarget target{part.session().addresses().likeliest(address).str()};
     if (const auto& cluster = part.worker().cluster()) {
       for (const manager::Node& node : cluster->managers) {
         if (node.addresses.control != address) continue;

@@ -35,6 +35,7 @@ void fill_path(const PathStatus& path, const Clock& clock, agent::Path& out) {
   out.set_dropped_by_peer(path.dropped_by_peer);
   out.set_behind_nat(path.behind_nat);
   out.set_relay(path.relay);
+  out.set_over_tcp(path.over_tcp);
 }
 
 void fill_check(const std::string& self, const worker::PathCheck& check, const Clock& clock,
@@ -61,6 +62,7 @@ void fill_tunnels(const worker::Worker& worker, agent::ListPathsResponse& out) {
     added.set_peer_behind_nat(peer->second.addresses.nat_address.has_value());
     added.set_route(static_cast<common::TunnelPath::Route>(path.route));
     added.set_round_trip_us(static_cast<uint32_t>(path.round_trip / std::chrono::microseconds(1)));
+    added.set_over_tcp(path.over_tcp);
     if (path.address) added.set_address(path.address->str());
     if (const auto relay = nodes.find(path.relay); relay != nodes.end()) {
       added.set_relay_id(path.relay.str());

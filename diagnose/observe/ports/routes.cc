@@ -12,6 +12,7 @@
 #include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/source_table.h"
+#include "worker/session/client.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -86,6 +87,18 @@ bool is_own_host_behind_nat(const RunningParts& parts) {
   return self != members.end() && manager::is_behind_nat(self->second);
 }
 
+// Returns the addresses at which this node really reaches a peer.
+manager::NodeAddresses addresses_in_use(ObservedWorker& part, const manager::Node& peer,
+                                        bool from_nat) {
+  manager::NodeAddresses out = peer.addresses;
+  if (!from_nat || !out.control) return out;
+  out.control = part.session().addresses().likeliest(*out.control);
+  if (out.control != peer.addresses.control) out.data_path = out.control->ip;
+  const worker::TunnelPath* const path = part.worker().tunnel_path_to(peer.id);
+  if (path != nullptr && path->address) out.data_path = path->address->ip;
+  return out;
+}
+
 uint64_t count_spoofed_packets() {
   const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::open_own();
   if (!host) return 0;
@@ -133,8 +146,11 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
       if (const auto via = relay ? members.find(*relay) : members.end(); via != members.end()) {
         result.set_relay(via->second.description.hostname);
       }
+      const worker::TunnelPath* const path = parts.worker->worker().tunnel_path_to(member->first);
+      result.set_over_tcp(kind == agent::TUNNEL_UDP && path != nullptr && path->over_tcp);
       const bool needs_manager = kind == agent::CONTROL_TCP && !request.explain();
-      std::optional<PortProbe> probe = probe_of(kind, member->second.addresses, *parts.identity);
+      std::optional<PortProbe> probe = probe_of(
+          kind, addresses_in_use(*parts.worker, member->second, behind_nat), *parts.identity);
       if (!probe || (needs_manager && member->second.spec.role != manager::Role::kManager)) {
         result.set_error("the target has no such port");
         continue;

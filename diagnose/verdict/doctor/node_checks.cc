@@ -52,6 +52,16 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
   const Flow* connection = survey.find(survey.self, index, agent::GOSSIP_TCP);
   if (!left && connection != nullptr && connection->passed)
     text.evidence.back() += ", so shoald may hang";
+  // A node at another site cannot tell a dead peer from a broken uplink.
+  if (!left && survey.nodes[survey.self].listening.behind_nat()) {
+    text.remedy =
+        "Check this site's uplink, and run `shoal doctor` on a manager, which sees whether " +
+        node.name + " runs";
+    if (node.manager) {
+      text.remedy +=
+          ". If its address is private or has changed, set public-addr in its shoald.toml";
+    }
+  }
   // Only the leader knows that the node's data plane sends beacons.
   if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
     text.summary = "On " + node.name + ", " + node.stored.status().message();

@@ -309,6 +309,11 @@ diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& g
   for (const std::string& remedy : remedies) {
     text.remedy += (text.remedy.empty() ? "" : ". ") + remedy;
   }
+  if (std::ranges::all_of(group.faults,
+                          [](const auto& each) { return each.flow->last.over_tcp(); })) {
+    text.summary += ", so encrypted overlay traffic takes a slower path over TCP";
+    return diagnose::warning_finding("port-blocked", as_sentences(std::move(text)));
+  }
   return diagnose::error_finding("port-blocked", as_sentences(std::move(text)));
 }
 

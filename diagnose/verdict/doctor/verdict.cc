@@ -156,6 +156,14 @@ class ClusterJudge {
       // A health warning lags behind the fresh check of the paths.
       return all_.paths[node] && finding.nodes_size() == 1;
     }
+    const auto found_tcp = [node](const Flow& flow) {
+      return flow.from == node && flow.last.over_tcp() && flow.failed();
+    };
+    // The health warning about a path over TCP names only its own node.
+    if (code == "port-blocked" && finding.nodes_size() == 1 &&
+        std::ranges::any_of(survey_.flows, found_tcp)) {
+      return true;
+    }
     // A node without a session tests its managers by itself, and so did the port probes.
     if (code == "port-blocked" || code == "manager-unreachable") {
       return !all_.named_managers && (verdicts_.cannot_reach_a_manager(survey_, node) ||

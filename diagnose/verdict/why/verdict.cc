@@ -139,9 +139,11 @@ class Judge {
     const Path& path = leg_.path->path();
     if (path.state() == Path::UNKNOWN) return skipped_hop("underlay", path.detail());
     if (path.state() == Path::BROKEN) return failed_hop("underlay", blocked_port(*leg_.path));
-    std::string detail = path.port() + " passes " + between() + " in both directions";
+    std::string detail = (path.over_tcp() ? "the tunnel" : path.port()) + " passes " + between() +
+                         " in both directions";
     if (path.behind_nat()) detail += ", across NAT";
     if (!path.relay().empty()) detail += ", relayed by " + path.relay();
+    if (path.over_tcp()) detail += ", over TCP because " + path.port() + " is blocked";
     return passed_hop("underlay", detail);
   }
 

@@ -51,6 +51,8 @@ template Result<Done> TunnelClient::call(RemoveDevice, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(SetForwarding, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(ChangeHosts, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(ChangePeers, std::vector<UniqueFd>);
+template Result<Done> TunnelClient::call(SetSideAddresses, std::vector<UniqueFd>);
+template Result<Done> TunnelClient::call(AcceptStream, std::vector<UniqueFd>);
 template Result<vxlan::TunnelStatus> TunnelClient::call(GetTunnelStatus, std::vector<UniqueFd>);
 template Result<EspApplied> TunnelClient::call(ApplyEsp, std::vector<UniqueFd>);
 template Result<Done> TunnelClient::call(HoldEspPorts, std::vector<UniqueFd>);

@@ -137,6 +137,17 @@ Result<Done> TunnelPart::serve(const ChangePeers& request) {
   return Done{};
 }
 
+Result<Done> TunnelPart::serve(SetSideAddresses request) {
+  SHOAL_TRY(running())->set_side_sockets(request.addresses, std::exchange(fds_, {}));
+  description_.side_addresses = std::move(request.addresses);
+  return Done{};
+}
+
+Result<Done> TunnelPart::serve(AcceptStream /*request*/) {
+  for (UniqueFd& connection : fds_) SHOAL_TRY(running())->accept_stream(std::move(connection));
+  return Done{};
+}
+
 Result<vxlan::TunnelStatus> TunnelPart::serve(GetTunnelStatus /*request*/) {
   return SHOAL_TRY(running())->status();
 }

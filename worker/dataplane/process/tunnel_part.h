@@ -34,6 +34,8 @@ class TunnelPart final : public Part {
   Result<Done> serve(SetForwarding request);
   Result<Done> serve(const ChangeHosts& request);
   Result<Done> serve(const ChangePeers& request);
+  Result<Done> serve(SetSideAddresses request);
+  Result<Done> serve(AcceptStream request);
   Result<vxlan::TunnelStatus> serve(GetTunnelStatus request);
   Result<EspApplied> serve(ApplyEsp request);
   Result<Done> serve(HoldEspPorts request);

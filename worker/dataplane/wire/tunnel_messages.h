@@ -34,6 +34,7 @@ struct TunnelDescription {
   uint32_t lanes = 0;
   std::map<Vni, TunnelDevice> devices;
   bool esp = false;
+  std::set<Ip> side_addresses{};
 };
 
 // The part also repeats the event kKeysInUse for each peer that has keys.
@@ -89,6 +90,15 @@ struct ChangePeers {
   Vni vni;
   vxlan::PeerChanges<vxlan::PublicKey> changes;
 };
+// It comes with a UDP socket for each address that is new.
+struct SetSideAddresses {
+  using Reply = Done;
+  std::set<Ip> addresses;
+};
+// It comes with a connection to the cluster port.
+struct AcceptStream {
+  using Reply = Done;
+};
 struct GetTunnelStatus {
   using Reply = vxlan::TunnelStatus;
 };
@@ -127,7 +137,7 @@ struct GetEspStatus {
 using TunnelRequest =
     std::variant<DescribeTunnel, StartTunnel, StopTunnel, SetPeers, AddDevice, KeepDevice,
                  RemoveDevice, SetForwarding, ChangeHosts, GetTunnelStatus, ApplyEsp, HoldEspPorts,
-                 StopEsp, GetEspStatus, ChangePeers>;
+                 StopEsp, GetEspStatus, ChangePeers, SetSideAddresses, AcceptStream>;
 
 struct TunnelEvent {
   vxlan::PublicKey peer{};

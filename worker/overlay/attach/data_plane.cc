@@ -1,11 +1,14 @@
 #include "worker/overlay/attach/data_plane.h"
 
+#include <atomic>
+
 #include "worker/kernel/plane_loop.h"
 #include "worker/overlay/attach/engine.h"
 
 namespace shoal::worker {
 
 struct DataPlane::Impl {
+  std::atomic<size_t> waiting_streams = 0;
   std::unique_ptr<PlaneLoop<Engine>> loop;
 };
 
@@ -50,6 +53,17 @@ void DataPlane::check_namespace(NamespaceRef ref, std::string ifname,
         }
         done(std::move(checked));
       });
+}
+
+void DataPlane::accept_stream(UniqueFd connection) {
+  constexpr size_t kMaxWaiting = 64;
+  if (impl_->waiting_streams >= kMaxWaiting) return;
+  ++impl_->waiting_streams;
+  impl_->loop->post([impl = impl_.get(),
+                     held = std::make_shared<UniqueFd>(std::move(connection))](Engine& engine) {
+    --impl->waiting_streams;
+    engine.accept_stream(std::move(*held));
+  });
 }
 
 void DataPlane::remove_all(std::function<void(Status)> done) {

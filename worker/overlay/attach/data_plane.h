@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "base/crypto/crypto.h"
+#include "base/runtime/unique_fd.h"
 #include "base/types/result.h"
 #include "base/types/time.h"
 #include "worker/kernel/namespace_check.h"
@@ -118,6 +119,9 @@ class DataPlane {
   // `done` gets the reference completed so that it names this namespace for good.
   void check_namespace(NamespaceRef ref, std::string ifname,
                        std::function<void(Result<NamespaceRef>)> done);
+
+  // Takes a connection to the cluster port that carries the tunnel (vxlan/crypt/stream.h).
+  void accept_stream(UniqueFd connection);
 
   // Removes everything of ours from this host: all overlay namespaces and with them every
   // endpoint's interface. For leaving a cluster. The desired state becomes empty.

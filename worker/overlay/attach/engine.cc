@@ -84,7 +84,8 @@ PassResult Engine::pass(Look look, bool repairing) {
   }
   if (everywhere) {
     look_at_paths();
-    models_.update(read_link_mtu(everywhere, result), path_mtu_.known());
+    models_.update(read_link_mtu(everywhere, result), path_mtu_.known(),
+                   tunnel_end_.narrow_paths());
   } else {
     models_.update(read_link_mtu(everywhere, result));
   }
@@ -141,7 +142,7 @@ std::string Engine::path_of(const NetworkId& network) const {
 
 uint32_t Engine::read_link_mtu(bool everywhere, PassResult& result) {
   // Nothing follows the link's MTU while the host has no endpoints, or a configured MTU.
-  if (state().underlay_mtu != 0 || state().local.empty()) {
+  if (state().underlay_mtu != 0 || (state().local.empty() && !state().site.virtual_address)) {
     underlay_.forget();
     return state().underlay_mtu;
   }
@@ -204,7 +205,7 @@ Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) 
   Status tunnel = sync_tunnel();
   Status esp = prepare_esp(everywhere, result);
   virtual_link_.prune(state(), result.problems);
-  if (tunnel.ok()) tunnel = tunnel_end_.ensure(state(), wanted);
+  if (tunnel.ok()) tunnel = tunnel_end_.ensure(state(), wanted, underlay_.mtu().value_or(0));
   virtual_link_.ensure(state(), tunnel, everywhere, result.problems);
   if (everywhere) {
     tunnel_end_.read_status();

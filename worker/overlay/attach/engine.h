@@ -62,6 +62,7 @@ class Engine {
   const vxlan::NamespaceFd& host() const { return host_; }
   bool is_overlay(const vxlan::NamespaceIdentity& identity) const;
   Status remove_all();
+  void accept_stream(UniqueFd stream) { tunnel_end_.accept_stream(state(), std::move(stream)); }
 
  private:
   Engine(const DataPlaneOptions& options, vxlan::NamespaceFd host, vxlan::NetlinkSocket socket,

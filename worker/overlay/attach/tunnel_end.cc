@@ -26,7 +26,12 @@ vxlan::NodeTunnel::Forwarding forwarding_of(const TunnelNetwork& network) {
   return forwarding;
 }
 
-vxlan::TunnelRole role_of(const Site& site) { return {site.relay, site.nat_address.has_value()}; }
+uint32_t ip_and_udp_headers(const Ip& local) { return local.is_v4() ? 28 : 48; }
+
+vxlan::TunnelRole role_of(const WorkerState& state, uint32_t link_mtu) {
+  return {state.site.relay, state.site.nat_address.has_value(),
+          link_mtu - std::min(link_mtu, ip_and_udp_headers(state.data_path_address))};
+}
 
 bool needs_tunnel(const WorkerState& state, const Reconciled& wanted) {
   return state.keeps_tunnel || !wanted.tunnels.empty() || !wanted.esp.networks.empty();
@@ -60,6 +65,7 @@ Result<std::optional<dataplane::TunnelDescription>> TunnelEnd::sync(const Worker
   dataplane::TunnelDescription found = SHOAL_TRY(process_.describe());
   running_ = found.settings;
   lanes_ = found.lanes;
+  side_addresses_ = found.side_addresses;
   for (const auto& [vni, device] : found.devices)
     carried_[vni] = {.device = device, .adopted = true};
   return News(std::move(found));
@@ -69,6 +75,8 @@ void TunnelEnd::forget_tunnel() {
   running_.reset();
   carried_.clear();
   hosts_.reset();
+  side_addresses_.clear();
+  tried_side_addresses_.reset();
   status_ = {};
   if (options_.probe_sockets) options_.probe_sockets->forget_handshakes();
 }
@@ -95,7 +103,7 @@ Status TunnelEnd::start(const dataplane::TunnelSettings& settings, const vxlan::
   return ok_status();
 }
 
-Status TunnelEnd::ensure(const WorkerState& state, const Reconciled& wanted) {
+Status TunnelEnd::ensure(const WorkerState& state, const Reconciled& wanted, uint32_t link_mtu) {
   complete_ = complete_ || state.complete;
   if (complete_) SHOAL_TRY(remove_unwanted(state, wanted));
   const bool idle = !needs_tunnel(state, wanted) && carried_.empty();
@@ -108,8 +116,10 @@ Status TunnelEnd::ensure(const WorkerState& state, const Reconciled& wanted) {
   }
   if (idle) return ok_status();
   if (!settings) return settings.error();
-  Status done = running_ ? ok_status() : start(*settings, role_of(state.site));
-  if (done) done = send_peers(state, wanted.esp.hosts);
+  const vxlan::TunnelRole role = role_of(state, link_mtu);
+  Status done = running_ ? ok_status() : start(*settings, role);
+  if (done) done = send_peers(state, wanted.esp.hosts, role);
+  if (done) done = send_side_addresses(state.side_addresses);
   return done ? done : done.error().wrap("encrypted networks do not work on this host");
 }
 
@@ -129,8 +139,8 @@ Status TunnelEnd::remove_unwanted(const WorkerState& state, const Reconciled& wa
   return ok_status();
 }
 
-Status TunnelEnd::send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts) {
-  const vxlan::TunnelRole role = role_of(state.site);
+Status TunnelEnd::send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts,
+                             const vxlan::TunnelRole& role) {
   if (hosts_ == state.tunnel_hosts && esp_hosts_ == esp_hosts && role_ == role) return ok_status();
   // The nodes are not known yet, and an adopted tunnel must keep its keys.
   if (!hosts_ && state.tunnel_hosts.empty() && !complete_) return ok_status();
@@ -141,13 +151,61 @@ Status TunnelEnd::send_peers(const WorkerState& state, const SharedList<TunnelKe
          .address = HostPort{host.vtep, vxlan::kTunnelPort},
          .keep_alive = esp_hosts.contains_sorted(host.key) ? kKeepKeys : Duration::zero(),
          .relay = host.site.relay,
-         .behind_nat = host.site.nat_address.has_value()});
+         .behind_nat = host.site.nat_address.has_value(),
+         .other_addresses = host.other_addresses,
+         .tcp_ports = host.tcp_ports});
   }
   SHOAL_TRY(process_.call(std::move(request)));
   hosts_ = state.tunnel_hosts;
   esp_hosts_ = esp_hosts;
   role_ = role;
   return ok_status();
+}
+
+Status TunnelEnd::send_side_addresses(const std::vector<Ip>& wanted) {
+  if (tried_side_addresses_ == wanted || (wanted.empty() && !complete_)) return ok_status();
+  std::set<Ip> served;
+  std::vector<UniqueFd> added;
+  for (const Ip& address : wanted) {
+    if (!side_addresses_.contains(address)) {
+      // The host does not have an address that NAT translates.
+      auto opened = vxlan::open_tunnel_port(host_, {address, vxlan::kTunnelPort}, 1);
+      if (!opened) continue;
+      added.push_back(std::move(opened->front()));
+    }
+    served.insert(address);
+  }
+  if (served != side_addresses_) {
+    SHOAL_TRY(process_.call(dataplane::SetSideAddresses{served}, std::move(added)));
+  }
+  side_addresses_ = std::move(served);
+  tried_side_addresses_ = wanted;
+  return ok_status();
+}
+
+void TunnelEnd::accept_stream(const WorkerState& state, UniqueFd connection) {
+  if (!running_ || !state.site.virtual_address) return;
+  std::vector<UniqueFd> fds;
+  fds.push_back(std::move(connection));
+  // The node connects again if this fails.
+  (void)process_.call(dataplane::AcceptStream{}, std::move(fds));
+}
+
+std::map<Ip, uint32_t> TunnelEnd::narrow_paths() const {
+  std::map<TunnelKey, uint32_t> narrow;
+  for (const vxlan::TunnelPeerStatus& peer : status_.peers) {
+    if (peer.max_datagram) narrow[peer.key] = static_cast<uint32_t>(*peer.max_datagram);
+  }
+  std::map<Ip, uint32_t> out;
+  if (narrow.empty() || !hosts_ || !running_) return out;
+  for (const TunnelHost& host : *hosts_) {
+    const auto found = narrow.find(host.key);
+    if (found == narrow.end()) continue;
+    const Ip vtep =
+        host.site.nat_address ? host.site.virtual_address.value_or(host.vtep) : host.vtep;
+    out[vtep] = found->second + ip_and_udp_headers(running_->local.ip);
+  }
+  return out;
 }
 
 Status TunnelEnd::remove_device(Vni vni) {
@@ -226,6 +284,7 @@ void TunnelEnd::release(const vxlan::NamespaceIdentity& space) {
 
 void TunnelEnd::read_status() {
   if (!running_) return;
+  tried_side_addresses_.reset();  // A missing address may have appeared.
   Result<vxlan::TunnelStatus> status = process_.call(dataplane::GetTunnelStatus{});
   if (!status) return;  // The next sync() reports a process that does not work.
   status_ = *std::move(status);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,8 +30,10 @@ class TunnelEnd {
                                                            const Reconciled& wanted);
   // Runs it with the state's hosts as peers while an encrypted network is wanted or carried. Those
   // of networks that ESP seals always have keys. An error says why no encrypted network works on
-  // this host.
-  Status ensure(const WorkerState& state, const Reconciled& wanted);
+  // this host. `link_mtu` is that of the underlay, or 0 if nothing follows it.
+  Status ensure(const WorkerState& state, const Reconciled& wanted, uint32_t link_mtu);
+  // Hands a connection to the tunnel, or closes it if no node is behind NAT.
+  void accept_stream(const WorkerState& state, UniqueFd connection);
   // Makes the network's TAP device in `space`, its overlay's namespace.
   Status make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
   // Takes over the device, when an earlier process made it, and has it forward as told.
@@ -47,6 +50,8 @@ class TunnelEnd {
   void read_status();
   // It is empty while the tunnel does not run.
   const vxlan::TunnelStatus& status() const { return status_; }
+  // Returns the MTUs of the paths that are narrower than the link, by the VTEP of their records.
+  std::map<Ip, uint32_t> narrow_paths() const;
   // Hosts of the networks that do not answer, though they had the time.
   std::vector<Error> find_silent() const;
 
@@ -62,7 +67,9 @@ class TunnelEnd {
   void forget_tunnel();
   Status remove_device(Vni vni);
   Status remove_unwanted(const WorkerState& state, const Reconciled& wanted);
-  Status send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts);
+  Status send_peers(const WorkerState& state, const SharedList<TunnelKey>& esp_hosts,
+                    const vxlan::TunnelRole& role);
+  Status send_side_addresses(const std::vector<Ip>& wanted);
 
   const DataPlaneOptions& options_;
   const vxlan::NamespaceFd& host_;
@@ -75,6 +82,8 @@ class TunnelEnd {
   std::optional<SharedList<TunnelHost>> hosts_;  // as told last
   SharedList<TunnelKey> esp_hosts_;              // of them, so too
   vxlan::TunnelRole role_;
+  std::set<Ip> side_addresses_;  // The process has sockets at these.
+  std::optional<std::vector<Ip>> tried_side_addresses_;
   vxlan::TunnelStatus status_;
 };
 

@@ -16,8 +16,9 @@ void TunnelReport::send(const WorkerState& state, const vxlan::TunnelStatus& sta
     if (node == nodes.end() || peer.path == vxlan::PathKind::kNone) continue;
     TunnelPath& path = out.paths.emplace_back(TunnelPath{node->second, TunnelRoute::kDirect});
     path.round_trip = peer.rtt.value_or(Duration());
+    path.over_tcp = peer.over_tcp;
     if (peer.path == vxlan::PathKind::kDirect) {
-      path.address = peer.address;
+      if (!peer.over_tcp) path.address = peer.address;
       continue;
     }
     path.route = TunnelRoute::kRelayed;

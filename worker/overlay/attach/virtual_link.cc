@@ -3,6 +3,7 @@
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 
+#include <algorithm>
 #include <set>
 
 #include "model/nat.h"
@@ -84,6 +85,7 @@ void VirtualLink::ensure(const WorkerState& state, const Status& tunnel, bool lo
     constexpr uint32_t kEthernetMtu = 1500;
     const auto link = vxlan::find_link_with_address(socket_, state.data_path_address);
     link_mtu_ = link ? link->mtu : kEthernetMtu;
+    for (const auto& [vtep, mtu] : tunnel_.narrow_paths()) link_mtu_ = std::min(link_mtu_, mtu);
   }
   Inputs wanted{state.data_path_address, state.site, state.tunnel_hosts, link_mtu_,
                 state.gossip_port};

@@ -44,7 +44,7 @@ class VirtualLink {
   vxlan::NetlinkSocket& socket_;
   TunnelEnd& tunnel_;
   bool removed_ = false;
-  uint32_t link_mtu_ = 0;  // of the link with the data path address
+  uint32_t link_mtu_ = 0;  // of the link with the data path address, or of a narrower path
   std::optional<Inputs> installed_;
 };
 

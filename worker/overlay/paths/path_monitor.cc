@@ -137,6 +137,8 @@ void PathMonitor::add_names(PathStatus& path) const {
   if (const std::optional<NodeId> relay = worker_.relay_of(path.peer)) {
     path.relay = hostname_of(*relay);
   }
+  if (const TunnelPath* tunnel = worker_.tunnel_path_to(path.peer))
+    path.over_tcp = tunnel->over_tcp;
 }
 
 PathSnapshot PathMonitor::snapshot() const {

@@ -62,6 +62,7 @@ struct PathStatus {
   bool dropped_by_peer = false;
   bool behind_nat = false;
   std::string relay;
+  bool over_tcp = false;
 };
 
 struct PathTotals {

@@ -75,8 +75,9 @@ void OverlayModels::change_remotes(const WorkerState& next) {
   for (auto& [id, model] : models_) {
     const TrackedSet<Ip>::Changes changes = model.take_vtep_changes();
     if (const auto widths = widths_.find(id); widths != widths_.end()) {
-      for (const Ip& vtep : changes.added) widths->second.insert(width_of(vtep));
-      for (const Ip& vtep : changes.removed) widths->second.erase(width_of(vtep));
+      auto& [tunnel, paths] = widths->second;
+      for (const Ip& vtep : changes.added) paths.insert(width_of(vtep, tunnel));
+      for (const Ip& vtep : changes.removed) paths.erase(width_of(vtep, tunnel));
     }
     for (const Ip& vtep : changes.added) vtep_networks_.count(vtep, 1);
     for (const Ip& vtep : changes.removed) vtep_networks_.count(vtep, -1);
@@ -138,23 +139,31 @@ std::set<Ip> OverlayModels::vteps() const {
   return out;
 }
 
-OverlayModels::PathWidth OverlayModels::width_of(const Ip& vtep) const {
+OverlayModels::PathWidth OverlayModels::width_of(const Ip& vtep, bool tunnel) const {
   const auto path = path_mtus_.find(real_address(vtep));
-  return {path == path_mtus_.end() ? NarrowestPath().mtu : path->second, vtep};
+  const uint32_t mtu = path == path_mtus_.end() ? NarrowestPath().mtu : path->second;
+  const auto probed = tunnel ? tunnel_mtus_.find(vtep) : tunnel_mtus_.end();
+  return {probed == tunnel_mtus_.end() ? mtu : std::min(mtu, probed->second), vtep};
 }
 
-NarrowestPath OverlayModels::narrowest_path(const NetworkId& network) {
-  const auto [entry, added] = widths_.try_emplace(network);
-  std::set<PathWidth>& widths = entry->second;
-  if (added) {
-    for (const auto& [vtep, count] : model_of(network).vteps().all()) widths.insert(width_of(vtep));
+NarrowestPath OverlayModels::narrowest_path(const OverlayNetwork& network) {
+  const bool tunnel = transport_of(network) == PathTransport::kTunnel;
+  const auto [entry, added] = widths_.try_emplace(network.id);
+  std::set<PathWidth>& widths = entry->second.paths;
+  if (added || entry->second.tunnel != tunnel) {
+    entry->second = {tunnel, {}};
+    for (const auto& [vtep, count] : model_of(network.id).vteps().all()) {
+      widths.insert(width_of(vtep, tunnel));
+    }
   }
   if (widths.empty()) return {};
   return {widths.begin()->first, real_address(widths.begin()->second)};
 }
 
-void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus) {
-  if (path_mtus != path_mtus_) {
+void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus,
+                           const std::map<Ip, uint32_t>& tunnel_mtus) {
+  if (path_mtus != path_mtus_ || tunnel_mtus != tunnel_mtus_) {
+    tunnel_mtus_ = tunnel_mtus;
     path_mtus_ = path_mtus;
     widths_.clear();
   }
@@ -166,7 +175,7 @@ void OverlayModels::update(uint32_t link_mtu) {
   std::map<NetworkId, OverlayModel::Extras> extras;  // of the known networks
   for (const OverlayNetwork& network : state_.networks) {
     if (network.driver != kOverlayDriver) continue;
-    const NarrowestPath narrowest = narrowest_path(network.id);
+    const NarrowestPath narrowest = narrowest_path(network);
     model_of(network.id)
         .configure(overlay_settings(state_, network, link_mtu, narrowest, path_problems_));
     OverlayModel::Extras& own = extras[network.id];

@@ -20,7 +20,9 @@ class OverlayModels {
   // Leaves out an endpoint whose namespace is gone, until a state gives it another namespace.
   void exclude(const EndpointId& id);
   // `link_mtu` is that of the link with the data-path address, and `path_mtus` are by VTEP.
-  void update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus);
+  // `tunnel_mtus` are by VTEP, and apply only to the networks that use the tunnel.
+  void update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus,
+              const std::map<Ip, uint32_t>& tunnel_mtus = {});
   // The same with the previous path MTUs, which are not compared then.
   void update(uint32_t link_mtu);
 
@@ -47,14 +49,18 @@ class OverlayModels {
 
  private:
   using PathWidth = std::pair<uint32_t, Ip>;  // a path's MTU and VTEP
+  struct Widths {
+    bool tunnel = false;
+    std::set<PathWidth> paths;
+  };
 
   OverlayModel& model_of(const NetworkId& network);
   std::set<EndpointId> change_locals(const WorkerState& next);
   void change_remotes(const WorkerState& next);
   void change_keys(const WorkerState& next);
   Ip real_address(const Ip& vtep) const;
-  PathWidth width_of(const Ip& vtep) const;
-  NarrowestPath narrowest_path(const NetworkId& network);
+  PathWidth width_of(const Ip& vtep, bool tunnel) const;
+  NarrowestPath narrowest_path(const OverlayNetwork& network);
   // Returns true if the overlays that can carry probes, or their order, have changed.
   bool order_carriers();
   // Returns true if the overlays that use ESP have changed.
@@ -76,7 +82,8 @@ class OverlayModels {
   std::map<NodeId, Site> behind_nat_;
   std::map<Ip, Ip> routers_;  // The NAT addresses of these nodes, by virtual address.
   std::map<Ip, uint32_t> path_mtus_;
-  std::map<NetworkId, std::set<PathWidth>> widths_;  // a cache
+  std::map<Ip, uint32_t> tunnel_mtus_;
+  std::map<NetworkId, Widths> widths_;  // a cache
   std::vector<Error> path_problems_;
   Reconciled wanted_;
   std::vector<NetworkId> carriers_;  // These can carry probes, and the first is preferred.

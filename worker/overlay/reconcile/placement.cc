@@ -35,8 +35,11 @@ Status check_endpoint(const LocalEndpoint& endpoint, const OverlaySettings& sett
 }
 
 // Returns why the endpoint cannot be reached, or nothing.
-std::string check_remote(const RemoteEndpoint& remote, const Ip& local) {
-  if (remote.vtep.family() != local.family() && !manager::is_virtual(remote.vtep)) {
+std::string check_remote(const RemoteEndpoint& remote, const OverlaySettings& settings) {
+  const Ip& local = settings.local;
+  // A relay connects the families if either node is known by its virtual address.
+  const bool relayed = manager::is_virtual(remote.vtep) || manager::is_virtual(settings.vtep);
+  if (remote.vtep.family() != local.family() && !relayed) {
     return "its node uses a different address family than this node (" + local.str() + ")";
   }
   if (remote.vtep.is_unspecified() || remote.vtep.is_multicast()) {
@@ -91,7 +94,7 @@ OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& sett
                                           remote.vtep.str() + " on network " + network.name +
                                           " is ignored: " + why));
   };
-  std::string invalid = check_remote(remote, settings.local);
+  std::string invalid = check_remote(remote, settings);
   if (invalid.empty() && !taken.insert(remote.mac).second) {
     invalid = "another endpoint has that MAC address";
   }

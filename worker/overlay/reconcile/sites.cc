@@ -120,6 +120,14 @@ std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& se
   return out;
 }
 
+HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port) {
+  const std::string port = std::to_string(tunnel_port) + "/udp";
+  return {"port-blocked",
+          port + " is blocked from this node to " + named_nodes(relays) +
+              ", so encrypted overlay traffic takes a slower path over TCP",
+          "allow " + port + " to the managers in this site's firewall and in theirs"};
+}
+
 std::vector<HealthWarning> cut_network_warnings(const NodesById& nodes, const NodeId& self,
                                                 const std::vector<OverlayNetwork>& networks,
                                                 const SharedList<RemoteEndpoint>& remotes) {

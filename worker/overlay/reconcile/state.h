@@ -122,6 +122,9 @@ struct TunnelHost {
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
   NodeId node;
   Site site{};
+  // These two are as in vxlan::TunnelPeer. Only a node behind NAT has any.
+  std::vector<HostPort> other_addresses{};
+  std::vector<HostPort> tcp_ports{};
 
   friend bool operator==(const TunnelHost&, const TunnelHost&) = default;
 };
@@ -153,6 +156,7 @@ struct WorkerState {
   // address.
   bool keeps_tunnel = false;
   EndpointPolicies policies{};
+  std::vector<Ip> side_addresses{};  // A relay serves the tunnel at those that the host has.
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };

@@ -20,6 +20,7 @@ struct TunnelPath {
   NodeId relay;  // of a relayed path
   std::optional<HostPort> address;
   Duration round_trip{};  // zero: not measured
+  bool over_tcp = false;
 };
 
 struct TunnelPaths {
