@@ -41,13 +41,14 @@ set(suites control_socket demotion dns_upstreams
     cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
     evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
-    image_supply oci_runtime sites docker_agents maintenance node_removal partition rounds gossip quickstart)
-set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
+    image_supply oci_runtime sites site_lines manager_addresses manifest_shapes
+    docker_agents maintenance node_removal partition rounds gossip quickstart)
+set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
-    broken_paths hangs policy_paths sites_long snapshot soak source transfer witnesses)
+    broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses)
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
 

@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   shoal::ByteReader in({data, size});
   const uint8_t role = in.u8();
   shoal::Instant now;
-  core.set_role({(role & 1) != 0, (role & 2) != 0}, now);
+  core.set_role({(role & 1) != 0, (role & 2) != 0, 1472}, now);
   for (int i = 0; i < 40 && in.remaining() > 0; ++i) {
     const uint8_t how = in.u8();
     const shoal::ByteView bytes = in.bytes(in.remaining());
