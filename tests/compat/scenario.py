@@ -42,6 +42,17 @@ def steady(value, parent=""):
     return [steady(item) for item in value] if isinstance(value, list) else value
 
 
+def with_implicit_aliases(query, answer):
+    """Adds the aliases that dockerd lists below API 1.45, and that releases up to 0.3.0 omit."""
+    if "GET /containers/" not in query or "NetworkSettings" not in answer:
+        return answer
+    for network in answer["NetworkSettings"]["Networks"].values():
+        if network.get("DNSNames"):
+            names = [*(network["Aliases"] or ()), answer["Id"][:12], answer["Config"]["Hostname"]]
+            network["Aliases"] = list(dict.fromkeys(names))
+    return answer
+
+
 def address(network, host):
     return f"{OVERLAYS[network]}.1{host[1:]}"
 
@@ -178,7 +189,9 @@ class Scenario:
 
     def check_answers(self, answers):
         for query, expected in answers.items():
-            wait_for(lambda: self.ask(query), expected, f"`{query}` shows what it showed before")
+            wait_for(lambda: with_implicit_aliases(query, self.ask(query)),
+                     with_implicit_aliases(query, expected),
+                     f"`{query}` shows what it showed before")
 
     def fetch(self, host, port, file):
         """Requests a file from a published port of `host`, from another host."""

@@ -166,7 +166,8 @@ class Containers(DockerTest):
         settings = self.api("GET", path + "/json")["NetworkSettings"]
         self.assertEqual(sorted(settings["Networks"]), ["back", "front"])
         expected = {"NetworkID": front, "IPAddress": "10.77.0.9", "IPPrefixLen": 24,
-                    "Gateway": "10.77.0.1", "Aliases": ["site"], "DNSNames": ["web", "site", "www"]}
+                    "Gateway": "10.77.0.1", "DNSNames": ["web", "site", "www"],
+                    "Aliases": ["site", self.api("GET", path + "/json")["Id"][:12], "www"]}
         self.assertEqual({key: settings["Networks"]["front"][key] for key in expected}, expected)
         port = settings["Ports"]["80/tcp"][0]["HostPort"]
         self.assertEqual(settings["Ports"], {"53/udp": None, "80/tcp": [
