@@ -66,7 +66,8 @@ Result<std::vector<std::string>> gather_wildcard_sources(const std::string& cont
   if (std::ranges::none_of(matches, has_wildcard)) return directories;
   if (mkdir(gathered.c_str(), 0755) != 0) return tar::file_error("create", gathered);
   for (const std::string& match : matches) {
-    const std::string path = context + SHOAL_TRY(tar::resolve_links(root.get(), "/" + match));
+    const std::string resolved = SHOAL_TRY(tar::resolve_links(root.get(), "/" + match));
+    const std::string path = context + resolved;
     if (std::error_code error; std::filesystem::is_directory(path, error)) {
       directories.push_back(path);
       continue;

@@ -43,6 +43,11 @@ bool says_that_volume_is_missing(const Error& error) {
   return has("no such volume") || has("not found") || has("not exist");
 }
 
+Error unknown_existence(const std::string& name, const Error& cause) {
+  return unavailable("cannot tell whether volume " + name + " exists (" + cause.message +
+                     "): repair the plugin, or run `shoal volume create -d local " + name + "`");
+}
+
 // Starts `job` for every plugin, each on a thread of its own.
 template <typename Job>
 auto for_all_plugins(const plugin::Places& places, const Job& job) {
@@ -204,9 +209,7 @@ VolumePlugins::Lookup VolumePlugins::search(
     found = confirm(each, name, std::move(found));
     if (found && found->has_value()) return found;
     if (found) continue;
-    result =
-        unavailable("cannot tell whether volume " + name + " exists (" + found.error().message +
-                    "): repair the plugin, or run `shoal volume create -d local " + name + "`");
+    result = unknown_existence(name, found.error());
   }
   return result;
 }
