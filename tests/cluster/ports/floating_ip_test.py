@@ -15,6 +15,7 @@ from lab import Refused, slow, wait_until
 from metrics_test import PORT, Scrape
 from shop import WHO, ShopTest
 from web import IMAGE, TARGET, import_image
+from workload import Workload
 
 # The kernel's lifetime of the address, after which a move would have happened.
 LIFETIME_SECONDS = 4
@@ -134,26 +135,30 @@ class FloatingIp(ShopTest):
         self.assertIn("public", self.answers(self.ip4))
 
     @slow
-    def test_a_udp_flow_resumes_at_a_node_that_saw_it_without_the_address(self):
+    def test_udp_flows_from_outside_and_from_every_node_resume_after_a_move(self):
         import_image(self.lab, self.hosts, self.files)
         self.lab.shoal("h1", "service", "create", "--name", "udp", "--mode", "global",
                        "-p", f"8080:{TARGET}/udp", "-l", f"shoal.floating={self.ip4}",
                        IMAGE, "serve", TARGET)
         self.addCleanup(self.remove, "udp")
+        ends = [Workload(self, host, "client").attach("bridge") for host in self.hosts]
 
-        def ask(check=True):
-            return self.outside("python3", "-c", ONE_UDP_FLOW, self.ip4, check=check)
+        def ask_from_everywhere():
+            for end in ends:
+                end.run("python3", "-c", ONE_UDP_FLOW, self.ip4)
+            self.outside("python3", "-c", ONE_UDP_FLOW, self.ip4)
+            return [self.lab.on(host, "python3", "-c", ONE_UDP_FLOW, self.ip4)
+                    for host in self.hosts]
 
-        wait_until(ask, "the flow has begun")
-        holder, = self.holders(self.ip4)
-        # A client with a stale ARP entry sends to a node that only routes the datagram.
-        for host in set(self.hosts) - {holder}:
-            mac = self.lab.on(host, "cat", "/sys/class/net/eth0/address").stdout.strip()
-            self.outside("ip", "neighbor", "replace", self.ip4, "lladdr", mac, "dev", "fabric")
-            ask(check=False)
-        self.outside("ip", "neighbor", "del", self.ip4, "dev", "fabric")
-        self.lose_link(holder)
-        wait_until(ask, "the flow goes on")
+        # The holder gets no task, because a change of the backends also deletes stale flows.
+        holder, = wait_until(lambda: self.holders(self.ip4), "a node holds the address")
+        self.lab.shoal("h1", "service", "update", "--constraint-add", f"node.hostname!={holder}",
+                       "udp")
+        wait_until(ask_from_everywhere, "the flows have begun")
+        self.lab.shoal("h1", "node", "update", "--availability", "drain", holder)
+        self.addCleanup(self.lab.shoal, "h1", "node", "update", "--availability", "active", holder)
+        wait_until(lambda: set(self.holders(self.ip4)) - {holder}, "the address moves")
+        wait_until(ask_from_everywhere, "the flows go on")
 
     @slow
     def test_it_stays_through_restarts_and_kills(self):
