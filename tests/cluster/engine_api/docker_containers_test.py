@@ -173,7 +173,10 @@ class Containers(DockerTest):
         self.assertEqual(settings["Ports"], {"53/udp": None, "80/tcp": [
             {"HostIp": "127.0.0.1", "HostPort": port}]})
         [listed] = self.api("GET", "/containers/json", filters={"network": ["front"]})
-        self.assertEqual(listed["NetworkSettings"]["Networks"], settings["Networks"])
+        # Only an inspection adds the implicit aliases.
+        self.assertEqual(listed["NetworkSettings"]["Networks"],
+                         {name: {**settings["Networks"][name], "Aliases": aliases}
+                          for name, aliases in (("back", None), ("front", ["site"]))})
         self.assertEqual(listed["Ports"], [
             {"PrivatePort": 53, "Type": "udp"},
             {"PrivatePort": 80, "Type": "tcp", "IP": "127.0.0.1", "PublicPort": int(port)}])
