@@ -47,8 +47,8 @@ class NatFixture(FixtureLab):
         self.check_traffic()
 
     def virtual_address(self, host):
-        (link,) = json.loads(self.lab.on(host, *"ip -j -4 address show shoal_nat".split()).stdout)
-        return link["addr_info"][0]["local"]
+        links = json.loads(self.lab.on(host, *"ip -j -4 address show shoal_nat".split()).stdout)
+        return links[0]["addr_info"][0]["local"] if links else None
 
     def check_traffic(self):
         for end, peer in self.scenario.ring():
