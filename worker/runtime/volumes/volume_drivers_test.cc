@@ -195,7 +195,7 @@ TEST_F(VolumeDriversTest, APluginsErrorDoesNotMakeItsVolumeMissing) {
     EXPECT_EQ(list("shared").error().code, ErrorClass::kUnavailable);
   }
   EXPECT_THAT(take_calls(), IsEmpty());
-  // The error offers this way out.
+  // A request that names the local driver does not need the plugin.
   ASSERT_TRUE(create("mine", "local").ok());
   EXPECT_TRUE(create("mine", "").ok());
 }

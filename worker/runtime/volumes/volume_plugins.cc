@@ -43,9 +43,10 @@ bool says_that_volume_is_missing(const Error& error) {
   return has("no such volume") || has("not found") || has("not exist");
 }
 
+// The remedy must not be a local volume of that name, which would hide the plugin's data.
 Error unknown_existence(const std::string& name, const Error& cause) {
   return unavailable("cannot tell whether volume " + name + " exists (" + cause.message +
-                     "): repair the plugin, or run `shoal volume create -d local " + name + "`");
+                     "): repair the plugin and try again");
 }
 
 // Starts `job` for every plugin, each on a thread of its own.
