@@ -108,6 +108,16 @@ class OnlyTcp(SitesTest):
 
 
 @slow
+class RemoteLabel(SitesTest):
+    def test_a_public_worker_without_udp_takes_tcp(self):
+        self.lab.on("h2", "nft", "table ip wall { chain in { type filter hook input priority -5; "
+                    f"iifname eth0 {UDP} drop; }}; }}")
+        self.lab.shoal("h1", "node", "update", "--label-add", "shoal.remote=true", "h2")
+        self.assert_all_talk(self.workloads(self.hosts))
+        wait_until(lambda: "over TCP" in self.lab.shoal("h1", "node", "ls").stdout, "it is listed")
+
+
+@slow
 class NarrowLine(SitesTest):
     SITES = (("h2",),)
 
