@@ -9,6 +9,8 @@ namespace {
 
 // A new leader asks again after this whether its store is complete.
 constexpr Duration kCatchUpAgain = std::chrono::milliseconds(50);
+// Timers are monotonic, but deadlines follow the wall clock, which may be stepped.
+constexpr Duration kWallClockCheck = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -102,8 +104,9 @@ void OrchestratorLoop::turn() {
   publish_warnings();
   const auto next = core_.next_deadline();
   if (!next) return timer_->cancel();
-  timer_->wake_at(clock_.now() + std::max(*next - replica_.wall(), Duration::zero()),
-                  lifetime_.guard([this] { turn(); }));
+  timer_->wake_at(
+      clock_.now() + std::clamp(*next - replica_.wall(), Duration::zero(), kWallClockCheck),
+      lifetime_.guard([this] { turn(); }));
 }
 
 }  // namespace shoal::manager

@@ -88,6 +88,15 @@ struct CreateService {
   // It needs kServiceUpdatesVersion.
   bool ingress_vip = false;
   std::vector<SlotRecord> slots{};  // They replace the stored records, whatever their versions.
+  bool scheduled = false;           // The job waits for its times. It needs kSchedulesVersion.
+};
+// What an update does to a job's ScheduleState. All but kNone need kSchedulesVersion.
+enum class ScheduleStep : uint8_t {
+  kNone,     // The service has no schedule from now on.
+  kKeep,     // It has one.
+  kRequest,  // It has one, and is also to run as soon as it can.
+  kStart,    // The leader starts a run, and leaves the spec as it is.
+  kEnd,      // The leader ends the run, likewise.
 };
 struct UpdateService {
   ServiceId id;
@@ -102,6 +111,11 @@ struct UpdateService {
   std::string rollback_message;  // of the update status; empty: a general one
 
   std::vector<SlotRecord> slots{};  // as in CreateService
+
+  ScheduleStep schedule = ScheduleStep::kNone;
+  // For kStart and kEnd: the Service::version and the time on which the leader based its decision.
+  uint64_t decided_on = 0;
+  WallTime decided_at{};
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {

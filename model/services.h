@@ -182,6 +182,20 @@ struct UpdateStatus {
   friend bool operator==(const UpdateStatus&, const UpdateStatus&) = default;
 };
 
+// The version of commands that create or run scheduled jobs.
+inline constexpr uint32_t kSchedulesVersion = 11;
+// A schedule that is further ahead of the clock than this has seen a wrong clock.
+inline constexpr Duration kMaxScheduleLead = std::chrono::hours(1);
+
+// The progress of a job with the label shoal.schedule.
+struct ScheduleState {
+  WallTime through;        // No time up to this one starts a further run.
+  WallTime last_run;       // 0: none
+  bool running = false;    // Only then does the current revision get new tasks.
+  bool requested = false;  // A user has asked for a run outside the schedule.
+  friend bool operator==(const ScheduleState&, const ScheduleState&) = default;
+};
+
 struct Service {
   ServiceId id;
   ServiceSpec spec;
@@ -200,6 +214,7 @@ struct Service {
   // If only new versions of files caused the last change, the `spec_version` before it; else 0.
   uint64_t spec_version_before_files = 0;
   Unknown unknown;
+  std::optional<ScheduleState> schedule{};
 
   // None: no task runs it any more.
   const TaskSpec* task_of(uint64_t number) const {

@@ -89,6 +89,12 @@ bool records_slots(const Operation& operation) {
   return std::holds_alternative<RecordSlots>(operation);
 }
 
+bool has_schedule(const Operation& operation) {
+  if (const auto* create = std::get_if<CreateService>(&operation)) return create->scheduled;
+  const auto* update = std::get_if<UpdateService>(&operation);
+  return update != nullptr && update->schedule != ScheduleStep::kNone;
+}
+
 bool concerns_eviction(const Operation& operation) {
   if (const auto* change = std::get_if<ChangeTasks>(&operation)) {
     return !change->evict.empty() || !change->keep.empty();
@@ -115,11 +121,12 @@ bool concerns_eviction(const Operation& operation) {
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 // It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
 // labels, and VNIs outside Swarm's range.
-// Version 11 brought slot records, evictions that can be undone, and the eviction hold.
+// Version 11 brought slot records, evictions that can be undone, the eviction hold, and schedules.
 // It also brought the runtimes of services, which an older leader would not place correctly.
 uint32_t version_of(const Operation& operation) {
   const ServiceSpec* const spec = service_spec_in(operation);
   if (spec != nullptr && !spec->task.runtime.empty()) return kRuntimesVersion;
+  if (has_schedule(operation)) return kSchedulesVersion;
   if (records_slots(operation)) return kSlotRecordsVersion;
   if (concerns_eviction(operation)) return kEvictionVersion;
   if (needs_policy_version(operation)) return kPolicyVersion;

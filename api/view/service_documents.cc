@@ -84,8 +84,10 @@ Value service_with(Value (*spec_value)(const services::ServiceSpec&),
     out.set("UpdateStatus", update_document(service.update()));
   }
   if (is_job(service.spec())) {
+    const int64_t last_run =
+        service.has_schedule() ? service.schedule().last_run() : service.updated_at();
     out.set("JobStatus", Value::object({{"JobIteration", job_iteration(service.revision())},
-                                        {"LastExecution", to_rfc3339({service.updated_at()})}}));
+                                        {"LastExecution", to_rfc3339({last_run})}}));
   }
   return out;
 }

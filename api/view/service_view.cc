@@ -63,8 +63,10 @@ std::string replicas_text(const control::ServiceState& state) {
   if (spec.mode() == services::REPLICATED_JOB || spec.mode() == services::GLOBAL_JOB) {
     uint32_t at_once = state.wanted() - std::min(state.wanted(), state.completed());
     if (spec.most_concurrent() != 0) at_once = std::min(at_once, spec.most_concurrent());
+    const std::string next = next_run_text(state.service());
+    if (!next.empty() && state.wanted() == 0) return "0/0 (next run " + next + ")";
     return share(state.running(), at_once) + " (" + share(state.completed(), state.wanted()) +
-           " completed)";
+           " completed" + (next.empty() ? "" : ", next run " + next) + ")";
   }
   const uint32_t most = spec.task().placement().most_per_node();
   return share(state.running(), state.wanted()) +
@@ -88,6 +90,14 @@ Value task_row(const control::ListedTask& listed, const std::string& name, WallT
 }
 
 }  // namespace
+
+std::string next_run_text(const services::Service& service) {
+  const auto label = service.spec().labels().find(manager::kScheduleLabel);
+  if (!service.has_schedule() || label == service.spec().labels().end()) return "";
+  if (service.schedule().requested()) return "now";
+  const Result<manager::Cron> cron = manager::Cron::parse(label->second);
+  return cron ? manager::minute_text(cron->next_after({service.schedule().through()})) : "";
+}
 
 std::string state_name(uint32_t state) {
   for (const auto& [number, name] : kStates) {

@@ -37,4 +37,7 @@ bool is_same_image(const std::string& a, const std::string& b);
 // shown.
 containers::ContainerSpec readable_container(const services::TaskSpec& task);
 
+// Returns the time of a scheduled job's next run, "now" if it was requested, or else "".
+std::string next_run_text(const services::Service& service);
+
 }  // namespace shoal::cli

@@ -224,7 +224,10 @@ class Rollout {
 
   Watch::Verdict begin(const Service& service, const Observation& before, Progress& progress) {
     // A new run would stop the earlier one, which may be in the middle of a migration.
-    if (settings::is_job(before.state.service().spec()) && has_running_task(before)) {
+    const bool only_schedules = service.is_job() && !service.runs_at_deployment() &&
+                                plan_.services.at(service.key).action != Action::kRecreate;
+    if (!only_schedules && settings::is_job(before.state.service().spec()) &&
+        has_running_task(before)) {
       const Duration limit = timeout_ == Duration() ? kEarlierRunTimeout : timeout_;
       const bool late = cluster_.now() - *progress.began > limit;
       if (late) return {State::kFailed, "has not ended its earlier run (see --wait-timeout)", {}};

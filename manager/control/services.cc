@@ -89,12 +89,15 @@ ServiceView view_of(const Store& store, const Service& service) {
   std::set<NodeId> nodes;
   if (service.is_global()) nodes = nodes_of(store, service);
   bool idle = true;
+  std::set<std::pair<uint32_t, NodeId>> slots_of_run;
   for (const Task* task : store.tasks_of(service.id)) {
     const bool current = task->revision == service.revision;
     const bool completed = current && task->status.state == TaskState::kComplete;
     const bool live = is_wanted(*task) && !task->is_over();
     idle = idle && task->is_over();
     if (completed) ++out.completed;
+    if (current && service.schedule)
+      slots_of_run.emplace(task->slot, service.is_global() ? task->node_id : NodeId());
     // A task stays on a paused node, and a completion counts after its node was drained.
     const bool counts = live || (completed && service.is_job());
     if (counts && service.is_global() && !task->node_id.empty()) nodes.insert(task->node_id);
@@ -107,6 +110,9 @@ ServiceView view_of(const Store& store, const Service& service) {
     }
   }
   out.wanted = service.is_global() ? static_cast<uint32_t>(nodes.size()) : service.spec.replicas;
+  if (service.schedule && !service.schedule->running) {
+    out.wanted = static_cast<uint32_t>(slots_of_run.size());
+  }
   if (service.is_job() && idle && out.completed < out.wanted && has_ended(store, service, nodes)) {
     out.given_up = out.wanted - out.completed;
   }
@@ -139,6 +145,17 @@ uint64_t force_of(const Service& before, const ServiceSpec& spec) {
   if (ports_of_tasks(spec) == ports_of_tasks(before.spec)) return force;
   for (const auto& [revision, task] : before.former) force = std::max(force, task.force);
   return force + 1;
+}
+
+// Of all updates, only a forced one runs a scheduled job.
+ScheduleStep schedule_step(const Store& store, const Service& before, const ServiceSpec& spec,
+                           bool rollback) {
+  // A label that an older leader accepted is no reason to refuse another change.
+  const bool inert =
+      parse_schedule(before.spec) && !before.schedule && !store.check_version(kSchedulesVersion);
+  if (inert || !parse_schedule(spec)) return ScheduleStep::kNone;
+  const bool forced = !rollback && spec.task.force > before.spec.task.force;
+  return forced ? ScheduleStep::kRequest : ScheduleStep::kKeep;
 }
 
 // An older node would open a bound port at all of its addresses. One that the service has already
@@ -235,6 +252,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
     SHOAL_TRY(check_engine_labels(store, op.spec));
     SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
     op.ingress_vip = gets_ingress_vip(store, op.spec);
+    op.scheduled = parse_schedule(op.spec).has_value();
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
   command.request = request.id;
@@ -246,6 +264,11 @@ Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw) {
   const Service* found = SHOAL_TRY(store.find_service(change.service));
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
+  const std::optional<ServiceSpec>& target = change.spec ? change.spec : found->previous;
+  const ScheduleStep schedule =
+      target ? schedule_step(store, *found, *target, op.rollback) : ScheduleStep::kNone;
+  // Docker's clients ask for a run with each deployment.
+  if (schedule != ScheduleStep::kNone) change.run_job_again = false;
   if (change.spec) {
     op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
     SHOAL_TRY(check_bound_ports(store, op.spec, found->spec.ports));
@@ -270,6 +293,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // By the try before: the same again changes nothing, and is answered with the service.
     op = {found->id, 0, found->spec, false};
   }
+  op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
   op.ingress_vip = gets_ingress_vip(store, next);

@@ -6,6 +6,7 @@
 
 #include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/placer.h"
+#include "manager/orchestrator/schedule.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/store/file_versions.h"
@@ -94,7 +95,7 @@ std::optional<WallTime> Orchestrator::next_deadline() const {
 
 Orchestrator::Rules Orchestrator::current_rules() const {
   static_assert(kServiceUpdatesVersion == kStableSlotsVersion &&
-                kEvictionVersion == kSlotRecordsVersion);
+                kEvictionVersion == kSlotRecordsVersion && kEvictionVersion == kSchedulesVersion);
   const auto knows = [this](uint32_t version) { return store_.check_version(version).ok(); };
   const Cluster* cluster = store_.cluster();
   return {cluster == nullptr ? std::nullopt : cluster->settings.task_history,
@@ -221,6 +222,9 @@ void Orchestrator::recount(const TaskId& id, const ServiceId& service) {
 std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
   std::vector<Proposal> proposals;
   if (!leading_) return proposals;
+  if (std::exchange(last_turn_, now) > now + kMaxScheduleLead) {
+    for (const auto& [id, tracked] : services_) agenda_.wake(id);  // The clock went back.
+  }
   agenda_.wake_due(now);
   absences_.expire(now);
   unfinished_ = false;
@@ -307,11 +311,14 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   waiting_.update(*service, *decision, now);
   const ServicePlan& plan = decision->plan;
   if (plan.look_again) agenda_.wake_at(id, *plan.look_again);
-  std::vector<HealthWarning> warnings;
+  SchedulePlan schedule = plan_schedule(store_, *service, plan, now);
+  if (schedule.look_again) agenda_.wake_at(id, *schedule.look_again);
+  std::vector<HealthWarning> warnings = std::move(schedule.warnings);
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }
   std::optional<Operation> operation = carry_out(*service, *decision, now, warnings);
+  if (!operation && schedule.step) operation = *std::move(schedule.step);
   board_.update(*service, decision->homes, summarize_(service->spec.task), std::move(warnings));
   return operation;
 }

@@ -128,6 +128,7 @@ class Orchestrator {
   std::unordered_map<ServiceId, Tracked> services_;
   std::set<ServiceId> global_services_;
   Agenda agenda_;
+  WallTime last_turn_;
   WaitList waiting_{store_, agenda_};
   WarningBoard board_;
   size_t work_ = 0;          // of the current slice, without the scheduler's

@@ -106,6 +106,7 @@ void choose_slots(const Service& service, const Surroundings& around,
 // Gives each empty slot its next task.
 void fill(const Service& service, const Slots& slots, const Parked& parked, WallTime now,
           Replacer& replacer, ServicePlan& plan) {
+  if (service.schedule && !service.schedule->running) return;
   const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
   size_t at_work = limit == 0 ? 0 : count_at_work(service, slots, parked, now);
   for (const auto& [key, slot] : slots) {
@@ -150,6 +151,11 @@ class SlotFinder {
     }
     if (outdated && service_.is_job() && task.is_over()) {
       return earlier_runs[key_of(service_, task)].push_back(&task);
+    }
+    // A deployment does not interrupt a scheduled job.
+    if (outdated && service_.schedule && task.desired == TaskState::kRunning && !is_pending(task) &&
+        !is_evicted(task)) {
+      return;
     }
     if (outdated && (service_.is_job() || is_pending(task))) return remove(task);
     Slot& slot = slots[key_of(service_, task)];

@@ -37,6 +37,48 @@ void set_task(Service& service, const TaskSpec& spec, bool always_new) {
   if (known != service.former.end()) service.former.erase(known);
 }
 
+// `after` has its new spec and revision.
+std::optional<ScheduleState> updated_schedule(const Service& before, const Service& after,
+                                              ScheduleStep step, WallTime now) {
+  if (step == ScheduleStep::kNone) return std::nullopt;
+  ScheduleState state = before.schedule.value_or(ScheduleState{.through = now, .running = true});
+  state.running = state.running && after.revision == before.revision;
+  const auto expression = [](const Service& service) {
+    const auto label = service.spec.labels.find(kScheduleLabel);
+    return label == service.spec.labels.end() ? std::string() : label->second;
+  };
+  // A new expression has missed no times.
+  if (expression(before) != expression(after)) state.through = std::max(state.through, now);
+  if (step == ScheduleStep::kRequest) {
+    state.requested = true;
+    if (state.through > now + kMaxScheduleLead) state.through = now;
+  }
+  return state;
+}
+
+// A run changes neither the spec's version nor the previous spec, so it cannot disturb a deployment
+// or a rollback. The check of the version keeps a repeated proposal from starting a second run.
+Result<Service> with_run_step(const Store& store, const Service& before, const UpdateService& op) {
+  if (op.decided_on != before.version) return conflict("the job has changed since it was planned");
+  Service after = before;
+  ScheduleState& state =
+      after.schedule.emplace(before.schedule.value_or(ScheduleState{.through = op.decided_at}));
+  state.running = op.schedule == ScheduleStep::kStart;
+  if (!state.running) return after;
+  state.through = std::max(state.through, op.decided_at);
+  state.last_run = op.decided_at;
+  state.requested = false;
+  TaskSpec task = before.spec.task;
+  pin_files(store, &before, task, true);
+  set_task(after, task, true);
+  after.spec.task = std::move(task);
+  note_pins(store, after);
+  std::set<uint64_t> used;
+  for (const Task* each : store.tasks_of(before.id)) used.insert(each->revision);
+  std::erase_if(after.former, [&](const auto& item) { return !used.contains(item.first); });
+  return after;
+}
+
 // New credentials replace no task. They resume a paused update, which may have failed without them.
 Service with_credentials(Service service, const RegistryCredentials& credentials, WallTime now,
                          uint64_t index) {
@@ -213,6 +255,7 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   update_credentials(made, op.registry_credentials);
   made.ports = SHOAL_TRY(publish(op.spec, nullptr));
   made.created_at = made.updated_at = context.now;
+  if (op.scheduled) made.schedule = {.through = context.now};
   made.version = made.spec_version = context.index;
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(made, ingress_) : made, context, result));
@@ -227,6 +270,11 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   if (before == nullptr)
     return not_found("no such service: " + printable(op.id.str()))
         .because(ErrorReason::kNoSuchService);
+  if (op.schedule >= ScheduleStep::kStart) {
+    Service after = SHOAL_TRY(with_run_step(*this, *before, op));
+    after.version = context.index;
+    return Plan{after, {{after, false}}};
+  }
   const std::string name = "service \"" + before->spec.name + "\"";
   if (op.spec_version != 0 && op.spec_version != before->spec_version &&
       !joins_file_update(*before, op)) {
@@ -261,6 +309,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   set_task(after, spec.task, op.new_revision);
   after.previous = before->spec;
   after.spec = spec;
+  after.schedule = updated_schedule(*before, after, op.schedule, context.now);
   note_pins(*this, *before, op, after);
   if (op.automatic) after.previous.reset();
   after.updated_at = context.now;

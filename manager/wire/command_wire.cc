@@ -96,6 +96,7 @@ void put(store::Command& out, const CreateService& op) {
   put_credentials(op.registry_credentials, *out.mutable_create_service());
   out.mutable_create_service()->set_ingress_vip(op.ingress_vip);
   *out.mutable_create_service()->mutable_slots() = to_wire(op.slots);
+  out.mutable_create_service()->set_scheduled(op.scheduled);
 }
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
@@ -107,6 +108,9 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_ingress_vip(op.ingress_vip);
   message->set_new_revision(op.new_revision);
   message->set_automatic(op.automatic);
+  message->set_schedule(static_cast<uint32_t>(op.schedule));
+  message->set_decided_on(op.decided_on);
+  message->set_decided_at(op.decided_at.nanoseconds);
   message->set_rollback_message(op.rollback_message);
   *message->mutable_slots() = to_wire(op.slots);
 }
@@ -327,6 +331,7 @@ Result<Operation> read(const store::CreateService& message) {
   op.registry_credentials = SHOAL_TRY(credentials_in(message));
   op.spec = SHOAL_TRY(from_wire(message.spec()));
   op.ingress_vip = message.ingress_vip();
+  op.scheduled = message.scheduled();
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   return Operation(std::move(op));
 }
@@ -341,6 +346,12 @@ Result<Operation> read(const store::UpdateService& message) {
   op.ingress_vip = message.ingress_vip();
   op.new_revision = message.new_revision();
   op.automatic = message.automatic();
+  if (message.schedule() > static_cast<uint32_t>(ScheduleStep::kEnd)) {
+    return invalid_argument("unknown step of a schedule");
+  }
+  op.schedule = static_cast<ScheduleStep>(message.schedule());
+  op.decided_on = message.decided_on();
+  op.decided_at = {message.decided_at()};
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   op.rollback_message =
       SHOAL_TRY(text(message.rollback_message(), "the rollback's message", kMaxText));

@@ -223,6 +223,17 @@ Status read_runtime_label(const Label& label, const ServiceSpec&, ServiceLabels&
   return ok_status();
 }
 
+Status read_schedule(const Label& label, const ServiceSpec&, ServiceLabels&) {
+  SHOAL_TRY(Cron::parse(label.second));
+  return ok_status();
+}
+
+std::optional<LabelProblem> check_schedule(const Label&, const ServiceSpec& spec) {
+  if (is_job_spec(spec)) return std::nullopt;
+  return LabelProblem{"label shoal.schedule applies only to a job",
+                      "use the mode replicated-job or global-job, or remove the label"};
+}
+
 struct LabelRow {
   const char* key;
   const char* valid_values;
@@ -250,6 +261,8 @@ constexpr LabelRow kLabelRows[] = {
     {kAffinityLabel, "client or none", read_affinity, check_balanced},
     {kBindLabel, "one IP address of the nodes, such as 127.0.0.1", read_bind, check_bind},
     {kRuntimeLabel, "the name of an OCI runtime, such as crun or nvidia", read_runtime_label},
+    {kScheduleLabel, "a cron expression in UTC, such as \"30 2 * * *\"", read_schedule,
+     check_schedule},
 };
 
 const LabelRow* find_label_row(std::string_view key) {
@@ -336,6 +349,13 @@ ServiceLabels parse_slot_labels(const ServiceSpec& spec) {
     if (label != spec.labels.end()) (void)find_label_row(key)->read(*label, spec, out);
   }
   return out;
+}
+
+std::optional<Cron> parse_schedule(const ServiceSpec& spec) {
+  const auto label = spec.labels.find(kScheduleLabel);
+  if (!is_job_spec(spec) || label == spec.labels.end()) return std::nullopt;
+  const Result<Cron> cron = Cron::parse(label->second);
+  return cron ? std::optional(*cron) : std::nullopt;
 }
 
 std::string first_label_for_newer_nodes(const ServiceLabels& labels) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "model/cron.h"
 #include "model/services.h"
 
 namespace shoal::manager {
@@ -17,6 +18,7 @@ inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
 inline constexpr char kDataNodesLabel[] = "shoal.data-nodes";
 inline constexpr char kFloatingLabel[] = "shoal.floating";
+inline constexpr char kScheduleLabel[] = "shoal.schedule";
 inline constexpr char kRuntimeLabel[] = "shoal.runtime";
 // `service ps` prints this many characters of a task's ID.
 inline constexpr size_t kShortTaskId = 12;
@@ -47,6 +49,9 @@ struct ServiceLabels {
 ServiceLabels parse_service_labels(const ServiceSpec& spec);
 // Reads only `stable` and `released`, for callers that run for each task. A policy can be long.
 ServiceLabels parse_slot_labels(const ServiceSpec& spec);
+
+// Returns nothing unless the service is a job with a valid shoal.schedule.
+std::optional<Cron> parse_schedule(const ServiceSpec& spec);
 
 // Returns the first label with an effect that a node older than kPolicyVersion ignores, or "".
 std::string first_label_for_newer_nodes(const ServiceLabels& labels);

@@ -364,6 +364,12 @@ services::Service to_wire(const Service& service) {
   out.set_version(service.version);
   out.set_files_index(service.files_index);
   out.set_spec_version_before_files(service.spec_version_before_files);
+  if (const auto& schedule = service.schedule) {
+    out.mutable_schedule()->set_through(schedule->through.nanoseconds);
+    out.mutable_schedule()->set_last_run(schedule->last_run.nanoseconds);
+    out.mutable_schedule()->set_running(schedule->running);
+    out.mutable_schedule()->set_requested(schedule->requested);
+  }
   put_unknown(service.unknown, out);
   return out;
 }
@@ -389,6 +395,10 @@ Result<Service> from_wire(const services::Service& service) {
   }
   out.files_index = service.files_index();
   out.spec_version_before_files = service.spec_version_before_files();
+  if (const auto& schedule = service.schedule(); service.has_schedule()) {
+    out.schedule = {
+        {schedule.through()}, {schedule.last_run()}, schedule.running(), schedule.requested()};
+  }
   out.unknown = SHOAL_TRY(unknown_of(service));
   return out;
 }

@@ -3,7 +3,7 @@
 file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/model/ipam/*.cc
   ${CMAKE_SOURCE_DIR}/model/rules/*.cc ${CMAKE_SOURCE_DIR}/model/policy/*.cc ${CMAKE_SOURCE_DIR}/model/near_miss.cc
   ${CMAKE_SOURCE_DIR}/model/placement/runtime.cc ${CMAKE_SOURCE_DIR}/model/settings/service_labels.cc
-  ${CMAKE_SOURCE_DIR}/model/lan_options.cc ${CMAKE_SOURCE_DIR}/model/port.cc
+  ${CMAKE_SOURCE_DIR}/model/cron.cc ${CMAKE_SOURCE_DIR}/model/lan_options.cc ${CMAKE_SOURCE_DIR}/model/port.cc
   ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 add_library(counted_store OBJECT)

@@ -101,6 +101,13 @@ ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& stat
   const services::Service& service = state.service();
   const bool job = settings::is_job(service.spec());
   Picture out;
+  if (service.has_schedule()) {
+    out.lines.push_back(
+        (service.schedule().running() ? "job running: next run " : "job scheduled: next run ") +
+        next_run_text(service));
+    out.done = true;
+    return out;
+  }
   out.failed = failure_of(service, rollback_);
   const UpdateStatus::State update = service.update().state();
   const bool back = update == UpdateStatus::ROLLING_BACK || update == UpdateStatus::ROLLED_BACK;

@@ -104,7 +104,7 @@ class Planner {
     if (step.changes.empty() && (step.force || has_unfinished_update(deployed->seen))) {
       step.changes.emplace_back("another attempt");
     }
-    if (!step.changes.empty() || service.is_job()) step.action = Action::kUpdate;
+    if (!step.changes.empty() || service.runs_at_deployment()) step.action = Action::kUpdate;
     if (std::ranges::count(step.changes, "mode") != 0) step.action = Action::kRecreate;
     note_lost_policy(service, deployed->spec());
   }
@@ -223,7 +223,7 @@ void add_service_lines(std::string& text, const Service& service, const ServiceS
                      : step.action == Action::kCreate   ? "create"
                      : step.action == Action::kRecreate ? "replace"
                                                         : "update";
-  if (service.is_job()) verb = "run";
+  if (service.runs_at_deployment()) verb = "run";
   add_line(text, verb,
            joined({service.is_job() ? "job " : "service ", service.key,
                    step.changes.empty() ? "" : ": ", shortened(step.changes)}));

@@ -202,10 +202,16 @@ std::set<std::string> conditions_of_dependents(const Draft& draft) {
 void translate_mode(Draft& draft) {
   std::string mode = text_at(draft.source, "deploy.mode");
   if (mode.empty()) mode = "replicated";
-  if (!mode.ends_with("-job") &&
-      conditions_of_dependents(draft).contains("service_completed_successfully")) {
-    mode += "-job";
+  const std::set<std::string> conditions = conditions_of_dependents(draft);
+  const bool awaited = conditions.contains("service_completed_successfully");
+  const bool scheduled = !entry_at(draft.source, "labels", manager::kScheduleLabel).empty() ||
+                         !entry_at(draft.source, "deploy.labels", manager::kScheduleLabel).empty();
+  if (scheduled && awaited) {
+    draft.refuse(
+        "labels",
+        "no service can wait for a job with shoal.schedule, which does not run at a deployment");
   }
+  if (!mode.ends_with("-job") && (awaited || scheduled)) mode += "-job";
   Value& spec = draft.service.spec;
   if (mode == "replicated") {
     put(spec, "Mode.Replicated.Replicas", draft.replicas());

@@ -137,6 +137,10 @@ bool Service::is_job() const {
   return !at(spec, "Mode.ReplicatedJob").is_null() || !at(spec, "Mode.GlobalJob").is_null();
 }
 
+bool Service::runs_at_deployment() const {
+  return is_job() && entry_at(spec, "Labels", manager::kScheduleLabel).empty();
+}
+
 Value with_ids(Value spec, const std::function<std::string(const std::string&)>& network,
                const std::function<std::string(const FileName&)>& file) {
   const auto edit = [&spec](const char* path, const auto& change) {

@@ -28,6 +28,7 @@ struct Service {
   std::vector<std::string> decisions;  // for the user
 
   bool is_job() const;
+  bool runs_at_deployment() const;  // It is a job without a schedule.
 };
 
 struct Network {

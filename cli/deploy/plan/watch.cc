@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/view/service_view.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_spec.h"
@@ -253,6 +254,7 @@ Watch::Verdict Watch::waiting(const Observation& seen, uint32_t good, Instant no
 Watch::Verdict Watch::look(const Observation& seen, Instant now) {
   const services::Service& service = seen.state.service();
   const UpdateStatus::State update = service.update().state();
+  if (service.has_schedule()) return {State::kDone, "next run " + next_run_text(service), {}};
   note_tasks(seen, now);
   const uint32_t good = count_good(seen);
   if (good > most_good_ && options_.timeout == Duration()) advanced_at_ = now;
