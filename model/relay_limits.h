@@ -16,7 +16,7 @@ inline constexpr size_t kMaxRelayedResponse = 1U << 20;
 inline constexpr size_t kRelayedChunk = 32U << 10;
 // An error message must fit into gRPC's trailers, also when every byte is escaped.
 inline constexpr size_t kMaxRelayedError = 1000;
-inline constexpr size_t kMaxRelayedCallsPerNode = 128;
+inline constexpr size_t kMaxRelayedCallsPerNode = 384;
 inline constexpr Duration kMaxRelayedCallTime = std::chrono::seconds(10);
 
 }  // namespace shoal::manager

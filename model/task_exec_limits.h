@@ -12,6 +12,10 @@ namespace shoal::manager {
 inline constexpr size_t kTaskExecChunk = 128U << 10;
 // Each exec has up to three calls pending, and diagnoses must still find room.
 inline constexpr size_t kMaxTaskExecsPerNode = 32;
+// The connections of `shoal port-forward` count separately, so that they cannot lock out a shell.
+inline constexpr size_t kMaxTaskConnectionsPerNode = 64;
+inline constexpr size_t kMaxTaskExecSteps = 3 * (kMaxTaskExecsPerNode + kMaxTaskConnectionsPerNode);
+inline constexpr uint32_t kPortForwardVersion = 11;
 // A node answers a step after this time if the process has neither output nor room for input.
 inline constexpr Duration kTaskExecWait = std::chrono::seconds(2);
 // A process has this time between SIGHUP and SIGKILL.
@@ -21,6 +25,6 @@ inline constexpr Duration kTaskExecStepTimeout = kMaxRelayedCallTime;
 inline constexpr Duration kTaskExecLease = std::chrono::seconds(15);
 
 static_assert(kTaskExecChunk < kMaxRelayedRequest && 2 * kTaskExecChunk < kMaxRelayedResponse);
-static_assert(3 * kMaxTaskExecsPerNode < kMaxRelayedCallsPerNode);
+static_assert(kMaxTaskExecSteps < kMaxRelayedCallsPerNode);
 
 }  // namespace shoal::manager

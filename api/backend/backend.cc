@@ -24,7 +24,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_external_routes(routes_, external);
   add_service_volume_routes(routes_, runtime, external);
   add_stream_routes(routes_, runtime);
-  add_task_exec_routes(routes_, cluster, runtime);
+  add_task_exec_routes(routes_, cluster, runtime, exec_steps_);
   add_image_routes(routes_, runtime, supply);
   add_archive_routes(routes_, runtime);
   add_event_routes(routes_, runtime.stop_token());
@@ -47,6 +47,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
 void Backend::stop_diagnostics() {
   diagnoses_.stop();
   agents_.stop();
+  exec_steps_.stop();
 }
 
 void Backend::handle(std::shared_ptr<rpc::Call> call) {

@@ -13,6 +13,7 @@
 
 #include "api/backend/blocking_routes.h"
 #include "api/backend/routes.h"
+#include "model/task_exec_limits.h"
 
 namespace shoal::api {
 
@@ -44,6 +45,7 @@ class Backend final : public rpc::Handler {
   Routes routes_;
   BlockingRoutes agents_{routes_, *this};
   BlockingRoutes diagnoses_{routes_, *this};  // These wait for those of agents_.
+  worker::Crew exec_steps_{manager::kMaxTaskExecSteps};
 };
 
 }  // namespace shoal::api

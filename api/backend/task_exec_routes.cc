@@ -91,13 +91,17 @@ void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later
   });
 }
 
-void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime) {
+void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime,
+                          worker::Crew& waits) {
   add_task_output_route(routes, cluster, std::bind_front(&worker::Crew::after, &runtime.crew()));
-  RuntimeCalls(routes, runtime)
-      .add(rpc::kExecOnNode, [execs = std::make_shared<worker::TaskExecs>(runtime)](
-                                 worker::Containers&, const agent::TaskExecRequest& request) {
-        return execs->serve(request);
-      });
+  const auto execs = std::make_shared<worker::TaskExecs>(runtime);
+  routes.add(rpc::kExecOnNode, [execs, &runtime, &waits](const auto& request, const auto& reply) {
+    // An idle client always has a step waiting, which must not take a thread from the containers.
+    const bool only_waits =
+        request.exec().port() != 0 || request.has_read() || !request.write().input().empty();
+    const auto step = [execs, &request, reply] { reply(execs->serve(request)); };
+    if (!(only_waits ? waits : runtime.crew()).post(step)) reply(stopping_error());
+  });
 }
 
 }  // namespace shoal::api

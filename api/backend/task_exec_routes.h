@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "api/backend/routes.h"
+#include "base/runtime/crew.h"
 #include "base/types/time.h"
 
 namespace shoal::api {
@@ -13,6 +14,7 @@ using RunLater = std::function<bool(Duration, std::function<void()>)>;
 
 // `cluster` and `runtime` must outlive `routes`.
 void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later);
-void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime);
+void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime,
+                          worker::Crew& waits);
 
 }  // namespace shoal::api

@@ -22,6 +22,7 @@
 #include "cli/client/networks/network_commands.h"
 #include "cli/client/registries/registry_commands.h"
 #include "cli/client/services/file_commands.h"
+#include "cli/client/services/port_forward.h"
 #include "cli/client/services/service_commands.h"
 #include "cli/client/storage/storage_commands.h"
 #include "cli/client/storage/volume_commands.h"
@@ -400,6 +401,7 @@ class Executor {
         command);
   }
   Status operator()(const DeployCommand& command) { return deploy::execute(client_, command); }
+  Status operator()(const PortForwardCommand& command) { return forward_port(client_, command); }
   Status operator()(const MigrateCommand& command) {
     return migrate::execute_migration(client_, output_, command, out_, code_);
   }

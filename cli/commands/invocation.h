@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/types/ip.h"
 #include "base/types/result.h"
 #include "cli/commands/ca_commands.h"
 #include "cli/commands/container_commands.h"
@@ -172,6 +173,12 @@ struct EndpointInspectCommand {
   std::string network;
 };
 
+struct PortForwardCommand {
+  std::string target;
+  HostPort local;  // Port 0 stands for a free one.
+  uint16_t port = 0;
+};
+
 using Command = std::variant<
     InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand, LeaveCommand,
     JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand, NodeRoleCommand,
@@ -180,7 +187,7 @@ using Command = std::variant<
     AttachCommand, DetachCommand, EndpointListCommand, EndpointInspectCommand, RaftStatusCommand,
     RaftYieldCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
     ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand, StorageCommand,
-    SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand, DeployCommand>;
+    SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand, DeployCommand, PortForwardCommand>;
 
 struct Invocation {
   std::string socket;

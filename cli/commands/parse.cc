@@ -13,6 +13,7 @@
 #include "cli/commands/flag_conflicts.h"
 #include "cli/commands/invocation.h"
 #include "cli/commands/option_kinds.h"
+#include "cli/commands/port_forward_parse.h"
 #include "cli/commands/registry_parse.h"
 #include "cli/commands/service_parse.h"
 #include "cli/commands/spellings.h"
@@ -115,6 +116,7 @@ class Parser {
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();
     add_deploy_command(app_, invocation_);
+    add_port_forward_command(app_, invocation_);
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);
     add_storage_commands(app_, invocation_);

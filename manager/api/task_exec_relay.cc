@@ -6,6 +6,7 @@
 #include "base/codec/unicode.h"
 #include "manager/control/exec_target.h"
 #include "model/relay_limits.h"
+#include "model/task_exec_limits.h"
 #include "proto/containers.pb.h"
 #include "proto/rpc/table.h"
 
@@ -32,6 +33,14 @@ Result<std::string> command_line_of(const agent::TaskExecRequest::Start& start) 
   for (const std::string& word : process.command()) line += " " + word;
   if (line.size() <= kMaxEventCommand) return line;
   return std::string(utf8_prefix(line, kMaxEventCommand)) + "...";
+}
+
+Status check_forwarding(const Store& store, const NodeId& id) {
+  const Node* const node = store.node(id);
+  if (node == nullptr || node->description.state_version >= kPortForwardVersion) return ok_status();
+  return unimplemented(
+      "node " + store.node_name(id) +
+      " runs an older shoald, which does not support `shoal port-forward`: upgrade it");
 }
 
 Result<agent::TaskExecResponse> exec_response_of(const Result<std::string>& answer,
@@ -109,8 +118,14 @@ void TaskExecRelay::relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline 
     if (!exec) return done(exec.error());
     command = *line;
     *request.mutable_exec() = *exec;
-    // This event comes first, so that no command runs without one if the node's answer is lost.
-    ports_.emit(exec->service_id(), "exec_create:" + command, attributes_of(*exec, manager));
+    if (const uint32_t port = request.start().port(); port != 0) {
+      const Status supported = check_forwarding(replica_.store(), NodeId(exec->node_id()));
+      if (!supported) return done(supported);
+      request.mutable_exec()->set_port(port);
+    } else {
+      // This event comes first, so that no command runs without one if the node's answer is lost.
+      ports_.emit(exec->service_id(), "exec_create:" + command, attributes_of(*exec, manager));
+    }
   }
   shoal::control::CallNodeRequest relayed;
   relayed.set_node_id(request.exec().node_id());
@@ -123,8 +138,14 @@ void TaskExecRelay::relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline 
     auto response = exec_response_of(answer, replica_.store().node_name(NodeId(exec.node_id())));
     if (!response) return done(response.error());
     response->clear_exec();
-    if (request.has_start()) {
-      *response->mutable_exec() = exec;
+    if (request.has_start()) *response->mutable_exec() = exec;
+    if (exec.port() != 0) {
+      if (request.has_start() && !request.start().only_check()) {
+        events::Attributes attributes = attributes_of(exec, manager);
+        attributes["port"] = std::to_string(exec.port());
+        ports_.emit(exec.service_id(), "port_forward", attributes);
+      }
+    } else if (request.has_start()) {
       ports_.emit(exec.service_id(), "exec_start:" + command, attributes_of(exec, manager));
     } else if (request.stop().detach()) {
       ports_.emit(exec.service_id(), "exec_detach", attributes_of(exec, manager));

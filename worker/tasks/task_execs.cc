@@ -6,6 +6,7 @@
 #include "model/spec/limits.h"
 #include "model/task_exec_limits.h"
 #include "worker/runtime/container.h"
+#include "worker/tasks/task_connection.h"
 #include "worker/tasks/task_container.h"
 #include "worker/tasks/task_process.h"
 
@@ -44,7 +45,7 @@ Result<agent::TaskExecResponse> TaskExecs::serve(const agent::TaskExecRequest& r
     SHOAL_TRY(start(request.exec(), request.start()));
     return response;
   }
-  const std::shared_ptr<TaskProcess> process = request.has_stop() ? take(id) : renew(id);
+  const std::shared_ptr<TaskChannel> process = request.has_stop() ? take(id) : renew(id);
   if (process == nullptr) return exec_is_gone();
   if (request.has_read()) {
     response = process->read();
@@ -67,35 +68,65 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
     return invalid_argument("the exec request is malformed");
   }
   SHOAL_TRY(check_exec_limits(wanted.process()));
-  const ContainerPtr container = SHOAL_TRY(container_for_exec(runtime_, exec));
+  const Result<ContainerPtr> found = container_for_exec(runtime_, exec);
+  // The leader has not heard yet that the task has ended, and a connection waits for the next one.
+  if (!found && start.port() != 0 && found.error().code == ErrorClass::kConflict) {
+    return unavailable(found.error().message);
+  }
+  if (!found) return found.error();
+  const ContainerPtr& container = *found;
+  if (start.port() != 0) {
+    if (start.only_check()) return ok_status();
+    containers::InspectRequest request;
+    request.set_container(container->id());
+    const auto inspected = SHOAL_TRY(runtime_.reports().inspect(request));
+    return add(exec.id(), true,
+               [&] { return connect_in_task(inspected.container().status(), start.port()); });
+  }
   wanted.set_id(exec.id());
   wanted.mutable_size()->set_height(start.size().height());
   wanted.mutable_size()->set_width(start.size().width());
   const auto process = std::make_shared<TaskProcess>(runtime_, container, exec.id());
   if (wanted.process().detach()) return process->start(std::move(wanted));
+  return add(exec.id(), false, [&]() -> Result<std::shared_ptr<TaskChannel>> {
+    SHOAL_TRY(process->start(std::move(wanted)));
+    return std::shared_ptr<TaskChannel>(process);
+  });
+}
+
+Status TaskExecs::add(const std::string& id, bool is_connection,
+                      const std::function<Result<std::shared_ptr<TaskChannel>>()>& open) {
   {
     const std::lock_guard lock(mutex_);
-    if (execs_.size() >= manager::kMaxTaskExecsPerNode) {
-      return resource_exhausted("the node already runs " + std::to_string(execs_.size()) +
+    const auto count = static_cast<size_t>(std::ranges::count(
+        execs_, is_connection, [](const auto& each) { return each.second.is_connection; }));
+    if (is_connection && count >= manager::kMaxTaskConnectionsPerNode) {
+      return resource_exhausted("the node already has " + std::to_string(count) +
+                                " connections of `shoal port-forward`: close some");
+    }
+    if (!is_connection && count >= manager::kMaxTaskExecsPerNode) {
+      return resource_exhausted("the node already runs " + std::to_string(count) +
                                 " commands for `shoal service exec`: wait for one to exit");
     }
     // The entry reserves the place. Steps find the process only once it has started.
-    if (!execs_.try_emplace(exec.id()).second) return conflict("the exec is already running");
+    if (!execs_.try_emplace(id, Entry{.is_connection = is_connection}).second) {
+      return conflict("the exec is already running");
+    }
   }
-  Status started = process->start(std::move(wanted));
+  const Result<std::shared_ptr<TaskChannel>> opened = open();
   {
     const std::lock_guard lock(mutex_);
-    if (!started) {
-      execs_.erase(exec.id());
-      return started;
+    if (!opened) {
+      execs_.erase(id);
+      return opened.error();
     }
-    execs_[exec.id()].process = process;
+    execs_[id].process = *opened;
   }
-  check_lease(exec.id(), 0);
+  check_lease(id, 0);
   return ok_status();
 }
 
-std::shared_ptr<TaskProcess> TaskExecs::renew(const std::string& id) {
+std::shared_ptr<TaskChannel> TaskExecs::renew(const std::string& id) {
   const std::lock_guard lock(mutex_);
   const auto found = execs_.find(id);
   if (found == execs_.end()) return nullptr;
@@ -103,7 +134,7 @@ std::shared_ptr<TaskProcess> TaskExecs::renew(const std::string& id) {
   return found->second.process;
 }
 
-std::shared_ptr<TaskProcess> TaskExecs::take(const std::string& id) {
+std::shared_ptr<TaskChannel> TaskExecs::take(const std::string& id) {
   const std::lock_guard lock(mutex_);
   const auto found = execs_.find(id);
   if (found == execs_.end() || found->second.process == nullptr) return nullptr;
@@ -123,7 +154,7 @@ void TaskExecs::check_lease(const std::string& id, int idle_checks) {
   };
   const bool expired = idle_checks * kLeaseCheckInterval >= manager::kTaskExecLease;
   if (!expired && runtime_.crew().after(kLeaseCheckInterval, again)) return;
-  if (const std::shared_ptr<TaskProcess> process = take(id)) {
+  if (const std::shared_ptr<TaskChannel> process = take(id)) {
     log::info("tasks", "stopping a command of service exec that has lost its client exec={}", id);
     process->hang_up();
   }

@@ -1,12 +1,14 @@
 // TaskExecs runs the commands of `shoal service exec` in this node's tasks (agent_exec.proto).
+// The connections of `shoal port-forward` take the same steps.
 //
 // Input and output stay in the process's pipes until a step moves one chunk, so a slow reader
 // blocks the writer and nothing queues up here. Each step renews the exec's lease. When the lease
 // expires or the daemon stops, the process is stopped as if its client had hung up.
 //
-// Thread rule: any thread. serve() blocks for a few seconds, and belongs on the runtime's pool.
+// Thread rule: any thread. serve() blocks for a few seconds.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -18,7 +20,7 @@
 namespace shoal::worker {
 
 class Containers;
-class TaskProcess;
+class TaskChannel;
 
 class TaskExecs : public std::enable_shared_from_this<TaskExecs> {
  public:
@@ -28,14 +30,18 @@ class TaskExecs : public std::enable_shared_from_this<TaskExecs> {
 
  private:
   struct Entry {
-    std::shared_ptr<TaskProcess> process;
+    std::shared_ptr<TaskChannel> process;
     bool renewed = true;  // since the last check of its lease
+    bool is_connection = false;
   };
 
   Status start(const agent::TaskExec& exec, const agent::TaskExecRequest::Start& start);
+  // Calls `open` if the node has room, and begins the lease.
+  Status add(const std::string& id, bool is_connection,
+             const std::function<Result<std::shared_ptr<TaskChannel>>()>& open);
   // Both return null for an unknown exec.
-  std::shared_ptr<TaskProcess> renew(const std::string& id);
-  std::shared_ptr<TaskProcess> take(const std::string& id);
+  std::shared_ptr<TaskChannel> renew(const std::string& id);
+  std::shared_ptr<TaskChannel> take(const std::string& id);
   void check_lease(const std::string& id, int idle_checks);
 
   Containers& runtime_;

@@ -14,24 +14,23 @@
 #include "base/runtime/unique_fd.h"
 #include "proto/agent_exec.pb.h"
 #include "worker/runtime/containers.h"
+#include "worker/tasks/task_channel.h"
 
 namespace shoal::worker {
 
-class TaskProcess : public std::enable_shared_from_this<TaskProcess> {
+class TaskProcess final : public TaskChannel, public std::enable_shared_from_this<TaskProcess> {
  public:
   TaskProcess(Containers& runtime, ContainerPtr container, std::string id)
       : runtime_(runtime), container_(std::move(container)), id_(std::move(id)) {}
 
   Status start(streams::Exec exec);
-  // Returns the output that is ready, or the exit code once all output has been returned.
-  agent::TaskExecResponse read();
-  // Returns the number of bytes for which the process had room.
-  Result<uint32_t> write(const agent::TaskExecRequest::Write& request);
+  agent::TaskExecResponse read() override;
+  Result<uint32_t> write(const agent::TaskExecRequest::Write& request) override;
   // Lets the process continue without a client.
-  void detach();
+  void detach() override;
   // Sends SIGHUP to the process group, and SIGKILL if the process does not exit. Its input stays
   // open, so that the process cannot take a truncated input for a complete one.
-  std::optional<int32_t> hang_up();
+  std::optional<int32_t> hang_up() override;
 
  private:
   std::string hangup_marker() const;
