@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "api/backend/audit.h"
 #include "api/backend/cluster_router.h"
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
@@ -51,11 +52,13 @@ void Backend::stop_diagnostics() {
 }
 
 void Backend::handle(std::shared_ptr<rpc::Call> call) {
+  audit_call(*call);
   if (const auto& serve = routes_[call->method].unary) return serve(call);
   cluster_.handle(std::move(call));
 }
 
 void Backend::open(std::shared_ptr<rpc::Stream> stream) {
+  stream = audit_stream(std::move(stream));
   if (const auto& serve = routes_[stream->method].stream) return serve(stream);
   cluster_.open(std::move(stream));
 }

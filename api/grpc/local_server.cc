@@ -5,6 +5,7 @@
 
 #include "base/codec/call_frame.h"
 #include "base/rpc/listener.h"
+#include "base/rpc/peer_credentials.h"
 #include "base/rpc/plain_calls.h"
 #include "base/runtime/files.h"
 #include "proto/rpc/service.h"
@@ -16,7 +17,6 @@ namespace {
 constexpr int kMaxLocalMessageBytes = 4 << 20;
 constexpr size_t kLocalMemoryQuota = 64U << 20;
 constexpr int kIdleTimeoutMs = 120'000;
-constexpr int kHandshakeTimeoutMs = 2'000;
 constexpr std::chrono::seconds kShutdownGrace{2};
 
 std::string directory_of(const std::string& path) {
@@ -37,10 +37,6 @@ Result<std::unique_ptr<LocalServer>> LocalServer::open(const std::string& socket
       backend, rpc::Service::Options{.max_restore_bytes = Backend::max_restore_bytes()});
   out->listener_ = SHOAL_TRY(Listener::open_unix(socket));
   grpc::ServerBuilder builder;
-  auto acceptor = builder.experimental().AddExternalConnectionAcceptor(
-      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD,
-      grpc::InsecureServerCredentials());
-  builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, kHandshakeTimeoutMs);
   builder.SetMaxReceiveMessageSize(kMaxLocalMessageBytes);
   builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleTimeoutMs);
   grpc::ResourceQuota quota("local-socket");
@@ -50,7 +46,7 @@ Result<std::unique_ptr<LocalServer>> LocalServer::open(const std::string& socket
   out->server_ = builder.BuildAndStart();
   if (!out->server_) return internal_error("cannot start the API server on " + socket);
   out->plain_ = std::make_unique<PlainCalls>(*out->server_, kMaxLocalMessageBytes);
-  out->listener_->start(std::move(acceptor),
+  out->listener_->start(identifying_acceptor(*out->server_),
                         {.first_byte = static_cast<uint8_t>(CallFrameKind::kCall),
                          .take = [plain = out->plain_.get()](UniqueFd connection) {
                            plain->take(std::move(connection));

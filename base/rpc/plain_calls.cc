@@ -18,6 +18,7 @@
 
 #include "base/codec/call_frame.h"
 #include "base/codec/reason_codec.h"
+#include "base/rpc/peer_credentials.h"
 #include "base/rpc/status.h"
 
 namespace shoal {
@@ -162,6 +163,7 @@ class PlainCalls::Call final : public grpc::ClientBidiReactor<grpc::ByteBuffer, 
     if (shared_.closed) return tell({unavailable("the daemon is stopping"), ""});
     context_.set_deadline(std::chrono::system_clock::now() +
                           std::chrono::milliseconds(head->timeout_ms));
+    call_on_behalf_of(peer_of_socket(socket_.native_handle()), context_);
     alive_ = shared_from_this();
     shared_.stub.PrepareBidiStreamingCall(&context_, head->method, grpc::StubOptions(), this);
     // Until all messages are read. Then nothing more is started, which gRPC would not survive after

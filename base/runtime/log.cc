@@ -87,6 +87,11 @@ spdlog::logger& logger() {
   return *instance;
 }
 
+std::string current_time() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  return to_rfc3339({std::chrono::duration_cast<Duration>(since_1970).count()});
+}
+
 spdlog::level::level_enum spdlog_level(Level level) {
   switch (level) {
     case Level::kDebug:
@@ -124,8 +129,7 @@ void write_formatted(Level level, std::string_view component, fmt::string_view f
                      fmt::format_args arguments) {
   if (!enabled(level)) return;
   const std::string message = escape_line(fmt::vformat(format, arguments));
-  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  const std::string time = to_rfc3339({std::chrono::duration_cast<Duration>(since_1970).count()});
+  const std::string time = current_time();
   const auto name = spdlog::level::to_string_view(spdlog_level(level));
   remember(
       fmt::format("{} {} {} {}\n", time, name, component, utf8_prefix(message, kMaxRecentLine)));
@@ -133,6 +137,14 @@ void write_formatted(Level level, std::string_view component, fmt::string_view f
   logger().log(spdlog_level(level), "{}",
                json_line(time, {name.data(), name.size()}, component,
                          {format.data(), format.size()}, arguments));
+}
+
+void write_audit(fmt::string_view format, fmt::format_args arguments) {
+  const std::string line = json_format ? json_line(current_time(), "info", "audit",
+                                                   {format.data(), format.size()}, arguments)
+                                       : "audit " + escape_line(fmt::vformat(format, arguments));
+  logger().sinks().front()->log(
+      spdlog::details::log_msg(logger().name(), spdlog::level::info, line));
 }
 
 void use_json() {

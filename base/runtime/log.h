@@ -38,4 +38,11 @@ void error(std::string_view component, fmt::format_string<Args...> format, Args&
   write_formatted(Level::kError, component, format, fmt::make_format_args(args...));
 }
 
+// Writes a line of the component "audit", whatever the level is. Bug reports do not get it.
+void write_audit(fmt::string_view format, fmt::format_args arguments);
+template <typename... Args>
+void audit(fmt::format_string<Args...> format, Args&&... args) {
+  write_audit(format, fmt::make_format_args(args...));
+}
+
 }  // namespace shoal::log

@@ -7,10 +7,12 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <type_traits>
 
 #include "base/types/id.h"
+#include "base/types/local_peer.h"
 #include "base/types/result.h"
 #include "proto/rpc/table.h"
 
@@ -46,6 +48,8 @@ struct Call {
   uint64_t retried_since = 0;
   NodeId caller;         // whose certificate, on the cluster port; empty on the local socket
   bool running = false;  // its change is under way here
+  // The client of a local socket. Only calls that have one appear in the audit trail.
+  std::optional<LocalPeer> peer;
   // For the person who asked, beside a good answer: a sentence, or empty.
   std::string notice;
   // Ends what others own: from now on request and response are this object's. For a call that is
@@ -85,6 +89,7 @@ class Stream {
   MethodId method = MethodId::kServiceLogs;
   const google::protobuf::Message* request = nullptr;  // lives as long as the stream
   NodeId caller;                                       // as in Call
+  std::optional<LocalPeer> peer;                       // as in Call
 };
 
 // T is what `method` says.

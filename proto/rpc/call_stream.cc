@@ -53,10 +53,12 @@ std::chrono::system_clock::time_point deadline_of(const control::Call& asked) {
 
 }  // namespace
 
-CallStream* CallStream::open(Handler& handler, const NodeId& manager) {
+CallStream* CallStream::open(Handler& handler, const NodeId& manager,
+                             std::optional<LocalPeer> peer) {
   const std::shared_ptr<CallStream> stream(new CallStream(handler, manager));
   const std::lock_guard lock(stream->mutex_);
   stream->keep_ = stream;
+  stream->peer_ = peer;
   stream->read_locked();
   return stream.get();
 }
@@ -101,6 +103,7 @@ void CallStream::start(const std::shared_ptr<const control::CallBatch>& batch,
     return answered(std::move(*answer));
   }
   call->deadline = deadline_of(asked);
+  call->peer = peer_;
   if (!manager_.empty()) {
     call->caller = manager_;
     call->forwarded = true;

@@ -32,7 +32,7 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
  public:
   // `manager`: the manager that forwards these calls; empty on the local socket. Holds itself until
   // gRPC is done with it; `handler` must outlive the server.
-  static CallStream* open(Handler& handler, const NodeId& manager);
+  static CallStream* open(Handler& handler, const NodeId& manager, std::optional<LocalPeer> peer);
   // One that ends at once.
   static CallStream* refuse(Handler& handler, const grpc::Status& status);
 
@@ -54,6 +54,7 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
 
   Handler& handler_;
   const NodeId manager_;
+  std::optional<LocalPeer> peer_;
 
   std::mutex mutex_;
   std::shared_ptr<CallStream> keep_;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/rpc/peer_credentials.h"
 #include "base/rpc/status.h"
 #include "proto/rpc/call_stream.h"
 #include "proto/rpc/invalid_text.h"
@@ -157,8 +158,9 @@ class GrpcStream final : public Stream, public grpc::ServerWriteReactor<ByteBuff
 // Joins the chunks of Local.Restore into one request, which the handler gets as a unary call.
 class RestoreUpload final : public grpc::ServerReadReactor<control::RestoreChunk> {
  public:
-  RestoreUpload(Handler& handler, size_t max_bytes, control::RestoreResponse* response)
-      : handler_(handler), max_bytes_(max_bytes), response_(response) {
+  RestoreUpload(Handler& handler, LocalPeer peer, size_t max_bytes,
+                control::RestoreResponse* response)
+      : handler_(handler), peer_(peer), max_bytes_(max_bytes), response_(response) {
     StartRead(&chunk_);
   }
 
@@ -179,12 +181,14 @@ class RestoreUpload final : public grpc::ServerReadReactor<control::RestoreChunk
     auto call = std::make_shared<Call>();
     call->method = MethodId::kRestore;
     call->request = &whole_;
+    call->peer = peer_;
     call->response = response_;
     call->done = [this](const Status& status) { Finish(grpc_status(status)); };
     handler_.handle(std::move(call));
   }
 
   Handler& handler_;
+  const LocalPeer peer_;
   const size_t max_bytes_;
   control::RestoreResponse* const response_;
   control::RestoreChunk chunk_;
@@ -217,7 +221,7 @@ Service::Service(Handler& handler, Options options)
 }
 
 Result<Forwarder> Service::admit(const CallbackServerContext& context) const {
-  return options_.admit ? options_.admit(context) : Forwarder();
+  return options_.admit ? options_.admit(context) : Forwarder{.peer = peer_of_call(context)};
 }
 
 // The handlers are the same as in generated code. gRPC owns them.
@@ -239,6 +243,7 @@ grpc::internal::MethodHandler* Service::handler_for(const Binding& binding) {
           const Status accepted = forwarder ? stream->parse_request(*in) : forwarder.error();
           if (accepted) {
             stream->caller = forwarder->node;
+            stream->peer = forwarder->peer;
             handler_.open(stream);
           } else {
             stream->finish(accepted);
@@ -250,7 +255,7 @@ grpc::internal::MethodHandler* Service::handler_for(const Binding& binding) {
     return new grpc::internal::CallbackBidiHandler<control::CallBatch, control::AnswerBatch>(
         [this](CallbackServerContext* context) {
           const Result<Forwarder> forwarder = admit(*context);
-          return forwarder ? CallStream::open(handler_, forwarder->node)
+          return forwarder ? CallStream::open(handler_, forwarder->node, forwarder->peer)
                            : CallStream::refuse(handler_, to_grpc(forwarder.error()));
         });
   }
@@ -258,8 +263,9 @@ grpc::internal::MethodHandler* Service::handler_for(const Binding& binding) {
               "the only other client stream is Local.Restore, on the local socket");
   return new grpc::internal::CallbackClientStreamingHandler<control::RestoreChunk,
                                                             control::RestoreResponse>(
-      [this](CallbackServerContext*, control::RestoreResponse* response) {
-        return new RestoreUpload(handler_, options_.max_restore_bytes, response);
+      [this](CallbackServerContext* context, control::RestoreResponse* response) {
+        return new RestoreUpload(handler_, peer_of_call(*context), options_.max_restore_bytes,
+                                 response);
       });
 }
 
@@ -277,6 +283,7 @@ Status Service::start_call(const Binding& binding, CallbackServerContext& contex
   call->deadline = context.deadline();
   call->forwarded = !forwarder.node.empty();
   call->caller = forwarder.node;
+  call->peer = forwarder.peer;
   call->request_id = std::move(forwarder.request_id);
   call->retried_since = forwarder.retried_since;
   call->done = [&context, &response, &reactor, &notice = call->notice, in,

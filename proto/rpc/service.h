@@ -20,6 +20,7 @@ struct Forwarder {
   NodeId node;
   std::string request_id;
   uint64_t retried_since = 0;
+  std::optional<LocalPeer> peer{};  // only on the local socket
 };
 
 class Service : public grpc::Service {

@@ -6,7 +6,9 @@
 #include <cerrno>
 #include <mutex>
 
+#include "api/backend/audit_rules.h"
 #include "api/docker/http/exchange_state.h"
+#include "base/rpc/peer_credentials.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -45,6 +47,16 @@ struct PendingCall {
   std::atomic<bool> done{false};
 };
 
+// Returns the client if the call belongs in the audit trail. Many routes inspect the cluster, but
+// only one passes its join tokens on.
+std::optional<LocalPeer> audited_peer(Exchange::State& state, rpc::MethodId method,
+                                      const ProtoMessage& request) {
+  if (method == rpc::MethodId::kInspectCluster && state.target.path != "/swarm") return {};
+  if (!is_audited(method, request)) return {};
+  state.audited = true;
+  return peer_of_socket(state.connection.socket());
+}
+
 Result<std::shared_ptr<PendingCall>> start_call(Exchange::State& state, rpc::MethodId method,
                                                 const std::shared_ptr<const ProtoMessage>& request,
                                                 const std::shared_ptr<ProtoMessage>& response,
@@ -71,6 +83,7 @@ Result<std::shared_ptr<PendingCall>> start_call(Exchange::State& state, rpc::Met
   call->request = request.get();
   call->response = response.get();
   call->deadline = deadline;
+  call->peer = audited_peer(state, method, *request);
   call->done = [pending, count, &notice = call->notice](Status status) {
     if (count) --*count;
     pending->status = std::move(status);
@@ -253,6 +266,7 @@ Status Exchange::stream_untyped(rpc::MethodId method, const std::shared_ptr<cons
   const Waker waker = SHOAL_TRY(state_.connection.waker());
   const auto mailbox = std::make_shared<StreamMailbox>(request, waker, std::move(pipe.reader));
   mailbox->method = method;
+  mailbox->peer = audited_peer(state_, method, *request);
   const auto close = [](StreamMailbox* open) { open->close(); };
   const std::unique_ptr<StreamMailbox, decltype(close)> closer(mailbox.get(), close);
   backend().open(mailbox);

@@ -55,6 +55,7 @@ struct Exchange::State {
   std::vector<std::pair<std::string, std::string>> response_headers;
   bool keep_alive = false;
   std::vector<std::string> notices;
+  bool audited = false;  // One of its calls is in the audit trail.
 };
 
 // An upload may pause for this long, as when its source is another program.

@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <exception>
 
+#include "api/backend/audit.h"
 #include "api/docker/http/exchange_state.h"
 #include "api/http/status_codes.h"
 #include "api/http/text.h"
+#include "base/rpc/peer_credentials.h"
 #include "base/runtime/log.h"
 
 namespace shoal::api::docker {
@@ -84,6 +86,11 @@ std::optional<Refusal> read_head(Exchange::State& state) {
   return std::nullopt;
 }
 
+bool changes_something(const Router::Route& route) {
+  return route.method != "GET" && route.method != "HEAD" && !route.pattern.ends_with("/wait") &&
+         !route.pattern.ends_with("/resize");
+}
+
 Status run_handler(const Router& router, Exchange::State& state) {
   state.target = SHOAL_TRY(parse_target(state.parser.head().target));
   Router::Match match = router.find(state.parser.head().method, state.target.path);
@@ -91,7 +98,12 @@ Status run_handler(const Router& router, Exchange::State& state) {
   state.id = std::move(match.id);
   Exchange exchange(state);
   try {
-    return match.route->handler(exchange);
+    Status handled = match.route->handler(exchange);
+    if (!handled && !state.audited && changes_something(*match.route)) {
+      audit_refusal(peer_of_socket(state.connection.socket()),
+                    match.route->method + ":" + match.route->pattern, state.id, handled.error());
+    }
+    return handled;
   } catch (const std::exception& exception) {
     log::error("docker-api", "a handler failed route=\"{} {}\" error={}", match.route->method,
                match.route->pattern, exception.what());
