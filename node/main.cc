@@ -15,6 +15,7 @@
 
 #include "api/backend/deferred_releases.h"
 #include "api/docker/http/server.h"
+#include "api/docker/read_only/routes.h"
 #include "api/docker/routes.h"
 #include "api/grpc/local_server.h"
 #include "api/libnetwork/plugin.h"
@@ -186,14 +187,19 @@ int serve(const Options& options, const sigset_t& signals, Node& node, SystemdNo
 }
 
 Result<std::unique_ptr<api::docker::Server>> open_docker_api(const Paths& paths,
-                                                             const ClientGroup& group) {
-  const std::string socket = paths.docker_socket();
+                                                             const ClientGroup& group,
+                                                             bool read_only) {
+  namespace docker = api::docker;
+  const std::string socket = read_only ? paths.read_only_socket() : paths.docker_socket();
   if (std::filesystem::path(paths.socket).lexically_normal() ==
       std::filesystem::path(socket).lexically_normal()) {
     return invalid_argument("--socket " + paths.socket +
                             " is the Docker API's socket: choose another name");
   }
-  auto server = api::docker::Server::open(socket, paths.spool_dir(), api::docker::make_router());
+  auto server = read_only ? docker::Server::open(
+                                socket, "", docker::make_read_only_router(docker::make_router()),
+                                docker::kMaxReadOnlyConnections)
+                          : docker::Server::open(socket, paths.spool_dir(), docker::make_router());
   if (!server) return server.error().wrap("cannot open the Docker API's socket");
   SHOAL_TRY(group.share_socket(socket));
   return server;
@@ -240,6 +246,8 @@ Status run(const Options& options) {
   if (options.resume_containers) return resume_containers(options.paths);
   const sigset_t signals = block_signals();
   const ClientGroup group = SHOAL_TRY(ClientGroup::find(options.group, options.paths));
+  const ClientGroup readers = SHOAL_TRY(
+      ClientGroup::find(options.config.readonly_group, options.paths, kDefaultReadOnlyGroup));
   SHOAL_TRY(make_directories(options.paths.state_dir));
   SHOAL_TRY(make_directories(options.paths.run_dir));
   const Result<FileLock> lock = FileLock::acquire(options.paths.lock());
@@ -249,6 +257,10 @@ Status run(const Options& options) {
   }
   const UniqueFd run_lock = SHOAL_TRY(lock_run_dir(options.paths.run_dir, RunDirUser::kDaemon));
   SHOAL_TRY(group.prepare_directories());
+  if (const Status admitted = group.admit_to_run_dir(readers); !admitted) {
+    log::warn(kLog, "the read-only group reaches its socket only in containers error={}",
+              admitted.error().message);
+  }
   systemd.starting();
   MissingFeatures missing = SHOAL_TRY(probe());
   for (const std::string& note : options.config.notes) log::warn(kLog, "{}", note);
@@ -265,12 +277,18 @@ Status run(const Options& options) {
   Node node(options.paths, options.config, group, std::move(missing), options.shortest_cert_expiry,
             strand, clock, rng);
   // The socket must exist before the node starts or adopts the containers that mount it.
-  auto docker_api = SHOAL_TRY(open_docker_api(options.paths, group));
+  auto docker_api = SHOAL_TRY(open_docker_api(options.paths, group, false));
+  // This socket has the longer name, and a run directory that is too long for it still works.
+  auto read_only_api = open_docker_api(options.paths, readers, true);
+  if (!read_only_api) {
+    log::warn(kLog, "the read-only Docker socket is off error={}", read_only_api.error().message);
+  }
   SHOAL_TRY(node.start());
   auto server = SHOAL_TRY(api::LocalServer::open(options.paths.socket, node.backend()));
   SHOAL_TRY(group.share_socket(options.paths.socket));
   api::release_deferred(node.backend(), options.paths.socket);
   docker_api->start(node.backend());
+  if (read_only_api) (*read_only_api)->start(node.backend());
   auto docker_plugin = open_docker_plugin(options);
   if (docker_plugin) docker_plugin->start(node.backend());
   std::optional<api::metrics::Endpoint> metrics;
@@ -287,6 +305,7 @@ Status run(const Options& options) {
   metrics.reset();
   docker_plugin.reset();
   docker_api.reset();
+  if (read_only_api) read_only_api->reset();
   node.stop();
   server.reset();
   return remove_file(options.paths.socket);

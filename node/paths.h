@@ -16,6 +16,7 @@ struct Paths {
 
   // It does not follow `socket`, whose directory may be /run or belong to another daemon too.
   std::string docker_socket() const { return run_dir + "/docker.sock"; }
+  std::string read_only_socket() const { return run_dir + "/docker-readonly.sock"; }
   // Holds request bodies of the Docker API while they are processed.
   std::string spool_dir() const { return state_dir + "/spool"; }
   std::string manager_dir() const { return state_dir + "/manager"; }

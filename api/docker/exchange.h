@@ -80,6 +80,10 @@ class Exchange {
   // with the usual status of the error's class (http/status_codes.h). After begin_stream(), an
   // error only cuts the response short, so the handler must report it in the stream's own format.
 
+  // From now on, the exchange makes no call that changes something, and each successful response or
+  // chunk of a stream passes through `filter`.
+  using OutputFilter = std::function<Result<std::string>(std::string_view)>;
+  void make_read_only(OutputFilter filter);
   void set_header(std::string_view name, std::string_view value);
   Status respond(unsigned status);
   Status respond(unsigned status, const Value& json);

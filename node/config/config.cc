@@ -331,6 +331,7 @@ const std::vector<Key>& keys() {
       key("socket", false, &Config::socket, path_of),
       // In a daemon.json this key names dockerd's group, whose members must not gain access here.
       key("group", false, &Config::group, group_of),
+      key("readonly-group", false, &Config::readonly_group, group_of),
       key("resolv-conf", true, &Config::resolv_conf, path_of),
       key("containerd", false, &Config::containerd, path_of),
       key("containers-dir", false, &Config::containers_dir, path_of),

@@ -33,7 +33,8 @@ struct Config {
   std::optional<std::string> state_dir;
   std::optional<std::string> run_dir;
   std::optional<std::string> socket;
-  std::optional<std::string> group;  // may use the socket; empty: only root
+  std::optional<std::string> group;           // may use the socket; empty: only root
+  std::optional<std::string> readonly_group;  // likewise, for the read-only Docker socket
   std::optional<std::string> resolv_conf;
   std::optional<std::string> containerd;
   std::optional<std::string> containers_dir;

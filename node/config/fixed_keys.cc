@@ -9,6 +9,7 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
   if (running.run_dir != wanted.run_dir) out.emplace_back("run-dir");
   if (running.socket != wanted.socket) out.emplace_back("socket");
   if (running.group != wanted.group) out.emplace_back("group");
+  if (running.readonly_group != wanted.readonly_group) out.emplace_back("readonly-group");
   if (running.resolv_conf != wanted.resolv_conf) out.emplace_back("resolv-conf");
   if (running.containerd != wanted.containerd) out.emplace_back("containerd");
   if (running.containers_dir != wanted.containers_dir) out.emplace_back("containers-dir");

@@ -194,8 +194,9 @@ void remove_run_dir(const Paths& paths, ErrorList& errors) {
   if (fs::is_socket(paths.socket, error)) {
     collect(remove_file(paths.socket), "control socket", errors);
   }
-  if (fs::is_socket(paths.docker_socket(), error)) {
-    collect(api::docker::remove_stale_socket(paths.docker_socket()), "Docker API socket", errors);
+  for (const std::string& socket : {paths.docker_socket(), paths.read_only_socket()}) {
+    if (!fs::is_socket(socket, error)) continue;
+    collect(api::docker::remove_stale_socket(socket), "Docker API socket", errors);
   }
   // Another daemon may be serving this socket, and then it stays.
   (void)api::docker::remove_stale_socket(api::libnetwork::kDefaultPluginSocket);

@@ -1,9 +1,13 @@
 #include "node/process/client_group.h"
 
 #include <grp.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstring>
@@ -78,9 +82,10 @@ std::vector<fs::path> directories_down_to(const fs::path& top, const fs::path& p
 
 }  // namespace
 
-Result<ClientGroup> ClientGroup::find(const std::optional<std::string>& group, Paths paths) {
+Result<ClientGroup> ClientGroup::find(const std::optional<std::string>& group, Paths paths,
+                                      const char* usual) {
   if (group && group->empty()) return ClientGroup(std::nullopt, false, std::move(paths));
-  const Result<gid_t> id = look_up_group(group.value_or(kDefaultGroup));
+  const Result<gid_t> id = look_up_group(group.value_or(usual));
   if (id) return ClientGroup(*id, group.has_value(), std::move(paths));
   if (group) return id.error();
   if (id.error().code != ErrorClass::kNotFound) {
@@ -128,6 +133,34 @@ Status ClientGroup::prepare_directories() const {
   directories.emplace_back(paths_.containers_dir);
   for (const fs::path& directory : directories) SHOAL_TRY(share_directory(directory));
   return ok_status();
+}
+
+Status ClientGroup::admit_to_run_dir(const ClientGroup& other) const {
+  constexpr char kAttribute[] = "system.posix_acl_access";
+  constexpr auto kNoId = static_cast<uint32_t>(ACL_UNDEFINED_ID);
+  const char* const path = paths_.run_dir.c_str();
+  const mode_t mode = permissions_of(path);
+  if (mode != kPrivateDirectory && mode != kSharedDirectory) return ok_status();
+  const auto passes = [](bool admitted) -> uint16_t { return admitted ? ACL_EXECUTE : 0; };
+  // The kernel's format is little-endian, as are all supported processors.
+  const struct {
+    posix_acl_xattr_header header;
+    std::array<posix_acl_xattr_entry, 5> entries;
+  } acl{{POSIX_ACL_XATTR_VERSION},
+        {{{ACL_USER_OBJ, ACL_READ | ACL_WRITE | ACL_EXECUTE, kNoId},
+          {ACL_GROUP_OBJ, passes(id_.has_value()), kNoId},
+          {ACL_GROUP, passes(other.id_.has_value()), other.id_.value_or(0)},
+          {ACL_MASK, passes(id_ || other.id_), kNoId},
+          {ACL_OTHER, 0, kNoId}}}};
+  auto present = acl.entries;
+  std::array<char, sizeof acl> bytes{};
+  const ssize_t size = getxattr(path, kAttribute, bytes.data(), bytes.size());
+  const bool absent = size < 0 && errno != ERANGE;
+  std::memcpy(present.data(), bytes.data() + sizeof acl.header, sizeof present);
+  // An ACL of another shape is the administrator's.
+  if (absent ? !other.id_ : present[2].e_tag != ACL_GROUP) return ok_status();
+  if (setxattr(path, kAttribute, &acl, sizeof acl, 0) == 0) return ok_status();
+  return permission_denied("cannot set an ACL on " + paths_.run_dir + ": " + std::strerror(errno));
 }
 
 Status ClientGroup::share_socket(const std::string& socket) const { return share_file(socket); }

@@ -21,16 +21,21 @@
 namespace shoal::node {
 
 inline constexpr char kDefaultGroup[] = "shoal";
+inline constexpr char kDefaultReadOnlyGroup[] = "shoal-readonly";
 
 class ClientGroup {
  public:
-  // `group` is a name, a numeric ID, or empty for root only. Without a value, kDefaultGroup is used
+  // `group` is a name, a numeric ID, or empty for root only. Without a value, `usual` is used
   // if it exists.
-  static Result<ClientGroup> find(const std::optional<std::string>& group, Paths paths);
+  static Result<ClientGroup> find(const std::optional<std::string>& group, Paths paths,
+                                  const char* usual = kDefaultGroup);
 
   // Applies the group to the daemon's directories, or takes back the access that an earlier start
   // gave. It also creates the socket's directory.
   Status prepare_directories() const;
+  // Lets a second group pass through the run directory, by an ACL. Call it after
+  // prepare_directories().
+  Status admit_to_run_dir(const ClientGroup& other) const;
   Status share_socket(const std::string& socket) const;
   // `pipe` is below the containers directory.
   Status share_pipe(const std::string& pipe) const;

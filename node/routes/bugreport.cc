@@ -69,6 +69,7 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   add("containerd", paths.containerd);
   add("containers-dir", paths.containers_dir);
   add("group", started.group);
+  add("readonly-group", started.readonly_group);
   add("docker-plugin-socket", started.docker_plugin_socket);
   add("dockerd-socket", started.dockerd_socket);
   add("log-format", started.log_format);

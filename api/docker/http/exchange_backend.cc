@@ -47,12 +47,17 @@ struct PendingCall {
   std::atomic<bool> done{false};
 };
 
+Status check_access(const Exchange::State& state, rpc::MethodId method) {
+  if (!state.filter || rpc::info(method).access == rpc::Access::kRead) return ok_status();
+  return permission_denied("this socket is read-only");
+}
+
 // Returns the client if the call belongs in the audit trail. Many routes inspect the cluster, but
 // only one passes its join tokens on.
 std::optional<LocalPeer> audited_peer(Exchange::State& state, rpc::MethodId method,
                                       const ProtoMessage& request) {
   if (method == rpc::MethodId::kInspectCluster && state.target.path != "/swarm") return {};
-  if (!is_audited(method, request)) return {};
+  if (state.filter || !is_audited(method, request)) return {};
   state.audited = true;
   return peer_of_socket(state.connection.socket());
 }
@@ -61,6 +66,7 @@ Result<std::shared_ptr<PendingCall>> start_call(Exchange::State& state, rpc::Met
                                                 const std::shared_ptr<const ProtoMessage>& request,
                                                 const std::shared_ptr<ProtoMessage>& response,
                                                 rpc::Deadline deadline, UniqueFd upload = {}) {
+  SHOAL_TRY(check_access(state, method));
   if (*state.server.pending_calls >= kMaxPendingCalls) {
     return unavailable("too many requests are in progress: try again later");
   }
@@ -261,6 +267,7 @@ Status Exchange::call_untyped(rpc::MethodId method, const std::shared_ptr<const 
 Status Exchange::stream_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
                                 const std::function<Status(const Message&)>& take,
                                 const std::function<void(const std::string&)>& set_path) {
+  SHOAL_TRY(check_access(state_, method));
   UploadPipe pipe;
   if (set_path) pipe = SHOAL_TRY(open_upload_pipe(set_path));
   const Waker waker = SHOAL_TRY(state_.connection.waker());

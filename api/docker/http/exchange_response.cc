@@ -84,6 +84,8 @@ Status send_whole_response(Exchange::State& state, std::string_view bytes) {
 
 }  // namespace
 
+void Exchange::make_read_only(OutputFilter filter) { state_.filter = std::move(filter); }
+
 void Exchange::set_header(std::string_view name, std::string_view value) {
   std::string line(value);
   std::ranges::replace_if(
@@ -101,6 +103,11 @@ Status Exchange::respond(unsigned status, const Value& json) {
 
 Status Exchange::respond(unsigned status, std::string_view content_type, std::string_view body) {
   SHOAL_TRY(check_unanswered(state_));
+  std::string filtered;
+  if (state_.filter && status < 400 && !body.empty()) {
+    filtered = SHOAL_TRY(state_.filter(body));
+    body = filtered;
+  }
   state_.skip_received_body();
   const bool has_body = status != 204 && status != 304;
   std::string bytes = response_head(state_, status, has_body ? content_type : "");
@@ -135,6 +142,11 @@ Status Exchange::write(std::string_view bytes) {
   if (state_.connection.is_stopping()) return unavailable("the daemon is stopping");
   // An empty chunk would end the stream.
   if (bytes.empty() || is_head_request(state_)) return ok_status();
+  std::string filtered;
+  if (state_.filter) {
+    filtered = SHOAL_TRY(state_.filter(bytes));
+    bytes = filtered;
+  }
   if (state_.parser.head().http_1_0) return send_to_stream(state_, bytes);
   std::array<char, 16> size{};
   std::string chunk(size.data(), std::to_chars(size.begin(), size.end(), bytes.size(), 16).ptr);
@@ -152,6 +164,7 @@ Status Exchange::State::end_stream() {
 
 Result<Hijacked> Exchange::hijack(std::string_view content_type) {
   SHOAL_TRY(check_unanswered(state_));
+  if (state_.filter) return permission_denied("this socket is read-only");
   const bool upgrade = !state_.parser.head().header("Upgrade").empty();
   std::string head = response_head(state_, upgrade ? 101 : 200, content_type);
   if (upgrade) head += "Connection: Upgrade\r\nUpgrade: tcp\r\n";

@@ -56,6 +56,7 @@ struct Exchange::State {
   bool keep_alive = false;
   std::vector<std::string> notices;
   bool audited = false;  // One of its calls is in the audit trail.
+  OutputFilter filter;   // Only a read-only exchange has one.
 };
 
 // An upload may pause for this long, as when its source is another program.

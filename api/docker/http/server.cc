@@ -162,7 +162,8 @@ Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Server::~Server() = default;
 
 Result<std::unique_ptr<Server>> Server::open(const std::string& socket,
-                                             const std::string& spool_dir, Router router) {
+                                             const std::string& spool_dir, Router router,
+                                             size_t max_connections) {
   ServerContext context;
   context.spool_dir = spool_dir;
   context.stopping = UniqueFd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
@@ -171,7 +172,7 @@ Result<std::unique_ptr<Server>> Server::open(const std::string& socket,
   }
   remove_spooled_bodies(spool_dir);
   SHOAL_TRY(remove_stale_socket(socket));
-  auto listener = SHOAL_TRY(Listener::open_unix(socket, kMaxConnections, kSpareDescriptors));
+  auto listener = SHOAL_TRY(Listener::open_unix(socket, max_connections, kSpareDescriptors));
   return std::unique_ptr<Server>(new Server(
       std::make_unique<Impl>(socket, std::move(listener), std::move(context), std::move(router))));
 }

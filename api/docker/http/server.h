@@ -26,7 +26,8 @@ class Server {
 
   // Creates the socket, and cleans up `spool_dir`. Connections wait until start().
   static Result<std::unique_ptr<Server>> open(const std::string& socket,
-                                              const std::string& spool_dir, Router router);
+                                              const std::string& spool_dir, Router router,
+                                              size_t max_connections = kMaxConnections);
   // Ends all requests, waits for their threads and removes the socket.
   ~Server();
 

@@ -157,7 +157,9 @@ bool translate_bind(Draft& draft, const Value& item, const std::string& target, 
   if (read_only && mount_as_secret(draft, path, target)) return false;
   put(mount, "Source", literal(path));
   put(mount, "BindOptions.Propagation", at(item, "bind.propagation"));
-  const bool is_socket = path == "/var/run/docker.sock" || path == "/run/docker.sock";
+  const std::string in_run = path.substr(path.starts_with("/var/") ? 4 : 0);
+  const bool is_socket = in_run == "/run/docker.sock" || in_run == "/run/shoal/docker.sock" ||
+                         in_run == "/run/shoal/docker-readonly.sock";
   const bool omitted = !at(item, "bind").is_null() && at(item, "bind.create_host_path").is_null();
   const bool creates =
       omitted ? draft.project.creates_host_paths : flag_at(item, "bind.create_host_path");

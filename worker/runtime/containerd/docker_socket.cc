@@ -21,11 +21,16 @@ namespace shoal::worker {
 namespace {
 
 // This file in a container's directory lists the targets that got Shoal's socket. Each has a null
-// byte before and after it.
+// byte before and after it. The targets of the read-only socket have a prefix, so that no release
+// renews them with the ordinary one.
 constexpr char kSocketTargetsFile[] = "/docker-sockets";
 
-std::string socket_target_entry(const containers::Mount& mount) {
-  return '\0' + clean_path(mount.target()) + '\0';
+std::string socket_target_entry(const containers::Mount& mount, bool read_only) {
+  return '\0' + std::string(read_only ? "read-only:" : "") + clean_path(mount.target()) + '\0';
+}
+
+std::string read_only_socket_beside(const std::string& own_socket) {
+  return own_socket.substr(0, own_socket.rfind('/')) + "/docker-readonly.sock";
 }
 
 bool is_usual_docker_socket(const std::string& path) {
@@ -37,6 +42,11 @@ bool leads_to_socket(const std::string& path, const std::string& socket) {
   struct stat other {};
   return stat(path.c_str(), &one) == 0 && stat(socket.c_str(), &other) == 0 &&
          one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
+bool is_read_only_socket(const std::string& path, const std::string& own_socket) {
+  const std::string socket = read_only_socket_beside(own_socket);
+  return path == socket || leads_to_socket(path, socket);
 }
 
 // In doubt the answer is yes, so that a container that is meant for Docker never controls Shoal.
@@ -117,7 +127,8 @@ Status mount_socket(const std::string& socket, uint32_t pid, const containers::M
 bool is_docker_socket(const std::string& source, const std::string& own_socket) {
   const std::string path = clean_path(source);
   if (own_socket.empty() || !path.ends_with(".sock")) return false;
-  return is_usual_docker_socket(path) || path == own_socket || leads_to_socket(path, own_socket);
+  return is_usual_docker_socket(path) || path == own_socket || leads_to_socket(path, own_socket) ||
+         is_read_only_socket(path, own_socket);
 }
 
 Status mount_docker_sockets(const containers::ContainerSpec& spec, uint32_t pid,
@@ -128,14 +139,17 @@ Status mount_docker_sockets(const containers::ContainerSpec& spec, uint32_t pid,
     if (mount.type() != "bind" || !is_docker_socket(mount.source(), own_socket)) continue;
     binds_socket = true;
     const std::string source = clean_path(mount.source());
-    const bool of_docker = is_usual_docker_socket(source) && !leads_to_socket(source, own_socket) &&
-                           has_socket_listener(source);
-    const std::string& socket = of_docker ? source : own_socket;
+    const bool read_only = is_read_only_socket(source, own_socket);
+    const bool of_docker = !read_only && is_usual_docker_socket(source) &&
+                           !leads_to_socket(source, own_socket) && has_socket_listener(source);
+    const std::string socket = read_only   ? read_only_socket_beside(own_socket)
+                               : of_docker ? source
+                                           : own_socket;
     if (const Status mounted = mount_socket(socket, pid, mount); !mounted) {
       return internal_error("cannot mount " + socket + " at " + mount.target() + ": " +
                             mounted.error().message);
     }
-    if (!of_docker) own_targets += socket_target_entry(mount);
+    if (!of_docker) own_targets += socket_target_entry(mount, read_only);
   }
   if (!binds_socket) return ok_status();
   return write_file_atomic(directory + kSocketTargetsFile, own_targets, 0600, Outlives::kProcess);
@@ -147,8 +161,12 @@ void renew_docker_sockets(const containers::ContainerSpec& spec, uint32_t pid,
   const Result<std::string> own_targets = read_file(directory + kSocketTargetsFile);
   if (!own_targets) return;
   for (const containers::Mount& mount : spec.mounts()) {
-    if (own_targets->find(socket_target_entry(mount)) == std::string::npos) continue;
-    const Status mounted = mount_socket(own_socket, pid, mount);
+    const auto is_listed = [&](bool read_only) {
+      return own_targets->find(socket_target_entry(mount, read_only)) != std::string::npos;
+    };
+    if (!is_listed(true) && !is_listed(false)) continue;
+    const Status mounted = mount_socket(
+        is_listed(true) ? read_only_socket_beside(own_socket) : own_socket, pid, mount);
     if (mounted || mounted.error().code == ErrorClass::kNotFound) continue;
     log::warn("containers",
               "cannot renew a container's Docker socket; restart the container name={} target={} "

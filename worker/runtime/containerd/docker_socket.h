@@ -19,7 +19,8 @@ namespace shoal::worker {
 inline constexpr char kSocketPlaceholder[] = "/dev/null";
 
 // Returns true if the source of a bind mount is Docker's usual socket path, or leads to
-// `own_socket`, which is Shoal's. An empty `own_socket` means that there is no Docker API.
+// `own_socket`, which is Shoal's, or to the read-only socket beside it. An empty `own_socket` means
+// that there is no Docker API.
 bool is_docker_socket(const std::string& source, const std::string& own_socket);
 
 // `pid` is a process of a container whose program has not started yet. The usual path gets Docker's
