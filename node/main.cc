@@ -43,6 +43,7 @@
 #include "node/state_tool/state_main.h"
 #include "vxlan/filter/ingress_table.h"
 #include "worker/host/local/book.h"
+#include "worker/host/local/predefined.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/overlay/attach/probe.h"
 #include "worker/runtime/builds/build_runtime.h"
@@ -213,7 +214,8 @@ std::unique_ptr<api::libnetwork::Plugin> open_docker_plugin(const Options& optio
   const auto firewall = host ? worker::FirewallWatch::of(*host) : nullptr;
   if (firewall && !socket.empty()) {
     firewall->watch_swarm(std::bind_front(diagnose::has_hosted_swarm, options.paths.state_dir),
-                          {std::string(worker::kGwbridgeName), std::string(vxlan::kIngressLink)});
+                          {std::string(worker::kGwbridgeName), std::string(vxlan::kIngressLink),
+                           std::string(worker::kDefaultBridgeInterface)});
   }
   const auto in_use = [firewall, run_dir = options.paths.run_dir](bool has_network) {
     if (firewall) firewall->set_docker(run_dir, has_network);

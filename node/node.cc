@@ -213,6 +213,7 @@ void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnose
   diagnose::add_port_probe_routes(routes, agent);
   diagnose::add_path_routes(routes, agent);
   diagnose::add_trace_routes(routes, agent);
+  diagnose::add_workload_routes(routes, agent);
   diagnose::add_ingress_trace_routes(routes, agent);
   c.flows = std::make_unique<diagnose::FlowRecorder>(agent);
   c.on_strand([&c] { c.flows->watch(c.host->sandboxes()); });

@@ -57,4 +57,16 @@ std::string finding_text(const Finding& finding) {
   return text;
 }
 
+Value explanation_document(const diagnose::ExplainPathResponse& path) {
+  Value::Array hops;
+  for (const diagnose::Hop& hop : path.hops()) hops.push_back(hop_document(hop));
+  const diagnose::Finding& cause = path.has_cause() ? path.cause() : path.warning();
+  return Value::object(
+      {{"Source", path.source()},
+       {"Destination", path.destination()},
+       {"Reachable", !path.has_cause()},
+       {"Hops", std::move(hops)},
+       {"Cause", path.has_cause() || path.has_warning() ? finding_document(cause) : Value()}});
+}
+
 }  // namespace shoal::cli

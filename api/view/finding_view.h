@@ -5,6 +5,7 @@
 
 #include "api/view/value.h"
 #include "proto/finding.pb.h"
+#include "proto/why.pb.h"
 
 namespace shoal::cli {
 
@@ -21,5 +22,8 @@ Value hop_document(const diagnose::Hop& hop);
 //               h1 received the probes of h2.
 //     Remedy:   Allow 4789/udp from 10.1.0.1 to 10.1.0.2.
 std::string finding_text(const diagnose::Finding& finding);
+
+// The answer of `shoal why --json`. A reachable destination has a Cause only if that is a warning.
+Value explanation_document(const diagnose::ExplainPathResponse& path);
 
 }  // namespace shoal::cli

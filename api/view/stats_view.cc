@@ -36,16 +36,6 @@ std::string cpu_percentage(const containers::ContainerStats::Cpu& now,
                     static_cast<double>(now.host_total() - before.host_total()));
 }
 
-// The kernel can reclaim the inactive page cache at any time, so it does not count.
-uint64_t working_set(const containers::ContainerStats::Memory& memory) {
-  for (const char* key : {"total_inactive_file", "inactive_file"}) {
-    const auto cache = memory.details().find(key);
-    if (cache == memory.details().end()) continue;
-    return cache->second < memory.usage() ? memory.usage() - cache->second : memory.usage();
-  }
-  return memory.usage();
-}
-
 using containers::ContainerStats;
 
 // Docker omits these members when they are zero.
@@ -118,6 +108,15 @@ Value interface_value(const ContainerStats::Interface& device) {
 }
 
 }  // namespace
+
+uint64_t working_set(const containers::ContainerStats::Memory& memory) {
+  for (const char* key : {"total_inactive_file", "inactive_file"}) {
+    const auto cache = memory.details().find(key);
+    if (cache == memory.details().end()) continue;
+    return cache->second < memory.usage() ? memory.usage() - cache->second : memory.usage();
+  }
+  return memory.usage();
+}
 
 Value stats_document(const ContainerStats& sample, const ContainerStats& previous) {
   Value pids = Value::object({});

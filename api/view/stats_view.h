@@ -14,6 +14,9 @@ namespace shoal::cli {
 Value stats_document(const containers::ContainerStats& sample,
                      const containers::ContainerStats& previous);
 
+// The kernel can reclaim the inactive page cache at any time, so it does not count.
+uint64_t working_set(const containers::ContainerStats::Memory& memory);
+
 // CPUPerc covers the time since `previous`, and 100% is one CPU. `reference` is what the user typed
 // for the container, or empty.
 Value stats_row(const containers::ContainerStats& sample,

@@ -128,14 +128,7 @@ http::Response Site::why(const http::Request& request) const {
   }
   const Result<diagnose::ExplainPathResponse> answer = daemon_.explain_path(question);
   if (!answer) return daemon_error(answer.error());
-  Value::Array hops;
-  for (const diagnose::Hop& hop : answer->hops()) hops.push_back(cli::hop_document(hop));
-  return json_response(Value::object(
-      {{"Source", answer->source()},
-       {"Destination", answer->destination()},
-       {"Reachable", !answer->has_cause()},
-       {"Hops", std::move(hops)},
-       {"Cause", answer->has_cause() ? cli::finding_document(answer->cause()) : Value()}}));
+  return json_response(cli::explanation_document(*answer));
 }
 
 }  // namespace shoal::api::web

@@ -150,6 +150,7 @@ Result<RunDoctorResponse> ask_daemon(Client& client, const DoctorCommand& comman
     return report_without_daemon(status.error());
   }
   diagnose::RunDoctorRequest request;
+  request.set_quote_logs(true);
   for (const std::string& manager : command.managers) request.add_managers(manager);
   return client.call(kRunDoctor, request, kDoctorSeconds);
 }

@@ -11,18 +11,6 @@ namespace {
 using diagnose::ExplainPathResponse;
 using diagnose::Hop;
 
-std::string explanation_json(const ExplainPathResponse& path) {
-  Value::Array hops;
-  for (const Hop& hop : path.hops()) hops.push_back(hop_document(hop));
-  const Value document =
-      Value::object({{"Source", path.source()},
-                     {"Destination", path.destination()},
-                     {"Reachable", !path.has_cause()},
-                     {"Hops", std::move(hops)},
-                     {"Cause", path.has_cause() ? finding_document(path.cause()) : Value()}});
-  return escape_text(document.json(4)) + "\n";
-}
-
 std::string hop_table(const ExplainPathResponse& path) {
   size_t name_width = std::string_view("HOP").size();
   size_t node_width = std::string_view("NODE").size();
@@ -52,14 +40,16 @@ std::string hop_table(const ExplainPathResponse& path) {
 std::string explanation_text(const ExplainPathResponse& path) {
   std::string out = "From " + escape_line(path.source()) + " to " +
                     escape_line(path.destination()) + "\n\n" + hop_table(path) + "\n";
-  if (!path.has_cause()) {
+  if (!path.has_cause() && !path.has_warning()) {
     const bool connected = std::ranges::any_of(path.hops(), [](const Hop& hop) {
       return hop.result() == Hop::PASSED && (hop.name() == "connection" || hop.name() == "ping");
     });
     return out + (connected ? "The path works.\n" : "No fault was found in the examined hops.\n");
   }
-  const diagnose::Finding& cause = path.cause();
-  out += "Cause:    " + escape_line(cause.summary()) + " [" + escape_line(cause.code()) + "]\n";
+  const diagnose::Finding& cause = path.has_cause() ? path.cause() : path.warning();
+  if (!path.has_cause()) out += "Packets pass, but requests may fail or be slow.\n";
+  out += (path.has_cause() ? "Cause:    " : "Warning:  ") + escape_line(cause.summary()) + " [" +
+         escape_line(cause.code()) + "]\n";
   const char* label = "Evidence: ";
   for (const std::string& line : cause.evidence()) {
     out += label + escape_line(line) + "\n";
@@ -79,7 +69,8 @@ Status run_diagnosis(Client& client, const Output& output, const WhyCommand& com
   request.set_source(command.source);
   request.set_destination(command.destination);
   const ExplainPathResponse path = SHOAL_TRY(client.call(rpc::kExplainPath, request));
-  out += output.json ? explanation_json(path) : explanation_text(path);
+  out +=
+      output.json ? escape_text(explanation_document(path).json(4)) + "\n" : explanation_text(path);
   if (path.has_cause()) code = 1;
   return ok_status();
 }

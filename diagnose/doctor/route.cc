@@ -3,6 +3,7 @@
 #include <map>
 #include <numeric>
 
+#include "diagnose/doctor/applications.h"
 #include "diagnose/doctor/objects.h"
 #include "diagnose/doctor/probing.h"
 #include "diagnose/routes.h"
@@ -219,6 +220,10 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
     return ask_nodes(caller, survey, answering, rpc::kCheckPaths,
                      [](size_t) { return agent::CheckPathsRequest(); });
   });
+  std::vector<ProbedNode> examined;
+  examined.reserve(answering.size());
+  for (const size_t i : answering) examined.push_back({survey.nodes[i].id, survey.nodes[i].name});
+  auto applications = std::async(check_applications, caller, examined);
   prober.find_rules();
   ask_silent_nodes_again(prober, survey);
   prober.probe_full_segments();
@@ -230,11 +235,16 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
   }
   all.paths = paths.get();
   all.objects = objects.get();
+  std::ranges::move(applications.get(), std::back_inserter(all.objects));
   check_task_images(listing, all);
   if (caller.stopping().stop_requested()) return api::stopping_error();
 
   for (size_t i = 0; i < survey.nodes.size(); ++i) {
-    const std::optional<agent::CheckHostResponse>& host = all.hosts[i];
+    std::optional<agent::CheckHostResponse>& host = all.hosts[i];
+    if (host) {
+      for (Finding& finding : *host->mutable_findings())
+        finding.set_log_node_id(survey.nodes[i].id);
+    }
     survey.nodes[i].clock_synchronized = host && host->clock_synchronized();
     if (const auto& checked = all.paths[i]) note_paths(survey, i, *checked);
   }
@@ -256,8 +266,10 @@ Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest&
   }
   auto pending = caller.start(rpc::kCheckHost, own_request, kNodeCheckTimeout);
   ServiceListing unused;
-  const std::vector<ObjectCheck> objects = check_objects(caller, false, unused);
+  std::vector<ObjectCheck> objects = check_objects(caller, false, unused);
   const agent::CheckHostResponse host = SHOAL_TRY(pending.get());
+  std::ranges::move(check_applications(caller, {{"", host.hostname()}}),
+                    std::back_inserter(objects));
   diagnose::RunDoctorResponse response = judge_single_host(host, objects);
   response.set_hostname(host.hostname());
   response.set_role(status.node().id().empty() ? "none" : host.manager() ? "manager" : "worker");
@@ -268,7 +280,14 @@ Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest&
 }  // namespace doctor
 
 void add_doctor_route(api::BlockingRoutes& routes) {
-  routes.add(rpc::kRunDoctor, doctor::run_doctor);
+  routes.add(rpc::kRunDoctor, [](const RunDoctorRequest& request, api::Caller& caller) {
+    Result<RunDoctorResponse> response = doctor::run_doctor(request, caller);
+    if (!response) return response;
+    auto& all = *response->mutable_findings();
+    doctor::quote_logs(caller, std::vector<Finding*>(all.pointer_begin(), all.pointer_end()),
+                       request.quote_logs());
+    return response;
+  });
 }
 
 }  // namespace shoal::diagnose

@@ -79,6 +79,7 @@ void add_standalone_container_route(api::BlockingRoutes& routes);
 void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_path_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
+void add_workload_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_ingress_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node, FlowRecorder& flows);
 

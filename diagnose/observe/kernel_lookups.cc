@@ -4,6 +4,7 @@
 //
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
+#include <unistd.h>
 
 #include <map>
 #include <sstream>
@@ -60,6 +61,24 @@ Result<RouteAnswer> look_up_route(vxlan::NetlinkSocket& socket, const RouteQuery
     out.source = query.source ? query.source : attributes.ip(RTA_PREFSRC);
     out.mtu = attributes.nested(RTA_METRICS).number<uint32_t>(RTAX_MTU).value_or(0);
   }));
+  return out;
+}
+
+Result<std::vector<Ip>> list_silent_neighbors(Duration period) {
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here(NETLINK_ROUTE));
+  vxlan::Message request(RTM_GETNEIGH, 0, ndmsg{});
+  const int64_t ticks = period / std::chrono::seconds(1) * sysconf(_SC_CLK_TCK);
+  std::vector<Ip> out;
+  const auto add = [&](const nlmsghdr* entry) {
+    const uint16_t state = static_cast<const ndmsg*>(nlmsg_data(entry))->ndm_state;
+    if ((state & (NUD_INCOMPLETE | NUD_FAILED)) == 0) return;
+    const auto attributes = vxlan::Attributes::of<ndmsg>(entry);
+    nda_cacheinfo ages{};
+    if (nla_memcpy(&ages, attributes.find(NDA_CACHEINFO), sizeof ages) != sizeof ages) return;
+    const std::optional<Ip> address = attributes.ip(NDA_DST);
+    if (address && ages.ndm_used <= ticks) out.push_back(*address);
+  };
+  SHOAL_TRY(socket.dump(request, "list neighbors", add, [&] { out.clear(); }));
   return out;
 }
 

@@ -3,7 +3,9 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "base/types/time.h"
 #include "proto/agent_trace.pb.h"
 #include "vxlan/netlink/socket.h"
 
@@ -32,6 +34,9 @@ std::optional<CachedNeighbor> look_up_neighbor(vxlan::NetlinkSocket& socket, int
                                                const Ip& address);
 
 // The functions below work in the calling thread's network namespace.
+
+// Returns the addresses that were needed within `period`, and do not answer ARP or ND.
+Result<std::vector<Ip>> list_silent_neighbors(Duration period);
 
 // `key` is a path below /proc/sys/net. Returns nothing if the key does not exist.
 std::optional<bool> is_sysctl_set(const std::string& key);

@@ -85,6 +85,7 @@ class Resolver {
                  .name();
       if (!dns_.addresses().empty()) {
         add_hop(out_.report, dns_.hop());
+        out_.by_hosts_file = dns_.answered_by() == "/etc/hosts";
         use({dns_.addresses().begin(), dns_.addresses().end()});
         return std::move(out_);
       }
@@ -308,6 +309,21 @@ class Resolver {
 Result<Resolution> resolve_destination(const Directory& directory, const Located& source,
                                        const Destination& destination) {
   return Resolver(directory, source, destination).run();
+}
+
+std::string hidden_by_hosts_entry(const Directory& directory, const Party& source,
+                                  const std::string& name, const std::string& address) {
+  const auto has_it = [&address](const auto& owner) {
+    return std::ranges::count(owner.addresses, address) != 0;
+  };
+  // Every hosts file has the workload's own hostname.
+  if (std::ranges::any_of(source.networks, has_it)) return "";
+  std::string hidden;
+  for (const Candidate& each : by_dns_name(directory, name)) {
+    if (std::ranges::any_of(each.party.networks, has_it)) return "";
+    if (shared_network(source, each.party) != nullptr) hidden = each.party.label;
+  }
+  return hidden;
 }
 
 std::optional<Hop> known_elsewhere(const Directory& directory, const Party& source,

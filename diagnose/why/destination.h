@@ -12,6 +12,7 @@ namespace shoal::diagnose::why {
 struct Resolution {
   Report report;                       // the hop "dns", or the hops up to the cause
   std::vector<std::string> addresses;  // of one family; empty if the report has a cause
+  bool by_hosts_file = false;
 };
 
 Result<Resolution> resolve_destination(const Directory& directory, const Located& source,
@@ -21,5 +22,9 @@ Result<Resolution> resolve_destination(const Directory& directory, const Located
 // and the source shares no network with it. It asks no other node.
 std::optional<Hop> known_elsewhere(const Directory& directory, const Party& source,
                                    const std::string& name_or_address);
+
+// Returns the label of what DNS would give the source for `name`, unless that has `address`.
+std::string hidden_by_hosts_entry(const Directory& directory, const Party& source,
+                                  const std::string& name, const std::string& address);
 
 }  // namespace shoal::diagnose::why

@@ -40,10 +40,16 @@ Result<Directory> Directory::load(const api::Caller& caller) {
 
   const auto nodes = pending_nodes.get();
   const auto status = SHOAL_TRY(out.caller_.call(rpc::kStatus, {}, kSourceTimeout));
+  for (const common::HealthWarning& warning : status.health()) {
+    out.health_[{out.catalog_.hostname(), warning.code()}] = warning;
+  }
   // A manager without a quorum lists the nodes too, from its own outdated copy.
   out.has_leader_ = nodes && status.raft().leader_id() != 0;
   if (out.has_leader_) {
     for (const common::Node& node : nodes->nodes()) {
+      for (const common::HealthWarning& warning : node.health()) {
+        out.health_[{node.description().hostname(), warning.code()}] = warning;
+      }
       if (node.status().state() != common::NODE_STATE_DOWN) continue;
       const std::string& message = node.status().message();
       out.down_[node.id()] = "The managers report " + node.description().hostname() + " as down" +

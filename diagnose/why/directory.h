@@ -47,6 +47,12 @@ class Directory {
   // Returns evidence that the node is down, or "".
   std::string down_evidence(const std::string& node_id) const;
 
+  // Returns the warning with that code that the leader has from the node, or null.
+  const common::HealthWarning* health_warning(const std::string& hostname,
+                                              const std::string& code) const {
+    const auto found = health_.find({hostname, code});
+    return found == health_.end() ? nullptr : &found->second;
+  }
   // Tells a node that is cut off from one that is too old, or that this node may not ask.
   bool means_silence(const Error& error) const {
     return has_leader_ &&
@@ -84,6 +90,7 @@ class Directory {
   Catalog catalog_;
   std::vector<common::Endpoint> endpoints_;
   std::map<std::string, std::string> down_;  // evidence, by node ID
+  std::map<std::pair<std::string, std::string>, common::HealthWarning> health_;
   std::string limitation_;
   bool has_leader_ = false;
 };

@@ -2,6 +2,7 @@
 // container as the destination.
 #include <set>
 
+#include "diagnose/why/application.h"
 #include "diagnose/why/entry.h"
 #include "diagnose/why/party.h"
 #include "diagnose/why/walk.h"
@@ -63,6 +64,8 @@ class OutsideWalk {
     add_hop(out, std::move(hop));
     return out;
   }
+  uint32_t tcp_port() const { return destination_.udp ? 0 : destination_.port; }
+
   std::string address_of(const std::string& node_id) const {
     const Catalog::Node* const node = directory_.node(node_id);
     return node != nullptr ? node->address() : "";
@@ -84,6 +87,14 @@ class OutsideWalk {
       return to_node(node->id(), address);
     }
     if (ip.is_loopback()) return to_node(directory_.self(), address);
+    Report out;
+    const auto floats = [&](const auto& each) {
+      return std::ranges::count(each.floating_ips(), address) != 0;
+    };
+    if (std::ranges::any_of(directory_.catalog().services(), floats)) {
+      probe_floating_ips(directory_, {address}, tcp_port(), out);
+      if (out.has_cause()) return out;
+    }
     agent::TracePublishedPortRequest request;
     request.set_address(address);
     request.set_port(std::max<uint16_t>(destination_.port, 1));
@@ -95,7 +106,11 @@ class OutsideWalk {
     }
     for (size_t i = 0; i < nodes.size(); ++i) {
       const auto answer = answers[i].get();
-      if (answer && answer->address_is_local()) return to_node(nodes[i], address);
+      if (!answer || !answer->address_is_local()) continue;
+      const Report beyond = SHOAL_TRY(to_node(nodes[i], address));
+      append_report(out, beyond);
+      out.set_destination(beyond.destination());
+      return out;
     }
     return to_inner_address(address);
   }
@@ -162,7 +177,12 @@ class OutsideWalk {
                     [&](const auto& each) { return !each.everywhere && each.node_id != node; });
       for (Publication& each : ports) each = {node, false, each.host, each.target, each.udp};
     }
-    return enter(party_of(directory_, service), ports);
+    Report out = SHOAL_TRY(enter(party_of(directory_, service), ports));
+    if (destination_.node.empty() && (in_mesh || destination_.port == 0)) {
+      probe_floating_ips(directory_, {service.floating_ips().begin(), service.floating_ips().end()},
+                         tcp_port(), out);
+    }
+    return out;
   }
 
   Result<Report> to_workload(const Located& located) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "diagnose/why/application.h"
 #include "model/services.h"
 
 namespace shoal::diagnose::why {
@@ -213,7 +214,7 @@ Hop not_running(const Directory& directory, const Located& located, const std::s
   if (paused) remedy = "Run `shoal unpause " + shell_word(workload.name()) + "` on " + node + ".";
   const bool exited = workload.state() == "exited" || workload.state() == "restarting";
   const std::string code = exited ? ", with exit code " + std::to_string(workload.exit_code()) : "";
-  return at_node(
+  Hop out = at_node(
       failed_hop(hop, error_finding("not-running",
                                     {.summary = capitalized(party.label) + " on " + node +
                                                 (paused ? " is paused." : " is not running."),
@@ -221,6 +222,11 @@ Hop not_running(const Directory& directory, const Located& located, const std::s
                                      .evidence = {"Its state is " + workload.state() + code + "."},
                                      .nodes = {node}})),
       node);
+  if (exited && workload.exit_code() != 0) {
+    out.mutable_finding()->set_log_node_id(located.node_id);
+    out.mutable_finding()->set_log_container(workload.id());
+  }
+  return out;
 }
 
 Hop node_down(const std::string& hostname, const std::string& label, const std::string& evidence) {
@@ -244,23 +250,39 @@ Hop no_healthy_task(const Directory& directory, const Catalog::Service& service)
                    .remedy = "Fix what `shoal service ps --no-trunc " + name +
                              "` and `shoal service logs " + name + "` report on a manager."};
   bool wanted = false;
+  services::Task crashed;
+  services::Task stopping;
   for (const control::ListedTask& listed : directory.tasks_of(service)) {
     const auto state = static_cast<manager::TaskState>(listed.task().status().state());
     wanted = wanted || state == manager::TaskState::kFailed ||
              state == manager::TaskState::kRejected ||
              listed.task().desired() <= static_cast<uint32_t>(manager::TaskState::kRunning);
+    if (state == manager::TaskState::kFailed && crashed.id().empty()) crashed = listed.task();
+    if (is_started(listed) &&
+        listed.task().desired() > static_cast<uint32_t>(manager::TaskState::kRunning)) {
+      stopping = listed.task();
+    }
     if (text.evidence.size() == kMaxTaskReasons) continue;
     text.evidence.push_back(task_text(listed, directory.has_leader()));
+  }
+  if (!stopping.status().container().empty()) {
+    const auto fault =
+        SymptomQuery(directory, stopping.node_id(), stopping.status().container()).as_server({});
+    if (fault && fault->severity() == Finding::ERROR) return failed_hop("backends", *fault);
   }
   if (!directory.has_leader()) {
     text.evidence.push_back("The managers last sent no healthy task to " +
                             directory.hostname(directory.self()) + ".");
-  } else if (!wanted) {
+  } else if (!wanted &&
+             stopping.desired() != static_cast<uint32_t>(manager::TaskState::kShutdown)) {
     text.evidence.insert(text.evidence.begin(), "No task of the service is meant to run.");
     text.remedy = "Check its replicas and constraints with `shoal service inspect " + name +
                   "`. To start a replica, run `shoal service scale " + name + "=1`.";
   }
-  return failed_hop("backends", error_finding("no-healthy-task", std::move(text)));
+  Finding finding = error_finding("no-healthy-task", std::move(text));
+  finding.set_log_node_id(crashed.node_id());
+  finding.set_log_container(crashed.status().container());
+  return failed_hop("backends", std::move(finding));
 }
 
 Hop unknown_name(const Directory& directory, const std::string& name,

@@ -1,5 +1,6 @@
 #include <set>
 
+#include "diagnose/doctor/applications.h"
 #include "diagnose/routes.h"
 #include "diagnose/why/party.h"
 #include "diagnose/why/walk.h"
@@ -115,11 +116,13 @@ Result<Report> explain_path(const diagnose::ExplainPathRequest& request, api::Ca
   Report out = SHOAL_TRY(from_source(directory, source, destination));
   out.set_destination(request.destination() +
                       (out.destination().empty() ? "" : " (" + out.destination() + ")"));
-  if (out.has_cause()) {
-    Finding& cause = *out.mutable_cause();
+  if (out.has_cause()) out.clear_warning();
+  if (out.has_cause() || out.has_warning()) {
+    Finding& cause = out.has_cause() ? *out.mutable_cause() : *out.mutable_warning();
     make_sentence(directory, *cause.mutable_summary());
     make_sentence(directory, *cause.mutable_remedy());
     for (std::string& line : *cause.mutable_evidence()) make_sentence(directory, line);
+    doctor::quote_logs(directory.caller(), std::array{&cause}, true);
   }
   return out;
 }

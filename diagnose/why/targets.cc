@@ -4,6 +4,7 @@
 #include <set>
 
 #include "diagnose/doctor/port_probe.h"
+#include "diagnose/why/application.h"
 #include "diagnose/why/party.h"
 
 namespace shoal::diagnose::why {
@@ -184,6 +185,19 @@ void Targets::finish(const std::vector<agent::DestinationTrace>& probes) {
   count_arrivals();
   add_paths();
   add_link();
+  add_applications();
+}
+
+void Targets::add_applications() {
+  std::map<size_t, SymptomQuery> queries;
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    const std::optional<Located>& located = ends_[i].workload;
+    if (!located || !legs_[i].arrival || located->workload.kind() == agent::Workload::ENDPOINT) {
+      continue;
+    }
+    queries.try_emplace(i, directory_, located->node_id, located->workload.id());
+  }
+  for (auto& [i, query] : queries) legs_[i].application = query.as_server(legs_[i].trace.flow());
 }
 
 // Only the first failing leg becomes the cause, so one examination is enough.

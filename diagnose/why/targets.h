@@ -59,6 +59,7 @@ class Targets {
   void count_arrivals();
   void add_paths();
   void add_link();
+  void add_applications();
 
   const Directory& directory_;
   const std::string from_node_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "diagnose/why/application.h"
 #include "diagnose/why/destination.h"
 #include "diagnose/why/probe_window.h"
 #include "diagnose/why/targets.h"
@@ -53,6 +54,7 @@ class Walk {
       total_ = 1;
     }
     SHOAL_TRY(probe(state));
+    explain_ends(resolution.by_hosts_file);
     return std::move(out_);
   }
 
@@ -182,12 +184,31 @@ class Walk {
                             from_.node));
     }
     append_report(out_, judge_backends(legs));
+    for (const Leg& leg : legs) {
+      if (!leg.path || !leg.path->path().behind_nat()) continue;
+      const agent::Path& path = leg.path->path();
+      const bool direct =
+          path.state() == agent::Path::HEALTHY && path.relay().empty() && !path.over_tcp();
+      if (!direct) explain_relay(directory_, {leg.source_node, leg.target_node}, out_);
+    }
     if (connects_to_vip) add_vip_connection(*probes.destinations().rbegin());
     if (out_.destination().empty() && legs.size() == 1 && !legs[0].target.empty()) {
       out_.set_destination(legs[0].target + " on " + legs[0].target_node);
     }
     if (legs.size() == 1 && legs[0].target_node.empty()) explain_external(legs[0]);
     return ok_status();
+  }
+
+  void explain_ends(bool by_hosts_file) {
+    const std::string& address = vip_.empty() ? addresses_.front() : vip_;
+    const agent::TraceFlow flow = make_flow(address, destination_.port, destination_.udp);
+    if (const Membership* const network = membership(address)) {
+      explain_hidden_server(directory_, source_, *network, flow, out_);
+    }
+    if (by_hosts_file) explain_hosts_entry(directory_, from_, destination_.name, address, out_);
+    if (out_.has_cause() || source_.workload.kind() == agent::Workload::ENDPOINT) return;
+    SymptomQuery query(directory_, source_.node_id, source_.workload.id());
+    if (const std::optional<Finding> fault = query.as_client(flow)) add_warning(out_, *fault);
   }
 
   // Returns the hop that explains why an address may not answer at all.

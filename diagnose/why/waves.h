@@ -37,6 +37,7 @@ inline Result<Report> walk_each_node(const std::string& hop_name,
   Report out;
   for (size_t i = 0; i < reports.size(); ++i) {
     const Result<Report>& each = reports[i];
+    if (each && each->has_warning()) add_warning(out, each->warning());
     if (&each == &*shown) continue;
     Hop hop = each ? passed_hop(hop_name, "the path has no fault on this node")
                    : skipped_hop(hop_name, each.error().message);

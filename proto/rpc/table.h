@@ -145,6 +145,9 @@
   SHOAL_READ_RPC(X, agent, Ingress, TracePublishedPort) \
   SHOAL_READ_RPC(X, agent, Flows, ListFlows) \
   SHOAL_READ_RPC(X, agent, Flows, IgnoreProbes) \
+  SHOAL_READ_RPC(X, agent, Workloads, CheckWorkloads) \
+  SHOAL_READ_RPC(X, agent, Workloads, ReadContainers) \
+  SHOAL_READ_RPC(X, agent, Workloads, ProbeFloatingIps) \
   X(RunMigrationStep, "agent.Migration/RunMigrationStep", kWrite, agent, RunMigrationStepRequest, \
     agent, RunMigrationStepResponse) \
   X(PruneNodeImages, "agent.Images/PruneNodeImages", kWrite, agent, PruneNodeImagesRequest, \

@@ -13,6 +13,7 @@
 #include "proto/agent_paths.pb.h"
 #include "proto/agent_ports.pb.h"
 #include "proto/agent_trace.pb.h"
+#include "proto/agent_workloads.pb.h"
 #include "proto/archives.pb.h"
 #include "proto/bugreport.pb.h"
 #include "proto/container_control.pb.h"
@@ -68,6 +69,7 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            diagnose::GetFlowsRequest::descriptor()->file(),
                            agent::RunMigrationStepRequest::descriptor()->file(),
                            agent::PruneNodeImagesRequest::descriptor()->file(),
+                           agent::CheckWorkloadsRequest::descriptor()->file(),
                            agent::ListPathsRequest::descriptor()->file(),
                            agent::DescribeWorkloadRequest::descriptor()->file(),
                            agent::TracePublishedPortRequest::descriptor()->file()}) {

@@ -22,12 +22,13 @@ function hopView(hop) {
 }
 
 /** @param {import('./types.js').Explanation} answer */
-function explanationViews({Source, Destination, Hops, Cause}) {
-  const level = Cause ? 'bad' : 'ok';
+function explanationViews({Source, Destination, Reachable, Hops, Cause}) {
+  const passing = Cause ? 'warn' : 'ok';
+  const level = Reachable ? passing : 'bad';
   const folded = Hops.findIndex((hop) => hop.Result === 'failed') - HOPS_BEFORE_FAILURE;
   return [
     h('div', {class: `problem ${level}`},
-      h('div', {class: 'problem-head'}, icon(level), h('b', {}, Cause ? 'Failed' : 'Reachable'),
+      h('div', {class: 'problem-head'}, icon(level), h('b', {}, Reachable ? 'Reachable' : 'Failed'),
         h('span', {class: 'muted'}, `at ${clock(Date.now())}`),
         Cause !== null && h('code', {class: 'code'}, Cause.Code)),
       h('p', {class: 'muted'}, `${Source} → ${Destination}`),

@@ -20,6 +20,7 @@ constexpr int kMaxListedPorts = 16;
 void add_catalog_service(const manager::ServiceView& view, Catalog::Service& out) {
   out.set_id(view.id.str());
   out.set_name(view.name);
+  for (const Ip& address : view.floating) out.add_floating_ips(address.str());
   for (const manager::ServiceView::Network& network : view.networks) {
     Catalog::ServiceNetwork& added = *out.add_networks();
     added.set_id(network.id.str());

@@ -58,11 +58,17 @@ std::string on_node(const ListedTask& task) {
 struct SlotGroup {
   size_t count = 0;
   FindingText text;
+  const ListedTask* ended = nullptr;  // Its log explains the finding.
 
   void add(const std::string& node, const std::string& reason) {
     ++count;
     if (!node.empty()) add_once(text.nodes, node);
     if (text.evidence.size() < kMaxReasons) add_once(text.evidence, reason);
+  }
+  void refer_to_log(Finding& finding) const {
+    if (ended == nullptr) return;
+    finding.set_log_node_id(ended->task().node_id());
+    finding.set_log_container(ended->task().status().container());
   }
   FindingText worded(std::string summary, std::string remedy) const {
     return as_sentences({std::move(summary), std::move(remedy), text.evidence, text.nodes});
@@ -192,6 +198,7 @@ class ServiceJudge {
     SlotGroup& group = has_failed(last) ? failing_ : exiting_;
     group.add(last.node(), reason);
     if (group.count > 1) return;
+    group.ended = &last;
     if (exits.size() > 1 && last.task().status().running_at() != 0) {
       group.text.evidence.push_back("The last " + std::to_string(exits.size()) +
                                     " tasks of its slot have ended, the latest after " +
@@ -270,13 +277,15 @@ class ServiceJudge {
   }
 
   void report_failures() {
-    const auto make = state_.running() == 0 ? error_finding : warning_finding;
+    const auto make =
+        state_.running() == 0 && !service_.has_schedule() ? error_finding : warning_finding;
     if (!failing_.text.evidence.empty()) {
       out_.findings.push_back(
           make("task-failing",
                failing_.worded("Tasks of " + subject() + " fail" + progress(),
                                "See " + list_tasks() + " and `shoal service logs " + reference() +
                                    "`, and then correct the service with `shoal service update`")));
+      failing_.refer_to_log(out_.findings.back());
     }
     if (unschedulable_.count == 0) return;
     out_.findings.push_back(
@@ -300,6 +309,7 @@ class ServiceJudge {
                             reference() +
                             "` shows its output. Work that ends belongs in a service with "
                             "--mode replicated-job")));
+    if (!is_meant_to_exit()) exiting_.refer_to_log(out_.findings.back());
   }
 
   void report_waits() {

@@ -77,6 +77,9 @@ Outcome judge_containers(const std::string& host, const std::vector<ContainerFac
   size_t troubled = 0;
   for (const ContainerFacts& container : containers) {
     std::optional<diagnose::Finding> finding = judge_container(host, container, now);
+    if (finding && finding->code() == "container-restarting") {
+      finding->set_log_container(container.name);
+    }
     if (finding && ++troubled <= kMaxContainerFindings) out.findings.push_back(std::move(*finding));
   }
   if (troubled > kMaxContainerFindings) {

@@ -26,9 +26,15 @@ inline void add_hop(Report& report, Hop hop) {
   *report.add_hops() = std::move(hop);
 }
 
+// The first warning stays. It is shown only if the report ends without a cause.
+inline void add_warning(Report& report, const Finding& warning) {
+  if (!report.has_warning()) *report.mutable_warning() = warning;
+}
+
 // A cause that `report` has already is earlier on the path, so it stays.
 inline void append_report(Report& report, const Report& later) {
   if (later.has_cause() && !report.has_cause()) *report.mutable_cause() = later.cause();
+  if (later.has_warning()) add_warning(report, later.warning());
   report.mutable_hops()->MergeFrom(later.hops());
 }
 

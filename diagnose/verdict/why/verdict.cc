@@ -68,6 +68,13 @@ class Judge {
     for (Hop& hop : hops_) *out.add_hops() = std::move(hop);
     if (is_sent(probe_)) *out.add_hops() = probe_hop(cause);
     if (cause) *out.mutable_cause() = *cause;
+    if (const std::optional<Finding>& fault = leg_.application; fault && !cause) {
+      if (fault->severity() == Finding::ERROR) {
+        add_hop(out, at_node(failed_hop("application", *fault), leg_.target_node));
+      } else {
+        add_warning(out, *fault);
+      }
+    }
     return out;
   }
 
@@ -410,6 +417,7 @@ Report judge_backends(const std::vector<Leg>& legs) {
     *out.add_hops() = std::move(hop);
   };
   for (size_t i = 0; i < legs.size(); ++i) {
+    if (reports[i].has_warning()) add_warning(out, reports[i].warning());
     if (i == shown) continue;
     add_line(i, reports[i].has_cause() ? ": " + reports[i].cause().code() : " has no fault");
   }

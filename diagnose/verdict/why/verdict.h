@@ -43,6 +43,8 @@ struct Leg {
   std::optional<Finding> blocked_control_port;
   // The probes of the cluster's ports between the two nodes. See needs_link().
   std::optional<doctor::LinkReport> link;
+  // A fault of the target's program. It counts only if the packets arrive.
+  std::optional<Finding> application;
 };
 
 // Reports whether a neighbor or FDB entry that gossip should have delivered is missing.

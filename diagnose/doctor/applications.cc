@@ -1,0 +1,110 @@
+#include "diagnose/doctor/applications.h"
+
+#include <future>
+
+#include "diagnose/doctor/probing.h"
+#include "diagnose/verdict/doctor/wording.h"
+#include "diagnose/verdict/workloads/findings.h"
+
+namespace shoal::diagnose::doctor {
+namespace {
+
+constexpr Duration kApplicationTimeout = std::chrono::seconds(4);
+constexpr Duration kLogTimeout = std::chrono::seconds(1);
+constexpr uint32_t kMaxExaminedFlows = 500;
+constexpr uint32_t kQuotedLines = 5;
+constexpr size_t kMaxQuotedLogs = 16;
+
+// Returns the answers by hostname. Other checks report the nodes that are silent or too old.
+template <typename Request, typename Response>
+std::multimap<std::string, Response> ask_all(api::Caller& caller,
+                                             const std::vector<ProbedNode>& nodes,
+                                             const rpc::Method<Request, Response>& method,
+                                             const Request& request = {}) {
+  std::multimap<std::string, Response> out;
+  call_each(
+      nodes.size(),
+      [&](size_t i) { return caller.start_on(nodes[i].id, method, request, kApplicationTimeout); },
+      [&](size_t i, Result<Response> answer) {
+        if (answer) out.emplace(nodes[i].hostname, std::move(*answer));
+      });
+  return out;
+}
+
+ObjectCheck check_symptoms(api::Caller& caller, const std::vector<ProbedNode>& nodes) {
+  ObjectCheck check{"workloads"};
+  std::optional<std::vector<common::Endpoint>> endpoints;
+  uint64_t checked = 0;
+  uint64_t running = 0;
+  auto answers = ask_all(caller, nodes, rpc::kCheckWorkloads);
+  for (auto& [host, answer] : answers) {
+    checked += answer.checked();
+    running += answer.running();
+    for (agent::Symptoms& symptoms : *answer.mutable_symptoms()) {
+      if (!symptoms.vacancies().empty() && !endpoints) {
+        endpoints.emplace();
+        const auto all = caller.call(rpc::kListEndpoints, {}, kLogTimeout);
+        if (all) endpoints->assign(all->endpoints().begin(), all->endpoints().end());
+      }
+      if (endpoints) workloads::drop_owned_addresses(*endpoints, symptoms);
+      std::ranges::move(workloads::judge_symptoms(host, symptoms),
+                        std::back_inserter(check.findings));
+    }
+  }
+  check.detail = (checked == running ? "" : std::to_string(checked) + " of ") +
+                 counted(running, "container") + " checked on " + counted(answers.size(), "node");
+  return check;
+}
+
+}  // namespace
+
+std::vector<ObjectCheck> check_applications(api::Caller caller,
+                                            const std::vector<ProbedNode>& nodes) {
+  agent::ListFlowsRequest question;
+  question.set_limit(kMaxExaminedFlows);
+  auto flows = std::async([&] { return ask_all(caller, nodes, rpc::kListFlows, question); });
+  auto probes = std::async([&] { return ask_all(caller, nodes, rpc::kProbeFloatingIps); });
+  ObjectCheck symptoms = check_symptoms(caller, nodes);
+  const WallTime now{unix_microseconds() * 1000};
+  for (const auto& [host, answer] : flows.get()) {
+    std::ranges::move(workloads::judge_denials(answer, now), std::back_inserter(symptoms.findings));
+  }
+  const std::map<std::string, Hop> hops = workloads::judge_floating_ips(probes.get());
+  if (hops.empty()) return {symptoms};
+  ObjectCheck floating{"floating ips"};
+  size_t answering = 0;
+  for (const auto& [address, hop] : hops) {
+    if (hop.result() == Hop::PASSED) ++answering;
+    // A health warning gives the reason why no node holds an address.
+    if (hop.finding().code() == "floating-ip-unreachable")
+      floating.findings.push_back(hop.finding());
+  }
+  floating.detail =
+      "other nodes reach " + std::to_string(answering) + " of " + std::to_string(hops.size());
+  floating.skipped = answering == 0 && floating.findings.empty();
+  if (floating.skipped) floating.detail = "no other node could probe them";
+  return {symptoms, floating};
+}
+
+void quote_logs(api::Caller caller, std::span<Finding* const> findings, bool wanted) {
+  std::vector<std::pair<Finding*, api::Pending<agent::ReadContainersResponse>>> pending;
+  for (Finding* const finding : findings) {
+    if (wanted && !finding->log_container().empty() && pending.size() < kMaxQuotedLogs) {
+      agent::ReadContainersRequest request;
+      request.add_containers(finding->log_container());
+      request.set_log_lines(kQuotedLines);
+      pending.emplace_back(finding, caller.start_on(finding->log_node_id(), rpc::kReadContainers,
+                                                    request, kLogTimeout));
+    }
+    finding->clear_log_node_id();
+    finding->clear_log_container();
+  }
+  for (auto& [finding, call] : pending) {
+    const auto answer = call.get();
+    if (!answer || answer->containers().empty()) continue;
+    for (const auto& line : answer->containers(0).log())
+      finding->add_evidence("Log: " + line.text());
+  }
+}
+
+}  // namespace shoal::diagnose::doctor

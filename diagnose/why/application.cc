@@ -1,0 +1,178 @@
+#include "diagnose/why/application.h"
+
+#include "diagnose/verdict/workloads/findings.h"
+#include "diagnose/why/destination.h"
+#include "diagnose/why/probe_window.h"
+
+namespace shoal::diagnose::why {
+namespace {
+
+constexpr size_t kMaxFloatingProbers = 32;
+
+agent::CheckWorkloadsRequest symptoms_request(const std::string& container) {
+  agent::CheckWorkloadsRequest request;
+  request.set_container(container);
+  return request;
+}
+
+template <typename Items, typename Unwanted>
+void drop_items(Items& items, Unwanted unwanted) {
+  items.erase(std::remove_if(items.begin(), items.end(), unwanted), items.end());
+}
+
+std::optional<Finding> worst_finding(const std::string& host, const agent::Symptoms& symptoms) {
+  const std::vector<Finding> findings = workloads::judge_symptoms(host, symptoms);
+  return findings.empty() ? std::nullopt : std::optional(findings.front());
+}
+
+// The earlier cause was only the symptom.
+void replace_cause(const std::string& hop, Finding cause, Report& report) {
+  cause.add_evidence(report.cause().summary());
+  report.clear_cause();
+  add_hop(report, at_node(failed_hop(hop, cause), cause.nodes(0)));
+}
+
+FindingText text_of_warning(const std::string& host, const common::HealthWarning& warning) {
+  return {"On " + host + ", " + warning.cause(),
+          warning.remedy(),
+          {host + " reports this health warning."},
+          {host}};
+}
+
+}  // namespace
+
+SymptomQuery::SymptomQuery(const Directory& directory, const std::string& node_id,
+                           const std::string& container)
+    : directory_(directory),
+      host_(directory.hostname(node_id)),
+      answer_(directory.ask(node_id, rpc::kCheckWorkloads, symptoms_request(container),
+                            kProbeTimeout)) {}
+
+agent::Symptoms SymptomQuery::receive() {
+  const auto answer = answer_.get();
+  return answer && !answer->symptoms().empty() ? answer->symptoms(0) : agent::Symptoms();
+}
+
+std::optional<Finding> SymptomQuery::as_server(const agent::TraceFlow& flow) {
+  agent::Symptoms symptoms = receive();
+  drop_items(*symptoms.mutable_queues(), [&](const auto& queue) {
+    return flow.udp() || queue.listener().port() != flow.port();
+  });
+  // A proxy that cannot reach its own backend fails the requests that it gets.
+  drop_items(*symptoms.mutable_vacancies(), [](const auto& each) { return each.port() == 0; });
+  workloads::drop_owned_addresses(directory_.endpoints(), symptoms);
+  return worst_finding(host_, symptoms);
+}
+
+// Only an attempt on the same subnet and port can be meant for the same server.
+std::optional<Finding> SymptomQuery::as_client(const agent::TraceFlow& flow) {
+  agent::Symptoms symptoms = receive();
+  symptoms.clear_queues();
+  symptoms.clear_full_mounts();
+  drop_items(*symptoms.mutable_vacancies(), [&](const auto& each) {
+    return each.port() == 0 || each.port() != flow.port() ||
+           !is_within({each.subnet()}, flow.address());
+  });
+  workloads::drop_owned_addresses(directory_.endpoints(), symptoms);
+  return worst_finding(host_, symptoms);
+}
+
+void explain_hosts_entry(const Directory& directory, const Party& source, const std::string& name,
+                         const std::string& address, Report& report) {
+  FindingText text{
+      capitalized(source.label) + " resolves " + name + " to " + address + " through /etc/hosts.",
+      "Remove or correct the entry, which usually comes from --add-host, --host or extra_hosts.",
+      {},
+      {source.node}};
+  const std::string hidden = hidden_by_hosts_entry(directory, source, name, address);
+  if (!hidden.empty())
+    text.evidence.push_back("The entry hides " + hidden + ", which has another address.");
+  if (!report.has_cause()) {
+    if (!hidden.empty()) add_warning(report, warning_finding("hosts-entry-stale", text));
+  } else if (!hidden.empty() || report.cause().code() == "unknown-address") {
+    replace_cause("hosts file", error_finding("hosts-entry-stale", text), report);
+  } else {
+    report.mutable_cause()->add_evidence(text.summary);
+  }
+}
+
+// A host has no route into an overlay, so whatever answers it is another machine.
+void explain_hidden_server(const Directory& directory, const Located& source,
+                           const Membership& network, const agent::TraceFlow& flow,
+                           Report& report) {
+  if (report.cause().code() != "unknown-address" || network.driver != "overlay") return;
+  const std::string host = directory.hostname(source.node_id);
+  const std::string subnets =
+      "the subnet " + list_text(network.subnets) + " of network " + network.name;
+  agent::TracePublishedPortRequest request;
+  request.set_part(agent::TracePublishedPortRequest::CONNECT);
+  request.set_address(flow.address());
+  request.set_port(flow.port());
+  request.set_udp(flow.udp());
+  const auto answer =
+      directory.ask(source.node_id, rpc::kTracePublishedPort, request, kProbeTimeout).get();
+  if (!answer || answer->connect().outcome() != agent::ProbeResult::ANSWERED) {
+    return report.mutable_cause()->add_evidence("If you mean a server outside the cluster, " +
+                                                subnets + " hides it.");
+  }
+  replace_cause(
+      "subnet",
+      error_finding(
+          "subnet-hides-server",
+          {capitalized(subnets) + " hides the server " + flow.address() + " outside the cluster.",
+           "Move the workloads to a network whose --subnet does not overlap the server's address.",
+           {host + " itself connects to " + flow_text(flow) + "."},
+           {host}}),
+      report);
+}
+
+void explain_relay(const Directory& directory, const std::vector<std::string>& hostnames,
+                   Report& report) {
+  for (const std::string& host : hostnames) {
+    const auto* const no_relay = directory.health_warning(host, "no-relay");
+    if (no_relay != nullptr &&
+        (report.cause().code() == "path-broken" || report.cause().code() == "connection-failed")) {
+      replace_cause("relay", error_finding("no-relay", text_of_warning(host, *no_relay)), report);
+    }
+    if (const auto* const blocked = directory.health_warning(host, "port-blocked")) {
+      add_warning(report, warning_finding("port-blocked", text_of_warning(host, *blocked)));
+    }
+  }
+}
+
+void probe_floating_ips(const Directory& directory, const std::vector<std::string>& addresses,
+                        uint32_t port, Report& report) {
+  if (addresses.empty() || report.has_cause()) return;
+  agent::ProbeFloatingIpsRequest request;
+  request.mutable_addresses()->Add(addresses.begin(), addresses.end());
+  request.set_port(port);
+  std::vector<std::string> nodes = directory.examinable_nodes();
+  nodes.resize(std::min(nodes.size(), kMaxFloatingProbers));
+  std::optional<ProbeWindow> window;
+  if (knows_policy(directory)) {
+    agent::IgnoreProbesRequest probes;
+    probes.add_tcp_ports(port);
+    for (const std::string& node : nodes) add_node_addresses(directory, node, probes);
+    window.emplace(directory, std::set(nodes.begin(), nodes.end()), std::move(probes));
+  }
+  std::vector<api::Pending<agent::ProbeFloatingIpsResponse>> pending;
+  pending.reserve(nodes.size());
+  for (const std::string& node : nodes) {
+    pending.push_back(directory.ask(node, rpc::kProbeFloatingIps, request, 2 * kReadTimeout));
+  }
+  std::multimap<std::string, agent::ProbeFloatingIpsResponse> answers;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (auto answer = pending[i].get())
+      answers.emplace(directory.hostname(nodes[i]), std::move(*answer));
+  }
+  const bool heard_all = std::ssize(answers) == directory.catalog().nodes_size();
+  for (auto& [address, hop] : workloads::judge_floating_ips(answers)) {
+    // A node on another subnet may hold it.
+    if (!heard_all && hop.finding().code() == "floating-ip-unheld") {
+      hop = skipped_hop(hop.name(), "no examined node holds " + address);
+    }
+    add_hop(report, std::move(hop));
+  }
+}
+
+}  // namespace shoal::diagnose::why
