@@ -1,9 +1,10 @@
-# Writes the files of DIRECTORY into the C++ source OUTPUT, which defines what page_files.h declares.
-file(GLOB names RELATIVE ${DIRECTORY} ${DIRECTORY}/*.html ${DIRECTORY}/*.css ${DIRECTORY}/*.js ${DIRECTORY}/*.svg)
+# Writes LIBRARY and the files of DIRECTORY into OUTPUT, which defines what page_files.h declares.
+file(GLOB paths ${DIRECTORY}/*.html ${DIRECTORY}/*.css ${DIRECTORY}/*.js ${DIRECTORY}/*.svg)
 set(source "#include \"api/web/page_files.h\"\n\nusing namespace std::string_view_literals;\n\n")
 string(APPEND source "std::string_view shoal::api::web::page_file(std::string_view name) {\n")
-foreach(name IN LISTS names)
-  file(READ ${DIRECTORY}/${name} content)
+foreach(path IN LISTS paths LIBRARY)
+  get_filename_component(name ${path} NAME)
+  file(READ ${path} content)
   string(APPEND source "  if (name == \"${name}\") return R\"embedded(${content})embedded\"sv;\n")
 endforeach()
 file(WRITE ${OUTPUT} "${source}  return {};\n}\n")

@@ -99,6 +99,7 @@ http::Response Site::route(const http::Request& request) {
       return refusal;
     }
     if (request.path == "/api/overview") return overview();
+    if (request.path == "/api/service") return service(request);
     if (request.path == "/api/why") return why(request);
   } else if (request.path.starts_with('/')) {
     const std::string name = request.path == "/" ? "index.html" : request.path.substr(1);
@@ -117,6 +118,13 @@ http::Response Site::overview() {
     overview_expires_ = std::chrono::steady_clock::now() + kOverviewLife;
   }
   return overview_;
+}
+
+http::Response Site::service(const http::Request& request) const {
+  diagnose::GetServiceDetailsRequest question;
+  question.set_service(std::string(request.parameter("id")));
+  const auto answer = daemon_.get_service_details(question);
+  return answer ? json_response(message_value(*answer)) : daemon_error(answer.error());
 }
 
 http::Response Site::why(const http::Request& request) const {

@@ -2,6 +2,7 @@
 //
 //   /, /FILE                              the embedded files, which hold no data
 //   /api/overview                         GetOverview as JSON
+//   /api/service?id=...                   GetServiceDetails as JSON
 //   /api/why?source=...&destination=...   ExplainPath, as `shoal why --json` prints it
 //
 // The paths below /api/ need the token. Their errors are {"message": "..."}.
@@ -20,11 +21,14 @@
 
 namespace shoal::api::web {
 
-// Both functions block, and may be called concurrently.
+// The functions block, and may be called concurrently.
 struct Daemon {
   std::function<Result<diagnose::GetOverviewResponse>()> get_overview;
   std::function<Result<diagnose::ExplainPathResponse>(const diagnose::ExplainPathRequest&)>
       explain_path;
+  std::function<Result<diagnose::GetServiceDetailsResponse>(
+      const diagnose::GetServiceDetailsRequest&)>
+      get_service_details{};
 };
 
 class Site {
@@ -39,6 +43,7 @@ class Site {
  private:
   http::Response route(const http::Request& request);
   http::Response overview();
+  http::Response service(const http::Request& request) const;
   http::Response why(const http::Request& request) const;
 
   const Access access_;

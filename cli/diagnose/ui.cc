@@ -13,7 +13,7 @@
 namespace shoal::cli {
 namespace {
 
-// Both calls take about 3 seconds at most, and the page shows a failure until it asks again.
+// The calls take about 4 seconds at most, and the page shows a failure until it asks again.
 constexpr uint32_t kOverviewTimeoutSeconds = 5;
 constexpr uint32_t kWhyTimeoutSeconds = 15;
 
@@ -34,6 +34,9 @@ api::web::Daemon daemon_at(const std::string& socket) {
   };
   daemon.explain_path = [socket](const diagnose::ExplainPathRequest& request) {
     return Client(socket, kWhyTimeoutSeconds).call(kExplainPath, request);
+  };
+  daemon.get_service_details = [socket](const diagnose::GetServiceDetailsRequest& request) {
+    return Client(socket, kOverviewTimeoutSeconds).call(kGetServiceDetails, request);
   };
   return daemon;
 }

@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "api/view/service_view.h"
 #include "base/codec/unicode.h"
 #include "diagnose/overview/drawn_flows.h"
 #include "diagnose/overview/measured_routes.h"
@@ -12,6 +13,7 @@
 #include "model/container/project.h"
 #include "model/objects.h"
 #include "model/services.h"
+#include "model/settings/message_labels.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -275,6 +277,9 @@ class Composer {
       if (const int more = service.ports_size() - kMaxPorts; more > 0) {
         out.add_ports(std::to_string(more) + " more");
       }
+      const manager::ServiceLabels labels = settings::service_labels_of(service.spec());
+      for (const Ip& address : labels.floating) out.add_floating_ips(address.str());
+      out.set_next_run(cli::next_run_text(service));
       std::set<std::string> networks;
       for (const auto& use : service.spec().task().networks()) networks.insert(use.network_id());
       for (const common::Endpoint* vip : endpoints_of_[service.id()]) {

@@ -4,6 +4,7 @@
 #include "diagnose/flows/gather.h"
 #include "diagnose/overview/compose.h"
 #include "diagnose/overview/drawn_flows.h"
+#include "diagnose/overview/service_details.h"
 #include "diagnose/routes.h"
 
 namespace shoal::diagnose {
@@ -112,6 +113,7 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, api::Ca
   facts.events = events::process_log().read(0, events::EventLog::kMaxBytes);
 
   diagnose::GetOverviewResponse out = compose_overview(facts);
+  out.set_now(facts.now.nanoseconds / 1'000'000);
   if (!facts.flows.warnings().empty() && facts.flows.since() != 0) {
     out.add_notices("Some flows are missing. `shoal flows` says which.");
   }
@@ -136,6 +138,7 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, api::Ca
 }  // namespace
 
 void add_overview_route(api::BlockingRoutes& routes, std::string (*own_hostname)()) {
+  routes.add(rpc::kGetServiceDetails, get_service_details);
   routes.add(rpc::kGetOverview, [own_hostname](const auto&, api::Caller& caller) {
     return get_overview(own_hostname(), caller);
   });

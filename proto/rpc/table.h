@@ -129,6 +129,7 @@
   SHOAL_READ_RPC(X, diagnose, Doctor, RunDoctor) \
   SHOAL_READ_RPC(X, diagnose, Why, ExplainPath) \
   SHOAL_READ_RPC(X, diagnose, Overview, GetOverview) \
+  SHOAL_READ_RPC(X, diagnose, Overview, GetServiceDetails) \
   SHOAL_READ_RPC(X, diagnose, Flows, GetFlows) \
   SHOAL_READ_RPC(X, diagnose, Metrics, GetMetrics) \
   SHOAL_READ_RPC(X, diagnose, Bugreport, CollectReport) \
