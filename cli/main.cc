@@ -8,6 +8,7 @@
 
 #include "base/codec/unicode.h"
 #include "cli/client/execute.h"
+#include "cli/client/services/service_hint.h"
 #include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
 
@@ -44,6 +45,10 @@ int run(int argc, char** argv) {
   if (status.ok()) return std::fflush(stdout) == 0 ? code : 1;
   std::fflush(stdout);
   std::fprintf(stderr, "shoal: %s\n", escape_line(status.error().message).c_str());
+  if (status.error().code == ErrorClass::kNotFound) {
+    const std::string hint = cli::service_hint(invocation);
+    if (!hint.empty()) std::fprintf(stderr, "shoal: %s\n", escape_line(hint).c_str());
+  }
   return code != 0 ? code : cli::exit_code(status.error().code);
 }
 

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <optional>
+#include <set>
 #include <span>
 
 #include "base/codec/unicode.h"
@@ -55,7 +56,7 @@ Status check_option_value(const CLI::Option& option, const std::string& value) {
 // Follows the command tree in the way that CLI11 will.
 class ArgumentWalk {
  public:
-  ArgumentWalk(const CLI::App& app, std::span<const std::string> arguments)
+  ArgumentWalk(CLI::App& app, std::span<const std::string> arguments)
       : app_(&app), rest_(arguments) {}
 
   Result<std::vector<std::string>> run() {
@@ -64,8 +65,7 @@ class ArgumentWalk {
       if (options_ended_ || word.size() < 2 || word.front() != '-') {
         SHOAL_TRY(positional(word));
       } else if (word == "--") {
-        options_ended_ = true;
-        out_.push_back(word);
+        SHOAL_TRY(take_operands());
       } else {
         SHOAL_TRY(word.starts_with("--") ? long_option(word) : short_options(word));
       }
@@ -88,15 +88,42 @@ class ArgumentWalk {
     return nullptr;
   }
 
+  // CLI11 leaves a command at "--" once that has enough arguments, and never passes "--" on to a
+  // command that starts a program. The words therefore get a prefix that no flag has instead.
+  Status take_operands() {
+    constexpr char kOperand = ' ';
+    if (app_->get_prefix_command()) {
+      if (rest_.empty() || !rest_.front().starts_with('-')) return ok_status();
+      return invalid_argument("invalid name " + shown_argument(rest_.front()) +
+                              ": it begins with a dash");
+    }
+    const size_t first = out_.size();
+    while (!rest_.empty()) SHOAL_TRY(positional(take()));
+    std::set<std::string> marked;
+    for (std::string& word : std::span(out_).subspan(first)) {
+      if (word.starts_with('-') || word == "++") marked.insert(word.insert(0, 1, kOperand));
+    }
+    for (CLI::Option* const option :
+         app_->get_options([](CLI::Option* each) { return each->get_positional(); })) {
+      option->transform([marked](const std::string& word) {
+        return marked.contains(word) ? word.substr(1) : word;
+      });
+    }
+    return ok_status();
+  }
+
   Status positional(const std::string& word) {
     out_.push_back(word);
-    const auto has_name = [&word](const CLI::App* command) { return command->check_name(word); };
+    const auto has_name = [&word](CLI::App* command) { return command->check_name(word); };
     if (const auto commands = app_->get_subcommands(has_name); !commands.empty()) {
       app_ = commands.front();
       return ok_status();
     }
     // The remaining arguments belong to the container's program.
-    if (app_->get_prefix_command()) options_ended_ = true;
+    if (app_->get_prefix_command() && !std::exchange(options_ended_, true)) {
+      // In `exec NAME -- COMMAND`, "--" cannot be the program. After an image, it is an argument.
+      if (app_->get_name() == "exec" && !rest_.empty() && rest_.front() == "--") take();
+    }
     const auto is_file = [](const CLI::Option* option) {
       const std::string name = option->get_name(true);
       return option->get_positional() && (name.starts_with("FILE") || name == "DESTINATION");
@@ -149,7 +176,7 @@ class ArgumentWalk {
     return ok_status();
   }
 
-  const CLI::App* app_;
+  CLI::App* app_;
   std::span<const std::string> rest_;
   std::vector<std::string> out_;
   bool options_ended_ = false;
@@ -157,7 +184,7 @@ class ArgumentWalk {
 
 }  // namespace
 
-Result<std::vector<std::string>> checked_arguments(const CLI::App& app,
+Result<std::vector<std::string>> checked_arguments(CLI::App& app,
                                                    const std::vector<std::string>& arguments) {
   return ArgumentWalk(app, arguments).run();
 }

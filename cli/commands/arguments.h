@@ -14,8 +14,9 @@ namespace shoal::cli {
 
 // Returns `arguments` in a form that CLI11 reads as Docker would. The error names the argument that
 // is not a boolean, not a number or not UTF-8. Names of local files may have any encoding. Unknown
-// options and commands are left for CLI11 to report.
-Result<std::vector<std::string>> checked_arguments(const CLI::App& app,
+// options and commands are left for CLI11 to report. After "--", the command's positionals are
+// set up to take any word.
+Result<std::vector<std::string>> checked_arguments(CLI::App& app,
                                                    const std::vector<std::string>& arguments);
 
 // Returns the first argument after the global flags --socket and --timeout, or an empty string.

@@ -195,6 +195,9 @@ struct Invocation {
   Output output;
   Command command;
   std::vector<std::string> warnings;  // about the flags; printed before the command runs
+  // The name of a container command, and the containers that it was given.
+  std::string verb;
+  std::vector<std::string> containers;
 };
 
 // Nothing to execute: print `text` (help, version, completion: exit 0; a usage error: stderr, exit

@@ -4,6 +4,7 @@
 #include "cli/commands/arguments.h"
 #include "cli/commands/ca_parse.h"
 #include "cli/commands/cluster_flags.h"
+#include "cli/commands/command_builder.h"
 #include "cli/commands/completion.h"
 #include "cli/commands/container_control_parse.h"
 #include "cli/commands/container_parse.h"
@@ -11,13 +12,16 @@
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/file_parse.h"
 #include "cli/commands/flag_conflicts.h"
+#include "cli/commands/help.h"
 #include "cli/commands/invocation.h"
+#include "cli/commands/network_parse.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/port_forward_parse.h"
 #include "cli/commands/registry_parse.h"
 #include "cli/commands/service_parse.h"
 #include "cli/commands/spellings.h"
 #include "cli/commands/storage_parse.h"
+#include "cli/commands/suggestions.h"
 #include "cli/commands/system_parse.h"
 #include "cli/commands/volume_parse.h"
 
@@ -28,12 +32,11 @@ constexpr char kDefaultSocket[] = "/run/shoal/shoal.sock";
 constexpr uint32_t kDefaultTimeoutSeconds = 30;
 
 // Builds the command tree; each leaf's callback writes the command it stands for.
-class Parser {
+class Parser : CommandBuilder {
  public:
   // `command` is the top-level command that will be parsed, or empty if it is not known.
-  explicit Parser(const std::string& command)
-      : app_("Run containers and services on overlay networks that span a cluster of hosts",
-             "shoal") {
+  Parser(CLI::App& app, Invocation& invocation, const std::string& command)
+      : CommandBuilder(app, invocation) {
     invocation_.socket = kDefaultSocket;
     invocation_.timeout_seconds = kDefaultTimeoutSeconds;
     app_.require_subcommand(1);
@@ -45,7 +48,7 @@ class Parser {
                     "transfers, logs, or waiting for a container")
         ->check(CLI::Range(1, 3600))
         ->capture_default_str();
-    app_.footer("Run 'shoal COMMAND --help' for more information on a command.");
+    app_.formatter(help_formatter());
     // Building the whole tree takes longer than most calls to the daemon.
     if (!add_frequent_command(command)) add_all_commands();
   }
@@ -76,6 +79,8 @@ class Parser {
     if (const Status checked = check_flag_conflicts(app_, invocation_); !checked) {
       return usage_error(checked.error().message);
     }
+    invocation_.verb = typed;
+    invocation_.containers = named_containers(*app_.get_subcommands().front());
     return invocation_;
   }
 
@@ -83,6 +88,7 @@ class Parser {
   std::vector<std::string> respelled(const std::vector<std::string>& typed) {
     Respelled out = respell(app_, typed);
     unknown_ = std::move(out.unknown);
+    typed_ = std::move(out.command);
     return std::move(out.arguments);
   }
 
@@ -91,7 +97,7 @@ class Parser {
     if (name != "attach" && name != "detach") {
       return add_container_command(app_, name, invocation_.output, take_container_);
     }
-    add_endpoint_commands();
+    add_endpoint_commands(app_, invocation_);
     return true;
   }
 
@@ -99,8 +105,8 @@ class Parser {
     add_cluster_commands();
     add_state_commands();
     add_node_commands();
-    add_network_commands();
-    add_endpoint_commands();
+    add_network_commands(app_, invocation_);
+    add_endpoint_commands(app_, invocation_);
     add_container_commands(app_, invocation_.output, take_container_);
     add_container_control_commands(app_, invocation_);
     add_volume_commands(app_, invocation_.output, [this](VolumeCommand command) {
@@ -126,8 +132,8 @@ class Parser {
     add_spellings(app_);
   }
 
-  static Message usage_error(const std::string& message) {
-    return {"shoal: " + message + "\nRun 'shoal --help' for usage.\n", 2};
+  Message usage_error(const std::string& message) const {
+    return {"shoal: " + message + "\nRun '" + typed_ + " --help' for usage.\n", 2};
   }
 
   // Of a word that means nothing here CLI11 says only that something else is missing.
@@ -137,29 +143,6 @@ class Parser {
       return error.what();
     }
     return "\"" + extras.front() + "\" is not a valid command or flag here";
-  }
-
-  // A leaf command whose options are written into a T, which becomes the invocation's command.
-  template <typename T>
-  std::pair<CLI::App*, std::shared_ptr<T>> leaf(CLI::App* parent, const std::string& name,
-                                                const std::string& description) {
-    auto command = std::make_shared<T>();
-    CLI::App* app = parent->add_subcommand(name, description);
-    app->callback([this, command] { invocation_.command = *command; });
-    return {app, command};
-  }
-
-  void add_list_output(CLI::App* app) {
-    app->add_option("--format", invocation_.output.format,
-                    "Output format: 'json', 'table TEMPLATE' or a Go template such as '{{.Name}}'");
-    app->add_flag("--json", invocation_.output.json, "Print the list as one JSON array");
-    app->add_flag("-q,--quiet", invocation_.output.quiet, "Only display IDs");
-    app->add_flag("--no-trunc", invocation_.output.no_trunc, "Do not truncate IDs");
-  }
-  void add_inspect_output(CLI::App* app) {
-    app->add_option("-f,--format", invocation_.output.format,
-                    "Output format: 'json' or a Go template such as '{{.Name}}'");
-    app->add_flag("--json", invocation_.output.json, "Print JSON (the default)");
   }
 
   void add_cluster_commands() {
@@ -320,156 +303,6 @@ class Parser {
     remove->add_flag("-f,--force", remove_command->force, "Remove the node even if it is still up");
   }
 
-  void add_network_commands() {
-    CLI::App* network = app_.add_subcommand("network", "Manage networks");
-    network->require_subcommand(1);
-    auto [create, command] = leaf<NetworkCreateCommand>(network, "create", "Create a network");
-    create->add_option("NAME", command->name, "Network name")->required();
-    create->add_option("-d,--driver", command->driver,
-                       "Network driver: bridge, overlay, macvlan, ipvlan or a plugin (default: an "
-                       "attachable overlay on a manager, otherwise bridge)");
-    create
-        ->add_option("--scope", command->scope,
-                     "Scope of the network: local (this host) or swarm (the cluster) (default: the "
-                     "driver's scope)")
-        ->check(CLI::IsMember({"local", "swarm"}));
-    create->add_flag("--attachable", command->attachable,
-                     "Allow standalone containers and `shoal attach` on an overlay network");
-    create->callback([this, create = create, command = command] {
-      command->not_attachable = create->count("--attachable") > 0 && !command->attachable;
-      invocation_.command = *command;
-    });
-    create->add_flag("--internal", command->internal,
-                     "Restrict external access to and from the network");
-    create->add_flag("--ipv4", command->ipv4, "Enable IPv4 address assignment (default true)")
-        ->check(boolean_value());
-    create->add_flag("--ipv6", command->ipv6, "Enable IPv6 address assignment")
-        ->check(boolean_value());
-    create->add_flag("--ingress", command->ingress,
-                     "Create the ingress network for the routing mesh");
-    add_repeatable(create, "--subnet", command->subnets, "Subnet in CIDR format; repeatable");
-    add_repeatable(create, "--gateway", command->gateways,
-                   "Gateway address for one of the subnets; repeatable");
-    add_repeatable(
-        create, "--ip-range", command->ip_ranges,
-        "Allocate addresses only from this range of a subnet, in CIDR format; repeatable");
-    add_pairs(create, "--aux-address", command->aux_addresses,
-              "Reserve an address so that it is never allocated: NAME=IP; repeatable");
-    add_pairs(create, "-o,--opt", command->options, "Set a driver option: KEY=VALUE; repeatable");
-    add_pairs(create, "--label", command->labels, "Set a label: KEY=VALUE; repeatable");
-    create->add_option("--ipam-driver", command->ipam_driver,
-                       "IP address management (IPAM) plugin (default: the built-in driver)");
-    add_pairs(create, "--ipam-opt", command->ipam_options,
-              "Set an IPAM plugin option: KEY=VALUE; repeatable");
-    create->add_flag("--config-only", command->config_only,
-                     "Create a config-only network for use with --config-from");
-    create->add_option("--config-from", command->config_from,
-                       "Config-only network from which to copy subnets, options and labels");
-    create->add_flag("-q,--quiet", invocation_.output.quiet, "Do not print the network ID");
-
-    auto [list, list_command] = leaf<NetworkListCommand>(network, "ls", "List networks");
-    add_filters(list, "-f,--filter", list_command->filters);
-    add_list_output(list);
-    auto [inspect, inspect_command] = leaf<NetworkInspectCommand>(
-        network, "inspect", "Display detailed information on one or more networks");
-    inspect->add_option("NETWORK", inspect_command->networks, "Network name or ID")->required();
-    add_inspect_output(inspect);
-    auto [remove, remove_command] =
-        leaf<NetworkRemoveCommand>(network, "rm", "Remove one or more networks");
-    remove->add_option("NETWORK", remove_command->networks, "Network name or ID")->required();
-    remove->add_flag("-f,--force", remove_command->force, "Ignore networks that do not exist");
-    add_network_uses(network);
-  }
-
-  void add_filters(CLI::App* app, const std::string& names, std::vector<std::string>& filters) {
-    add_repeatable(app, names, filters,
-                   "Filter by KEY=VALUE (keys: dangling, driver, id, label, label!, name, scope, "
-                   "type, until); repeatable");
-  }
-
-  void add_network_uses(CLI::App* network) {
-    auto [prune, prune_command] =
-        leaf<NetworkPruneCommand>(network, "prune", "Remove all unused networks");
-    add_filters(prune, "--filter", prune_command->filters);
-    prune->add_flag("-f,--force", prune_command->force, "Do not prompt for confirmation");
-    auto [connect, command] = leaf<NetworkConnectCommand>(
-        network, "connect",
-        "Connect a container, or an endpoint's network namespace, to a network");
-    connect->add_option("NETWORK", command->network, "Network name or ID")->required();
-    connect
-        ->add_option("ENDPOINT", command->endpoint,
-                     "Name or ID of a container or endpoint on this host")
-        ->required();
-    add_endpoint_flags(connect, command->flags);
-    auto [disconnect, disconnect_command] = leaf<DetachCommand>(
-        network, "disconnect", "Disconnect a container or endpoint from a network");
-    disconnect->add_option("NETWORK", disconnect_command->network, "Network name or ID")
-        ->required();
-    disconnect->add_option("ENDPOINT", disconnect_command->endpoint, "Endpoint name or ID")
-        ->required();
-    disconnect->add_flag("-f,--force", disconnect_command->force,
-                         "Detach even if no manager is reachable, or from a node that is down");
-  }
-
-  void add_endpoint_commands() {
-    auto [attach, command] = leaf<AttachCommand>(
-        &app_, "attach", "Attach the terminal to a container, or a network namespace to a network");
-    attach
-        ->add_option("NETWORK|CONTAINER", command->network,
-                     "Container name or ID; with --netns or --pid, network name or ID")
-        ->required();
-    auto no_stdin = std::make_shared<bool>(false);
-    attach->add_flag("--no-stdin", *no_stdin, "Do not attach standard input (containers only)");
-    attach->callback([this, attach = attach, command = command, no_stdin] {
-      const bool is_endpoint =
-          attach->count("--netns") + attach->count("--pid") + attach->count("--name") > 0;
-      if (is_endpoint) {
-        invocation_.command = *command;
-      } else {
-        invocation_.command = ContainerCommand(ContainerAttachCommand{command->network, *no_stdin});
-      }
-    });
-    attach->add_option(
-        "--netns", command->netns,
-        "Network namespace to attach: a path, or endpoint:NAME for the namespace of an endpoint");
-    attach->add_option("--pid", command->pid, "Attach the network namespace of this process")
-        ->check(CLI::Range(int64_t{1}, int64_t{1} << 22));
-    attach->add_option(
-        "--name", command->name,
-        "Name of the new endpoint, also its DNS name (required with --netns or --pid)");
-    add_endpoint_flags(attach, command->flags);
-    add_name_flags(attach, command->names);
-    add_repeatable(
-        attach, "-p,--publish", command->ports,
-        "Publish a port on the host: [IP:][HOST[-HOST]:]PORT[-PORT][/tcp|udp|sctp]; repeatable");
-    attach->add_flag("-P,--publish-all", command->publish_all,
-                     "Publish all ports given with --expose on free host ports");
-    add_repeatable(attach, "--expose", command->exposed,
-                   "Expose a port for --publish-all: PORT[-PORT][/tcp|udp|sctp]; repeatable");
-    attach->add_flag("--json", invocation_.output.json, "Print JSON");
-    attach->add_flag("-q,--quiet", invocation_.output.quiet, "Only display the endpoint ID");
-
-    auto [detach, detach_command] = leaf<DetachCommand>(
-        &app_, "detach", "Detach an endpoint from a network and release its addresses");
-    detach->add_option("NETWORK", detach_command->network, "Network name or ID")->required();
-    detach->add_option("ENDPOINT", detach_command->endpoint, "Endpoint name or ID")->required();
-    detach->add_flag("-f,--force", detach_command->force,
-                     "Detach even if no manager is reachable, or from a node that is down");
-
-    CLI::App* endpoint = app_.add_subcommand("endpoint", "List and inspect network endpoints");
-    endpoint->require_subcommand(1);
-    auto [list, list_command] =
-        leaf<EndpointListCommand>(endpoint, "ls", "List endpoints (on a worker, only this node's)");
-    list->add_option("NETWORK", list_command->network, "List only the endpoints on this network");
-    add_list_output(list);
-    auto [inspect, inspect_command] = leaf<EndpointInspectCommand>(
-        endpoint, "inspect", "Display detailed information on one or more endpoints");
-    inspect->add_option("ENDPOINT", inspect_command->endpoints, "Endpoint name or ID")->required();
-    inspect->add_option("--network", inspect_command->network,
-                        "Network in which to look up the endpoint");
-    add_inspect_output(inspect);
-  }
-
   void add_completion() {
     CLI::App* completion = app_.add_subcommand("completion", "Print a shell completion script");
     auto shell = std::make_shared<std::string>();
@@ -479,19 +312,21 @@ class Parser {
     completion->callback([this, shell] { text_ = completion_script(app_, *shell); });
   }
 
-  CLI::App app_;
-  Invocation invocation_;
   const std::function<void(ContainerCommand)> take_container_ = [this](ContainerCommand command) {
     invocation_.command = std::move(command);
   };
   std::string text_;
+  std::string typed_;    // the command, as in Respelled
   std::string unknown_;  // the error for an unknown command or flag, if there is one
 };
 
 }  // namespace
 
 std::variant<Invocation, Message> parse(const std::vector<std::string>& arguments) {
-  Parser parser(leading_command(arguments));
+  CLI::App app("Run containers and services on overlay networks that span a cluster of hosts",
+               "shoal");
+  Invocation invocation;
+  Parser parser(app, invocation, leading_command(arguments));
   std::vector<std::string> own = arguments;
   DockerCommand docker = split_docker_command(own);
   return parser.run(parser.respelled(own), std::move(docker));

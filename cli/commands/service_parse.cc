@@ -206,7 +206,7 @@ class Builder {
 
 void add_service_commands(CLI::App& app, CLI::App& node, Output& output,
                           const std::function<void(ServiceCommand)>& take) {
-  CLI::App* const service = app.add_subcommand("service", "Manage services: tasks that go on");
+  CLI::App* const service = app.add_subcommand("service", "Manage services and jobs");
   service->require_subcommand(1);
   Builder builder(service, output, take);
   builder.add_changes();

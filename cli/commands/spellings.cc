@@ -58,6 +58,9 @@ class Respeller {
         continue;
       }
       const bool is_flag = word->size() > 1 && word->front() == '-';
+      // Before a command's name, "--" ends only the options of its group.
+      const bool before_name = word + 1 != arguments.end() && !word[1].starts_with('-');
+      if (*word == "--" && before_name && command_->get_require_subcommand_min() > 0) continue;
       if (*word == "--" || (!is_flag && command_->get_prefix_command())) break;
       if (is_flag) {
         expects_value_ = word->starts_with("--") ? long_flag_expects_value(*word)
@@ -85,6 +88,7 @@ class Respeller {
       out_.arguments.push_back(word);
       return;
     }
+    out_.command += " " + word;
     command_ = &target_of(*next);
     if (command_ != next) {
       out_.arguments[command_index_] = command_->get_name();

@@ -26,6 +26,7 @@ struct Respelled {
   std::vector<std::string> arguments;
   // The error message for the first unknown command or flag. Empty if there is none.
   std::string unknown;
+  std::string command = "shoal";  // as far as it is known, such as "shoal service ls"
 };
 
 // Replaces a grouped command with its target, and `help COMMAND` with `COMMAND --help`. The values

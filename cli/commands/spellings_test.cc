@@ -58,7 +58,12 @@ TEST(Spellings, APartOfTheCommandTreeParsesLikeTheWhole) {
   }
   for (const char* line : {"exec", "exec web", "exec --usr x web sh", "exec --socket x web sh",
                            "ps network", "ps -- network", "rm network", "logs web service ls"}) {
-    EXPECT_EQ(message_of(line).text, message_of(std::string("container ") + line).text) << line;
+    std::string text = message_of(line).text;
+    const std::string pointer = "Run 'shoal ";
+    if (const size_t at = text.find(pointer); at != text.npos) {
+      text.insert(at + pointer.size(), "container ");
+    }
+    EXPECT_EQ(text, message_of(std::string("container ") + line).text) << line;
   }
   EXPECT_EQ(invocation_of("--socket exec node ls").socket, "exec");
 }

@@ -57,6 +57,21 @@ std::string likely_name(const std::string& typed, const std::vector<std::string>
 
 }  // namespace
 
+std::vector<std::string> named_containers(const CLI::App& command) {
+  if (command.get_name() == "exec" || command.get_name() == "top")
+    return {command.remaining().at(0)};
+  std::vector<std::string> out;
+  for (const CLI::Option* option : command.get_options({})) {
+    if (!option->get_positional()) continue;
+    for (const std::string& word : option->results()) {
+      if (option->get_name().ends_with("CONTAINER")) out.push_back(word);
+      const size_t colon = word.find(':');
+      if (command.get_name() == "cp" && colon != word.npos) out.push_back(word.substr(0, colon));
+    }
+  }
+  return out;
+}
+
 std::string unknown_command(const CLI::App& group, const std::string& word) {
   const std::string prefix = group.get_parent() == nullptr ? "" : group.get_name() + " ";
   const std::string typed = word.substr(0, kMaxWordBytes);

@@ -85,9 +85,10 @@ def parse_option(left: str, text: str) -> Option:
     value = re.match(r"(?!Needs:|Excludes:)[^\s:=]+", kind)
     notes = []
     if value and names.startswith("-"):
-        choices = re.search(r":\{(.*?)\}", kind)
-        generic = {"TEXT": "VALUE", "INT": "N", "UINT": "N"}.get(value[0], value[0])
-        synopsis += "=" + (choices[1].replace(",", "|") if choices else generic)
+        choices = re.search(r"[: ]\{(.*?)\}", kind)
+        generic = {"TEXT": "VALUE", "INT": "N", "UINT": "N", "NUMBER": "N"}
+        synopsis += "=" + (choices[1].replace(",", "|") if choices
+                           else generic.get(value[0], value[0]))
     if bounds := re.search(r"in \[(\S+) - (\S+)\]", kind):
         notes.append(f"{bounds[1]} to {bounds[2]}")
     # CLI11 writes a default as TYPE=VALUE up to version 2.1, and as TYPE [VALUE] since then.
@@ -106,11 +107,10 @@ def read_command(programs: Programs, name: str) -> Command:
         raise ManualError(f"{name} --help has no usage line")
     summary = " ".join(match[1].split()).removeprefix(f"{name}: ").rstrip(".")
     usage = match[3].strip()
-    # A command that parses its own arguments appends their syntax to its description.
-    if own := re.fullmatch(r"(.*): (\[OPTIONS\].*)", summary):
-        summary, usage = own[1], own[2]
     sections = parse_entries(match[4])
-    children = sections.pop("subcommands", [])
+    children = [entry for heading in list(sections) if heading.endswith("commands")
+                for entry in sections.pop(heading)]
+    sections.pop("examples", None)
     options = [parse_option(*entry) for entries in sections.values() for entry in entries]
     options = [option for option in options if not option.synopsis.endswith("--help")]
     if not any(option.synopsis.startswith("-") for option in options):
@@ -310,7 +310,8 @@ def reference(blocks: list[str], roots: list[Command]) -> str:
     arguments: dict[str, str] = {}
     for root in roots:
         # A group of commands needs no entry, because each of its commands has one.
-        commands = [each for each in root.walk() if each is root or "SUBCOMMAND" not in each.usage]
+        commands = [each for each in root.walk()
+                    if each is root or not each.usage.endswith("COMMAND")]
         commands = [replace(each, options=without_repeats(list(map(condensed, each.options))))
                     for each in commands]
         owners = shared_options(commands)

@@ -51,7 +51,7 @@ def commands(bin_dir, words):
         entry = HELP_ENTRY.fullmatch(line)
         if not entry:
             section = line if re.fullmatch(r"\w.*:", line) else section
-        elif section == "Subcommands:":
+        elif section.lower().endswith("commands:"):
             subcommands.append(entry[1].rstrip(","))
         elif section == "Positionals:":
             arguments += 1
