@@ -2,6 +2,7 @@
 import {element, h, render} from './dom.js';
 import {isTroubled, neighborsOf} from './model.js';
 import {problemView} from './problems.js';
+import {logView, usageRows} from './service_details.js';
 import {badge, clock, icon, link, number, routeText, usageText} from './widgets.js';
 
 /**
@@ -38,8 +39,9 @@ function rowsOf(item, routes) {
     case 'service': {
       const {stack, mode, image, update, ports, addresses, id, problems} = item.data;
       const notes = problems.filter((each) => each.severity === 'note').map((each) => each.cause);
-      return [['Note', notes], ['Stack', stack],
+      return [['Note', notes], ...usageRows(), ['Stack', stack], ['Next run', item.data.nextRun],
         ['Mode', mode], ['Image', image], ['Update', update], ['Ports', ports],
+        ['Floating IPs', item.data.floatingIps],
         ['Virtual IPs', addresses], ['ID', id], ['Networks', near('network')],
         ['Tasks', near('task')]];
     }
@@ -86,6 +88,7 @@ function bodyOf(item, problems, routes) {
     h('ul', {}, problems.filter((problem) => problem.items.includes(item)).map(problemView)),
     h('dl', {}, rowsOf(item, routes).flatMap(rowViews),
       rowViews(['Labels', labels.map((label) => `${label.key}=${label.value}`)])),
+    item.kind === 'service' && logView(),
     connects && h('div', {class: 'actions'},
       h('button', {type: 'button', 'data-why': 'source'}, 'Use as source'),
       h('button', {type: 'button', 'data-why': 'destination'}, 'Use as destination'))];

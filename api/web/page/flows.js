@@ -1,4 +1,4 @@
-// Shows what network policies recorded: a list of flows, and arrows between services on the map.
+// Lists the flows that network policies recorded.
 import {element, h, render} from './dom.js';
 import {clock, icon, number} from './widgets.js';
 
@@ -9,13 +9,9 @@ import {clock, icon, number} from './widgets.js';
  */
 
 const MAX_ROWS = 200;
-// Beyond this number, only the denials are drawn until a service is selected.
-const MAX_ARROWS = 24;
-/** @type {Level[]} */
-const WORST_FIRST = ['bad', 'warn', 'ok'];
 
 /** @param {Flow} flow @returns {Level} */
-function levelOf({verdict}) {
+export function levelOf({verdict}) {
   if (verdict === 'allowed') return 'ok';
   return verdict === 'denied' ? 'bad' : 'warn';
 }
@@ -54,30 +50,4 @@ export function renderFlows(scene) {
       more > 0 &&
           h('li', {key: 'more', class: 'empty'},
             `Select a service to see the other ${number(more)}.`));
-}
-
-/**
- * Returns one arrow for each pair of services. The latest verdict of each port counts, and the
- * worst port gives the color.
- * @param {Scene} scene @returns {{from: string, to: string, level: Level}[]}
- */
-export function flowArrows(scene) {
-  const between =
-      flowsOf(scene)
-          .filter(({clientId, serverId}) => clientId && serverId && clientId !== serverId)
-          .sort((a, b) => a.last - b.last);
-  const latest =
-      new Map(between.map((flow) => [`${flow.clientId} ${flow.serverId} ${flow.port}`, flow]));
-  const arrows = [...latest.values()]
-                     .map((flow) => ({
-                            from: `service:${flow.clientId}`,
-                            to: `service:${flow.serverId}`,
-                            level: levelOf(flow)
-                          }))
-                     .sort((a, b) => WORST_FIRST.indexOf(b.level) - WORST_FIRST.indexOf(a.level));
-  const pairs = [...new Map(arrows.map((each) => [each.from + each.to, each])).values()];
-  if (pairs.length <= MAX_ARROWS || (scene.selected && scene.selected.kind === 'service')) {
-    return pairs;
-  }
-  return pairs.filter(({level}) => level !== 'ok').slice(0, MAX_ARROWS);
 }

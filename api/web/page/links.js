@@ -1,7 +1,6 @@
 // Draws the lines of the map, after the browser has laid out its cards. Lines of membership pass
 // behind the cards. Broken paths run through the gaps between the nodes, so they hide nothing.
 import {element, h, render} from './dom.js';
-import {flowArrows} from './flows.js';
 import {neighborsOf, ofKind} from './model.js';
 
 /**
@@ -182,34 +181,10 @@ function pathViews(scene, boxes, roomy) {
   return [...drawn.map((views) => views[0]), ...drawn.map((views) => views[1])];
 }
 
-/**
- * Draws each flow as an arc to the right of the two services. It leaves a row above the middle and
- * arrives below it, so that opposite flows do not cover each other.
- * @param {Scene} scene @param {Map<string, Box>} boxes
- */
-function flowViews(scene, boxes) {
-  return flowArrows(scene).map((arrow) => {
-    const [from, to] = [boxes.get(arrow.from), boxes.get(arrow.to)];
-    if (!from || !to) return false;
-    const [start, end] = [from.y - 4, to.y + 4];
-    const x = Math.max(from.right, to.right) + Math.min(24 + Math.abs(end - start) / 5, 70);
-    return h(
-        'g', {key: arrow.from + arrow.to, class: arrow.level}, h('path', {
-          class: 'line',
-          d: `M${from.right} ${start}C${x} ${start} ${x} ${end} ` +
-              `${to.right + 6} ${end}`
-        }),
-        arrowhead([x, end], [to.right, end]));
-  });
-}
-
 /** @param {Scene} scene */
 export function renderLinks(scene) {
   const boxes = measureCards();
   const roomy = element('map').classList.contains('roomy');
   render('links', roomy && memberships(scene).map((pair) => linkView(pair, boxes, scene)));
-  const ofService = scene.selected !== undefined && scene.selected.kind === 'service';
-  // In rows, the arcs would cross other services, so only those of the selection are drawn.
-  render('flow-arrows', (roomy || ofService) && flowViews(scene, boxes));
   render('paths', pathViews(scene, boxes, roomy));
 }

@@ -8,6 +8,8 @@ import {moveFocus, renderMap} from './map.js';
 import {buildModel, visibleItems, withRelated} from './model.js';
 import {renderEvents, renderProblems, renderRoutes, renderSummary, renderUsage} from './panels.js';
 import {findProblems} from './problems.js';
+import {refreshDetails} from './service_details.js';
+import {renderTraffic} from './traffic.js';
 import {explain, suggestNames} from './why.js';
 import {clock, icon, prose} from './widgets.js';
 
@@ -17,6 +19,7 @@ const POLL_MS = 2000;
 const TIMEOUT_MS = 8000;
 const THEME_KEY = 'shoal-theme';
 const THEMES = ['system', 'light', 'dark'];
+const VIEWS = ['traffic', 'map'];
 
 /** @type {import('./model.js').Model | undefined} */
 let model;
@@ -34,6 +37,7 @@ let receivedAt = 0;
 let failure = '';
 let polling = false;
 let pollTimer = 0;
+let view = '';
 
 function renderFreshness() {
   const prefix = model ? `The data is stale since ${clock(receivedAt)}:` : 'No data:';
@@ -60,6 +64,14 @@ function renderScene() {
     lit: selected ? withRelated([selected]) : null,
     flows: model.overview.flows
   };
+  view = view || (scene.flows.some((flow) => flow.clientId && flow.serverId) ? 'traffic' : 'map');
+  for (const each of VIEWS) {
+    element(each).hidden = element(`${each}-legend`).hidden = each !== view;
+    element(`show-${each}`).setAttribute('aria-pressed', String(each === view));
+  }
+  if (view === 'traffic') renderTraffic(scene, model.overview.now);
+  else render('traffic');
+  if (selected && selected.kind === 'service') refreshDetails(selected.data.id, renderScene);
   renderMap(scene, model.routes);
   renderDetails(selection, selected !== undefined, problems, model.routes);
   renderProblems(problems, shown);
@@ -110,7 +122,7 @@ async function poll() {
  */
 function inMap(ref) {
   const selector = `[data-ref="${CSS.escape(ref)}"]`;
-  return /** @type {HTMLElement | null} */ (element('columns').querySelector(selector));
+  return /** @type {HTMLElement | null} */ (element(view).querySelector(selector));
 }
 
 /**
@@ -145,7 +157,7 @@ function onClick(event) {
     input(`why-${field}`).focus();
   } else if (source) {
     select(source.getAttribute('data-ref') || source.getAttribute('data-card') || '');
-  } else if (element('map').contains(target)) {
+  } else if (element('map-scroll').contains(target)) {
     select('');
   }
 }
@@ -154,6 +166,10 @@ function onClick(event) {
 function onKey(event) {
   if (event.target instanceof HTMLInputElement || event.ctrlKey || event.metaKey) return;
   if (event.key === 'Escape') select('');
+  if (event.target instanceof SVGGElement && (event.key === 'Enter' || event.key === ' ')) {
+    event.preventDefault();
+    select(event.target.getAttribute('data-ref') || '');
+  }
   if (event.key !== '/') return;
   event.preventDefault();
   input('filter').focus();
@@ -179,6 +195,12 @@ function changeTheme(step) {
 changeTheme(0);
 adoptToken();
 element('theme').addEventListener('click', () => changeTheme(1));
+for (const each of VIEWS) {
+  element(`show-${each}`).addEventListener('click', () => {
+    view = each;
+    renderScene();
+  });
+}
 element('filter').addEventListener('input', renderScene);
 element('only-problems').addEventListener('change', renderScene);
 element('why-form').addEventListener('submit', explain);

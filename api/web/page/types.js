@@ -13,7 +13,10 @@
  * @typedef {Warning & {severity: string}} ServiceProblem
  * @typedef {{id: string, name: string, mode: string, image: string, wanted: number,
  *   running: number, completed: number, update: string, ports: string[], networkIds: string[],
- *   addresses: string[], labels: Label[], stack: string, problems: ServiceProblem[]}} Service
+ *   addresses: string[], labels: Label[], stack: string, problems: ServiceProblem[],
+ *   floatingIps: string[], nextRun: string}} Service
+ * @typedef {{running: number, measured: number, milliCpus: number, memoryBytes: number,
+ *   log: {time: number, task: string, text: string}[]}} Details
  * @typedef {{id: string, serviceId: string, nodeId: string, slot: number, state: string,
  *   message: string, since: number, addresses: string[], lastError: string,
  *   looping: boolean}} Task
@@ -30,7 +33,7 @@
  * @typedef {{clusterId: string, nodeId: string, notices: string[], listsMissing: boolean,
  *   nodes: Node[], networks: Network[], services: Service[], tasks: Task[],
  *   endpoints: Endpoint[], paths: Path[], events: Event[], routes: Route[],
- *   flows: Flow[]}} Overview
+ *   flows: Flow[], now: number}} Overview
  *
  * @typedef {{Name: string, Node: string, Result: string, Detail: string}} Hop
  * @typedef {{Code: string, Severity: string, Summary: string, Evidence: string[],

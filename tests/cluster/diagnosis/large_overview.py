@@ -34,7 +34,7 @@ def service(team, part, replicas):
             "image": f"{team}/{part}:1", "wanted": replicas, "running": replicas, "completed": 0,
             "update": "", "ports": ["8080:80/tcp"] if part == "web" else [],
             "networkIds": [team, *extra], "addresses": [], "labels": [], "stack": team,
-            "problems": []}
+            "problems": [], "floatingIps": [], "nextRun": ""}
 
 
 def large_overview():
@@ -51,6 +51,7 @@ def large_overview():
     services[0]["running"] -= 1
     return {
         "clusterId": "c" * 25, "nodeId": node_id(1), "notices": [], "listsMissing": False,
+        "now": now,
         "nodes": [node(number) for number in range(1, 101)],
         "networks": [network(i, name, 255) for i, name in enumerate(("ingress", *TEAMS))],
         "services": services, "tasks": tasks, "endpoints": [], "routes": [], "flows": [],
@@ -110,3 +111,29 @@ def stacked_overview(service_count, node_count, per_stack):
                     "relayed": bool(relay), "relayId": node_id(relay) if relay else "",
                     "roundTripUs": round_trip, "lossPercent": 0}
                    for a, b, relay, round_trip in routes]}
+
+
+def recorded_flow(client, server, port, last, verdict="allowed"):
+    return {"client": client["name"], "clientId": client["id"], "server": server["name"],
+            "serverId": server["id"], "port": f"{port}/tcp", "direction": "in",
+            "verdict": verdict, "count": 3, "last": last}
+
+
+def traffic_overview(service_count):
+    """Returns stacks of five services with six flows each, of which the last is two hours old.
+
+    The first three stacks call each other, and the first has a floating IP and a denial.
+    """
+    overview = stacked_overview(service_count, 3, 5)
+    services, now = overview["services"], overview["now"]
+    services[0]["floatingIps"] = ["192.0.2.200"]
+    flows = [recorded_flow(services[0], services[4], 5432, now, "denied")]
+    for first in range(0, service_count - 4, 5):
+        web, api, worker, cache, db = services[first:first + 5]
+        flows += [recorded_flow(*each, now) for each in (
+            (web, api, 8000), (api, worker, 9000), (api, cache, 6379), (api, db, 5432),
+            (worker, db, 5432))]
+        flows.append(recorded_flow(worker, cache, 6379, now - 7_200_000))
+        if 0 < first < 15:
+            flows.append(recorded_flow(services[0], api, 8000, now))
+    return overview | {"flows": flows}

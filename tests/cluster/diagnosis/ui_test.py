@@ -11,7 +11,7 @@ import containers
 import lab
 from containers import ContainerdTest, root_file_system
 from lab import slow, wait_until
-from large_overview import DOWN_NODE, large_overview, stacked_overview
+from large_overview import DOWN_NODE, large_overview, stacked_overview, traffic_overview
 from path_faults import PathFaults
 
 MARKUP = "<img src=x onerror=alert(1)><script>window.injected = 1</script>"
@@ -77,7 +77,7 @@ class Page(ContainerdTest):
         cls.lab.shoal("h1", "service", "create", "--name", "web", "--network", "front",
                       "--constraint", "node.hostname==h2", "--replicas", "2", "--label",
                       f"note={MARKUP}", "--label", "order=a\u202eb", "--env", f"KEY={SECRET}",
-                      "busybox", "httpd", "-f", "-p", "80")
+                      "busybox", "sh", "-c", f"echo '{MARKUP}'; exec httpd -f -p 80")
         cls.lab.shoal("h1", "run", "-d", "--name", "client", "--network", "front", "--env",
                       f"KEY={SECRET}", "busybox", "sleep", "3600")
         cls.server = Server(cls.lab, "h1", "--allow-host", "map.example")
@@ -126,6 +126,9 @@ class Page(ContainerdTest):
             self.assertIn(f"note={MARKUP}", self.page.text("#details"))
             self.assertEqual(self.page.each("main img, main script"), [])
         self.assertIn("order=a\\u202eb", self.page.text("#details"))
+        self.page.wait_for_text("#log", f" 2 {MARKUP}")
+        self.page.wait_for_text("#details", "MiB")
+        self.assertRegex(self.page.text("#details"), r"CPU\d+\.\d%Memory[\d.]+ MiB")
         self.explain(MARKUP, "web:80")
         self.page.wait_for_text("#why-result", "<img src=x")
         self.assertEqual(self.page.each("main img, main script"), [])
@@ -197,10 +200,31 @@ class Page(ContainerdTest):
         self.open(shows="shop")
         self.assertEqual(self.page.each("#flows li")[2],
                          f"{MARKUP} → {db['name']} 5432/tcpwould deny 3×")
-        self.assertEqual(self.page.each("#flow-arrows .line", "getComputedStyle(e).stroke"),
-                         [GREEN, RED])
+        self.assertCountEqual(
+            self.page.each(".flow:not(.idle) .line", "getComputedStyle(e).stroke"),
+            [GREEN, AMBER, RED])
         self.page.click(f'[data-ref="service:{web["id"]}"]')
         self.assertEqual(len(self.page.each("#flows li")), 1)
+        self.page.wait_for_text("#log", "no such service")
+        self.page.errors = [each for each in self.page.errors if "status of 404" not in each]
+
+    def test_traffic_runs_from_left_to_right_and_old_flows_fade(self):
+        self.addCleanup(self.page.call, "Fetch.disable")
+        for count in (6, 15, 60):
+            overview = traffic_overview(count)
+            self.page.answer_with("*/api/overview", overview)
+            self.open(shows="shop")
+            boxes = dict(self.page.each(
+                ".box[data-ref]", "[e.dataset.ref, e.getBoundingClientRect().toJSON()]"))
+            self.assertEqual(len(boxes), count)
+            for flow in overview["flows"]:
+                self.assertLess(boxes["service:" + flow["clientId"]]["right"],
+                                boxes["service:" + flow["serverId"]]["left"])
+            self.assertIn("192.0.2.2008080:80/tcp", self.page.each(".entry"))
+            self.assertEqual(len(self.page.each('.flow[opacity="0.25"]')), count // 5)
+            self.assertTrue(self.page.evaluate(NO_OVERFLOW))
+        self.page.click("#show-map")
+        self.assertEqual(self.page.each("#traffic, #map", "e.hidden"), [True, False])
 
     @slow
     def test_60_services(self):
