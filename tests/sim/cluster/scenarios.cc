@@ -17,6 +17,7 @@ std::span<const Scenario> scenarios() {
              scale_scenarios(),
              stalls_scenarios(),
              placement_scenarios(),
+             schedule_scenarios(),
              witness_scenarios(),
          }) {
       all.insert(all.end(), group.begin(), group.end());

@@ -22,7 +22,9 @@ class World final : public Clock {
 
   // During an event, the time includes what that event has spent so far.
   Instant now() const override { return time_ + spent_; }
-  WallTime wall() const override { return {kWallAtStart + now().nanoseconds}; }
+  WallTime wall() const override { return {kWallAtStart + now().nanoseconds + stepped_.count()}; }
+  // Steps the wall clocks of all hosts.
+  void step_clocks(Duration step) { stepped_ += step; }
   void spend(Duration time) { spent_ += time; }
 
   void at(Instant when, Job event);
@@ -47,6 +49,7 @@ class World final : public Clock {
   gossip::sim::Slab<Job> events_;
   Instant time_{1'000'000'000};
   Duration spent_{};
+  Duration stepped_{};
   SeededRng rng_;
   uint64_t digest_ = 0;
   bool trace_;

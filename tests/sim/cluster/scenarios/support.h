@@ -39,6 +39,7 @@ std::vector<Scenario> eviction_scenarios();
 std::vector<Scenario> paths_scenarios();
 std::vector<Scenario> runtime_scenarios();
 std::vector<Scenario> scale_scenarios();
+std::vector<Scenario> schedule_scenarios();
 std::vector<Scenario> stalls_scenarios();
 std::vector<Scenario> placement_scenarios();
 std::vector<Scenario> witness_scenarios();
