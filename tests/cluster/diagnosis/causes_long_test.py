@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plants the faults of planted_faults.py in one cluster, and asks `doctor` and `why` about each.
+"""Plants faults of networks, hosts and applications, and asks `doctor` and `why` about each.
 
 No answer and no health warning may name a wrong cause, and nine faults of ten must get exactly the
 expected answers. A few faults leave no evidence of their cause, and expect an observation with its
@@ -14,12 +14,13 @@ import sys
 import time
 
 import search_path  # noqa: F401
+from application_faults import ApplicationFaults
 from containers import ContainerdTest, main, root_file_system
 from lab import Refused, wait_until
 from path_faults import PathFaults
 from planted_faults import CLIENT_TO_SERVER, PlantedFaults, doctor, why
 
-MIN_FAULTS = 40
+MIN_FAULTS = 55
 EXACT_SHARE = 0.9
 # A task that waits becomes a finding after 30 seconds.
 NAMING_SECONDS = 50
@@ -107,6 +108,7 @@ class Causes(ContainerdTest):
     def test_no_answer_names_a_wrong_cause(self):
         outside = self.lab.env("h1")["ADDRESS"].rsplit(".", 1)[0] + ".250"
         faults = PlantedFaults(self.lab, PathFaults(self.lab), outside).all()
+        faults += ApplicationFaults(self.lab).all()
         self.assertGreaterEqual(len(faults), MIN_FAULTS)
         faults = [each for each in faults if os.environ.get("SHOAL_FAULTS", "") in each.name]
         self.wait_until_healthy()

@@ -41,6 +41,7 @@ def join_words(printed):
 def wait_for_exemption(test, host):
     wait_until(lambda: "-o shoal_ingress -j ACCEPT" in test.lab.on(host, "iptables", "-S").stdout,
                f"{host} exempts the routing mesh from Docker's policy")
+    test.assertIn("-i shoal0 -j ACCEPT", test.lab.on(host, "iptables", "-S").stdout)
 
 
 class ImitationTest(ClusterTest):

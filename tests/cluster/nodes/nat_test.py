@@ -82,8 +82,11 @@ class OneSite(NatTest):
         self.wait_until_healthy()
 
     def test_3_the_remedy_for_a_missing_relay(self):
+        self.assert_all_talk(self.workloads(("h2", "h3")))
         self.lab.shoal("h1", "node", "update", "--label-add", "shoal.relay=false", "h1")
         command, = self.remedy("h2", "no-relay")
+        wait_until(lambda: "[no-relay]" in self.lab.shoal(
+            "h1", "why", "on-h3", "on-h2", check=False).stdout, "why names the missing relay")
         self.lab.on("h1", *command[:-1], "h1")
         self.wait_until_healthy()
 

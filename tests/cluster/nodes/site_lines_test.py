@@ -42,6 +42,9 @@ class OnlyTcp(SitesTest):
         self.assertIn("allow 7947/udp", self.lab.shoal("h3", "status").stdout)
         wait_until(lambda: "over TCP" in self.lab.shoal("h1", "node", "ls").stdout, "it is listed")
         self.assertIn("over TCP", self.lab.shoal("h1", "why", "on-h3", f"on-h2:{ECHO}").stdout)
+        cause = wait_until(lambda: self.lab.json("h1", "why", "--json", "on-h2",
+                                                 f"on-h3:{ECHO}")["Cause"], "why warns")
+        self.assertEqual((cause["Code"], cause["Nodes"]), ("port-blocked", ["h3"]))
         self.lab("kill", "--daemon-only", "h1")
         transfer.assert_goes_on()
         self.lab("start", "h1")
