@@ -42,6 +42,7 @@ set(suites control_socket demotion dns_upstreams
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
     evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
     image_supply oci_runtime sites site_lines manager_addresses manifest_shapes
+    applications port_forward read_only_socket schedules
     docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)

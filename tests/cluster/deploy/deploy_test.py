@@ -82,6 +82,18 @@ class Deployment(DeployTest):
         for kind in ("service", "network", "secret"):
             self.assertNotIn("trial", self.shoal(kind, "ls"))
 
+    def test_a_deployment_does_not_run_a_scheduled_job(self):
+        job = {"image": "box:1", "command": ["true"], "labels": {"shoal.schedule": "0 0 29 2 *"}}
+        self.model = {"name": "nightly", "services": {"dump": job}}
+        self.deploy()
+        self.assertIn("keep     job dump", self.deploy())
+        job["command"] = ["false"]
+        self.assertIn("update   job dump", self.deploy())
+        self.assertRegex(self.shoal("service", "ls"), "dump +replicated job +0/0 .next run")
+        self.assertEqual(self.tasks("nightly_dump"), [])
+        job["labels"]["shoal.schedule"] = "0 25 * * *"
+        self.assertIn('the hour "25"', self.deploy(code=2))
+
     def test_a_project_runs_as_it_is_and_a_second_deployment_replaces_no_task(self):
         output = self.deploy()
         self.assertIn(f"http://{self.lab.env('h1')['ADDRESS']}:8080", output)

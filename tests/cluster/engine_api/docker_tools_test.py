@@ -20,6 +20,7 @@ def server(name):
 
 class ToolTest(DockerTest):
     HOSTS = 2
+    SOCKET = "/var/run/docker.sock"
 
     def service(self, name, *arguments):
         self.docker("service", "create", "-d", "--no-resolve-image", "--stop-grace-period", "1ms",
@@ -61,7 +62,7 @@ class Prometheus(ToolTest):
                      "busybox", "sh", "-c", "echo fish 1 >/www/metrics; exec httpd -f -h /www")
         self.service("prometheus", "--network", "metrics", "-p", f"{self.PORT}:9090",
                      "--constraint", "node.role==manager", "--config", "prometheus",
-                     "--mount", "type=bind,src=/var/run/docker.sock,dst=/var/run/docker.sock,ro",
+                     "--mount", f"type=bind,src={self.SOCKET},dst=/var/run/docker.sock,ro",
                      *self.host_program(PROMETHEUS), "busybox", "/tool",
                      "--config.file=/prometheus", "--storage.tsdb.path=/tmp/data")
 
@@ -97,7 +98,7 @@ class Traefik(ToolTest):
         self.docker("network", "create", "-d", "overlay", "--attachable", "edge")
         self.service("traefik", "--network", "edge", "-p", f"{self.PORT}:80",
                      "--constraint", "node.role==manager",
-                     "--mount", "type=bind,src=/var/run/docker.sock,dst=/var/run/docker.sock,ro",
+                     "--mount", f"type=bind,src={self.SOCKET},dst=/var/run/docker.sock,ro",
                      *self.host_program(Path(NEW_CLIENTS) / "traefik"), "busybox", "/tool",
                      "--global.checknewversion=false", "--global.sendanonymoususage=false",
                      "--entrypoints.web.address=:80", "--providers.providersthrottleduration=100ms",
@@ -120,6 +121,14 @@ class Traefik(ToolTest):
         for name in ("service0", "container0"):
             self.wait_for_route(name, "404 page not found")
         self.assertEqual(self.traefik_task(), task)
+
+
+class PrometheusReadOnly(Prometheus):
+    SOCKET = "/run/shoal/docker-readonly.sock"
+
+
+class TraefikReadOnly(Traefik):
+    SOCKET = "/run/shoal/docker-readonly.sock"
 
 
 if __name__ == "__main__":

@@ -82,11 +82,8 @@ class OneSite(NatTest):
         self.wait_until_healthy()
 
     def test_3_the_remedy_for_a_missing_relay(self):
-        self.assert_all_talk(self.workloads(("h2", "h3")))
         self.lab.shoal("h1", "node", "update", "--label-add", "shoal.relay=false", "h1")
         command, = self.remedy("h2", "no-relay")
-        wait_until(lambda: "[no-relay]" in self.lab.shoal(
-            "h1", "why", "on-h3", "on-h2", check=False).stdout, "why names the missing relay")
         self.lab.on("h1", *command[:-1], "h1")
         self.wait_until_healthy()
 
@@ -132,6 +129,17 @@ class OneSite(NatTest):
         wait_until(lambda: self.lab.shoal("h1", "node", "ls", "-q").stdout == nodes,
                    "the refused node is removed", deadline=60)
         self.assertIn("behind NAT", self.join("h2"))
+
+
+class WithoutRelay(NatTest):
+    HOSTS = 3
+    SITES = (("h2", "--random-ports"), ("h3", "--random-ports"))
+
+    def test_why_names_the_missing_relay(self):
+        self.assert_all_talk(self.workloads(("h2", "h3"), "--opt", "encrypted"))
+        self.lab.shoal("h1", "node", "update", "--label-add", "shoal.relay=false", "h1")
+        wait_until(lambda: "[no-relay]" in self.lab.shoal(
+            "h1", "why", "on-h3", "on-h2", check=False).stdout, "why names the missing relay", 60)
 
 
 class WithoutManagers(NatTest):

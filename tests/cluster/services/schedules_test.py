@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Jobs with shoal.schedule on real hosts. The simulator checks the rules about time."""
 import re
+import unittest
 
 import search_path  # noqa: F401
 from debian_images import CLIENT, POSTGRES_BIN
-from docker_api import DockerTest
+from docker_api import NEW_CLIENTS, DockerTest
 from lab import SOURCE, run, slow, wait_until
 from postgres import PASSWORD, Witness, main, save_image, stack_of_the_manual
 
@@ -61,6 +62,7 @@ class Schedules(DockerTest):
         self.shoal("doctor")
 
     @slow
+    @unittest.skipUnless(NEW_CLIENTS, "the stack files of Docker 20.10 cannot have jobs")
     def test_the_nightly_dump_of_the_manual(self):
         page = (SOURCE / "docs/guides/databases.md").read_text(encoding="utf-8")
         backups = self.files / "backups"

@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+"""`shoal port-forward` from a follower to a node behind NAT, with PostgreSQL and plain sockets."""
+import re
+import signal
+import sys
+
+import search_path  # noqa: F401
+from containers import root_file_system
+from debian_images import CLIENT, POSTGRES_BIN, ShopImages
+from lab import run, slow, wait_until
+from postgres import main
+from sites import SitesTest
+
+# The arguments are the port, the number of concurrent connections, and the bytes of each.
+ECHO_CLIENT = """
+import os, socket, sys, threading
+port, count, size = map(int, sys.argv[1:])
+def send(peer, data):
+    peer.sendall(data)
+    peer.shutdown(socket.SHUT_WR)
+peers = [socket.create_connection(("127.0.0.1", port), 40) for _ in range(count)]
+data = os.urandom(size)
+for peer in peers:
+    threading.Thread(target=send, args=(peer, data)).start()
+print(sum(peer.makefile("rb").read() == data for peer in peers))
+"""
+IDLE_CLIENT = """
+import socket, sys
+peers = [socket.create_connection(("127.0.0.1", int(sys.argv[1])), 40) for _ in range(40)]
+for peer in peers:
+    peer.send(b"x")
+    peer.recv(1)
+print("open", flush=True)
+try:
+    print(peers[0].recv(1))
+except ConnectionResetError:
+    print("reset")
+"""
+ECHO_SERVER = """
+import socket, threading
+def echo(peer):
+    with peer:
+        while data := peer.recv(65536):
+            peer.sendall(data)
+server = socket.create_server(("127.0.0.1", 7), backlog=200)
+while True:
+    threading.Thread(target=echo, args=(server.accept()[0],)).start()
+"""
+HOST_PYTHON = [f"--mount=type=bind,readonly,src={path},dst={path}"
+               for path in ("/usr", "/lib", "/lib64")]
+
+
+class PortForward(SitesTest):
+    HOSTS, MANAGERS, SITES = 3, 2, [("h3",)]
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        root_file_system(cls.files / "busybox.tar")
+        cls.lab.shoal("h3", "import", cls.files / "busybox.tar", "busybox")
+        cls.lab.shoal("h1", "network", "create", "-d", "overlay", "--internal", "private")
+        cls.service("echo", *HOST_PYTHON, "busybox", "/usr/bin/python3", "-Sc", ECHO_SERVER)
+
+    @classmethod
+    def service(cls, name, *arguments):
+        cls.lab.shoal("h1", "service", "create", "--name", name, "--no-resolve-image",
+                      "--constraint", "node.hostname==h3", "--network", "private",
+                      "--stop-grace-period", "1ms", "--update-monitor", "1ms", *arguments)
+
+    def start(self, *command):
+        process = self.enterContext(self.lab.start("h2", *command))
+        self.addCleanup(process.kill)
+        return process
+
+    def forward(self, target, port):
+        self.forwarder = self.start("shoal", "port-forward", target, f"0:{port}")
+        line = self.forwarder.stdout.readline() or self.forwarder.stderr.read()
+        self.assertRegex(line, rf"^Forwarding 127\.0\.0\.1:\d+ to {target}:{port}\n")
+        return re.search(r":(\d+)", line)[1]
+
+    def echoed(self, port, count=1, size=1):
+        return int(self.lab.on("h2", sys.executable, "-c", ECHO_CLIENT, port, count, size).stdout)
+
+    def test_psql(self):
+        archive = self.files / "postgres.tar"
+        run("skopeo", "--insecure-policy", "copy", "-q", ShopImages(self.files).database(),
+            f"docker-archive:{archive}:postgres:15")
+        self.lab.shoal("h3", "load", "-i", archive)
+        self.lab.on("h1", "sh", "-c", "echo sesame | shoal secret create db-password -")
+        self.service("db", "--secret", "db-password", "postgres:15")
+        rows = self.lab.on("h2", "env", "PGPASSWORD=sesame", CLIENT / POSTGRES_BIN / "psql", "-h",
+                           "127.0.0.1", "-p", self.forward("db", 5432), "-U", "postgres", "-Atc",
+                           "select generate_series(1, 100000)").stdout.split()
+        self.assertEqual((len(rows), rows[-1]), (100000, "100000"))
+
+    def test_large_and_many_connections_end_in_order(self):
+        port = self.forward("echo.1", 7)
+        self.assertEqual(self.echoed(port, size=20 << 20), 1)
+        self.assertEqual(self.echoed(port, count=100, size=1000), 100)
+        self.assertIn(f" 127.0.0.1:{port} ", self.lab.on("h2", "ss", "-ltn").stdout)
+        self.assertIn("call=ExecInTask object=echo.1,7/tcp result=ok", self.lab.log("h2", 500))
+        self.forwarder.send_signal(signal.SIGINT)
+        self.assertEqual((self.forwarder.communicate(timeout=30)[1], self.forwarder.returncode),
+                         ("", 0))
+
+    def test_it_follows_a_replaced_task(self):
+        self.service("web", "busybox", "sh", "-c",
+                     "cd /www; hostname >index.html; sleep 1; exec httpd -f -p $(hostname -i):80")
+        url = f"http://127.0.0.1:{self.forward('web', 80)}"
+        first = self.lab.on("h2", "curl", "-fsS", url).stdout
+        self.lab.shoal("h3", "kill", first.strip())
+        self.assertNotIn(self.lab.on("h2", "curl", "-fsS", url).stdout, ("", first))
+
+    @slow
+    def test_z_a_lost_daemon_resets_the_connections(self):
+        port = self.forward("echo", 7)
+        for host in ("h3", "h2"):
+            client = self.start(sys.executable, "-c", IDLE_CLIENT, port)
+            self.assertEqual(client.stdout.readline(), "open\n")
+            self.lab.shoal("h1", "service", "exec", "echo", "/bin/true")
+            self.lab("kill", "--daemon-only", host)
+            self.assertEqual(client.communicate(timeout=50)[0], "reset\n")
+            self.lab("start", host)
+            wait_until(lambda: self.echoed(port), "the same command works again")
+
+    def test_refusals(self):
+        taken = self.forward("echo", 9)
+        for host, arguments, words in (("h2", ("nothing", "80"), "no such service"),
+                                       ("h2", ("echo.2", "80"), "no running task in slot 2"),
+                                       ("h2", ("echo", f"{taken}:7"), "another local port"),
+                                       ("h3", ("echo", "7"), "manager")):
+            done = self.lab.shoal(host, "port-forward", *arguments, check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(words, done.stderr)
+        self.assertIn("reset", self.lab.on("h2", "curl", "-sS", f"http://127.0.0.1:{taken}",
+                                           check=False).stderr)
+        self.assertIn("port 9 of the task: Connection refused", self.forwarder.stderr.readline())
+
+    def test_a_container_command_points_to_the_service(self):
+        for command, hint in (("logs echo", "logs echo"), ("exec echo.1 ls", "exec echo.1"),
+                              ("rm echo", "rm echo"), ("rm echo.1", "ps echo"),
+                              ("inspect echo", "inspect echo"), ("stop echo", "scale echo="),
+                              ("restart echo", "update --force"), ("cp echo:/a -", "ps echo")):
+            self.assertIn(f"`shoal service {hint}",
+                          self.lab.shoal("h1", *command.split(), check=False).stderr)
+        self.assertNotIn("service", self.lab.shoal("h1", "logs", "other", check=False).stderr)
+        self.service("spare", "busybox", "sleep", "999")
+        for verb in ("restart", "rm"):
+            hint = self.lab.shoal("h1", verb, "spare", check=False).stderr
+            self.lab.shoal("h1", *re.search("`shoal (service .*?)`", hint)[1].split())
+        self.assertEqual(self.lab.shoal("h1", "service", "ls", "--format", "{{.Name}}").stdout,
+                         "echo\n")
+
+
+if __name__ == "__main__":
+    main()
