@@ -13,7 +13,7 @@ DEFAULT = {"style", "unit", "netns", "smoke"}
 EXTENDED = {"headers", "package", "cluster", "vm-short", "lint"}
 LONG = {"slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
         "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn", "soak", "chaos",
-        "load", "swarm", "tsan-daemon"}
+        "load", "swarm", "tsan-daemon", "ssh", "restarts"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
@@ -90,6 +90,7 @@ class Run(unittest.TestCase):
     def run_script(self, code, *arguments, script="tests/run"):
         done = subprocess.run([self.root / script, *arguments], stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False,
+                              start_new_session=True,
                               env={**os.environ, "XDG_CACHE_HOME": str(self.root / "cache")})
         self.assertEqual(done.returncode, code, done.stdout)
         self.last_line = done.stdout.splitlines()[-1]
@@ -121,9 +122,37 @@ class Run(unittest.TestCase):
         self.assertEqual(self.ran(), (DEFAULT | EXTENDED | LONG) - {"vm-short"})
         self.assertEqual(self.built(), {"release/programs", "release/mutants", "release/benchmarks",
                                         "asan/programs", "tsan/programs", "tsan/shoald"})
-        self.assertEqual(self.last_line, "33 passed, 0 failed")  # unit and netns run three times
+        self.assertEqual(self.last_line, "35 passed, 0 failed")  # unit and netns run three times
         slowest = output.split("Slowest tests")[1].split("\n\n")[0].splitlines()[1:]
         self.assertEqual([line.split()[2] for line in slowest], [r[3] for r in self.times()[:10]])
+
+    def test_the_long_tier_resumes_on_the_same_commit(self):
+        def commit():
+            subprocess.run("git init -q && git add . && git -c user.name=test -c user.email=test "
+                           "commit -q --allow-empty -m test", shell=True, cwd=self.root, check=True)
+            return subprocess.check_output(["git", "rev-parse", "--short=12", "HEAD"],
+                                           cwd=self.root, text=True).strip()
+
+        (self.root / ".gitignore").write_text("build\ncache\n")
+        (self.root / "once").write_text('mkdir "$1" || exit 0\neval "$2"\n')
+        self.add(f"sample(fails lan sh {self.root}/once failed false)")
+        self.add(f'sample(skips swarm sh {self.root}/once skipped "exit 77")')
+        self.add(f'sample(interrupts load sh {self.root}/once killed "kill $(ps -o sid= $PPID)")')
+        first = commit()
+        self.run_script(130, "long")
+        status = " ".join(self.run_script(0, "--status").split())
+        for line in (f"smoke {first} passed", f"lan {first} failed", f"load {first} interrupted",
+                     f"swarm {first} passed, but", "asan - not run"):
+            self.assertIn(line, status)
+        self.assertRegex(self.run_script(0, "long"), f"soak +{first} +passed")
+        self.assertEqual({row[2] for row in self.times()},
+                         {"swarm", "lan", "load", "restarts", "asan", "tsan", "tsan-daemon"})
+        self.assertIn("already passed", self.run_script(0, "long"))
+        self.add("# a change")
+        for change in (lambda: None, commit):
+            change()
+            self.run_script(0, "long")
+            self.assertEqual(self.last_line, "38 passed, 0 failed")
 
     def test_the_linters_start_during_the_other_parts_and_end_before_their_own(self):
         linter = self.root / "tests/lint"
