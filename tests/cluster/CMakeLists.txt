@@ -42,7 +42,7 @@ set(suites control_socket demotion dns_upstreams
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
     evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
     image_supply oci_runtime sites site_lines manager_addresses manifest_shapes
-    applications port_forward read_only_socket schedules
+    applications cluster_script port_forward read_only_socket schedules
     docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
@@ -85,7 +85,7 @@ foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime d
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)
 endforeach()
 # The full-length runs of the long tier. Each has its own label.
-foreach(part IN ITEMS calm churn soak chaos load)
+foreach(part IN ITEMS calm churn soak chaos load restarts)
   add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/stress/${part}.py)
   set_tests_properties(long_${part} PROPERTIES LABELS ${part} TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

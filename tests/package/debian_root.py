@@ -20,6 +20,8 @@ CACHE = SOURCE / "build/systems"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 SLOW_SECONDS = 3600  # for downloading or unpacking a few hundred packages on a busy machine
 REPOSITORY = "srv/repository"
+# A host that boots has systemd, udev and modprobe, and Python and `ip` for the VM's agent.
+TO_BOOT = ("systemd-sysv", "udev", "kmod", "iproute2", "python3")
 
 
 def mirror():
@@ -74,10 +76,10 @@ class DebianRoot:
         run("tar", "--extract", "--numeric-owner", "--file", archive, "--directory", root,
             timeout=SLOW_SECONDS)
 
-    def add_repository(self, root, deb):
+    def add_repository(self, root, deb, *others):
         """Replaces the apt sources of `root` by a directory with the dependencies of `deb`.
 
-        Nothing is installed. The directory also has the recommended packages.
+        Nothing is installed. The directory also has the recommended packages, and `others`.
         """
         state = self.cache / "apt"
         settings = {
@@ -93,7 +95,8 @@ class DebianRoot:
                 (state / directory).mkdir(parents=True, exist_ok=True)
             (state / "sources.list").write_text(self.source + "\n")
             run(*apt, "update", "--error-on=any", timeout=SLOW_SECONDS)
-            run(*apt, "install", "--download-only", os.path.abspath(deb), timeout=SLOW_SECONDS)
+            run(*apt, "install", "--download-only", os.path.abspath(deb), *others,
+                timeout=SLOW_SECONDS)
             (root / REPOSITORY).mkdir(parents=True)
             for file in (state / "archives").glob("*.deb"):
                 # The %3a after a version's epoch would be decoded in a file: address.
@@ -104,8 +107,7 @@ class DebianRoot:
 
 
 def debian12():
-    """A host that boots: systemd, udev and modprobe, and Python and `ip` for the VM's agent."""
-    return DebianRoot("bookworm", "systemd-sysv", "udev", "kmod", "iproute2", "python3")
+    return DebianRoot("bookworm", *TO_BOOT)
 
 
 def debian13():

@@ -5,37 +5,15 @@ The machines get nothing from the build but the .deb file. The steps depend on e
 booting is slow, so they form one test case. `systemd_test.py Reboot` runs only the check of a
 reboot, on one machine.
 """
-import shlex
 import shutil
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import debian_root
-from debian_root import SLOW_SECONDS, SOURCE, run
-from installed import (BUILD, CLIENT_ADDRESS, HOSTS, SETTLE_SECONDS, InstalledTest, add_image,
-                       make_package, report)
+from booted import MachinesTest, in_parallel, main
+from debian_root import run
+from installed import HOSTS, make_package, report
 from reboot import UNIT, RebootSteps
-from systemd_machines import INIT, SystemdMachine, make_bootable
-from transcripts import readme_command
 
-sys.path.insert(0, str(SOURCE / "tests/vm"))
-
-import machines  # noqa: E402
-from cluster import Cluster  # noqa: E402
-
-KERNEL_STATE = r"""
-ip -brief link | cut -d ' ' -f 1
-ip -brief address
-ip route show table all; ip -6 route show table all
-ip rule; ip -6 rule
-ip xfrm state; ip xfrm policy
-tc qdisc | grep -E 'ingress|clsact'
-ss -Hlntu | awk '{ print $1, $5 }' | grep -v '127\.0\.0\.1:' | sort
-grep -E 'shoal|nsfs' /proc/self/mountinfo
-echo "network namespaces in use: $(readlink /proc/[0-9]*/ns/net | sort -u | wc -l)"
-find /sys/fs/cgroup -type d -path '*shoal*'
-"""
 # Prints the names of the nftables tables. The package does not depend on the program nft.
 NFTABLES = """
 import socket, struct
@@ -51,121 +29,6 @@ while True:
     print(data[24:data.index(0, 24)].decode())
     data = data[size:]
 """
-
-
-def in_parallel(work):
-    with ThreadPoolExecutor() as pool:
-        return list(pool.map(work, HOSTS))
-
-
-def package_as_in_readme():
-    """Runs the README's command. Only a build outside build/release needs an added option."""
-    command = shlex.split(readme_command("./deploy/package"))
-    if BUILD.resolve() != (SOURCE / "build/release").resolve():
-        command += ["--build-dir", BUILD]
-    printed = run(*command, cwd=SOURCE, timeout=SLOW_SECONDS).stdout
-    return SOURCE / printed.splitlines()[-2]
-
-
-class MachinesTest(InstalledTest):
-    hosts = HOSTS
-
-    def setUp(self):
-        self.lab = machines.Machines()
-        self.lab.guard()
-        self.addCleanup(self.lab.down)
-        cluster = Cluster(self.lab.name)
-        self.fabric = cluster.fabric
-        self.machines = {host: SystemdMachine(cluster, host) for host in self.hosts}
-        root = cluster.root / "root"
-        debian = debian_root.debian12()
-        debian.unpack(root)
-        old = package_as_in_readme()
-        self.add_packages(root, old)
-        # The README's apt command runs in /srv, which stands for the source tree.
-        folder = root / "srv" / old.parent.relative_to(SOURCE)
-        folder.mkdir(parents=True)
-        shutil.copy(old, folder)
-        self.old = f"/{folder.relative_to(root) / old.name}"
-        debian.add_repository(root, old)
-        add_image(root)
-        make_bootable(root)
-        cluster.prepare_boot(kvm=True, init=INIT)
-        self.accelerator = (cluster.root / "accelerator").read_text()
-        run(*self.fabric.inside("ip", "address", "add", CLIENT_ADDRESS, "dev", "fabric"))
-        for machine in self.machines.values():
-            machine.make_from(root)
-        shutil.rmtree(root)
-
-    def add_packages(self, root, old):
-        """A test may put further packages on its machines."""
-
-    def on(self, host, *command, check=True, timeout=SETTLE_SECONDS):
-        return self.lab.on(host, *command, check=check, timeout=timeout)
-
-    def unit(self, host, name):
-        return self.on(host, "systemctl", "show", "--value", "--property", name,
-                       "shoald.service").stdout.strip()
-
-    def kernel_state(self, host):
-        return self.on(host, "sh", "-c", KERNEL_STATE).stdout.splitlines()
-
-    def task_processes(self, host):
-        """The PID and start time of the service's server process on a host."""
-        script = ("for pid in $(grep -lx nc /proc/[0-9]*/comm | cut -d / -f 3); do "
-                  "cut -d ' ' -f 1,22 /proc/$pid/stat; done")
-        processes = self.on(host, "sh", "-c", script).stdout.splitlines()
-        self.assertEqual(len(processes), 1, host)
-        return processes
-
-    def data_plane(self, host):
-        """The PIDs of shoal-dataplane on a host."""
-        script = "grep -l '^Name:.shoal-dataplane' /proc/[0-9]*/status | cut -d / -f 3"
-        return self.on(host, "sh", "-c", script).stdout.split()
-
-    def running_tasks(self):
-        rows = self.shoal("h1", "service", "ps", "--filter", "desired-state=running", "--format",
-                          "{{.ID}} {{.CurrentState}}", "echo").splitlines()
-        return sorted(row.split()[0] for row in rows if row.split()[1] == "Running")
-
-    def wait_for_cluster(self):
-        self.wait_until(lambda: self.lab.connected("h2"), "h2 is connected to the manager")
-        self.wait_until(lambda: len(self.running_tasks()) == 2, "both tasks are running")
-
-    def boot(self, host):
-        self.machines[host].power_on()
-        self.machines[host].call(SETTLE_SECONDS).close()
-        state = self.on(host, "systemctl", "is-system-running", "--wait", check=False).stdout
-        self.assertEqual(state, "running\n", self.on(host, "systemctl", "--failed").stdout)
-
-    def install(self, host):
-        if host == "h1":
-            self.on(host, "env", "-C", "/srv", "DEBIAN_FRONTEND=noninteractive", "sh", "-c",
-                    "echo y | " + readme_command("apt"), timeout=SLOW_SECONDS)
-        else:  # Of the recommended packages, containers need only containerd.
-            self.apt(host, "install", "--no-install-recommends", "containerd", self.old)
-        self.assertEqual(self.unit(host, "ActiveState"), "active")
-        self.assertEqual(self.unit(host, "Type"), "notify")
-
-    def reboot(self, host):
-        """Returns the seconds that the shutdown took."""
-        begun = time.monotonic()
-        self.on(host, "systemctl", "reboot", check=False)
-        self.wait_until(lambda: not self.machines[host].pid(), f"{host} has shut down")
-        seconds = time.monotonic() - begun
-        self.boot(host)
-        return seconds
-
-    def run_steps(self, *steps):
-        try:
-            for step in steps:
-                report(step.__name__)
-                step()
-        except Exception:
-            for host in self.hosts:
-                journal = self.on(host, "journalctl", "--lines", "60", check=False)
-                report(f"journal of {host}:\n{journal.stdout}{journal.stderr}")
-            raise
 
 
 class Reboot(MachinesTest, RebootSteps):
@@ -328,4 +191,4 @@ class Systemd(MachinesTest):
 
 
 if __name__ == "__main__":
-    debian_root.main(machines.lacking())
+    main()

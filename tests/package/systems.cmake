@@ -1,7 +1,7 @@
 # Tests in Debian root file systems, for the long tier. They need root and the host's Debian mirror.
 # They run alone, because two of them measure times and all of them keep the CPUs busy.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(name IN ITEMS systemd debian13 install_packages)
+foreach(name IN ITEMS systemd ssh debian13 install_packages)
   string(REPLACE "_" "-" label ${name})
   add_test(NAME package_${name}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_LIST_DIR}/${name}_test.py)

@@ -13,10 +13,11 @@ from transcripts import Step, TranscriptTest
 # These commands change the host or need all of its CPUs. Each test takes its command from the
 # README with readme_command(), so it runs whatever the README says.
 RUN_ELSEWHERE = {
-    "./deploy/package": "tests/package/systemd_test.py",
-    "apt": "tests/package/systemd_test.py",
+    "./deploy/package": "tests/package/booted.py",
+    "apt": "tests/package/booted.py",
     "./deploy/quickstart": "tests/cluster/commands/quickstart_test.py",
 }
+OVER_SSH = 4  # the commands from empty servers to the database
 RECORDED_MODEL = SOURCE / "tests/cluster/deploy/readme_model.json"
 # It is no valid plugin of the Docker client, so `shoal deploy` runs it as docker-compose.
 MOCK_COMPOSE = """#!/bin/sh
@@ -33,6 +34,8 @@ def is_run_elsewhere(command):
     """Whether another test or CI runs this command of an sh block."""
     if command == "sudo ./tests/run":
         return "exec ./tests/run default " in (SOURCE / ".ci/run").read_text(encoding="utf-8")
+    if command in transcripts.readme_commands_over_ssh():
+        return "readme_commands_over_ssh()" in (SOURCE / "tests/package/ssh_test.py").read_text()
     return any(f'readme_command("{program}")' in (SOURCE / test).read_text(encoding="utf-8")
                and command == "sudo " + transcripts.readme_command(program)
                for program, test in RUN_ELSEWHERE.items())
@@ -42,7 +45,7 @@ class Coverage(unittest.TestCase):
     def test_the_commands_outside_the_lab_are_run_elsewhere(self):
         commands = [step.command for step in transcripts.read("README.md") if step.host is None]
         self.assertEqual([command for command in commands if not is_run_elsewhere(command)], [])
-        self.assertEqual(len(commands), len(RUN_ELSEWHERE) + 1)
+        self.assertEqual(len(commands), len(RUN_ELSEWHERE) + 1 + OVER_SSH)
 
     def test_an_unknown_command_is_noticed(self):
         for command in ("make install", "sudo ./tests/run long", "sudo ./deploy/quickstart -x"):
