@@ -17,6 +17,8 @@ set_tests_properties(structure structure_self_test docs_self_test layer_link_sel
   faults_fit PROPERTIES LABELS style TIMEOUT 120)
 add_test(NAME faults COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/faults --build ${CMAKE_BINARY_DIR})
 set_tests_properties(faults PROPERTIES LABELS faults TIMEOUT 3600 RUN_SERIAL TRUE)
+add_test(NAME manual_site COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
+set_tests_properties(manual_site PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
 
 # Headers that no source file of their name includes first are compiled alone, once per change.
 execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py --root ${CMAKE_SOURCE_DIR} --lone-headers
