@@ -133,7 +133,7 @@ foreach(suite IN ITEMS containers health adoption runtime tasks logs volumes lin
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 # The Docker API again, with current clients and with streams of 1 GiB.
-foreach(suite IN LISTS docker_suites ITEMS docker_compose readme stacks updates)
+foreach(suite IN LISTS docker_suites ITEMS docker_compose readme schedules stacks updates)
   add_test(NAME clients_${suite}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
             ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
