@@ -242,6 +242,12 @@ class Remedy {
     note_patterns();
     note_place(drop);
     const std::string add = program + " " + iptables_place(drop, drop.place);
+    if (drop.place.entry == kDockerUserChain) {  // An ACCEPT here would skip Docker's own rules.
+      for (const std::string& name : patterns('+')) {
+        for (const char* side : {"-i", "-o"}) run({add, side, name, "-j RETURN"});
+      }
+      return;
+    }
     const auto put = [](Sentences& out, const Sentences& words) {
       add_once(out, separated(words, " "));
     };

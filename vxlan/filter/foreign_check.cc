@@ -103,9 +103,27 @@ Result<std::vector<Samples>> samples_for(const FirewallNeeds& needs) {
   return out;
 }
 
+// The operator's rules are taken to be intended, unless they leave Shoal no forwarded IPv4 packet
+// at all, whatever its addresses are.
+bool operator_drops_all(const BaseChain& chain, const std::vector<Samples>& samples) {
+  for (const Samples& each : samples) {
+    for (SamplePacket packet : each.packets) {
+      if (each.input || packet.family != Family::kV4) continue;
+      packet.source = packet.destination = std::nullopt;
+      foreign::Culprit culprit;
+      if (chain.fate(packet, &culprit) == Fate::kMayPass) return false;
+      if (!culprit || culprit->entry != kDockerUserChain) return false;
+    }
+  }
+  return true;
+}
+
 std::optional<ForeignDrop> drops_of(const BaseChain& chain, const std::vector<Samples>& samples) {
   ForeignDrop drop = chain.about;
   bool drops = false;
+  // Many operators close IPv6 as a whole on purpose.
+  const bool drops_all =
+      drop.has_docker && drop.family == "ip" && operator_drops_all(chain, samples);
   for (const Samples& each : samples) {
     if (each.input != drop.input) continue;
     for (const SamplePacket& packet : each.packets) {
@@ -113,7 +131,7 @@ std::optional<ForeignDrop> drops_of(const BaseChain& chain, const std::vector<Sa
       foreign::Culprit culprit;
       if (chain.fate(packet, &culprit) == Fate::kMayPass) continue;
       const RulePlace place = culprit.value_or(RulePlace());
-      if (place.entry == kDockerUserChain) continue;
+      if (place.entry == kDockerUserChain && !drops_all) continue;
       drops = true;
       drop.bridged = drop.bridged || packet.in == packet.out;
       const bool earlier = place.chain == drop.place.chain && place.position < drop.place.position;

@@ -209,6 +209,11 @@ class OtherFirewalls(FirewallTest):
     def test_dockers_rules(self):
         self.follow_advice(DOCKER, ["ip filter"])
 
+    def test_a_rule_of_the_operator_that_drops_everything(self):
+        found = self.follow_advice("iptables -N DOCKER-USER; iptables -A DOCKER-USER -j DROP\n"
+                                   "iptables -A FORWARD -j DOCKER-USER", ["ip filter"])
+        self.assertNotIn("ACCEPT", found["Remedy"])
+
     @slow
     def test_the_operators_rules_and_dockers_isolation_still_apply(self):
         self.beside_old_docker()
