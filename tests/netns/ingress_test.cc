@@ -327,14 +327,16 @@ TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
     return out;
   };
   const auto cost = [&] {
-    uint64_t best = UINT64_MAX;  // A periodic full pass can add to any one round.
-    for (int i = 0; i < 20; ++i) {
+    // A periodic full pass can add to a round, and the end of a pass can fall into the next round.
+    std::vector<uint64_t> rounds;
+    for (int i = 0; i < 101; ++i) {
       state_.services.put(service(0, 10 + i % 2));
       const uint64_t start = allocated_bytes();
       EXPECT_TRUE(set(1, state_of(1)).failures().empty());
-      best = std::min(best, allocated_bytes() - start);
+      rounds.push_back(allocated_bytes() - start);
     }
-    return best;
+    std::sort(rounds.begin(), rounds.end());
+    return rounds[rounds.size() / 2];
   };
   state_.services = {service(0, 10)};
   const uint64_t few = cost();
