@@ -71,11 +71,15 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
   part->beside_swarm_ = diagnose::has_hosted_swarm(paths.state_dir, 0);
-  part->process_ = SHOAL_TRY(
-      worker::dataplane::Supervisor::start({paths.run_dir, data_plane_program(), hold_of(config)}));
+  const auto before_replacing = [&] {
+    part->interim_beacons_ = InterimBeacons::start(paths.state_dir, hold_of(config), clock);
+  };
+  part->process_ = SHOAL_TRY(worker::dataplane::Supervisor::start(
+      {paths.run_dir, data_plane_program(), hold_of(config), before_replacing}));
   strand.call([&] {
     part->dns_ =
         std::make_unique<worker::dataplane::ResolverClient>(*part->process_, strand, clock);
+    part->interim_timer_ = strand.make_timer();
     part->inherited_timer_ = strand.make_timer();
   });
   part->name_files_ = std::make_unique<worker::NameFileStore>(
@@ -166,6 +170,8 @@ void HostPart::configure(const Config& config) {
 
 void HostPart::finish_restoring(std::function<bool()> knows_peers) {
   dns_->finish_restoring();
+  interim_timer_->wake_at(clock_.now() + worker::dataplane::BeaconSender::kAfterRestart,
+                          [this] { interim_beacons_.reset(); });
   drop_inherited_names(worker::PeerTracker::kAdoptGrace, std::move(knows_peers));
 }
 
@@ -189,6 +195,7 @@ void HostPart::close_gwbridge() {
 
 HostPart::~HostPart() {
   strand_.call([this] {
+    interim_timer_.reset();
     if (dns_) dns_->freeze();
     if (networks_) networks_->stop();
     networks_.reset();

@@ -9,6 +9,7 @@
 
 #include "diagnose/observe/parts.h"
 #include "node/config/config.h"
+#include "node/host/interim_beacons.h"
 #include "node/paths.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/host/local/adapters.h"
@@ -78,6 +79,8 @@ class HostPart final : public diagnose::ObservedHost {
   bool host_gateway_known_ = false;
   bool beside_swarm_ = false;                               // as of the start
   std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
+  std::unique_ptr<InterimBeacons> interim_beacons_;
+  std::unique_ptr<Timer> interim_timer_;
   std::unique_ptr<worker::NameFileStore> name_files_;
   std::unique_ptr<worker::dataplane::ResolverClient> dns_;
   std::unique_ptr<Timer> inherited_timer_;

@@ -1,18 +1,41 @@
 #!/usr/bin/env python3
 """While a host's shoald is down, its containers resolve names and its tasks stay where they are."""
+import fcntl
 import os
+import shutil
 import signal
+import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from unittest import mock
 
 import search_path  # noqa: F401
 from containers import main
 from dns_upstreams_test import UPSTREAM
-from lab import SOURCE, ClusterTest, slow, wait_until
+from lab import SOURCE, ClusterTest, has_exited, slow, wait_until
 from shop import ShopTest
 from workload import Workload, finish
 
 OUTAGE_SECONDS = 300
 ADOPT_GRACE_SECONDS = 10
+SLOW_START_SECONDS = 6  # The other nodes wait 2.5 s for a beacon.
+
+
+@contextmanager
+def blocking_readers(path):
+    """Holds a lease on the file, so that open() waits in all other processes.
+
+    Yields a function that tells whether one is waiting.
+    """
+    handler = signal.signal(signal.SIGIO, signal.SIG_IGN)
+    try:
+        with open(path, "rb") as file:
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            yield lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+    finally:
+        signal.signal(signal.SIGIO, handler)
 
 
 class Outages(ClusterTest):
@@ -66,6 +89,9 @@ class Names(Outages):
     def veths(self):
         return self.lab.on("h2", "ip", "-o", "link", "show", "type", "veth").stdout.count("\n")
 
+    def ended_beacons(self):
+        return self.lab.log("h1", 100_000).count("the beacons of a node have ended")
+
     def queries(self):
         return self.lab.json("h2", "status", "--json")["Counters"]["dns_queries_total"]
 
@@ -86,6 +112,30 @@ class Names(Outages):
         self.kill_data_plane()
         self.assert_none_failed(self.look_up(client, "far", "near", "again#.example"))
         self.assertGreater(self.queries(), queries)
+
+    def test_the_node_is_kept_during_a_slow_start_that_replaces_the_process(self):
+        far, _ = self.workloads()
+        env = self.lab.env("h2")
+        upgraded = self.enterContext(tempfile.TemporaryDirectory(dir=SOURCE / "build"))
+        shutil.copy(f"/proc/{env['PID']}/exe", f"{upgraded}/shoald")
+        shutil.copy(f"/proc/{env['DATA_PLANE']}/exe", f"{upgraded}/shoal-dataplane")
+        with open(f"{upgraded}/shoal-dataplane", "ab") as program:
+            program.write(b"\0")
+        lookups = self.look_up(far, "client")
+        self.kill_daemon()
+        self.addCleanup(self.lab, "stop", "h2")
+        ended = self.ended_beacons()
+        with (ThreadPoolExecutor() as pool,
+              mock.patch.dict(self.lab.environment, SHOAL_BIN_DIR=upgraded)):
+            with blocking_readers(Path(env["STATE_DIR"], "generation")) as has_reader:
+                started = pool.submit(self.lab, "start", "h2")
+                wait_until(lambda: has_exited(env["DATA_PLANE"]) and has_reader(),
+                           "the start has ended the old process, and waits for the file")
+                time.sleep(SLOW_START_SECONDS)
+                self.assertEqual(self.ended_beacons(), ended)
+            started.result()
+        wait_until(lambda: self.ended_beacons() > ended, "the beacons end after the start")
+        self.assert_none_failed(lookups)
 
     @slow
     def test_no_lookup_fails_during_restarts(self):

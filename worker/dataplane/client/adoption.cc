@@ -52,7 +52,8 @@ Result<UniqueFd> open_program(const std::string& path) {
   return internal_error(vxlan::errno_error(errno, "open " + path).message);
 }
 
-std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake) {
+std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake,
+                             const std::function<void()>& before_kill) {
   Result<std::optional<Child>> found = Child::find(run_dir);
   if (!found)
     log::warn(kAdoptionLog, "cannot adopt shoal-dataplane error={}", found.error().message);
@@ -68,6 +69,7 @@ std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake) 
   }
   log::info(kAdoptionLog, "replacing shoal-dataplane pid={} reason={}", child.pid(),
             hello ? "its program has changed" : hello.error().message);
+  if (before_kill) before_kill();
   if (const auto killed = child.kill(); !killed) {
     log::warn(kAdoptionLog, "cannot stop shoal-dataplane error={}", killed.error().message);
   }

@@ -1,6 +1,7 @@
 // How a starting daemon treats the shoal-dataplane that an earlier daemon has left.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,7 +23,8 @@ Result<UniqueFd> open_program(const std::string& path);
 
 // Connects to the process of this run directory. It kills a process that runs another program than
 // the open `program`, or that does not answer. It leaves alone one that serves another daemon.
-// `wake` is as for Connection.
-std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake);
+// `wake` is as for Connection. `before_kill` may be empty.
+std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake,
+                             const std::function<void()>& before_kill);
 
 }  // namespace shoal::worker::dataplane

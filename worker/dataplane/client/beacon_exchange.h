@@ -2,9 +2,6 @@
 // where to send them once this daemon is gone or stalled, it sends the pulses that show that the
 // strand runs, and it verifies the beacons of other nodes.
 //
-// The key of each pair of nodes is derived from their tunnel keys, which every node has. A removed
-// node therefore loses its keys, and the process learns no key that it could use for anything else.
-//
 // Thread rule: the strand.
 #pragma once
 
@@ -18,6 +15,7 @@
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
 #include "model/objects.h"
+#include "worker/dataplane/client/beacon_keys.h"
 #include "worker/dataplane/client/kept_nodes.h"
 #include "worker/dataplane/client/supervisor.h"
 
@@ -36,9 +34,6 @@ ConnectPresence presence_of(Supervisor& supervisor);
 
 class BeaconExchange {
  public:
-  // The early targets are the managers, and this many nodes that can be witnesses for them.
-  static constexpr size_t kEarlyWitnesses = 8;
-
   struct Options {
     NodeId self;
     crypto::SecretKey tunnel_secret;
@@ -64,15 +59,6 @@ class BeaconExchange {
   void receive(ByteView datagram);
 
  private:
-  struct PairKeys {
-    std::string tunnel_key;  // The keys were derived from this key of the peer.
-    crypto::SecretKey send;
-    crypto::SecretKey receive;
-  };
-
-  // Returns null if the node has no usable tunnel key.
-  const PairKeys* keys_of(const manager::Node& node);
-  std::vector<BeaconTarget> targets();
   void pulse_later();
   void report_changes();
 
@@ -81,7 +67,7 @@ class BeaconExchange {
   const Clock& clock_;
   Lifetime lifetime_;
   std::unique_ptr<PresenceLink> part_;
-  std::map<NodeId, PairKeys> keys_;
+  BeaconKeys keys_;
   bool wanted_ = false;
   std::vector<BeaconTarget> sent_;  // The process has these.
   KeptNodes kept_;

@@ -348,7 +348,8 @@ Result<std::unique_ptr<Supervisor>> Supervisor::start(Options options) {
   impl->program = open_program(impl->options.program);
   if (!impl->program) impl->warning.raise(failure_warning(impl->program.error()));
   const int program = impl->program ? impl->program->get() : -1;
-  if (std::optional<Adopted> adopted = adopt(impl->options.run_dir, program, impl->wake.get())) {
+  if (std::optional<Adopted> adopted =
+          adopt(impl->options.run_dir, program, impl->wake.get(), impl->options.before_replacing)) {
     impl->child = std::move(adopted->child);
     impl->run = Impl::Run{std::move(adopted->connection)};
     impl->run->net_admin = adopted->net_admin;

@@ -38,6 +38,8 @@ class Supervisor {
     std::string run_dir;
     std::string program;  // The path of shoal-dataplane.
     Duration hold = kDefaultHold;
+    // start() calls it before it kills the process of an earlier daemon.
+    std::function<void()> before_replacing{};
   };
   struct Callbacks {
     // The client's next sync() will not return kCurrent. It is not called for the first sync().
