@@ -107,6 +107,9 @@ class Flows(Why, ContainerdTest):
 
     @slow
     def test_why_and_doctor_blame_nothing_else(self):
+        # doctor reports a denial for a minute.
+        wait_until(lambda: "policy-denied" not in self.lab.shoal("h1", "doctor").stdout,
+                   "the denials of the other cases have expired", 90)
         h1 = self.address("h1")
         self.server("shop_dns", "--label", "shoal.allow.in=api:80, api:53/udp", "--label",
                     f"shoal.allow.out={h1}:7946/udp", "--label",
