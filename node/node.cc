@@ -17,6 +17,7 @@
 #include "node/images/supply_ports.h"
 #include "node/requests/requests.h"
 #include "node/routes/bugreport.h"
+#include "node/routes/create_network_route.h"
 #include "node/routes/migration_route.h"
 #include "node/status/status.h"
 #include "proto/resources.pb.h"
@@ -221,6 +222,7 @@ void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnose
   diagnose::add_metrics_routes(routes, agent, *c.flows);
   diagnose::add_flows_route(diagnoses);
   add_bugreport_routes(routes, c.paths);
+  add_create_network_route(routes, c.router);
   add_migration_route(routes, c.paths, c.config.dockerd_socket.value_or(""));
   diagnose::add_doctor_route(diagnoses);
   diagnose::add_why_route(diagnoses);

@@ -128,18 +128,28 @@ class Refusals(ClusterTest):
     def test_the_token_is_the_role(self):
         self.joins_as("manager", self.token("h1", "manager"))
 
+    def wait_for_refusal(self, refused, asked):
+        def told():
+            done = self.lab.shoal("h1", *asked, check=False)
+            if done.returncode == 0:  # The node has not reported its new route yet.
+                self.lab.shoal("h1", "network", "rm", "near")
+            return refused in done.stderr
+        wait_until(told, "the managers know the route")
+        self.says("h1", CONFLICT, refused, asked)
+
+    def test_an_overlay_can_take_the_subnet_of_a_bridge_that_was_just_removed(self):
+        subnet = ("--subnet", "172.29.0.0/16")
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", *subnet, "before")
+        self.wait_for_refusal("overlaps the route 172.29.0.0/16 of node h1",
+                              (*CREATE, *subnet, "near"))
+        self.lab.shoal("h1", "network", "rm", "before")
+        self.network("after", *subnet)
+
     def test_overlays_keep_off_the_hosts_routes(self):
         self.lab.on("h2", "ip", "route", "add", "10.0.0.0/23", "dev", "eth0")
         refused = "subnet 10.0.1.0/24 overlaps the route 10.0.0.0/23 of node h2"
         asked = (*CREATE, "--subnet", "10.0.1.0/24", "near")
-
-        def told():
-            done = self.lab.shoal("h1", *asked, check=False)
-            if done.returncode == 0:  # before h2 told its new route
-                self.lab.shoal("h1", "network", "rm", "near")
-            return refused in done.stderr
-        wait_until(told, "the route of h2 is known")
-        self.says("h1", CONFLICT, refused, asked)
+        self.wait_for_refusal(refused, asked)
         self.network("drawn")
         subnet = self.lab.json("h1", "network", "inspect", "drawn")[0]["IPAM"]["Config"][0]
         self.assertEqual(subnet["Subnet"], "10.0.2.0/24")
