@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
-from releases import BIN, RELEASES, SOURCE, for_each_release
+from releases import BIN, RELEASES, SOURCE, for_each_release, version_of
 from containers import ContainerdTest
 from lab import ClusterTest, main, run, wait_until
 from part import ECHO_PORT, wait_for
@@ -44,6 +44,10 @@ class ReleasedLab:
     def upgrade_manager(self, host):
         self.replace_daemon(host, BIN)
         wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
+        version = ".".join(map(str, version_of(BIN)))
+        inspect = (BIN / "shoal", "node", "inspect", "-f", "{{.Description.Engine.EngineVersion}}")
+        wait_until(lambda: version in self.lab.on(host, *inspect, "self").stdout,
+                   f"{host} has reported its version")
 
 
 @for_each_release
