@@ -21,13 +21,17 @@ bool overlaps_routes(const common::NetworkSpec& spec, const std::vector<Prefix>&
   });
 }
 
-// Waits while the managers believe in an overlapping route that this host no longer has.
-void wait_for_route_report(const common::NetworkSpec& spec, api::Caller& caller) {
+// Waits while the managers believe in an overlapping route that this host no longer has. Half of
+// the time until the deadline is left for the second attempt.
+void wait_for_route_report(const common::NetworkSpec& spec, rpc::Deadline deadline,
+                           api::Caller& caller) {
   const Result<std::vector<Prefix>> current = HostRouteWatch::read();
   if (!current || overlaps_routes(spec, *current)) return;
   control::InspectNodeRequest self;
   self.set_node("self");
-  const auto end = std::chrono::steady_clock::now() + kRouteReportTime;
+  const auto end =
+      std::chrono::steady_clock::now() +
+      std::min<Duration>(kRouteReportTime, (deadline - rpc::Deadline::clock::now()) / 2);
   do {
     const auto found = caller.call(rpc::kInspectNode, self, end - std::chrono::steady_clock::now());
     if (!found) return;
@@ -46,7 +50,7 @@ void add_create_network_route(api::BlockingRoutes& routes, rpc::Handler& cluster
   const auto serve = [&routes, &cluster](const control::CreateNetworkRequest& request,
                                          const api::Reply<Response>& reply) {
     const auto try_again = [&cluster, &request, reply](api::Caller& caller) {
-      wait_for_route_report(request.spec(), caller);
+      wait_for_route_report(request.spec(), reply.deadline(), caller);
       cluster.call(rpc::kCreateNetwork, request, reply.deadline(), reply);
     };
     const std::string& driver = request.spec().driver();

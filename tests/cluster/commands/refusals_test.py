@@ -137,13 +137,22 @@ class Refusals(ClusterTest):
         wait_until(told, "the managers know the route")
         self.says("h1", CONFLICT, refused, asked)
 
-    def test_an_overlay_can_take_the_subnet_of_a_bridge_that_was_just_removed(self):
-        subnet = ("--subnet", "172.29.0.0/16")
-        self.lab.shoal("h1", "network", "create", "-d", "bridge", *subnet, "before")
-        self.wait_for_refusal("overlaps the route 172.29.0.0/16 of node h1",
-                              (*CREATE, *subnet, "near"))
+    def remove_a_reported_bridge(self, subnet):
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", "--subnet", subnet, "before")
+        self.wait_for_refusal(f"overlaps the route {subnet} of node h1",
+                              (*CREATE, "--subnet", subnet, "near"))
         self.lab.shoal("h1", "network", "rm", "before")
-        self.network("after", *subnet)
+
+    def test_an_overlay_can_take_the_subnet_of_a_bridge_that_was_just_removed(self):
+        self.remove_a_reported_bridge("172.29.0.0/16")
+        self.network("after", "--subnet", "172.29.0.0/16")
+
+    def test_the_wait_for_a_removed_route_ends_before_the_callers_timeout(self):
+        self.remove_a_reported_bridge("172.28.0.0/16")
+        self.addCleanup(self.lab.shoal, "h1", "network", "rm", "hurried", check=False)
+        done = self.lab.shoal("h1", "--timeout", "3", *CREATE, "--subnet", "172.28.0.0/16",
+                              "hurried", check=False)
+        self.assertIn(done.returncode, (0, CONFLICT), done.stderr)
 
     def test_overlays_keep_off_the_hosts_routes(self):
         self.lab.on("h2", "ip", "route", "add", "10.0.0.0/23", "dev", "eth0")
