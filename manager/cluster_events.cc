@@ -75,16 +75,28 @@ events::Attributes differences(const events::Attributes& before, const events::A
   return out;
 }
 
+bool only_routes_differ(Node before, const Node& after) {
+  before.version = after.version;
+  if (before == after) return false;
+  before.description.host_routes = after.description.host_routes;
+  before.description.local_ranges = after.description.local_ranges;
+  return before == after;
+}
+
 }  // namespace
 
 void ClusterEvents::rebuild(const Store& store) {
   known_.clear();
   unannounced_.clear();
+  nodes_.clear();
   const auto know = [this](EventSubject subject) {
     known_[std::move(subject.id)] = {std::move(subject.watched), subject.updated_at};
   };
   for (const Service* service : store.services()) know(subject_of(*service));
-  for (const Node* node : store.nodes()) know(subject_of(*node));
+  for (const Node* node : store.nodes()) {
+    know(subject_of(*node));
+    nodes_.emplace(node->id, *node);
+  }
   for (const Network* network : store.networks()) {
     if (!network->is_removed()) known_.try_emplace(network->id.str());
   }
@@ -103,6 +115,8 @@ void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) 
     const auto* network = std::get_if<Network>(&change.object);
     const bool retired = network != nullptr && network->is_removed();
     if (retired && change.removed) continue;
+    const auto* node = std::get_if<Node>(&change.object);
+    if (node != nullptr && !note_node(*node, change.removed)) continue;
     note(change.object, change.removed || retired, index > last_old_index_);
   }
   if (unannounced_.empty()) return;
@@ -110,6 +124,13 @@ void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) 
     const auto* task = std::get_if<Task>(&change.object);
     if (task != nullptr) begin_update(task->service_id, index > last_old_index_);
   }
+}
+
+bool ClusterEvents::note_node(const Node& node, bool removed) {
+  auto before = nodes_.extract(node.id);
+  if (removed) return true;
+  nodes_.emplace(node.id, node);
+  return before.empty() || !only_routes_differ(std::move(before.mapped()), node);
 }
 
 void ClusterEvents::begin_update(const ServiceId& service, bool is_news) {

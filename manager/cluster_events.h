@@ -7,6 +7,9 @@
 // events. The second one, "updating", follows when the orchestrator first acts on the update. An
 // update that replaces no task never has it.
 //
+// A node's record also holds its host's routes and local subnets, which change with every bridge.
+// Clients do not see them, and Swarm has no such event, so these changes are not reported.
+//
 // Thread rule: strand.
 #pragma once
 
@@ -43,9 +46,12 @@ class ClusterEvents {
 
   void note(const Object& object, bool removed, bool is_news);
   void begin_update(const ServiceId& service, bool is_news);
+  // Returns whether clients are told of this change.
+  bool note_node(const Node& node, bool removed);
 
   std::unordered_map<std::string, Known> known_;  // by object ID
   std::map<ServiceId, std::string> unannounced_;  // the names of services whose update is to begin
+  std::map<NodeId, Node> nodes_;
   uint64_t last_old_index_ = UINT64_MAX;
   bool caught_up_ = false;
 };

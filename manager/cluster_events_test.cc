@@ -33,6 +33,32 @@ TEST(ClusterEvents, OldEntriesAreSilentButGiveTheOldValues) {
   EXPECT_EQ(records[1]->action, "remove");
 }
 
+TEST(ClusterEvents, AChangeOfOnlyAHostsRoutesIsNoUpdateOfItsNode) {
+  ClusterEvents cluster;
+  cluster.started(0);
+  Node node;
+  const auto count_events = [&](bool removed = false) {
+    const uint64_t first = events::process_log().read(0, 0).end;
+    ++node.version;
+    cluster.applied(node.version, {{node, removed}});
+    return events::process_log().read(first, SIZE_MAX).records.size();
+  };
+  EXPECT_EQ(count_events(), 1U);
+
+  const Prefix bridge = *Prefix::parse("172.17.0.0/16");
+  node.description.host_routes = {bridge};
+  EXPECT_EQ(count_events(), 0U);
+  node.description.local_ranges.subnets = {bridge};
+  EXPECT_EQ(count_events(), 0U);
+  EXPECT_EQ(count_events(), 1U) << "an update that changes nothing is still reported";
+
+  node.description.host_routes.clear();
+  node.description.kernel = "6.12";
+  EXPECT_EQ(count_events(), 1U);
+  node.description.local_ranges = {};
+  EXPECT_EQ(count_events(true), 1U);
+}
+
 TEST(ClusterEvents, AnUpdateHasSwarmsEvents) {
   using Events = std::vector<events::Attributes>;
   ClusterEvents cluster;
