@@ -36,12 +36,12 @@ def in_parallel(work):
         return list(pool.map(work, HOSTS))
 
 
-def package_as_in_readme():
+def package_as_in_readme(*options):
     """Runs the README's command. Only a build outside build/release needs an added option."""
     command = shlex.split(readme_command("./deploy/package"))
     if BUILD.resolve() != (SOURCE / "build/release").resolve():
         command += ["--build-dir", BUILD]
-    printed = run(*command, cwd=SOURCE, timeout=SLOW_SECONDS).stdout
+    printed = run(*command, *options, cwd=SOURCE, timeout=SLOW_SECONDS).stdout
     return SOURCE / printed.splitlines()[-2]
 
 

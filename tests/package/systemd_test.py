@@ -9,9 +9,9 @@ import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from booted import MachinesTest, in_parallel, main
+from booted import MachinesTest, in_parallel, main, package_as_in_readme
 from debian_root import run
-from installed import HOSTS, make_package, report
+from installed import HOSTS, report
 from reboot import UNIT, RebootSteps
 
 # Prints the names of the nftables tables. The package does not depend on the program nft.
@@ -49,7 +49,8 @@ class Reboot(MachinesTest, RebootSteps):
 class Systemd(MachinesTest):
     def add_packages(self, root, old):
         self.new_version = run("dpkg-deb", "--field", old, "Version").stdout.strip() + "+1"
-        new = make_package(root.parent / "new", "--version", self.new_version)
+        # Both packages have the same programs, so the upgrade must keep shoal-dataplane running.
+        new = package_as_in_readme("--output", root.parent / "new", "--version", self.new_version)
         self.new = f"/srv/{new.name}"
         shutil.copy(new, root / "srv")
 
