@@ -8,7 +8,7 @@
 // update that replaces no task never has it.
 //
 // A node's record also holds its host's routes and local subnets, which change with every bridge.
-// Clients do not see them, and Swarm has no such event, so these changes are not reported.
+// `node inspect` omits them, and Swarm has no such event, so these changes are not reported.
 //
 // Thread rule: strand.
 #pragma once
