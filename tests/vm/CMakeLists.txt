@@ -11,3 +11,5 @@ add_test(NAME vm_migration COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOUR
 set_tests_properties(vm_migration PROPERTIES LABELS vm TIMEOUT 2400)
 set_tests_properties(vm vm_short vm_migration PROPERTIES RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+add_test(NAME vm_discovery COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/discovery.py)
+set_tests_properties(vm_discovery PROPERTIES LABELS unit TIMEOUT 60)

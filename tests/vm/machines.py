@@ -16,7 +16,8 @@ import unittest
 from contextlib import contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
+# This folder stays first, because a cluster suite may have the same name as one of its files.
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "cluster"))
 
 import search_path  # noqa: E402, F401
 from lab import SKIPPED, SOURCE, ClusterTest, Lab, wait_until  # noqa: E402
