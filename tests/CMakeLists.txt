@@ -24,3 +24,15 @@ add_subdirectory(vm)
 # The tests of the tools, and those that need the command line and the daemon in one program.
 shoal_test(tools_test FOLDERS . DEPS api_docker cli gossip_core raft_script_engine)
 target_compile_definitions(tools_test PRIVATE SHOAL_SOURCE_DIR=".")
+
+# Every build declares this target, so that the linter finds its source.
+add_library(tsan_completions OBJECT EXCLUDE_FROM_ALL tsan_completions.cc)
+if(SHOAL_SANITIZE MATCHES "thread")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tsan_completions.cc)
+  file(READ tsan_completions.cc hooks)
+  string(REGEX REPLACE "\"\n +\"" "" hooks "${hooks}")
+  string(REGEX MATCHALL "__wrap_[A-Za-z0-9_]+" options "${hooks}")
+  list(TRANSFORM options REPLACE "__wrap_" "LINKER:--wrap=")
+  target_link_options(shoald PRIVATE ${options})
+  target_link_libraries(shoald PRIVATE tsan_completions)
+endif()
