@@ -1,5 +1,6 @@
 // What membership, tables and exchanges do together. tests/sim/gossip does the rest by chance.
 #include "gossip/node/core_fixture.h"
+#include "tests/fakes/counted_work.h"
 
 namespace shoal::gossip {
 namespace {
@@ -254,28 +255,34 @@ TEST_F(CoreTest, NewsAreNotSpentOnWhoCannotHearThem) {
 
 // What one event costs does not grow with the members of its network.
 TEST_F(CoreTest, AnEventInALargeNetworkCostsLittle) {
+  SHOAL_RUN_COUNTED();
   Node& a = start("a", 1);
-  constexpr uint32_t kPeers = 5000;
-  for (uint32_t i = 0; i < kPeers; ++i) {
-    const NodeId id = named<NodeId>("p" + std::to_string(i) + "x");
-    Packer packer({id, 5, {Ip::v4(0x0a000000U + i), 7946}}, 1400);
-    ByteWriter epoch;
-    epoch.u64(1);
-    const EntryEvent joining{Tables::directory(), id, 1, 1, false, kNet.str(), epoch.take()};
-    packer.add(encode_message(joining));
-    a.core.receive_packet({Ip::v4(0x0a000000U + i), 7946}, packer.take().front(), now_);
-  }
-  ASSERT_EQ(a.core.tables().peers(kNet).size(), kPeers);
-  settle(a);
   const NodeId owner = named<NodeId>("p0x");
-  const auto begin = std::chrono::steady_clock::now();
-  for (uint64_t i = 1; i <= 10'000; ++i) {
-    Packer packer({owner, 5, {Ip::v4(0x0a000000U), 7946}}, 1400);
-    packer.add(encode_message(EntryEvent{kNet, owner, 1, i, false, "k", {1}}));
-    a.core.receive_packet({Ip::v4(0x0a000000U), 7946}, packer.take().front(), now_);
-  }
-  // A copy of all ids for each would take ten.
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, seconds(3));
+  uint32_t joined = 0;
+  uint64_t version = 0;
+  const auto cost_with = [&](uint32_t peers) {
+    for (; joined < peers; ++joined) {
+      const NodeId id = named<NodeId>("p" + std::to_string(joined) + "x");
+      const HostPort address{Ip::v4(0x0a000000U + joined), 7946};
+      Packer packer({id, 5, address}, 1400);
+      ByteWriter epoch;
+      epoch.u64(1);
+      const EntryEvent joining{Tables::directory(), id, 1, 1, false, kNet.str(), epoch.take()};
+      packer.add(encode_message(joining));
+      a.core.receive_packet(address, packer.take().front(), now_);
+    }
+    EXPECT_EQ(a.core.tables().peers(kNet).size(), peers);
+    settle(a);
+    return count_instructions([&] {
+      for (int i = 0; i < 200; ++i) {
+        Packer packer({owner, 5, {Ip::v4(0x0a000000U), 7946}}, 1400);
+        packer.add(encode_message(EntryEvent{kNet, owner, 1, ++version, false, "k", {1}}));
+        a.core.receive_packet({Ip::v4(0x0a000000U), 7946}, packer.take().front(), now_);
+      }
+    });
+  };
+  const uint64_t small = cost_with(100);
+  EXPECT_LE(cost_with(5000), 2 * small);
   EXPECT_EQ(a.core.tables().counts().refused, 0U);
 }
 

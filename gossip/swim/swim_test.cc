@@ -1,5 +1,6 @@
 #include "gossip/swim/pace.h"
 #include "gossip/swim/swim_fixture.h"
+#include "tests/fakes/counted_work.h"
 
 namespace shoal::gossip {
 namespace {
@@ -245,20 +246,27 @@ TEST_F(SwimTest, WhoIsPingedBesideTheProbesIsHeardAndNothingElse) {
 
 // A tick costs what is due, not what is held: half a cluster of ten thousand under suspicion.
 TEST_F(SwimTest, ThousandsOfSuspectsCostNothingWhileTheyWait) {
+  SHOAL_RUN_COUNTED();
   constexpr uint32_t kSuspects = 5000;
-  for (uint32_t i = 0; i < kSuspects; ++i) {
-    const std::string name = "m" + std::to_string(i) + "x";
-    meet(name, 10 + i);
-    claim(ClaimKind::kSuspect, name, 10, "b");
-  }
-  const auto begin = std::chrono::steady_clock::now();
-  for (int i = 0; i < 20'000; ++i) {
+  uint32_t met = 0;
+  const auto tick = [&] {
     now = now + std::chrono::microseconds(1);
     swim.tick(now);
     EXPECT_GT(swim.next_deadline(), kStart);
-  }
-  // Looking at each of them each time would take a minute.
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, seconds(5));
+  };
+  const auto cost_with = [&](uint32_t suspects) {
+    for (; met < suspects; ++met) {
+      const std::string name = "m" + std::to_string(met) + "x";
+      meet(name, 10 + met);
+      claim(ClaimKind::kSuspect, name, 10, "b");
+    }
+    tick();  // The first tick does the work that is due.
+    return count_instructions([&] {
+      for (int i = 0; i < 200; ++i) tick();
+    });
+  };
+  const uint64_t few = cost_with(100);
+  EXPECT_LE(cost_with(kSuspects), 2 * few);
   EXPECT_EQ(swim.counts().suspicions, kSuspects);
 }
 
