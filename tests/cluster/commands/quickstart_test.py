@@ -48,6 +48,12 @@ class Quickstart(unittest.TestCase):
         self.assertEqual(len(nodes), tasks, output)
         self.assertNotIn("h2", nodes)
 
+    def health_checks_per_second(self):
+        services = self.lab.json("h1", "service", "inspect", "frontend", "api", "db")
+        return sum(spec["Mode"]["Replicated"]["Replicas"] * 1e9 / (check.get("Interval") or 30e9)
+                   for spec in (service["Spec"] for service in services)
+                   if (check := spec["TaskTemplate"]["ContainerSpec"].get("Healthcheck")))
+
     def setUp(self):
         self.lab = Lab()
         self.addCleanup(run, SOURCE / "deploy/containerd", "down")
@@ -67,6 +73,7 @@ class Quickstart(unittest.TestCase):
         self.check_tasks_moved(steps["Drain h2: its tasks move to the other nodes"], 6 + 2)
         self.check_tasks_moved(steps["Disconnect h2: its tasks are replaced"], 8 + 2)
         self.assertRegex(steps["Show the cluster"], r"Leader[^§]*frontend[^§]*alive")
+        self.assertLess(self.health_checks_per_second(), 1, "the demo must be cheap to leave on")
         return steps
 
     def test_once(self):
