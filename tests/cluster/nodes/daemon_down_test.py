@@ -2,12 +2,14 @@
 """While a host's shoald is down, its containers resolve names and its tasks stay where they are."""
 import fcntl
 import os
+import re
 import shutil
 import signal
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from unittest import mock
 
@@ -113,29 +115,59 @@ class Names(Outages):
         self.assert_none_failed(self.look_up(client, "far", "near", "again#.example"))
         self.assertGreater(self.queries(), queries)
 
-    def test_the_node_is_kept_during_a_slow_start_that_replaces_the_process(self):
-        far, _ = self.workloads()
+    @contextmanager
+    def hanging_upgrade(self):
+        """Restarts h2 with another shoal-dataplane, and holds the start once the old one has ended.
+
+        Yields the future of `lab start`.
+        """
         env = self.lab.env("h2")
         upgraded = self.enterContext(tempfile.TemporaryDirectory(dir=SOURCE / "build"))
-        shutil.copy(f"/proc/{env['PID']}/exe", f"{upgraded}/shoald")
+        daemon = Path(f"/proc/{env['PID']}/exe").resolve()
+        shutil.copy(daemon, upgraded)
+        Path(upgraded, "shoal").symlink_to(daemon.with_name("shoal"))
         shutil.copy(f"/proc/{env['DATA_PLANE']}/exe", f"{upgraded}/shoal-dataplane")
         with open(f"{upgraded}/shoal-dataplane", "ab") as program:
             program.write(b"\0")
-        lookups = self.look_up(far, "client")
         self.kill_daemon()
         self.addCleanup(self.lab, "stop", "h2")
         ended = self.ended_beacons()
         with (ThreadPoolExecutor() as pool,
-              mock.patch.dict(self.lab.environment, SHOAL_BIN_DIR=upgraded)):
-            with blocking_readers(Path(env["STATE_DIR"], "generation")) as has_reader:
-                started = pool.submit(self.lab, "start", "h2")
-                wait_until(lambda: has_exited(env["DATA_PLANE"]) and has_reader(),
-                           "the start has ended the old process, and waits for the file")
-                time.sleep(SLOW_START_SECONDS)
-                self.assertEqual(self.ended_beacons(), ended)
-            started.result()
+              mock.patch.dict(self.lab.environment, SHOAL_BIN_DIR=upgraded),
+              blocking_readers(Path(env["STATE_DIR"], "generation")) as has_reader):
+            started = pool.submit(self.lab, "start", "h2")
+            wait_until(lambda: has_exited(env["DATA_PLANE"]) and has_reader(),
+                       "the start has ended the old process, and waits for the file")
+            time.sleep(SLOW_START_SECONDS)
+            self.assertEqual(self.ended_beacons(), ended)
+            yield started
+
+    def seconds_kept(self):
+        """Returns how much longer the manager keeps the tasks of h2, or 0 if it does not."""
+        status = self.lab.json("h1", "node", "inspect", "h2")[0]["Status"]
+        until = re.search(r"kept until (\S+Z)", status.get("Message", ""))
+        return datetime.fromisoformat(until[1]).timestamp() - time.time() if until else 0
+
+    def test_the_node_is_kept_during_a_slow_start_that_replaces_the_process(self):
+        far, _ = self.workloads()
+        lookups = self.look_up(far, "client")
+        with self.hanging_upgrade() as started:
+            ended = self.ended_beacons()
+        started.result()
         wait_until(lambda: self.ended_beacons() > ended, "the beacons end after the start")
         self.assert_none_failed(lookups)
+
+    @slow
+    def test_a_start_that_hangs_keeps_the_node_for_two_minutes_or_until_it_crashes(self):
+        far, client = self.workloads()
+        address = client.ip4("shop")
+        with self.hanging_upgrade():
+            wait_until(lambda: 60 < self.seconds_kept() <= 120, "the manager has the short limit")
+            self.assertEqual(far.resolve("client"), [address])
+            os.kill(int(self.lab.env("h2")["PID"]), signal.SIGKILL)
+            far.wait_for_name("client", [])
+        self.start_daemon()
+        far.wait_for_name("client", [address])
 
     @slow
     def test_no_lookup_fails_during_restarts(self):
