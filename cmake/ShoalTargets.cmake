@@ -131,6 +131,18 @@ function(shoal_test name)
   endforeach()
 endfunction()
 
+# Sets `result` to the linker options that redirect symbols to the hooks in `source`. It takes each
+# name in that file that starts with a match of `prefixes`, even if its string literal spans lines.
+function(shoal_wrap_options result source prefixes)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+  file(READ ${source} hooks)
+  string(REGEX REPLACE "\"\n +\"" "" hooks "${hooks}")
+  string(REGEX MATCHALL "(${prefixes})[A-Za-z0-9_]+" options "${hooks}")
+  list(TRANSFORM options REPLACE "^__wrap_" "")
+  list(TRANSFORM options PREPEND LINKER:--wrap=)
+  set(${result} ${options} PARENT_SCOPE)
+endfunction()
+
 # The link test of every PURE target; called once, after all targets are declared.
 function(shoal_layer_link_tests)
   get_property(targets GLOBAL PROPERTY SHOAL_PURE_TARGETS)

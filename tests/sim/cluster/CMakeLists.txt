@@ -4,11 +4,7 @@ shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.c
   DEPS cluster_sim_fakes worker_dataplane_process)
 
 # Every symbol that is named in link_hooks.cc is redirected to that file.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS link_hooks.cc)
-file(READ link_hooks.cc hooks)
-string(REGEX REPLACE "\"\n +\"" "" hooks "${hooks}")
-string(REGEX MATCHALL "(_ZN|crypto_)[A-Za-z0-9_]+" symbols "${hooks}")
-list(TRANSFORM symbols PREPEND LINKER:--wrap=)
+shoal_wrap_options(symbols link_hooks.cc "_ZN|crypto_")
 target_link_options(cluster_sim_runs INTERFACE ${symbols})
 if(NOT SHOAL_SANITIZE)  # Sanitizers bring their own allocator.
   target_link_libraries(cluster_sim_runs INTERFACE PkgConfig::jemalloc)
