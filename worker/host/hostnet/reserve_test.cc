@@ -7,8 +7,9 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
-#include <ctime>
 #include <set>
+
+#include "tests/fakes/counted_work.h"
 
 namespace shoal::worker {
 namespace {
@@ -166,22 +167,28 @@ TEST(ReservationsTest, WhatWasPublishedStaysInTheBooks) {
               HasSubstr("is already published by web"));
 }
 
-// Scanning /proc for each port that a search skipped made this take minutes.
+// A search must neither start again for each request, nor scan /proc for each port that it skips.
 TEST(ReservationsTest, SearchingOneRangeManyTimesIsLinear) {
-  std::vector<UniqueFd> others;
-  for (uint16_t port = 21000; port < 21300; ++port) {
-    others.emplace_back(bind_here(port));
-    listen(others.back().get(), 1);
-  }
-  std::vector<PortRequest> requests(400, any());
-  for (PortRequest& request : requests) request.host = PortRange{21000, 23000};
-  Reservations reservations;
-  const std::clock_t start = std::clock();
-  const auto taken = reservations.take(id(1), "web", requests);
-  EXPECT_LT(std::clock() - start, 2 * CLOCKS_PER_SEC);
-  ASSERT_TRUE(taken.ok()) << taken.error().message;
-  EXPECT_EQ(std::set(taken->begin(), taken->end()).size(), 400U);
-  EXPECT_GE(taken->front().host.first, 21300);
+  SHOAL_RUN_COUNTED();
+  const auto cost_per_port = [](size_t wanted, size_t busy) {
+    std::vector<UniqueFd> others;
+    for (size_t i = 0; i < busy; ++i) {
+      others.emplace_back(bind_here(static_cast<uint16_t>(21000 + i)));
+      listen(others.back().get(), 1);
+    }
+    std::vector<PortRequest> requests(wanted, any());
+    for (PortRequest& request : requests) request.host = PortRange{21000, 23000};
+    Reservations reservations;
+    const uint64_t cost = count_instructions([&] {
+      const auto taken = reservations.take(id(1), "web", requests);
+      ASSERT_TRUE(taken.ok()) << taken.error().message;
+      EXPECT_EQ(std::set(taken->begin(), taken->end()).size(), wanted);
+      EXPECT_GE(taken->front().host.first, 21000 + busy);
+    });
+    return cost / (wanted + busy);
+  };
+  const uint64_t few = cost_per_port(40, 0);
+  EXPECT_LE(cost_per_port(400, 300), 2 * few);
 }
 
 TEST(ReservationsTest, ARefusedRequestLeavesNoClaim) {
