@@ -51,6 +51,7 @@ namespace {
 
 crypto_hash_sha256_state& hash_state(std::array<uint8_t, 128>& bytes) {
   static_assert(sizeof(crypto_hash_sha256_state) <= 128);
+  static_assert(alignof(crypto_hash_sha256_state) <= alignof(Sha256Hasher));
   return *reinterpret_cast<crypto_hash_sha256_state*>(bytes.data());
 }
 

@@ -52,7 +52,7 @@ class Sha256Hasher {
   Sha256 finish();  // once, and nothing after it
 
  private:
-  alignas(64) std::array<uint8_t, 128> state_{};  // libsodium's
+  alignas(uint64_t) std::array<uint8_t, 128> state_{};  // libsodium's
 };
 // BLAKE2b-256 keyed by `key`: derives independent keys from one secret and a label.
 SecretKey derive_key(ByteView secret, std::string_view label);
