@@ -318,6 +318,10 @@ TEST_F(Ingress, AHostThatForwardedNothingDoesSoForThisAlone) {
 }
 
 TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
+  // The allocations of all threads count, and one pass of another plane can outlast all the rounds.
+  planes_.clear();
+  for (int host = 1; host <= 3; ++host) lab_.stop_daemon(host);
+  start(1, std::chrono::hours(1));
   const auto service = [](int number, int tasks) {
     const std::string id = std::to_string(100000 + number);
     PublishedService out{id, id, {{IPPROTO_TCP, static_cast<uint16_t>(10000 + number), 80}}, {}};
@@ -327,13 +331,13 @@ TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
     return out;
   };
   const auto cost = [&] {
-    // A periodic full pass can add to a round, and the end of a pass can fall into the next round.
+    // The first round applies all the services, and a kernel notification can add to another.
     std::vector<uint64_t> rounds;
     for (int i = 0; i < 101; ++i) {
       state_.services.put(service(0, 10 + i % 2));
-      const uint64_t start = allocated_bytes();
+      const uint64_t before = allocated_bytes();
       EXPECT_TRUE(set(1, state_of(1)).failures().empty());
-      rounds.push_back(allocated_bytes() - start);
+      rounds.push_back(allocated_bytes() - before);
     }
     std::sort(rounds.begin(), rounds.end());
     return rounds[rounds.size() / 2];
@@ -343,7 +347,7 @@ TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
   for (int number = 1; number < 1000; ++number) state_.services.put(service(number, 10));
   const uint64_t many = cost();
   EXPECT_GT(few, 0U);
-  EXPECT_LE(many, few + few / 2);
+  EXPECT_LE(many, few + few / 10);
 }
 
 TEST_F(Ingress, NothingIsLeftWithoutServices) {
