@@ -17,7 +17,8 @@ target_compile_options(no_egress_hook PRIVATE -fno-sanitize=all)
 target_link_options(no_egress_hook PRIVATE -fno-sanitize=all)
 set_target_properties(no_egress_hook PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_test(NAME netns_ingress_old_kernel_test COMMAND netns_test --gtest_filter=Ingress*)
-set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEOUT 300 COST 100
+set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns COST 100
+  TIMEOUT ${SHOAL_TEST_TIMEOUT}
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
 
