@@ -6,9 +6,6 @@ target_compile_definitions(netns_test PRIVATE
   SHOAL_DATAPLANE_PROGRAM="$<TARGET_FILE:shoal-dataplane>"
   SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>" SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
 add_dependencies(netns_test no_egress_hook shoal-dataplane shoal-log tunnel_node)
-# These tests run side by side, each in namespaces of its own. This file times an attach, which would also
-# measure the other tests' use of the kernel's lock on all network devices.
-set_tests_properties(tests/netns/lifecycle_test.cc PROPERTIES RUN_SERIAL TRUE)
 
 # The ingress tests run again as on a kernel without the netdev egress hook. The library is also
 # preloaded into shells and tools, so it must not depend on a sanitizer's runtime.
@@ -22,6 +19,12 @@ set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns COST 
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
 
-# These tests run one at a time, because some compare the host's mounts, which the others change.
-get_property(netns_tests DIRECTORY PROPERTY TESTS)
-set_tests_properties(${netns_tests} PROPERTIES RUN_SERIAL TRUE)
+# The tests mostly wait, so they run side by side, each in namespaces of its own. These run alone:
+# given_files compares the host's mounts, lifecycle times an attach, and the crowded ones keep the
+# kernel's lock on all network devices busy.
+set(serial_tests given_files lifecycle crowded_host crowded_overlay)
+list(TRANSFORM serial_tests REPLACE "(.+)" "tests/netns/\\1_test.cc")
+if(SHOAL_SANITIZE)  # A sanitizer leaves little idle time to share.
+  get_property(serial_tests DIRECTORY PROPERTY TESTS)
+endif()
+set_tests_properties(${serial_tests} PROPERTIES RUN_SERIAL TRUE)
