@@ -15,4 +15,9 @@ shoal_library(manager_server SHELL FOLDERS .
 if(SHOAL_TESTS)
   shoal_test(manager_liveness_test FOLDERS liveness DEPS manager_liveness)
   shoal_test(manager_test FOLDERS . DEPS manager_server proto_control_stubs)
+  # Most cases build a cluster of 1,000 nodes under valgrind, so the part `unit` runs only one.
+  set_tests_properties(manager/orchestrator/planning_cost_test.cc PROPERTIES LABELS slow TIMEOUT 900)
+  add_test(NAME planning_cost COMMAND manager_test --gtest_filter=PlanningCost.OfAReplicatedService)
+  set_tests_properties(planning_cost PROPERTIES LABELS unit TIMEOUT ${SHOAL_TEST_TIMEOUT}
+    FAIL_REGULAR_EXPRESSION "Running 0 tests")
 endif()

@@ -32,24 +32,27 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETU
 set(suites control_socket demotion dns_upstreams
     address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources reachability cleanup clones cut_off daemon_down systemd
-    readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
+    readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options plugins
+    teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks
     limits standard_streams stalls
-    backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates deploy
-    bugreport diagnosis doctor doctor_host flows metrics paths trace ui unhealthy why
-    cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
-    volume_plugins file_updates task_access task_features log_drivers labels beside_swarm migration_limits
-    evictions ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
-    image_supply oci_runtime sites site_lines manager_addresses manifest_shapes
+    backend input messages many_ports port_ranges routing load_images pull_images logins runtime links scheduling mounts
+    host_access mtu no_ipv6 newer_nft compose stacks updates deploy
+    bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
+    cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
+    volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
+    evictions ipv6_sysctl name_precedence policy_guide policy_pairs
+    image_supply oci_runtime sites manager_addresses
     applications cluster_script port_forward read_only_socket schedules
-    docker_agents maintenance node_removal partition rounds gossip quickstart)
+    docker_agents maintenance node_removal partition gossip quickstart)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
-    broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses)
+    broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
+    completion docker_habits docker_shop docker_tools drivers external manifest_shapes migration_limits old_kernel
+    own_settings parity plugin_protocol policy_churn rounds site_lines spellings trace)
+list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
 
@@ -81,7 +84,7 @@ foreach(suite IN ITEMS readme connectivity encryption managers backup services u
   set_property(TEST cluster_${suite} APPEND PROPERTY LABELS smoke)
 endforeach()
 # The longest suites begin first, so that they do not end last.
-foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime docker_services docker_shop damage tasks)
+foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime docker_services damage tasks)
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)
 endforeach()
 # The full-length runs of the long tier. Each has its own label.

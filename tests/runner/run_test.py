@@ -10,10 +10,10 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "smoke"}
-EXTENDED = {"headers", "package", "cluster", "vm-short", "lint"}
-LONG = {"slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn", "soak", "chaos",
-        "load", "swarm", "tsan-daemon", "ssh", "restarts"}
+EXTENDED = {"package", "cluster", "vm-short", "lint"}
+LONG = {"headers", "slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13",
+        "install-packages", "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn",
+        "soak", "chaos", "load", "swarm", "tsan-daemon", "ssh", "restarts"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
@@ -115,7 +115,7 @@ class Run(unittest.TestCase):
     def test_ci_runs_each_test_of_the_default_and_extended_tiers_once(self):
         self.run_script(0, script=".ci/run")
         self.assertEqual(self.ran(), DEFAULT | EXTENDED)
-        self.assertEqual(self.last_line, "9 passed, 0 failed")
+        self.assertEqual(self.last_line, "8 passed, 0 failed")
 
     def test_the_long_tier(self):
         output = self.run_script(0, "long")
