@@ -41,7 +41,7 @@ set(suites control_socket demotion dns_upstreams
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
     evictions ipv6_sysctl name_precedence policy_guide policy_pairs
-    image_supply oci_runtime sites manager_addresses
+    image_supply oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules
     docker_agents maintenance node_removal partition gossip quickstart)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
@@ -50,8 +50,8 @@ list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
-    completion docker_habits docker_shop docker_tools drivers external manifest_shapes migration_limits old_kernel
-    own_settings parity plugin_protocol policy_churn rounds site_lines spellings trace)
+    completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
+    own_settings parity plugin_protocol policy_churn rounds spellings trace)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)

@@ -8,7 +8,7 @@ import search_path  # noqa: F401
 from containers import main
 from customers import Customers, join_fabric
 from docker_api import DOCKER, DockerTest
-from lab import SOURCE, run, wait_until
+from lab import SOURCE, run, slow, wait_until
 
 STACK = SOURCE / "deploy/shop/stack.yml"
 DEPLOY_SECONDS = 180  # health checks and rolling updates on a busy machine
@@ -25,6 +25,7 @@ class Visitors(Customers):
         self.pages.append(re.search("<h1>(.*)</h1>", page)[1])
 
 
+@slow
 class Shop(DockerTest):
     HOSTS = 3
     JOIN = False
