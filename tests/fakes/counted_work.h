@@ -27,11 +27,11 @@
 
 namespace shoal {
 
-inline std::string counts_prefix() { return testing::TempDir() + "shoal-counts."; }
+inline std::string counts_prefix() { return ::testing::TempDir() + "shoal-counts."; }
 
 // Runs the current test in a new process under callgrind, and returns whether it passed.
 inline bool passes_under_callgrind() {
-  const testing::TestInfo& test = *testing::UnitTest::GetInstance()->current_test_info();
+  const ::testing::TestInfo& test = *::testing::UnitTest::GetInstance()->current_test_info();
   std::vector<std::string> words = {
       "valgrind",
       "--quiet",

@@ -20,9 +20,9 @@ set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns COST 
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
 
 # The tests mostly wait, so they run side by side, each in namespaces of its own. These run alone:
-# given_files compares the host's mounts, lifecycle times an attach, and the crowded ones keep the
-# kernel's lock on all network devices busy.
-set(serial_tests given_files lifecycle crowded_host crowded_overlay)
+# given_files compares the host's mounts, and the crowded ones keep the kernel's lock on all network
+# devices busy.
+set(serial_tests given_files crowded_host crowded_overlay)
 list(TRANSFORM serial_tests REPLACE "(.+)" "tests/netns/\\1_test.cc")
 if(SHOAL_SANITIZE)  # A sanitizer leaves little idle time to share.
   get_property(serial_tests DIRECTORY PROPERTY TESTS)

@@ -6,8 +6,10 @@
 #include <filesystem>
 #include <future>
 
+#include "tests/fakes/counted_work.h"
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
+#include "vxlan/netlink/socket.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/overlay/attach/data_path_port.h"
 #include "worker/overlay/attach/probe.h"
@@ -175,43 +177,81 @@ TEST(AttachTest, TakesTheNextFreeNameUnlessOneIsAskedFor) {
   EXPECT_NE(result.endpoint_errors[taken].message.find("blue0"), std::string::npos);
 }
 
-TEST(AttachTest, IsAMatterOfMillisecondsAlsoOnALargeNetwork) {
-  constexpr int kRemotes = 2000;
-  Lab lab(1);
-  Topology topology(lab);
-  const NetworkId network = topology.add_network(1, {"10.0.0.0/16"});
-  topology.add_endpoint(1, 1, network, {"10.0.1.1/16"});
-  const auto with_remotes = [&] {
-    worker::WorkerState state = topology.state_of(1);
-    for (int i = 0; i < kRemotes; ++i) {
+// One host on an overlay with the given number of remote endpoints.
+class LargeNetwork {
+ public:
+  explicit LargeNetwork(int remotes) : remotes_(remotes) {
+    // A periodic pass would add to the work that the tests count.
+    lab_.set_full_pass(std::chrono::hours(1));
+    plane_ = &lab_.start(1);
+    apply(with_another_endpoint());
+  }
+  worker::WorkerState with_another_endpoint() {
+    ++locals_;
+    topology_.add_endpoint(locals_, 1, network_, {"10.0.1." + std::to_string(locals_) + "/16"});
+    worker::WorkerState state = topology_.state_of(1);
+    for (int i = 0; i < remotes_; ++i) {
       const auto low = static_cast<uint8_t>(i);
       const auto high = static_cast<uint8_t>(i >> 8);
-      state.remote.push_back({network,
+      state.remote.push_back({network_,
                               {Ip::v4({10, 0, static_cast<uint8_t>(100 + high), low})},
                               Mac({2, 1, 0, 0, high, low}),
-                              topology.vtep(2)});
+                              topology_.vtep(2)});
     }
     return state;
-  };
-  worker::DataPlane& plane = lab.start(1);
-  worker::PassResult result = set_state(plane, with_remotes());
-  EXPECT_TRUE(result.problems.empty());
-  const auto milliseconds = [](Duration time) { return static_cast<double>(time.count()) / 1e6; };
-  printf("first pass with %d remote endpoints: %.1f ms, %zu ops\n", kRemotes,
-         milliseconds(result.elapsed), result.ops);
-  double best = 1e9;
-  for (int number = 2; number <= 11; ++number) {
-    topology.add_endpoint(number, 1, network, {"10.0.1." + std::to_string(number) + "/16"});
-    result = set_state(plane, with_remotes());
-    EXPECT_TRUE(result.endpoint_errors.empty());
-    printf("attach: %.1f ms, %zu ops\n", milliseconds(result.elapsed), result.ops);
-    best = std::min(best, milliseconds(result.elapsed));
   }
-  // The best of ten: the machine may be busy with other things.
-#ifndef SHOAL_THREAD_SANITIZER  // its instrumentation would dominate the time
-  EXPECT_LT(best, 25);
-#endif
-  EXPECT_TRUE(ping(lab.space("e1"), ip("10.0.1.11")));
+  // Returns the number of changes to the kernel.
+  size_t apply(worker::WorkerState state) {
+    const worker::PassResult result = set_state(*plane_, std::move(state));
+    EXPECT_EQ(result.failures(), std::set<std::string>());
+    return result.ops;
+  }
+  const Lab& lab() const { return lab_; }
+
+ private:
+  Lab lab_{1};
+  Topology topology_{lab_};
+  const NetworkId network_ = topology_.add_network(1, {"10.0.0.0/16"});
+  const int remotes_;
+  int locals_ = 0;
+  worker::DataPlane* plane_ = nullptr;
+};
+
+// A pass for late notifications can add to any one round, so the cheapest round counts.
+constexpr int kAttachRounds = 3;
+
+TEST(AttachTest, ReadsAndChangesNoMoreOnALargeNetwork) {
+  const auto changes_with = [](int remotes) {
+    LargeNetwork network(remotes);
+    size_t changes = SIZE_MAX;
+    uint64_t read = UINT64_MAX;
+    for (int round = 0; round < kAttachRounds; ++round) {
+      const uint64_t before = vxlan::NetlinkUsage::now().answers;
+      changes = std::min(changes, network.apply(network.with_another_endpoint()));
+      read = std::min(read, vxlan::NetlinkUsage::now().answers - before);
+    }
+    EXPECT_LT(read, uint64_t{200}) << "A dump returns two entries for each remote endpoint.";
+    EXPECT_TRUE(ping(network.lab().space("e1"), ip("10.0.1.4")));
+    return changes;
+  };
+  const size_t few = changes_with(200);
+  EXPECT_GT(few, 0U);
+  EXPECT_EQ(changes_with(2000), few);
+}
+
+TEST(AttachTest, TheWorkIsAtMostLinearInTheRemoteEndpoints) {
+  SHOAL_RUN_COUNTED();
+  const auto cost_with = [](int remotes) {
+    LargeNetwork network(remotes);
+    uint64_t least = UINT64_MAX;
+    for (int round = 0; round < kAttachRounds; ++round) {
+      worker::WorkerState state = network.with_another_endpoint();
+      least = std::min(least, count_instructions([&] { network.apply(std::move(state)); }));
+    }
+    return least;
+  };
+  const uint64_t few = cost_with(200);
+  EXPECT_LE(cost_with(2000), 10 * few);
 }
 
 TEST(AttachTest, AVniInUseByAnotherProgramIsRefusedInWords) {
