@@ -16,6 +16,7 @@
 #include "gossip/driver/streams.h"
 #include "gossip/wire/codec.h"
 #include "gossip/wire/guard.h"
+#include "tests/fakes/counted_pauses.h"
 
 namespace shoal::gossip {
 namespace {
@@ -96,14 +97,8 @@ class Node {
     });
   }
   // Waits until `condition` holds on the strand.
-  testing::AssertionResult eventually(const std::function<bool()>& condition,
-                                      Duration patience = seconds(10)) {
-    const auto end = std::chrono::steady_clock::now() + patience;
-    while (!on(condition)) {
-      if (std::chrono::steady_clock::now() > end) return testing::AssertionFailure();
-      std::this_thread::sleep_for(milliseconds(2));
-    }
-    return testing::AssertionSuccess();
+  bool eventually(const std::function<bool()>& condition, Duration patience = seconds(10)) {
+    return pauses_until([&] { return on(condition); }, patience) < patience;
   }
   size_t alive() {
     return static_cast<size_t>(
@@ -158,24 +153,24 @@ Nodes cluster(int size, const KeyRing& keys, const std::string& bind = "127.0.0.
   return nodes;
 }
 
+// Adds an entry, and returns the counted pauses until every node shows it.
+Duration pauses_to_spread(const Nodes& nodes, Node& owner, const std::string& key) {
+  owner.put(key, "10.0.0.1");
+  const auto lacks = [&](const std::unique_ptr<Node>& node) {
+    return node->on([&] { return !node->seen_.entries.contains(owner.id() + "/" + key); });
+  };
+  return pauses_until([&] { return std::ranges::count_if(nodes, lacks) == 0; }, seconds(10));
+}
+
 TEST(Gossip, EntriesReachEverybodyFast) {
   Nodes nodes = cluster(5, ring({1}));
-  std::vector<Duration> latencies;
-  for (int i = 0; i < 20; ++i) {
-    Node& owner = *nodes[static_cast<size_t>(i) % nodes.size()];
-    const std::string key = "e" + std::to_string(i);
-    const auto begin = std::chrono::steady_clock::now();
-    owner.put(key, "10.0.0." + std::to_string(i));
-    for (auto& node : nodes) {
-      EXPECT_TRUE(
-          node->eventually([&] { return node->seen_.entries.contains(owner.id() + "/" + key); }));
-    }
-    latencies.push_back(std::chrono::steady_clock::now() - begin);
+  std::vector<Duration> pauses(20);
+  for (size_t i = 0; i < pauses.size(); ++i) {
+    pauses[i] = pauses_to_spread(nodes, *nodes[i % nodes.size()], "e" + std::to_string(i));
+    ASSERT_LT(pauses[i], seconds(10));
   }
-  std::sort(latencies.begin(), latencies.end());
-  const auto median = std::chrono::duration_cast<milliseconds>(latencies[latencies.size() / 2]);
-  RecordProperty("announce_to_seen_everywhere_median_ms", static_cast<int>(median.count()));
-  EXPECT_LT(median, milliseconds(100));
+  std::sort(pauses.begin(), pauses.end());
+  EXPECT_LT(pauses[pauses.size() / 2], milliseconds(100)) << "An entry must not wait for a probe.";
 
   Node& owner = *nodes[1];
   owner.on([&] {
@@ -188,6 +183,7 @@ TEST(Gossip, EntriesReachEverybodyFast) {
   }
 }
 
+// CoreTest.ACrashAndARestartAreNoticedInSeconds bounds both steps in virtual time.
 TEST(Gossip, CrashHidesAndReturnRestores) {
   Nodes nodes = cluster(3, ring({1}));
   nodes[2]->put("web", "10.0.0.2");
@@ -195,7 +191,6 @@ TEST(Gossip, CrashHidesAndReturnRestores) {
   for (auto& node : nodes) {
     EXPECT_TRUE(node->eventually([&] { return node->seen_.entries.contains(name); }));
   }
-  const auto cut = std::chrono::steady_clock::now();
   nodes[2]->crash();
   for (int i : {0, 1}) {
     Node& node = *nodes[static_cast<size_t>(i)];
@@ -203,17 +198,14 @@ TEST(Gossip, CrashHidesAndReturnRestores) {
     EXPECT_TRUE(node.on(
         [&] { return node.seen_.members[nodes[2]->config_.self] == MemberState::kFailed; }));
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - cut, seconds(6));
 
   // A new start at the same place, without seeds: the others find it. Its old entries are gone.
-  const auto back = std::chrono::steady_clock::now();
   nodes[2]->start(ring({1}));
   for (int i : {0, 1}) {
     Node& node = *nodes[static_cast<size_t>(i)];
     EXPECT_TRUE(node.eventually(
         [&] { return node.seen_.members[nodes[2]->config_.self] == MemberState::kAlive; }));
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - back, seconds(3));
   nodes[2]->join();
   nodes[2]->put("web", "10.0.0.22");
   for (auto& node : nodes) {
@@ -414,8 +406,7 @@ TEST(Gossip, OneAddressCannotTakeAllTheWork) {
   EXPECT_GT(limited(), 0U);
   EXPECT_GE(target.on([&] { return target.gossip_->counters().drops(DropReason::kForged); }),
             SourceRateLimit::kBurst);
-  nodes[1]->put("during", "x");
-  EXPECT_TRUE(target.eventually([&] { return target.seen_.entries.size() == 1; }, seconds(1)));
+  EXPECT_LT(pauses_to_spread(nodes, *nodes[1], "during"), seconds(1));
   EXPECT_EQ(target.on([&] { return target.gossip_->counters().failures; }), 0U);
 }
 

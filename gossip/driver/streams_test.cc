@@ -26,10 +26,11 @@ TEST(Streams, AProbeTellsHowFarItGets) {
                                         Streams::Hooks{});
     return 0;
   });
-  const auto probe = [&](uint16_t port) {
+  // A probe that waits for its timeout does not report kRefused.
+  const auto probe = [&](uint16_t port, Duration timeout = std::chrono::minutes(1)) {
     std::promise<std::pair<Reach, bool>> done;
     strand.call([&] {
-      streams->probe({Ip::v4(0x7f000001), port}, Bytes(100), milliseconds(300),
+      streams->probe({Ip::v4(0x7f000001), port}, Bytes(100), timeout,
                      [&done](Reach reach, std::optional<Bytes> answer) {
                        done.set_value({reach, answer.has_value()});
                      });
@@ -41,7 +42,8 @@ TEST(Streams, AProbeTellsHowFarItGets) {
   // Nobody accepts: the kernel does it alone.
   tcp::acceptor silent(context, any);
   const auto begin = std::chrono::steady_clock::now();
-  EXPECT_EQ(probe(silent.local_endpoint().port()), std::pair(Reach::kStalled, false));
+  EXPECT_EQ(probe(silent.local_endpoint().port(), milliseconds(300)),
+            std::pair(Reach::kStalled, false));
   EXPECT_GE(std::chrono::steady_clock::now() - begin, milliseconds(290));
   tcp::acceptor hasty(context, any);
   std::thread closing([&] { hasty.accept().close(); });

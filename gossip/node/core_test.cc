@@ -102,6 +102,20 @@ TEST_F(CoreTest, ASilentNodeIsSuspectedThenHiddenAndComesBackWithItsEntries) {
   EXPECT_EQ(at("a").members[c], MemberState::kAlive);
 }
 
+TEST_F(CoreTest, ACrashAndARestartAreNoticedInSeconds) {
+  form();
+  const NodeId c = at("c").id;
+  at("c").cut = true;
+  run(seconds(6));
+  for (const char* name : {"a", "b"}) {
+    EXPECT_EQ(at(name).members[c], MemberState::kFailed) << name;
+    EXPECT_FALSE(at(name).entries.contains("c/c")) << name;
+  }
+  start("c", 3);  // It has no seed, so the others must find it.
+  run(seconds(3));
+  for (const char* name : {"a", "b"}) EXPECT_EQ(at(name).members[c], MemberState::kAlive) << name;
+}
+
 TEST_F(CoreTest, WhoHoldTheSameSayTheSameDigests) {
   form();
   const auto same = [this](uint64_t Counters::*digest) {

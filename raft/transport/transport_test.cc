@@ -167,14 +167,17 @@ TEST(Transport, WhoRefusesIsDialledLessAndLess) {
                [](const NodeId&, RaftId) { return ok_status(); }});
   Node a(1);
   a.meet({{2, strict.address(), false}});
-  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(3);
-  while (std::chrono::steady_clock::now() < end) {
+  constexpr std::chrono::seconds kWatched{3};
+  const auto begun = std::chrono::steady_clock::now();
+  while (std::chrono::steady_clock::now() < begun + (dialled < 2 ? kPatience : kWatched)) {
     a.send(heartbeat(1, 2, 1));
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   // After 50, 100, 200, 400 and 800 ms, and then each 800.
-  EXPECT_GE(dialled, 2);
-  EXPECT_LE(dialled, 8);
+  const int dials = dialled;
+  EXPECT_GE(dials, 2);
+  const auto overrun = std::chrono::steady_clock::now() - begun - kWatched;
+  EXPECT_LE(dials, 8 + overrun / std::chrono::milliseconds(800));
 }
 
 TEST(Wire, RefusesWhatNoMemberSends) {

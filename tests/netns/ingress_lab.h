@@ -133,9 +133,9 @@ class Task {
 class Client {
  public:
   Client(const vxlan::NamespaceFd& from, const Ip& to, int type, uint16_t own_port = 0,
-         std::optional<Ip> own_ip = {}, int protocol = 0)
+         std::optional<Ip> own_ip = {}, int protocol = 0, time_t timeout_seconds = 3)
       : fd_(open_socket(from, to, type, protocol)) {
-    const timeval patience{3, 0};
+    const timeval patience{timeout_seconds, 0};
     setsockopt(fd_.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     setsockopt(fd_.get(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     const int one = 1;

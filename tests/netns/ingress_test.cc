@@ -124,8 +124,9 @@ TEST_F(Ingress, ATaskThatLeavesDrains) {
 TEST_F(Ingress, WhatALostTaskDidNotAnswerGoesToAnother) {
   const Task four(lab_.space("e4"), "four");
   lab_.in("e5", "nft 'table inet x {chain y {type filter hook input priority 0; policy drop;};}'");
+  // Each retransmitted SYN renews a stale conntrack entry, so waiting alone never helps a client.
   const auto ask = [this](Family family) {
-    return Client(outside(), ip(host_address(1, family)), SOCK_STREAM).hear();
+    return Client(outside(), ip(host_address(1, family)), SOCK_STREAM, 0, {}, 0, 60).hear();
   };
   std::vector<std::future<std::string>> clients;
   for (int i = 0; i < 32; ++i) {
@@ -198,13 +199,14 @@ TEST_F(Ingress, TheGateFollowsItsNetworksMtu) {
 TEST_F(Ingress, WithoutATaskItIsRefusedAtOnce) {
   publish({});
   apply();
-  const auto start = std::chrono::steady_clock::now();
   for (const Family family : {Family::kV4, Family::kV6}) {
     for (const int type : {SOCK_STREAM, SOCK_DGRAM}) {
       EXPECT_EQ(Client(outside(), ip(host_address(2, family)), type).hear(), "Connection refused");
     }
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(1));
+  // Column 13 is RetransSegs, for both families. The UDP clients send only once.
+  EXPECT_EQ(lab_.in("fabric", "awk '/^Tcp: [0-9]/ {print $13}' /proc/net/snmp"), "0\n")
+      << "The first SYN must be refused.";
 }
 
 TEST_F(Ingress, APortInUseStaysWhereItIs) {

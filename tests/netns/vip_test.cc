@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <ctime>
 #include <future>
 #include <set>
 
@@ -337,36 +338,35 @@ TEST_F(Vips, AThousandServices) {
     }
     return out;
   };
+  // Much of the work is the kernel's, which callgrind cannot count. The CPU time of the balancer's
+  // thread includes that work, and leaves out the waits for a CPU.
+  const auto cpu_nanoseconds = [&] {
+    std::promise<int64_t> result;
+    balancer_->change({}, [&] {
+      timespec used{};
+      clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+      result.set_value(used.tv_sec * 1'000'000'000 + used.tv_nsec);
+    });
+    return result.get_future().get();
+  };
   const auto cost = [&] {
-    std::vector<double> costs;
+    std::vector<int64_t> costs;
     for (int round = 0; round < 101; ++round) {
-      const auto begun = std::chrono::steady_clock::now();
+      const int64_t before = cpu_nanoseconds();
       change({change_to(vip_of(0), tasks_of(0, kBackends + 1 - round % 2))});
-      const std::chrono::duration<double, std::micro> took =
-          std::chrono::steady_clock::now() - begun;
-      costs.push_back(took.count());
+      costs.push_back(cpu_nanoseconds() - before);
     }
     std::nth_element(costs.begin(), costs.begin() + 50, costs.end());
     return costs[50];
   };
   change({change_to(vip_of(0), tasks_of(0, kBackends))});
-  const double alone = cost();
+  const int64_t alone = cost();
   std::vector<VipChange> all;
   for (int i = 1; i < kServices; ++i) all.push_back(change_to(vip_of(i), tasks_of(i, kBackends)));
-  const auto begun = std::chrono::steady_clock::now();
   change(all);
-  const std::chrono::duration<double, std::milli> filled = std::chrono::steady_clock::now() - begun;
-  const double among = cost();
-  const auto attached = std::chrono::steady_clock::now();
-  lead(2);
-  const std::chrono::duration<double, std::milli> made =
-      std::chrono::steady_clock::now() - attached;
-  std::printf(
-      "one backend: %.0f us with one service, %.0f us with %d; all of them: %.1f ms; "
-      "another namespace: %.1f ms\n",
-      alone, among, kServices, filled.count(), made.count());
   // Far from linear; tests/bench measures it.
-  EXPECT_LT(among, 20 * alone);
+  EXPECT_LT(cost(), 20 * alone);
+  lead(2);
   tasks_.emplace_back(space(2), address(2));
   serve(vip4_, {address(2)});
   EXPECT_TRUE(connect_tcp(1, vip4_));

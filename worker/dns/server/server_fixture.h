@@ -21,6 +21,14 @@ inline bool in_namespaces() {
   return entered;
 }
 
+// The system's clock, unless a test holds it at an instant.
+struct HeldClock final : Clock {
+  Instant now() const override { return held.value_or(SystemClock().now()); }
+  WallTime wall() const override { return SystemClock().wall(); }
+
+  std::optional<Instant> held;  // It belongs to the strand.
+};
+
 class DnsServerTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -96,7 +104,7 @@ class DnsServerTest : public ::testing::Test {
   static inline const std::pair<Rcode, size_t> kOneAnswer{Rcode::kNoError, 1};
 
   Strand strand_;
-  SystemClock clock_;
+  HeldClock clock_;
   SystemRng rng_;
   std::optional<DnsServer> server_;
   std::map<SandboxKey, int> namespaces_;       // It belongs to the strand.

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "tests/fakes/counted_pauses.h"
 #include "worker/dns/server/server_fixture.h"
 
 namespace shoal::worker::dns {
@@ -166,11 +167,21 @@ TEST_F(DnsServerTest, ASilentAndADeadUpstreamCostLittle) {
   }
   set_upstreams({dead, silent.address(), good.address()});
   const uint16_t port = serve("s1", *one_, "a");
-  const auto start = steady_clock::now();
-  EXPECT_EQ(ask(*one_, port, "foreign.example"), kOneAnswer);
-  EXPECT_LT(steady_clock::now() - start, seconds(2)) << "a hedge, not a timeout";
+  const Instant start = strand_.call([&] { return clock_.held.emplace(clock_.now()); });
+  const Fd udp = one_->connect(SOCK_DGRAM, port);
+  ASSERT_TRUE(write_all(udp.get(), query_packet("foreign.example")));
+  // The dead upstream costs none of the server's time, and the silent one only the hedge delay.
+  ASSERT_LT(pauses_until([&] { return silent.asked() > 0; }, seconds(60)), seconds(60));
+  EXPECT_EQ(good.asked(), 0);
+  strand_.call([&] { clock_.held = start + Forwarder::kHedgeDelay; });
+  EXPECT_LT(pauses_until([&] { return counters().forwarder.hedged == 2; }, seconds(2)), seconds(2));
+  const Bytes reply = receive(udp.get(), seconds(60));
+  Response response;
+  ASSERT_TRUE(parse_response(reply, response));
+  EXPECT_EQ(std::pair(static_cast<Rcode>(response.rcode), response.records.size()), kOneAnswer);
   EXPECT_EQ(silent.asked(), 1);
   EXPECT_EQ(counters().forwarder.hedged, 2U);
+  strand_.call([&] { clock_.held.reset(); });
   const Fd tcp = one_->connect(SOCK_STREAM, port);
   ASSERT_TRUE(write_all(tcp.get(), framed(query_packet("another.example"))));
   EXPECT_TRUE(read_framed(tcp.get()));
