@@ -8,11 +8,12 @@ set(CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 
 # The presets turn both on. A plain `cmake -B DIR` builds only what is installed.
 option(SHOAL_TESTS "Build the tests, which need GoogleTest and ldns" OFF)
-option(SHOAL_WERROR "Treat compiler warnings as errors" OFF)
+option(SHOAL_WERROR "Treat the warnings of GCC 12 as errors" OFF)
 
 include(ShoalToolchain)
 include(ShoalHardening)
 include(ShoalDependencies)
+include(ShoalLinkCheck)
 include(ShoalTargets)
 include(ShoalProto)
 

@@ -23,13 +23,13 @@ find_program(SHOAL_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
 
 # One target for gRPC + Protobuf, from the static archives that pkg-config names. An executable with the property
 # SHOAL_PLAIN_GRPC gets gRPC without TLS: for what speaks to a unix socket only, setting up OpenSSL is half of its start.
-execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --static --libs-only-l grpc++ protobuf
+execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --static --libs-only-l grpc++ protobuf re2
                 OUTPUT_VARIABLE grpc_flags OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
 separate_arguments(grpc_flags)
 list(REMOVE_DUPLICATES grpc_flags)
 list(REMOVE_ITEM grpc_flags -ldl -lssl -lcrypto -lsystemd -latomic -lpthread -lm -lrt)
 list(TRANSFORM grpc_flags REPLACE "^(-lgrpc|-lgrpc\\+\\+)$" "\\1_unsecure" OUTPUT_VARIABLE plain_flags)
-add_library(shoal_grpc INTERFACE)
+add_library(shoal_grpc INTERFACE IMPORTED)
 set(plain $<BOOL:$<TARGET_PROPERTY:SHOAL_PLAIN_GRPC>>)
 target_link_libraries(shoal_grpc INTERFACE
   "-Wl,-Bstatic" "-Wl,--start-group" "$<IF:${plain},${plain_flags},${grpc_flags}>" "-Wl,--end-group"
@@ -42,19 +42,18 @@ target_link_libraries(shoal_protobuf INTERFACE ${SHOAL_PROTOBUF} Threads::Thread
 # Every Debian system has the compression libraries, because apt needs them.
 find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
 # They are named without a path, so that the static command line gets their archives.
-add_library(shoal_libarchive INTERFACE)
+add_library(shoal_libarchive INTERFACE IMPORTED)
 target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z zstd)
 # The tar writer shares an object file with an unused table of all formats, which need more libraries.
 # Even as dead code, their archive_random() would import a symbol of glibc 2.36.
 target_link_options(shoal_libarchive INTERFACE -Wl,--gc-sections -Wl,--wrap=archive_random)
 # Debian's CMake files for RocksDB name absolute paths, which are wrong in a cross build.
 find_library(SHOAL_ROCKSDB librocksdb.a REQUIRED)
-add_library(shoal_rocksdb INTERFACE)
+add_library(shoal_rocksdb INTERFACE IMPORTED)
 target_link_libraries(shoal_rocksdb INTERFACE ${SHOAL_ROCKSDB} snappy bz2 lz4 z PkgConfig::ZSTD Threads::Threads)
-# RE2 has the syntax of Docker's regular expressions. gRPC links the same archive.
-find_library(SHOAL_RE2 libre2.a REQUIRED)
-add_library(shoal_re2 INTERFACE)
-target_link_libraries(shoal_re2 INTERFACE ${SHOAL_RE2} Threads::Threads)
+# RE2 has the syntax of Docker's regular expressions. It is in gRPC's group of archives, because
+# gRPC uses it too, and newer versions need Abseil.
+add_library(shoal_re2 ALIAS shoal_grpc)
 # Debian has prometheus-cpp only as a shared library, and its soname changes with each minor release.
 # ShoalInstall.cmake therefore installs a private copy. Its CMake files would also require curl and CivetWeb.
 find_library(SHOAL_PROMETHEUS prometheus-cpp-core REQUIRED)
