@@ -12,8 +12,9 @@
 # unity.py writes. If file-local names still clash, rename one of them or list its source as ALONE.
 
 option(SHOAL_UNITY "Compile many sources of a target as one unit" ON)
-# Larger units would be a little faster, but each compiler would need more than 2 GB of memory.
-set(SHOAL_SOURCES_PER_UNIT 24)
+# ShoalToolchain.cmake chooses between these two sizes by the machine's memory.
+set(SHOAL_SOURCES_PER_SMALL_UNIT 24)
+set(SHOAL_SOURCES_PER_LARGE_UNIT 80)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # Sets `sources` to the absolute paths that the caller's arguments select, without those of ALONE,
@@ -54,18 +55,25 @@ function(shoal_add_units target)
     target_sources(${target} PRIVATE ${ARGN})
     return()
   endif()
-  math(EXPR units "(${count} + ${SHOAL_SOURCES_PER_UNIT} - 1) / ${SHOAL_SOURCES_PER_UNIT}")
+  math(EXPR units "(${count} - 1) / ${SHOAL_SOURCES_PER_LARGE_UNIT} + 1")
+  if(NOT SHOAL_LARGE_UNITS)
+    # Each small unit is a part of one large unit, so it has no clash of names that the large lacks.
+    math(EXPR units "${units} * ((${count} - 1) / ${units} / ${SHOAL_SOURCES_PER_SMALL_UNIT} + 1)")
+  endif()
   foreach(number RANGE 1 ${units})
     math(EXPR first "(${number} - 1) * ${count} / ${units}")
     math(EXPR length "${number} * ${count} / ${units} - ${first}")
     list(SUBLIST ARGN ${first} ${length} members)
     list(TRANSFORM members REPLACE "^([^/].*)" "${CMAKE_CURRENT_SOURCE_DIR}/\\1")
-    list(JOIN members "\t" members)
-    set(unit ${CMAKE_BINARY_DIR}/Unity/${target}_${number}.cxx)
-    set_source_files_properties(${unit} PROPERTIES GENERATED TRUE)
-    target_sources(${target} PRIVATE ${unit})
-    set_property(GLOBAL APPEND PROPERTY SHOAL_UNITS ${unit})
-    set_property(GLOBAL APPEND_STRING PROPERTY SHOAL_UNIT_MANIFEST "${unit}\t${members}\n")
+    set(files ${CMAKE_BINARY_DIR}/Unity/${target}_${number}.cxx)
+    if(length GREATER SHOAL_SOURCES_PER_SMALL_UNIT)
+      list(APPEND files ${CMAKE_BINARY_DIR}/Unity/${target}_${number}_edited.cxx)
+    endif()
+    set_source_files_properties(${files} PROPERTIES GENERATED TRUE)
+    target_sources(${target} PRIVATE ${files})
+    set_property(GLOBAL APPEND PROPERTY SHOAL_UNITS ${files})
+    string(JOIN "\t" line ${files} ${members})
+    set_property(GLOBAL APPEND_STRING PROPERTY SHOAL_UNIT_MANIFEST "${line}\n")
   endforeach()
   add_dependencies(${target} units)
   # GCC takes an included source for a header, whose classes should not hold file-local types.

@@ -1,14 +1,24 @@
 # Compiler launcher, linker, warnings and build types.
+set(launcher env)
+# GCC spends a tenth of its time in glibc's allocator. jemalloc, which shoald needs anyway, is faster.
+set(preload LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
+execute_process(COMMAND env ${preload} ${CMAKE_CXX_COMPILER} --version
+  RESULT_VARIABLE failed OUTPUT_QUIET ERROR_VARIABLE complaint)
+if(NOT failed AND complaint STREQUAL "")
+  list(APPEND launcher ${preload})
+endif()
 find_program(SHOAL_CCACHE ccache)
 if(SHOAL_CCACHE)
   # Relative paths and no directory in the hash: checkouts side by side share one cache.
   # ccache caches precompiled headers only with pch_defines and time_macros, and the two
-  # include_file settings let it cache a checkout that was made a moment ago.
-  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+  # include_file settings let it cache a checkout that was made a moment ago. A compiler is known
+  # by its content, so that a build root shares the cache with its host.
+  list(APPEND launcher CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+    CCACHE_COMPILERCHECK=content
     CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${SHOAL_CCACHE})
-  set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
 endif()
+set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
+set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
 find_program(SHOAL_MOLD mold)
 # A cross compiler does not find mold under its plain name.
 if(SHOAL_MOLD AND NOT CMAKE_CROSSCOMPILING)
@@ -24,23 +34,35 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Dev" FORCE)
 endif()
 
-# A compiler needs up to 2 GB for a unit, so small machines run fewer than Ninja would start.
+# A compiler needs up to 2 GB for a small unit, and twice as much for a large one
+# (ShoalSources.cmake). Sanitizers need still more, so they always get small units.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
-math(EXPR compilers "${megabytes} / 1900")
+cmake_host_system_information(RESULT cpus QUERY NUMBER_OF_LOGICAL_CORES)
+math(EXPR compilers "${megabytes} / 3800")
+set(enough_memory OFF)
+if(compilers GREATER_EQUAL cpus AND NOT SHOAL_SANITIZE)
+  set(enough_memory ON)
+endif()
+option(SHOAL_LARGE_UNITS "Compile faster, with 4 GB of memory for each compiler" ${enough_memory})
+if(NOT SHOAL_LARGE_UNITS)
+  math(EXPR compilers "${megabytes} / 1900")
+endif()
 if(compilers LESS 1)
   set(compilers 1)
+elseif(cpus GREATER 0 AND compilers GREATER cpus)
+  set(compilers ${cpus})
 endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
-# GCC spends a tenth of its time collecting garbage. With enough memory, it starts that at 1.5 GB.
-cmake_host_system_information(RESULT cpus QUERY NUMBER_OF_LOGICAL_CORES)
-math(EXPR megabytes_per_job "${megabytes} / (${cpus} + 2)")
-if(megabytes_per_job GREATER 3500)
-  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1500000>)
+# GCC spends a tenth of its time collecting garbage. With enough memory, it starts that later.
+math(EXPR megabytes_per_compiler "${megabytes} / ${compilers}")
+if(megabytes_per_compiler GREATER_EQUAL 3800)
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=2000000>)
 endif()
 
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
-if(SHOAL_WERROR)
+# The source is kept free of warnings only for Debian 12's compiler.
+if(SHOAL_WERROR AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION MATCHES "^12")
   add_compile_options(-Werror)
 endif()
 # Unity builds include sources by absolute path. Without this option, that path would reach __FILE__,

@@ -7,8 +7,14 @@ Each line of MANIFEST names a unit and its sources, separated by tabs. Sources t
 also share their anonymous namespaces, so a macro renames each file-local name that another source
 uses too. All headers are included first, where no macro can reach them. The scan relies on the
 project's format, in which only declarations at namespace scope start in the first column.
+
+A large unit's name is followed by that of a second unit. It takes the sources that have uncommitted
+changes, so that a further edit recompiles only those. It is empty in a clean checkout.
 """
+import os
 import re
+import shutil
+import subprocess
 import sys
 from functools import cache
 from pathlib import Path
@@ -91,28 +97,53 @@ def unit_text(root: Path, sources: list[Path]) -> str:
     visible = [set().union(*(scan(header).declared for header in headers(root, source)))
                for source in sources]
     in_headers = set().union(*visible)
+    last_use = {name: index for index, source in enumerate(sources)
+                for name in scan(source).unqualified}
+    earlier: set[str] = set()
     for index, source in enumerate(sources):
         own = scan(source)
-        later = set().union(*(scan(other).unqualified for other in sources[index + 1:]))
-        earlier = set().union(*(scan(other).local for other in sources[:index]))
+        shared = {name for name in own.local
+                  if last_use.get(name, 0) > index or name in earlier or name in in_headers}
+        earlier |= own.local
         # A name that the source's own headers declare is an overload, and must stay one.
-        renamed = sorted(own.local & (later | earlier | in_headers)
-                         - own.qualified - visible[index])
+        renamed = sorted(shared - own.qualified - visible[index])
         lines += [f"#define {name} {name}_{index}" for name in renamed]
         lines.append(f'#include "{source}"')
         lines += [f"#undef {name}" for name in renamed]
     return "\n".join(lines) + "\n"
 
 
+def git(root: Path, *arguments: str) -> str:
+    """Returns nothing outside a clone. The clone may be another user's, so it is only read."""
+    if not (root / ".git").exists() or not shutil.which("git"):
+        return ""
+    return os.fsdecode(subprocess.run(
+        ["git", "--no-optional-locks", "-c", f"safe.directory={root}", "-C", str(root), *arguments],
+        capture_output=True, check=False).stdout)
+
+
+def write_unit(root: Path, unit: Path, sources: list[Path]) -> None:
+    text = unit_text(root, sources)
+    if not unit.exists() or unit.read_text(encoding="utf-8") != text:
+        unit.parent.mkdir(parents=True, exist_ok=True)
+        unit.write_text(text, encoding="utf-8")
+
+
 def main() -> None:
     root, manifest, depfile = map(Path, sys.argv[1:])
-    read: set[Path] = set()
+    status = git(root, "status", "--porcelain", "-z", "--no-renames", "--untracked-files=all")
+    edited = {root / entry[len("XY "):] for entry in status.split("\0")}
+    # A commit changes this file. The units must then become those of a fresh clone again.
+    reflog = root / git(root, "rev-parse", "--git-path", "logs/HEAD").strip()
+    read = {reflog} if reflog.is_file() else set()
     for line in manifest.read_text(encoding="utf-8").splitlines():
         unit, *sources = map(Path, line.split("\t"))
-        text = unit_text(root, sources)
-        if not unit.exists() or unit.read_text(encoding="utf-8") != text:
-            unit.parent.mkdir(parents=True, exist_ok=True)
-            unit.write_text(text, encoding="utf-8")
+        apart = []
+        if sources[0].suffix == unit.suffix:
+            second = sources.pop(0)
+            apart = [source for source in sources if source in edited]
+            write_unit(root, second, apart)
+        write_unit(root, unit, [source for source in sources if source not in apart])
         read.update(sources, *(headers(root, source) for source in sources))
     target, *paths = (str(path).replace(" ", "\\ ")
                       for path in [depfile.with_suffix(".stamp"), *sorted(read)])

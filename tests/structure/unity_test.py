@@ -3,6 +3,7 @@
 
 usage: unity_test.py CXX_COMPILER
 """
+import re
 import subprocess
 import sys
 import tempfile
@@ -35,6 +36,9 @@ class Unit(unittest.TestCase):
         files["units.tsv"] = "\t".join([str(self.root / "unit.cxx"), *sources])
         for name, text in files.items():
             (self.root / name).write_text(text)
+        self.write_units()
+
+    def write_units(self):
         subprocess.run([sys.executable, "-B", SCRIPT, self.root, self.root / "units.tsv",
                         self.root / "units.d"], check=True, capture_output=True, text=True)
 
@@ -82,6 +86,33 @@ class Unit(unittest.TestCase):
         written = (self.root / "unit.cxx").stat().st_mtime_ns
         self.join("int first() { return 3; }\n", "int second() { return 2; }\n")
         self.assertEqual((self.root / "unit.cxx").stat().st_mtime_ns, written)
+
+    def test_an_edited_source_leaves_a_large_unit_until_it_is_committed(self):
+        def commit():
+            for command in ["init"], ["add", "*.cc"], ["commit", "-m", "sources"]:
+                subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org",
+                                *command], cwd=self.root, check=True, capture_output=True)
+
+        def members():
+            self.write_units()
+            return [re.findall(r'(\w+)\.cc"', (self.root / name).read_text())
+                    for name in ("unit.cxx", "edited.cxx")]
+
+        self.join("int first();\n", "int second();\n")
+        manifest = self.root / "units.tsv"
+        manifest.write_text(manifest.read_text().replace("\t", f"\t{self.root}/edited.cxx\t", 1))
+        whole = [["first", "second", "main"], []]
+        self.assertEqual(members(), whole, "outside a clone")
+        commit()
+        self.assertEqual(members(), whole)
+        (self.root / "second.cc").write_text("long second();\n")
+        self.assertEqual(members(), [["first", "main"], ["second"]])
+        inputs = {Path(path): Path(path).read_bytes()
+                  for path in (self.root / "units.d").read_text().split()[1:]}
+        commit()
+        self.assertTrue(any(path.read_bytes() != before for path, before in inputs.items()),
+                        "the build would not notice the commit")
+        self.assertEqual(members(), whole)
 
 
 if __name__ == "__main__":

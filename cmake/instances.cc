@@ -1,0 +1,2 @@
+#define SHOAL_INSTANCE template
+#include "cmake/instances.h"
