@@ -20,7 +20,7 @@ void as_backup(const std::string& file, const std::string& unlock_key) {
 }  // namespace
 }  // namespace shoal::manager
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int backup_fuzz(const uint8_t* data, size_t size) {
   std::string file(reinterpret_cast<const char*>(data), size);
   const std::string key(32, 'k');
   shoal::manager::as_backup(file, key);

@@ -4,7 +4,7 @@
 #include "worker/dataplane/wire/resolver_messages.h"
 #include "worker/dns/names/inherited_names.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int beacon_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   using namespace shoal::worker::dataplane;
   const ByteView input(data, size);

@@ -35,7 +35,7 @@ void check_endpoint(const std::map<std::string, std::string>& options) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int bridge_options_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::worker;
   shoal::manager::NetworkSpec spec;
   spec.name = "shop";

@@ -3,7 +3,7 @@
 #include "base/types/check.h"
 #include "worker/runtime/builds/build_plan.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int build_plan_fuzz(const uint8_t* data, size_t size) {
   const std::string_view text = shoal::as_text({data, size});
   shoal::worker::BuildInputs inputs;
   inputs.generation = [](const std::string&) { return std::string(); };

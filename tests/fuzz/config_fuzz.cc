@@ -28,7 +28,7 @@ void check(const shoal::Result<shoal::node::Table>& root, shoal::node::Dialect d
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int config_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   check(node::parse_toml(text), node::Dialect::kShoal);

@@ -1,4 +1,5 @@
 // Runs a fuzz target as an ordinary test: every file of its corpus, then mutations of them.
+// The name under which the program was started selects the target.
 //
 // Each mutation depends on the seed and its number alone. An input that crashes the target is
 // printed in hexadecimal, to be put into the corpus. SHOAL_FUZZ_SECONDS goes on for so long,
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -20,14 +22,10 @@
 
 #include "base/codec/text.h"
 #include "base/ports/ports.h"
+#include "tests/fuzz/targets.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size);
 // Of the sanitizers, when the program is built with one.
 extern "C" __attribute__((weak)) void __sanitizer_set_death_callback(void (*callback)());
-
-// CMakeLists.txt defines these for each fuzz target.
-extern const char kFuzzCorpus[];
-extern const unsigned kFuzzRounds;
 
 namespace shoal {
 namespace {
@@ -36,6 +34,8 @@ using Input = std::vector<uint8_t>;
 
 constexpr uint64_t kDefaultSeed = 20240601;
 constexpr size_t kMaxInput = 4096;
+
+const FuzzTarget* chosen_target = nullptr;
 
 // What the crash handler writes out.
 const uint8_t* current_data = nullptr;
@@ -69,13 +69,13 @@ void run(const Input& input) {
   const Input exact(input);
   current_data = exact.data();
   current_size = exact.size();
-  LLVMFuzzerTestOneInput(exact.data(), exact.size());
+  chosen_target->function(exact.data(), exact.size());
   current_size = 0;
 }
 
 std::vector<Input> corpus() {
   std::vector<std::filesystem::path> paths;
-  for (const auto& file : std::filesystem::directory_iterator(kFuzzCorpus)) {
+  for (const auto& file : std::filesystem::directory_iterator(chosen_target->directory)) {
     paths.push_back(file.path());
   }
   std::sort(paths.begin(), paths.end());
@@ -130,13 +130,17 @@ void mutate(Input& input, const std::vector<Input>& all, Rng& rng) {
 class Fuzz : public ::testing::Test {
  protected:
   void SetUp() override {
+    for (const FuzzTarget& target : fuzz_targets()) {
+      if (target.name == program_invocation_short_name) chosen_target = &target;
+    }
+    ASSERT_NE(chosen_target, nullptr) << "start this program through one of the links bin/*_fuzz";
     signal(SIGABRT, on_crash);
     if (__sanitizer_set_death_callback != nullptr) {
       __sanitizer_set_death_callback(show_input);  // its own handlers say more of the others
     } else {
       for (const int number : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) signal(number, on_crash);
     }
-    ASSERT_FALSE(corpus().empty()) << "no corpus in " << kFuzzCorpus;
+    ASSERT_FALSE(corpus().empty()) << "no corpus in " << chosen_target->directory;
   }
 };
 
@@ -157,7 +161,7 @@ TEST_F(Fuzz, Mutations) {
   if (given()) return;
   const std::vector<Input> all = corpus();
   const uint64_t seed = setting("SHOAL_FUZZ_SEED", kDefaultSeed);
-  const uint64_t rounds = setting("SHOAL_FUZZ_ROUNDS", kFuzzRounds);
+  const uint64_t rounds = setting("SHOAL_FUZZ_ROUNDS", chosen_target->rounds);
   const auto begin = std::chrono::steady_clock::now();
   const auto seconds = std::chrono::seconds(setting("SHOAL_FUZZ_SECONDS", 0));
   uint64_t round = 0;

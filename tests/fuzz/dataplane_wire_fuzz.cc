@@ -45,7 +45,7 @@ Bytes read_frames(ByteView input, size_t read_size) {
 }  // namespace
 }  // namespace shoal::worker::dataplane
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int dataplane_wire_fuzz(const uint8_t* data, size_t size) {
   using shoal::worker::dataplane::read_frames;
   const shoal::Bytes frames = read_frames({data, size}, size);
   SHOAL_CHECK(frames.size() <= size && std::equal(frames.begin(), frames.end(), data),

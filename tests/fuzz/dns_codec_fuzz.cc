@@ -83,7 +83,7 @@ void as_names(ByteView packet) {
 }  // namespace
 }  // namespace shoal::worker::dns
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int dns_codec_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::worker::dns;
   const shoal::ByteView packet(data, std::min(size, kMaxMessageSize));
   as_query(packet);

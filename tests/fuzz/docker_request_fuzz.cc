@@ -97,7 +97,7 @@ void fuzz_all_parsers(std::string_view text) {
 }  // namespace
 }  // namespace shoal::api::docker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int docker_request_fuzz(const uint8_t* data, size_t size) {
   shoal::api::docker::fuzz_all_parsers({reinterpret_cast<const char*>(data), size});
   return 0;
 }

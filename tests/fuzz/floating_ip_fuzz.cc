@@ -3,7 +3,7 @@
 #include "vxlan/netlink/announce.h"
 #include "worker/dataplane/wire/floating_ip.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int floating_ip_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   using namespace shoal::worker::dataplane;
   const ByteView input(data, size);

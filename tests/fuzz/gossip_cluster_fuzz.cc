@@ -456,7 +456,7 @@ class World {
 }  // namespace
 }  // namespace shoal::gossip
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int gossip_cluster_fuzz(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   shoal::gossip::World world(2 + data[0] % (shoal::gossip::kMaxNodes - 1));
   for (size_t i = 1; i + 1 < size; i += 2) world.act(data[i], data[i + 1]);

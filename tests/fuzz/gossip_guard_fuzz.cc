@@ -40,7 +40,7 @@ KeyRing ring_at(uint64_t step) {
   return ring;
 }
 
-struct Node {
+struct GuardNode {
   NodeId id;
   std::unique_ptr<Guard> guard;
   uint64_t life = 0;                     // counts starts, of all nodes together
@@ -67,9 +67,9 @@ struct Sent {
   std::set<uint64_t> opened_in;  // lives
 };
 
-class World {
+class GuardWorld {
  public:
-  World() {
+  GuardWorld() {
     for (size_t i = 0; i < kNodes; ++i) {
       nodes_[i].id = named<NodeId>(std::string(1, static_cast<char>('a' + i)));
       start(i);
@@ -134,7 +134,7 @@ class World {
   Peer peer_of(size_t node) const { return {nodes_[node].id, nodes_[node].epoch}; }
 
   void start(size_t at) {
-    Node& node = nodes_[at];
+    GuardNode& node = nodes_[at];
     node.life = ++lives_;
     node.started = node.epoch = ++epochs_;
     node.heads = {{node.id, first_incarnation(node.epoch), address(node)}};
@@ -144,7 +144,7 @@ class World {
   }
 
   // As an incarnation that had to be refuted does, also one of a later clock.
-  void say_anew(Node& node, bool later) {
+  void say_anew(GuardNode& node, bool later) {
     if (node.heads.size() >= 200) return;  // versions of heads come round after 255
     if (later) {
       node.epoch = ++epochs_;
@@ -155,15 +155,15 @@ class World {
         {node.id, later ? first_incarnation(node.epoch) : before + 1, address(node)});
   }
 
-  HostPort address(const Node& node) const {
+  HostPort address(const GuardNode& node) const {
     return {Ip::v4(0xc0000200U + static_cast<uint32_t>(node.life)),
             static_cast<uint16_t>(7000 + node.heads.size())};
   }
 
   // Nobody is a step ahead of who is a step behind.
   void rotate(size_t at) {
-    Node& node = nodes_[at];
-    for (const Node& other : nodes_) {
+    GuardNode& node = nodes_[at];
+    for (const GuardNode& other : nodes_) {
       if (other.step < node.step) return;
     }
     node.guard->set_keys(ring_at(++node.step));
@@ -171,7 +171,7 @@ class World {
 
   void send(PacketKind kind, size_t from, size_t to, const Peer& peer, Bytes body,
             const QuestionName& question) {
-    Node& node = nodes_[from];
+    GuardNode& node = nodes_[from];
     Bytes plain = encode_head(node.heads.back());
     plain.insert(plain.end(), body.begin(), body.end());
     const bool datagram = kind == PacketKind::kDatagram || kind == PacketKind::kOpen;
@@ -195,7 +195,7 @@ class World {
   }
 
   void answer(size_t from, Bytes body) {
-    const Node& node = nodes_[from];
+    const GuardNode& node = nodes_[from];
     if (!node.asked) return;
     send(PacketKind::kAnswer, from, node.asked->first, node.asker, std::move(body),
          node.asked->second);
@@ -203,7 +203,7 @@ class World {
 
   // Nothing: either will do. What a node of an earlier life called openly is answered again, as its
   // session is no longer known; nobody believes it.
-  std::optional<bool> should_open(const Node& node, size_t at, const Sent& sent) const {
+  std::optional<bool> should_open(const GuardNode& node, size_t at, const Sent& sent) const {
     const KeyRing ring = ring_at(node.step);
     const bool has_key = std::any_of(ring.keys.begin(), ring.keys.end(),
                                      [&](const auto& entry) { return entry.id == sent.key; });
@@ -222,7 +222,7 @@ class World {
   }
 
   void deliver_to(size_t at, Sent& sent) {
-    Node& node = nodes_[at];
+    GuardNode& node = nodes_[at];
     const std::optional<bool> expected = should_open(node, at, sent);
     Bytes copy = sent.sealed;
     const QuestionName question = sent.kind == PacketKind::kAnswer ? sent.question : QuestionName{};
@@ -251,7 +251,7 @@ class World {
 
   // The one it was sealed with, or a later one of the same life that has been heard meanwhile.
   void check_head(const Sent& sent, const Head& head) const {
-    const Node& sender = nodes_[sent.from];
+    const GuardNode& sender = nodes_[sent.from];
     if (sender.life != sent.life) return;
     const auto it = std::find(sender.heads.begin(), sender.heads.end(), head);
     SHOAL_CHECK(it != sender.heads.end(), "it was said");
@@ -294,14 +294,14 @@ class World {
   SeededRng rng_{1};
   uint64_t lives_ = 0;
   uint64_t epochs_ = 0;
-  std::array<Node, kNodes> nodes_;
+  std::array<GuardNode, kNodes> nodes_;
   std::deque<Sent> sent_;
 };
 
 }  // namespace
 }  // namespace shoal::gossip
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  shoal::gossip::World().run({data, size});
+extern "C" int gossip_guard_fuzz(const uint8_t* data, size_t size) {
+  shoal::gossip::GuardWorld().run({data, size});
   return 0;
 }

@@ -138,7 +138,7 @@ class Harness {
 }  // namespace
 }  // namespace shoal::gossip
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int gossip_ranges_fuzz(const uint8_t* data, size_t size) {
   shoal::gossip::Harness().run({data, size});
   return 0;
 }

@@ -82,9 +82,9 @@ sockaddr_in place(uint32_t address, uint16_t port) {
   return out;
 }
 
-class World {
+class StreamWorld {
  public:
-  World() {
+  StreamWorld() {
     listener_ = socket(AF_INET, SOCK_STREAM, 0);
     const sockaddr_in any = place(INADDR_LOOPBACK, 0);
     SHOAL_CHECK(bind(listener_, reinterpret_cast<const sockaddr*>(&any), sizeof any) == 0 &&
@@ -113,7 +113,7 @@ class World {
       return 0;
     });
   }
-  ~World() {
+  ~StreamWorld() {
     strand_.call([this] {
       streams_.reset();
       return 0;
@@ -251,8 +251,8 @@ class World {
 }  // namespace
 }  // namespace shoal::gossip
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static shoal::gossip::World world;
+extern "C" int gossip_streams_fuzz(const uint8_t* data, size_t size) {
+  static shoal::gossip::StreamWorld world;
   if (size > 0) world.run(data[0], {data + 1, size - 1});
   return 0;
 }

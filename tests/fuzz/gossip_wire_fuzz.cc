@@ -94,7 +94,7 @@ class Doors {
 }  // namespace
 }  // namespace shoal::gossip
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int gossip_wire_fuzz(const uint8_t* data, size_t size) {
   shoal::gossip::as_plain({data, size});
   shoal::gossip::Doors().from_member({data, size});
   shoal::gossip::Doors doors;

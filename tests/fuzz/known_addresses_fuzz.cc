@@ -3,7 +3,7 @@
 #include "base/types/check.h"
 #include "worker/session/known_addresses.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int known_addresses_fuzz(const uint8_t* data, size_t size) {
   using shoal::worker::decode_known_addresses;
   const auto known = decode_known_addresses(shoal::as_text({data, size}));
   SHOAL_CHECK(decode_known_addresses(encode_known_addresses(known)) == known, "a round trip");

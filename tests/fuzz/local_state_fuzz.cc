@@ -62,7 +62,7 @@ void as_endpoint(ByteView bytes) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int local_state_fuzz(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   const shoal::ByteView rest(data + 1, size - 1);
   if (data[0] % 2 == 0) {

@@ -85,7 +85,7 @@ void as_user_input(std::string_view bytes) {
 }  // namespace
 }  // namespace shoal::manager
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int manager_wire_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::manager;
   if (size == 0) return 0;
   const std::string_view rest(reinterpret_cast<const char*>(data + 1), size - 1);

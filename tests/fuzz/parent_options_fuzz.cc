@@ -51,7 +51,7 @@ void check(vxlan::LinkKind kind, std::map<std::string, std::string> text) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int parent_options_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::worker;
   const auto options = options_of({reinterpret_cast<const char*>(data), size});
   check(shoal::vxlan::LinkKind::kMacvlan, options);

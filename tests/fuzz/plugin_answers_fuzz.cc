@@ -111,7 +111,7 @@ class Life {
 }  // namespace
 }  // namespace shoal::worker::plugin
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int plugin_answers_fuzz(const uint8_t* data, size_t size) {
   shoal::worker::plugin::Life({reinterpret_cast<const char*>(data), size}).live();
   return 0;
 }

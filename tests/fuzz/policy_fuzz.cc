@@ -25,7 +25,7 @@ void check_rules(Parse parse, std::string_view text) {
 }  // namespace
 }  // namespace shoal::policy
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int policy_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::policy;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   check_rules(parse_in_rules, text);

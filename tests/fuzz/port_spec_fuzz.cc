@@ -39,7 +39,7 @@ void check_plan(std::string_view text, const PublishGround& ground) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int port_spec_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   worker::check_spec(text);

@@ -87,7 +87,7 @@ void as_records(ByteView body) {
 }  // namespace
 }  // namespace shoal::raft
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int raft_wire_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::raft;
   if (size == 0) return 0;
   const shoal::ByteView rest(data + 1, size - 1);

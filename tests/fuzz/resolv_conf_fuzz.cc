@@ -2,7 +2,7 @@
 #include "base/types/check.h"
 #include "worker/dns/policy/resolv_conf.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int resolv_conf_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   for (const auto& address : worker::dns::upstreams_of_resolv_conf(text)) {

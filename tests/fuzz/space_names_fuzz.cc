@@ -49,7 +49,7 @@ void check(const std::array<std::string, 6>& part) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int space_names_fuzz(const uint8_t* data, size_t size) {
   std::array<std::string, 6> part;
   size_t at = 0;
   for (size_t i = 0; i < size; ++i) {

@@ -133,7 +133,7 @@ void check(std::string input) {
 }  // namespace
 }  // namespace shoal::tar
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int tar_extract_fuzz(const uint8_t* data, size_t size) {
   shoal::tar::check(std::string(reinterpret_cast<const char*>(data), size));
   return 0;
 }

@@ -53,7 +53,7 @@ void run_template(std::string_view source, Dialect dialect) {
 }  // namespace
 }  // namespace shoal::gotemplate
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int template_fuzz(const uint8_t* data, size_t size) {
   using shoal::gotemplate::Dialect;
   const std::string_view source(reinterpret_cast<const char*>(data), size);
   shoal::gotemplate::run_template(source, Dialect::kFormat);

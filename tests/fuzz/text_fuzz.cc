@@ -43,7 +43,7 @@ void as_security(std::string_view text) {
 }  // namespace
 }  // namespace shoal
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int text_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   round_trip<Ip>(text);

@@ -141,7 +141,7 @@ class Harness {
 }  // namespace
 }  // namespace shoal::vxlan
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int tunnel_keys_fuzz(const uint8_t* data, size_t size) {
   shoal::vxlan::Harness().run({data, size});
   return 0;
 }

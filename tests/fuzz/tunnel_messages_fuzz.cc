@@ -9,7 +9,7 @@
 #include "base/types/check.h"
 #include "tests/fakes/relay_member.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int tunnel_messages_fuzz(const uint8_t* data, size_t size) {
   namespace vxlan = shoal::vxlan;
   using vxlan::RelayMember;
   shoal::SeededRng rng(1);

@@ -81,7 +81,7 @@ void check_stranger(ByteView input) {
 }  // namespace
 }  // namespace shoal::vxlan
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int tunnel_records_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal;
   if (size == 0) return 0;
   const ByteView input(data + 1, size - 1);

@@ -8,7 +8,7 @@
 #include "base/types/check.h"
 #include "vxlan/crypt/stream.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int tunnel_stream_fuzz(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   const bool preface = data[0] % 2 == 0;
   shoal::vxlan::StreamReader reader(preface);

@@ -88,7 +88,7 @@ void as_session(ByteView bytes) {
 }  // namespace
 }  // namespace shoal::worker
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+extern "C" int worker_state_fuzz(const uint8_t* data, size_t size) {
   using namespace shoal::worker;
   if (size == 0) return 0;
   const shoal::ByteView rest(data + 1, size - 1);
