@@ -14,6 +14,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from built import BIN, BUILD, CNI_PLUGIN, PRIVATE_LIBRARY, PROGRAMS, ROOT, attempt, main, run
+from private_apt import write_script
 
 # Relative to the prefix.
 COMMON_FILES = [
@@ -375,7 +376,7 @@ class DebugPackage(FakeBuild):
         symbols = self.scratch / f"root/usr/lib/debug/.build-id/{head}/{rest}.debug"
         self.assertRegex(run("addr2line", "-e", symbols, address), r"/program\.cc:3$")
 
-    def test_only_the_build_for_packages_has_debug_information(self):
+    def test_only_the_build_for_releases_has_debug_information(self):
         for preset, expected in ("dist", True), ("release", False):
             build = self.scratch / preset
             run("cmake", "-S", ROOT, "--preset", preset, "-B", build, "-DSHOAL_TESTS=OFF")
@@ -402,6 +403,21 @@ class Script(FakeBuild):
         for lower, higher in [("0.2.0", first), (first, second), (second, "0.3.0")]:
             run("dpkg", "--compare-versions", lower, "lt", higher)
 
+    def test_only_a_release_has_a_build_of_its_own(self):
+        deploy = self.scratch / "deploy"
+        shutil.copy(ROOT / "deploy/release", deploy)
+        write_script(deploy / "install-packages", "")
+        for name in ("build", "cross-build", "cmake"):
+            write_script(deploy / name, f'echo {name} "$@"; exit 1')
+        path = {"PATH": f"{deploy}:{os.environ['PATH']}"}
+        arch = run("dpkg", "--print-architecture").strip()
+        self.assertEqual(attempt(deploy / "package", env=path).stdout, "build\n")
+        self.assertIn("--preset dist", attempt(deploy / "release", "--arch", arch, env=path).stdout)
+        if arch == "amd64":
+            for script, preset in ("package", "arm64"), ("release", "dist-arm64"):
+                self.assertEqual(attempt(deploy / script, "--arch", "arm64").stdout,
+                                 f"cross-build {preset} programs\n")
+
     def test_bad_arguments(self):
         other = "arm64" if run("dpkg", "--print-architecture") == "amd64\n" else "amd64"
         for arguments, code, message in [
@@ -409,6 +425,7 @@ class Script(FakeBuild):
                 (["--arch", other], 2, f"not for {other}"),
                 (["--version", "v1/2"], 2, 'invalid version "v1/2"'),
                 (["--output"], 2, "--output needs a value"),
+                (["--line-numbers"], 2, "--build-dir builds nothing"),
                 (["--fast"], 2, 'unknown argument "--fast"'),
                 (["--build-dir", self.scratch], 1, "build the target programs first")]:
             with self.subTest(message):

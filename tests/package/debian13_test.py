@@ -4,56 +4,17 @@
 Each host is a root file system with only the essential packages and apt, in namespaces of its own.
 There is no systemd, so the test starts Debian 13's containerd and shoald itself.
 """
-import shutil
-import sys
 import time
 
 import debian_root
-from debian_root import SOURCE, run
-from installed import (ADDRESSES, CLIENT_ADDRESS, HOSTS, SETTLE_SECONDS, InstalledTest, add_image,
-                       make_package, report)
-from sandbox import Sandbox
-
-sys.path.insert(0, str(SOURCE / "tests/vm"))
-
-from cluster import Cluster  # noqa: E402
-from machines import Machines  # noqa: E402
+from install_packages_test import ScratchTest
+from installed import HOSTS, report
+from private_apt import write_script
+from sandboxed import SandboxesTest
 
 
-class Debian13(InstalledTest):
-    def setUp(self):
-        # deploy/vm provides the fabric and a directory, and removes both even after a SIGKILL.
-        lab = Machines()
-        lab.guard()
-        self.addCleanup(lab.down)
-        cluster = Cluster(lab.name)
-        self.directory, self.fabric = cluster.root, cluster.fabric
-        self.directory.mkdir(parents=True)
-        self.fabric.make()
-        run(*self.fabric.inside("ip", "address", "add", CLIENT_ADDRESS, "dev", "fabric"))
-        self.deb = make_package(self.directory / "package")
-        debian = debian_root.debian13()
-        root = self.directory / "h1"
-        debian.unpack(root)
-        debian.add_repository(root, self.deb)
-        shutil.copy(self.deb, root / "srv")
-        add_image(root)
-        (root / "etc/resolv.conf").write_text("# There is no name server on the fabric.\n")
-        run("cp", "-a", root, self.directory / "h2", timeout=SETTLE_SECONDS)
-        self.hosts = {host: self.make_host(host) for host in HOSTS}
-
-    def make_host(self, host):
-        sandbox = Sandbox(self.directory / host, host, own_network=True)
-        self.addCleanup(sandbox.close)
-        run(*self.fabric.inside("ip", "link", "add", host, "master", "fabric", "up", "type", "veth",
-                                "peer", "eth0", "netns", sandbox.pid))
-        for words in ("link set lo up", "link set eth0 up",
-                      f"address add {ADDRESSES[host]}/24 dev eth0"):
-            run("nsenter", "--net", f"--target={sandbox.pid}", "ip", *words.split())
-        return sandbox
-
-    def on(self, host, *command, check=True, timeout=SETTLE_SECONDS):
-        return self.hosts[host].run(*command, check=check, timeout=timeout)
+class Debian13(SandboxesTest):
+    system = staticmethod(debian_root.debian13)
 
     def install(self, host):
         self.apt(host, "install", f"/srv/{self.deb.name}")
@@ -82,14 +43,38 @@ class Debian13(InstalledTest):
         self.connect_to_every_task()
 
     def test_overlay_and_service(self):
-        try:
-            self.use_package()
-        except Exception:
-            for host in HOSTS:
-                logs = self.on(host, "tail", "-n", "30", "/var/log/containerd.log",
-                               "/var/log/shoald.log", check=False)
-                report(f"logs of {host}:\n{logs.stdout}")
-            raise
+        self.run_steps(self.use_package)
+
+
+class BuildRoot(ScratchTest):
+    """The Debian 12 root of deploy/package. remote_build_test.py compiles in such a root."""
+
+    def package(self):
+        done = self.run_in("/src/deploy/package", check=False)
+        return done.stdout + done.stderr
+
+    def test_the_root_needs_no_keyring_and_is_kept(self):
+        self.start(debian_root.debian13())
+        (self.root / "src/deploy/packages").write_text("")
+        write_script(self.root / "src/deploy/build",
+                     "cut -d . -f 1 /etc/debian_version >>build/runs; exit 1")
+        self.run_in("ln", "-s", "/srv", "/src/build")
+        mocks = [self.root / "usr/sbin" / name for name in ("mmdebstrap", "mount")]
+        for mock in mocks:
+            write_script(mock, 'echo "$@"; exit 1')
+        # Without package lists, apt knows no Debian mirror, as on Ubuntu.
+        self.assertRegex(self.package(), "partial/root\n.*cannot make a Debian 12 root")
+        self.run_in("apt-get", "update")
+        self.assertIn(f"deb {debian_root.mirror()} bookworm main", self.package())
+        for mock in mocks:
+            mock.unlink()
+
+        self.run_in("sh", "-ec", "mv /usr/share/keyrings /keys; rm -r /etc/apt/trusted.gpg.d/*; "
+                    "sed -i s,/usr/share/keyrings,/keys, /etc/apt/sources.list")
+        report(self.package())
+        self.assertEqual(self.package(), "")
+        self.assertEqual((self.root / "srv/debian12/build/runs").read_text(), "12\n12\n")
+        self.assertNotIn("debian12", self.run_in("cat", "/proc/mounts").stdout)
 
 
 if __name__ == "__main__":
