@@ -29,6 +29,13 @@ def run(*command, **options):
     return done.stdout
 
 
+def oldest_python():
+    """Python 3.9, which macOS has, if this machine has it too. Otherwise this interpreter."""
+    done = attempt("env", "PYENV_VERSION=3.9", "python3.9", "-c",
+                   "import sys; print(sys.executable)")
+    return sys.executable if done.returncode else done.stdout.strip()
+
+
 def main():
     if "VERSION_CODENAME=bookworm" not in Path("/etc/os-release").read_text():
         print("SKIPPED: packages are built on Debian 12")

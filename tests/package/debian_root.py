@@ -24,9 +24,13 @@ REPOSITORY = "srv/repository"
 TO_BOOT = ("systemd-sysv", "udev", "kmod", "iproute2", "python3")
 
 
+def mirrors(label):
+    return run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian",
+               f"Label: {label}").stdout.split()
+
+
 def mirror():
-    found = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian",
-                "Label: Debian").stdout.split()
+    found = mirrors("Debian")
     if not found:
         raise AssertionError("apt knows no Debian archive: run apt-get update")
     return found[0]

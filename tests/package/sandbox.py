@@ -16,6 +16,7 @@ cd "$1"
 hostname "$2"
 mount --bind . .
 cd "$PWD"
+[ $# = 2 ] || mount --mkdir --bind "$3" "$4"
 mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
@@ -52,7 +53,8 @@ def remove_cgroup(cgroup):
 
 
 class Sandbox:
-    def __init__(self, root, name, own_network):
+    def __init__(self, root, name, own_network, shared=()):
+        """`shared` is a directory of the host, and its relative path in the sandbox."""
         mounts = run("findmnt", "--types", "cgroup2", "--noheadings", "--output", "TARGET").stdout
         cgroups = Path(mounts.split()[0])
         for stale in cgroups.glob("shoal-sandbox-*"):  # A killed test leaves an empty cgroup.
@@ -63,7 +65,8 @@ class Sandbox:
         self.process = subprocess.Popen(
             [*join_cgroup(self.cgroup), "unshare", "--mount", "--uts", "--ipc", "--cgroup", "--pid",
              *(["--net"] if own_network else []), "--fork", "bash", "-ec", START, "init", root,
-             name], env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+             name, *shared], env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True)
         if self.process.stdout.readline() != "ready\n":
             self.close()
             raise AssertionError(f"cannot start a sandbox in {root}")
