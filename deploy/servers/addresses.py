@@ -11,7 +11,10 @@ from .messages import Failure
 
 
 def is_usable(address: str) -> bool:
-    parsed = ip_address(address or "::1")
+    try:
+        parsed = ip_address(address)
+    except ValueError:  # sshd reports UNKNOWN for a connection that is not TCP.
+        return False
     return not parsed.is_loopback and not parsed.is_link_local
 
 
