@@ -60,7 +60,9 @@ class Connection:
                           "root, or install sudo and give the user NOPASSWD")
 
     def _read_errors(self, pipe: IO[bytes], show_all: bool, kept: list[str]) -> None:
-        for line in (each.decode(errors="replace").rstrip() for each in pipe):
+        for data in pipe:
+            # Only the last state of a progress display is of interest.
+            line = data.decode(errors="replace").rstrip().rpartition("\r")[2]
             if show_all or line.startswith("waiting up to "):
                 say(f"{self.name}: {line}")
             else:
