@@ -63,6 +63,7 @@ class RemoteBuild(SandboxesTest):
         self.hosts["server"] = Sandbox(self.server, "server", own_network=False,
                                        shared=(cache, "root/.cache/ccache"))
         self.addCleanup(self.hosts["server"].close)
+        self.on("server", "sh", "-c", "echo 127.0.1.1 server >>/etc/hosts")  # sudo looks it up.
         self.on("server", "useradd", "--create-home", "admin")
         (self.server / "etc/sudoers.d/admin").write_text("admin ALL=(ALL) NOPASSWD: ALL\n")
 

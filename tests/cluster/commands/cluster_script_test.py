@@ -38,7 +38,7 @@ exec "$LAB" exec "${2#*@}" -- sh -c "mkdir -p /run/systemd/system; PATH=$MOCKS:\
 case $* in *' shoal') ;; *) exec /usr/bin/dpkg-query "$@" ;; esac
 [ -e /run/empty ] || echo "installed $(cat /run/version || echo 1)"
 """,
-    "shoal": '[ ! -e /run/empty ] && PATH=${PATH##*"$MOCKS":} exec shoal "$@"',
+    "shoal": '[ ! -e /run/empty ] && PATH=${PATH#*:} exec shoal "$@"',
     "curl": """
 [ -s /run/refusals ] || exec /usr/bin/curl "$@"
 printf '{"message": "not today"}%s' "$(head -n 1 /run/refusals)"
