@@ -54,7 +54,7 @@ set(suites_slow certificates chaos dead_node distance failover gossip_keys join_
     own_settings parity plugin_protocol policy_churn rounds spellings trace)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
-set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
+set(suites_alone transfer failover scale rounds quickstart soak load source)
 
 function(shoal_cluster_suite label suite)
   add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
@@ -95,7 +95,8 @@ foreach(part IN ITEMS calm churn soak chaos load restarts)
 endforeach()
 set_tests_properties(long_churn PROPERTIES TIMEOUT 4500)
 add_test(NAME churn_verdict COMMAND ${Python3_EXECUTABLE} -B ${file_of_growth})
-set_tests_properties(churn_verdict PROPERTIES LABELS unit TIMEOUT 60)
+add_test(NAME idle_clock COMMAND ${Python3_EXECUTABLE} -B ${file_of_idle_clock})
+set_tests_properties(churn_verdict idle_clock PROPERTIES LABELS unit TIMEOUT 60)
 add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${file_of_density} -v)
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 """Input as people type and save it, control characters in output, and the limits of a request."""
 import json
+import os
 import re
 import subprocess
-import time
 from pathlib import Path
 
 import search_path  # noqa: F401
 from backend_test import CLIENT, PROTOS, PYTHON
 from containers import ContainerdTest, main, root_file_system
+from idle_clock import daemons, stat_of
 from lab import SOURCE, run, wait_until
 
 INVALID_ARGUMENT, NOT_STARTED = 2, 125  # exit codes of `shoal`
@@ -18,7 +19,7 @@ CREATE = ("create", "--pull", "never")
 RUN = ("run", "--rm", "--pull", "never", "--network", "none")
 SERVICE = ("service", "create", "-d", "--replicas", "0", "--name")
 # The quadratic code needed more than a minute for these requests, and now they take under a second.
-QUICK_SECONDS = 15
+QUICK_CPU_SECONDS = 15
 
 
 class Input(ContainerdTest):
@@ -34,10 +35,15 @@ class Input(ContainerdTest):
     def shoal(self, *arguments, check=True):
         return self.lab.shoal("h1", *arguments, check=check)
 
+    def cpu_seconds(self):
+        """Returns the CPU time of the daemon and of all finished commands."""
+        ticks = stat_of(*daemons(self.lab, "h1"))[11:15] + stat_of("self")[13:15]
+        return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
     def quickly(self, *arguments, check=True):
-        start = time.monotonic()
+        start = self.cpu_seconds()
         done = self.shoal(*arguments, check=check)
-        self.assertLess(time.monotonic() - start, QUICK_SECONDS)
+        self.assertLess(self.cpu_seconds() - start, QUICK_CPU_SECONDS)
         return done
 
     def assert_refused(self, cause, *arguments):

@@ -5,10 +5,10 @@ The images "alpine" and "nginx" are imported from Debian's busybox, so nothing i
 import json
 import os
 import shlex
-import time
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
+from idle_clock import IdleClock, daemons
 from lab import run, wait_until
 
 INVALID_ARGUMENT, NOT_FOUND, CONFLICT, UNAVAILABLE = 2, 3, 5, 9
@@ -138,9 +138,9 @@ class OneHost(Tutorial):
     def test_info_answers_without_containerd(self):
         self.containerd.end()
         try:
-            begun = time.monotonic()
-            self.assertIn("WARNING: cannot count the images", self.out("info"))
-            self.assertLess(time.monotonic() - begun, 20)
+            with IdleClock(daemons(self.lab, "h1")) as clock:
+                self.assertIn("WARNING: cannot count the images", self.out("info"))
+            self.assertLess(clock.seconds(), 20)
         finally:
             self.containerd.start()
         wait_until(lambda: self.out("images -q"), "the daemon reaches containerd again")

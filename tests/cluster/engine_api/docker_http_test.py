@@ -5,12 +5,12 @@ import json
 import re
 import resource
 import socket
-import time
 from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import main
 from docker_api import DockerTest, Response
+from idle_clock import IdleClock, daemons
 from lab import COMMAND_SECONDS, wait_until
 
 CREATE = b"POST /volumes/create HTTP/1.1\r\nContent-Type: application/json\r\n"
@@ -167,9 +167,9 @@ class Server(DockerTest):
         for stream in streams:
             self.assertIn(b"200 OK", stream.recv(1000))
         self.connect(CREATE + b"Content-Length: 9\r\n\r\n{")
-        begun = time.monotonic()
-        self.lab("stop", "h1")
-        self.assertLess(time.monotonic() - begun, 20)
+        with IdleClock(daemons(self.lab, "h1")) as clock:
+            self.lab("stop", "h1")
+        self.assertLess(clock.seconds(), 20)
         self.assertFalse(Path(self.sockets["h1"]).exists())
         self.lab("start", "h1")
         self.assertEqual(json.loads(self.docker("info", "-f", "{{json .ID}}").stdout), identity)

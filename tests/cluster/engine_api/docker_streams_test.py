@@ -13,6 +13,7 @@ from pathlib import Path
 import search_path  # noqa: F401
 from containers import main
 from docker_api import DockerTest
+from idle_clock import IdleClock, daemons, stat_of
 from lab import COMMAND_SECONDS, slow, wait_until
 
 STREAM_BYTES = int(os.environ.get("SHOAL_STREAM_BYTES", 128 << 20))
@@ -198,12 +199,13 @@ class Streams(DockerTest):
                 client = self.attach(container)
                 self.start(container)
                 self.wait_until_blocked(container)
-                begun = time.monotonic()
-                self.api("POST", f"/containers/{container}/kill")
-                logged = split_frames(self.logs(container))[0]
-                self.api("DELETE", f"/containers/{container}")
+                shim = int(stat_of(loggers_of(container)[0])[1])
+                with IdleClock([shim, *daemons(self.lab, "h1")]) as clock:
+                    self.api("POST", f"/containers/{container}/kill")
+                    logged = split_frames(self.logs(container))[0]
+                    self.api("DELETE", f"/containers/{container}")
                 # The shim would wait for 12 seconds for a logger that is blocked.
-                self.assertLess(time.monotonic() - begun, 11)
+                self.assertLess(clock.seconds(), 8)
                 self.assertTrue(NUMBERS.startswith(logged) and len(logged) < len(NUMBERS))
                 self.assertTrue(client.output()[0] == logged)
 

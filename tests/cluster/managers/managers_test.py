@@ -106,7 +106,7 @@ class AllManagersGone(ClusterTest):
         self.assertEqual(worker5.resolve("end4"), [worker4.ip4()])
         for stream in streams:
             stream.send_signal(signal.SIGTERM)
-            self.assertLess(finish(stream)["longest_gap"], 1.0)
+            self.assertLess(finish(stream)["longest_outage"], 1.0)
         self.back()
         for one in self.ends:
             one.wait_for_name("end1", [manager1.ip4()])

@@ -3,16 +3,16 @@
 manager goes on alone."""
 import os
 import shutil
-import time
 from pathlib import Path
 
 import search_path  # noqa: F401
 from advice import follow, remedy, warnings
+from idle_clock import IdleClock, daemons
 from lab import ClusterTest, main, slow, wait_until
 from rollbacks import copy_files, create_network, wait_until_level, warning_codes
 from workload import Workload
 
-FAST = 8             # seconds: an election's patience and a little; far below the client's 30
+FAST = 8             # idle seconds: an election's patience and a little; far below the client's 30
 MANAGERS = ("h1", "h2", "h3")
 WAY_OUT = "shoal init --force-new-cluster"
 
@@ -43,11 +43,10 @@ class ManagersTest(ClusterTest):
         return dict(row.split() for row in rows.splitlines())
 
     def refused_fast(self, host, *command, codes=(9,)):
-        begun = time.monotonic()
-        refused = self.lab.shoal(host, *command, check=False)
-        took = time.monotonic() - begun
+        with IdleClock(daemons(self.lab, *{host, *MANAGERS})) as clock:
+            refused = self.lab.shoal(host, *command, check=False)
         self.assertIn(refused.returncode, codes, refused.stdout + refused.stderr)
-        self.assertLess(took, FAST, refused.stderr)
+        self.assertLess(clock.seconds(), FAST, refused.stderr)
         return refused.stderr
 
     def all_registered(self, *hosts):

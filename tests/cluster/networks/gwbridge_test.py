@@ -151,7 +151,7 @@ class Gwbridge(ClusterTest):
         self.assertEqual(self.links("h1"), links)
         for stream in streams:
             stream.terminate()
-            self.assertLess(finish(stream)["longest_gap"], 1)
+            self.assertLess(finish(stream)["longest_outage"], 1)
 
 
 if __name__ == "__main__":

@@ -8,10 +8,11 @@ from pathlib import Path
 
 import search_path  # noqa: F401
 from kernel import inside, overlays, picture, same
-from lab import ClusterTest, main, slow, wait_until
+from idle_clock import daemons, idle_seconds_until
+from lab import ClusterTest, main, slow
 from workload import Workload
 
-REPAIR_SECONDS = 5
+REPAIR_SECONDS = 5  # of idle time
 
 
 class Repair(ClusterTest):
@@ -24,6 +25,7 @@ class Repair(ClusterTest):
             self.client.wait_to_reach(address)
         self.netns = overlays(self.lab, "h2")[0]
         self.log = Path(self.lab.env("h2")["LOG"])
+        self.pids = daemons(self.lab, "h2")
         self.before = self.pictures()
         self.logged = self.log.stat().st_size
 
@@ -39,15 +41,17 @@ class Repair(ClusterTest):
         return [line for line in text.splitlines()
                 if " repairing kernel state " in line or " remounting an overlay" in line]
 
+    def assert_soon(self, condition, what):
+        self.assertLess(idle_seconds_until(condition, what, self.pids), REPAIR_SECONDS, what)
+
     def assert_repaired(self):
-        wait_until(self.repairs, "the log tells of a repair", deadline=REPAIR_SECONDS)
-        wait_until(lambda: same(self.before, self.pictures()), "all is as before",
-                   deadline=REPAIR_SECONDS)
+        self.assert_soon(self.repairs, "the log tells of a repair")
+        self.assert_soon(lambda: same(self.before, self.pictures()), "all is as before")
         # The client asks for the addresses again, as one that never spoke to them would.
         self.client.run("ip", "neigh", "flush", "all")
         for address in (self.web.ip4(), self.web.ip6()):
-            self.client.wait_to_reach(address, deadline=REPAIR_SECONDS)
-        self.client.wait_for_name("web", [self.web.ip4()], deadline=REPAIR_SECONDS)
+            self.assert_soon(lambda to=address: self.client.reaches(to), f"{address} answers")
+        self.assert_soon(lambda: self.client.resolve("web") == [self.web.ip4()], "web resolves")
 
     def port(self):
         """The name of the client's port on the bridge."""

@@ -60,7 +60,7 @@ class Crash(ClusterTest):
         late.wait_to_reach(self.web.ip4())
         self.client.wait_for_name("late", [late.ip4()])
         stream.send_signal(signal.SIGTERM)
-        self.assertLess(finish(stream)["longest_gap"], 1.0)
+        self.assertLess(finish(stream)["longest_outage"], 1.0)
 
     def test_a_start_rebuilds_what_was_wiped(self):
         ends = {w: (w.link()["address"], w.endpoints["shop"]["Addresses"])
@@ -103,7 +103,7 @@ class Crash(ClusterTest):
         for host in self.hosts:
             self.lab("restart", host)
         stream.send_signal(signal.SIGTERM)
-        self.assertLess(finish(stream)["longest_gap"], 1.0)
+        self.assertLess(finish(stream)["longest_outage"], 1.0)
         self.client.wait_for_name("web", [self.web.ip4()])
 
 

@@ -4,10 +4,11 @@ import os
 import time
 
 import search_path  # noqa: F401
-from lab import ClusterTest, Refused, main, slow, wait_until
+from idle_clock import IdleClock, daemons
+from lab import COMMAND_SECONDS, ClusterTest, Refused, main, slow, wait_until
 from workload import Workload
 
-STOPS = 5         # seconds for SIGTERM to be obeyed, whatever the daemon is in
+STOPS = 5         # idle seconds for SIGTERM to be obeyed, whatever the daemon is in
 FORGOTTEN = 60    # seconds until the managers have removed a node that never registered
 
 
@@ -55,10 +56,13 @@ class Interrupted(ClusterTest):
     def file(self, host, name):
         return os.path.exists(f"{self.lab.env(host)['STATE_DIR']}/{name}")
 
-    def stop(self, host):
-        begun = time.monotonic()
-        self.lab("stop", host)
-        self.assertLess(time.monotonic() - begun, STOPS)
+    def stop(self, host, command=None):
+        """Stops the daemon, which makes the command fail."""
+        with IdleClock(daemons(self.lab, host)) as clock:
+            self.lab("stop", host)
+            if command:
+                self.assertNotEqual(command.wait(COMMAND_SECONDS), 0)
+        self.assertLess(clock.seconds(), STOPS)
 
     def test_a_join_is_stopped_while_it_waits_for_a_manager(self):
         token = self.token()
@@ -66,8 +70,7 @@ class Interrupted(ClusterTest):
         join = self.start("h2", "join", "--token", token, "--advertise-addr",
                           self.lab.env("h2")["ADDRESS"], f"{self.address}:2377")
         self.busy("h2", join)
-        self.stop("h2")
-        self.assertNotEqual(join.wait(timeout=STOPS), 0)
+        self.stop("h2", join)
         self.lab("heal")
         self.lab("start", "h2")
         self.assertEqual(self.membership("h2"), "inactive")
@@ -90,8 +93,7 @@ class Interrupted(ClusterTest):
                     "priority 0; tcp dport 2377 drop; }; }")
         init = self.start("h3", "init", "--advertise-addr", self.lab.env("h3")["ADDRESS"])
         wait_until(lambda: self.file("h3", "unfinished"), "the init has begun")
-        self.stop("h3")
-        self.assertNotEqual(init.wait(timeout=STOPS), 0)
+        self.stop("h3", init)
         self.lab.on("h3", "nft", "delete table inet hold")
         self.lab("start", "h3")
         self.assertEqual(self.membership("h3"), "inactive")

@@ -3,12 +3,13 @@
 import time
 
 import search_path  # noqa: F401
+from idle_clock import IdleClock, daemons, idle_seconds_until
 from lab import ClusterTest, main, slow, wait_until
 from workload import TRAFFIC, Workload, finish
 
-HIDDEN = 10   # seconds until the names of a host that is cut off are gone
-HEALED = 2    # seconds until all is back
-SESSION = 3   # seconds more until a host that was cut off has a session with the leader
+HIDDEN = 10   # idle seconds until the names of a host that is cut off are gone
+HEALED = 2    # idle seconds until all is back
+SESSION = 3   # idle seconds more until a host that was cut off has a session with the leader
 SETTLED = 30  # seconds a watcher looks
 LONG = 25     # a cut after which everything that backs off has backed off
 
@@ -53,21 +54,28 @@ class Partition(ClusterTest):
     def cut_and_heal(self, seconds):
         """Cuts h3 off for so long; returns when names were gone, and back, and traffic was."""
         ends, addresses = self.ends, [end.ip4() for end in self.ends]
+        clock = self.enterContext(IdleClock(daemons(self.lab, *self.hosts)))
+
+        def idle_seconds(since, watcher):
+            seen = finish(watcher)
+            self.assertTrue(seen["at"] and not seen.get("left"), seen)
+            return clock.seconds(since, seen["at"])
+
         self.lab("cut", "h3")
         cut = time.monotonic()
         gone = [self.watch(end, "names", SETTLED, "end3=") for end in ends[:2]]
-        hidden = [finish(process)["at"] - cut for process in gone]
+        hidden = [idle_seconds(cut, process) for process in gone]
         wait_until(lambda: time.monotonic() > cut + seconds, "the cut was long enough",
                    deadline=seconds + 1)
         waiting = [self.watch(end, "names", SETTLED + seconds, f"end3={addresses[2]}")
                    for end in ends[:2]]
         waiting.append(self.watch(ends[2], "names", SETTLED + seconds, f"end1={addresses[0]}",
-                                   f"end2={addresses[1]}"))
+                                  f"end2={addresses[1]}"))
         waiting.append(self.watch(ends[0], "reach", SETTLED + seconds, addresses[2]))
         waiting.append(self.watch(ends[2], "reach", SETTLED + seconds, addresses[1]))
         self.lab("heal")
         healed = time.monotonic()
-        back = [(finish(process)["at"] or float("inf")) - healed for process in waiting]
+        back = [idle_seconds(healed, process) for process in waiting]
         print(f"cut {seconds} s: hidden after {max(hidden):.2f} s; back after "
               f"{', '.join(f'{at:.2f}' for at in back[:3])} s (names), "
               f"{', '.join(f'{at:.2f}' for at in back[3:])} s (traffic)")
@@ -83,10 +91,9 @@ class Partition(ClusterTest):
         hidden, back = self.cut_and_heal(LONG)
         self.assertLess(hidden, HIDDEN)
         self.assertLess(back, HEALED)
-        healed = time.monotonic()
-        wait_until(lambda: self.connected("h3"), "h3 has a session again")
-        print(f"its session is back {time.monotonic() - healed:.2f} s after the names")
-        self.assertLess(time.monotonic() - healed, SESSION)
+        idle = idle_seconds_until(lambda: self.connected("h3"), "h3 has a session again",
+                                  daemons(self.lab, *self.hosts))
+        self.assertLess(idle, SESSION)
 
     def test_what_happened_during_the_cut_is_known_after_it(self):
         self.lab("cut", "h3")

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """Tasks at a shutdown of their host: load balancing, replacements, and missing daemons."""
-import time
-
 import search_path  # noqa: F401
 from containers import main
 from host_shutdown import ShutdownTest, saves_on
+from idle_clock import IdleClock, daemons
 from lab import wait_until
 
 TIMED_OUT = "no leader confirmed"
@@ -66,9 +65,9 @@ class Tasks(ShutdownTest):
         task = self.create_on_h2()
         self.lab("stop", "h1")
         self.addCleanup(self.lab, "start", "h1")
-        begun = time.monotonic()
-        self.assertIn(TIMED_OUT, self.shut_down("h2"))
-        self.assertLess(time.monotonic() - begun, 30)
+        with IdleClock(daemons(self.lab, "h2")) as clock:
+            self.assertIn(TIMED_OUT, self.shut_down("h2"))
+        self.assertLess(clock.seconds(), 30)
         self.boot("h2")
         self.lab("start", "h1")
         self.assert_replaced(task)

@@ -14,6 +14,7 @@ from pathlib import Path
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
 from host_shutdown import ShutdownTest, saves_on
+from idle_clock import IdleClock
 from lab import SETTLE_SECONDS, run, slow, wait_until
 from suspension import suspended
 
@@ -120,6 +121,12 @@ class Notifications(Service):
         self.notify = f"NOTIFY_SOCKET={self.systemd.path}"
         self.watched = f"{self.notify} WATCHDOG_USEC={WATCHDOG_SECONDS * 10**6}"
 
+    def expect_keep_alives(self, daemon, count, periods):
+        with IdleClock([daemon.pid]) as clock:
+            for _ in range(count):
+                self.systemd.expect("WATCHDOG", "^1$")
+        self.assertLess(clock.seconds(), periods * WATCHDOG_SECONDS)
+
     def test_ready_status_reload_and_stopping(self):
         daemon = self.launch(environment=self.notify)
         self.assertEqual(self.systemd.expect("READY", "^1$")["STATUS"], "Not part of a cluster")
@@ -131,9 +138,11 @@ class Notifications(Service):
         self.systemd.expect("STOPPING", "^1$")
 
     def test_the_watchdog_is_fed_only_while_the_strand_responds(self):
+        begun = time.monotonic()
         daemon = self.launch(environment=f"{self.watched} WATCHDOG_PID=$$")
         self.systemd.expect("READY")
-        self.assertIn(self.systemd.count_keep_alives(5 * WATCHDOG_SECONDS), range(7, 14))
+        self.expect_keep_alives(daemon, 7, periods=5)
+        self.assertGreater(time.monotonic() - begun, 2.5 * WATCHDOG_SECONDS)
         with suspended(daemon.pid, "shoal-strand"):
             self.systemd.count_keep_alives(WATCHDOG_SECONDS)  # One may have been under way.
             self.assertEqual(self.systemd.count_keep_alives(3 * WATCHDOG_SECONDS), 0)
@@ -153,9 +162,9 @@ class Notifications(Service):
         daemon = self.start()
         self.shoal("init", "--advertise-addr", "eth0", "--autolock")
         self.stop(daemon)
-        self.launch(environment=self.watched)
+        daemon = self.launch(environment=self.watched)
         self.assertIn("locked: run `shoal unlock`", self.systemd.expect("READY")["STATUS"])
-        self.assertGreater(self.systemd.count_keep_alives(3 * WATCHDOG_SECONDS), 2)
+        self.expect_keep_alives(daemon, 3, periods=3)
 
     @slow
     def test_a_slow_start_extends_the_timeout(self):

@@ -7,11 +7,11 @@ h1 has two uplinks, each to a router that also plays the clients behind it. The 
 import ipaddress
 import json
 import select
-import time
 from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import main
+from idle_clock import daemons, idle_seconds_until
 from lab import slow, wait_until
 from published import PublishedTest, both_protocols
 
@@ -217,16 +217,17 @@ class Routing(PublishedTest):
             return self.rules() + self.sh("ip route show table 8353; ip -6 route show table 8353")
 
         before = routing()
-        started = time.monotonic()
+        idle, pids = 0, daemons(self.lab, "h1")
         removals = ("ip rule del priority 8352", "ip -6 rule del priority 8353",
                     "ip rule del priority 8354", "ip route flush table 8353",
                     "ip -6 route flush table 8353", "ip link set shoal_ingress down")
         for removal in removals:
             self.sh(removal)
-            wait_until(lambda: self.sh("ip link show shoal_ingress up || true") and
-                       routing() == before, f"`{removal}` is undone")
+            idle += idle_seconds_until(
+                lambda: self.sh("ip link show shoal_ingress up || true") and routing() == before,
+                f"`{removal}` is undone", pids)
         # Each repair would otherwise wait for the next full pass, five seconds after the last.
-        self.assertLess(time.monotonic() - started, 3 * len(removals))
+        self.assertLess(idle, 2 * len(removals))
         self.assert_answers(ports=[MESH])
         # systemd-networkd removes the rules of every other protocol.
         self.assertEqual(self.sh("ip rule show protocol kernel").count("835"), 5)

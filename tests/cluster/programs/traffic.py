@@ -6,7 +6,8 @@
   send ADDRESS PORT BYTES     that much data to a sink: {"sent": hex, "received": hex, "seconds": s}
   say ADDRESS PORT tcp|udp    one round trip with an echo: {"result": "ok"|"lost", "peer": address}
   stream ADDRESS PORT         lines to an echo over one TCP connection until SIGTERM; prints "ready"
-                              after the first, and {"lines": n, "longest_gap": seconds} at the end
+                              after the first, and at the end
+                              {"lines": n, "longest_gap": seconds, "longest_outage": seconds}
   probe ADDRESS PORT SECONDS  a TCP connection: {"result": "open"|"refused"|"lost"}
   ping ADDRESS SIZE           ICMP echo, an IP packet of SIZE bytes, not to be fragmented
   names SECONDS NAME=[ADDRESS|?]...  asks 127.0.0.11 until every name has that IPv4 address, any
@@ -16,13 +17,16 @@
   reach SECONDS ADDRESS       tries connections until one gets an answer: {"at": time or null}
 """
 import errno
+import fcntl
 import hashlib
 import json
 import os
+import select
 import signal
 import socket
 import struct
 import sys
+import termios
 import threading
 import time
 
@@ -131,10 +135,22 @@ def say(address, port, protocol):
     return {"result": "ok" if answer == data else "garbled", "peer": name}
 
 
+def wait_for_echo(connection):
+    """Returns for how long the sent data stayed unacknowledged. The peer's kernel acknowledges it,
+    and only whole pauses count, so the result does not grow when either process gets no CPU."""
+    pause, outage = 0.05, 0.0
+    for _ in range(round(connection.gettimeout() / pause)):
+        if select.select([connection], [], [], pause)[0]:
+            return outage
+        if any(fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4))):
+            outage += pause
+    raise TimeoutError("no echo arrived")
+
+
 def stream(address, port):
     stopping = []
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
-    count, longest = 0, 0.0
+    count, longest, outage = 0, 0.0, 0.0
     with socket.create_connection((address, port), timeout=PATIENCE) as connection:
         connection.settimeout(60)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -142,6 +158,7 @@ def stream(address, port):
             begun = time.monotonic()
             line = f"{count:015d}\n".encode()
             connection.sendall(line)
+            outage = max(outage, wait_for_echo(connection))
             if read_exactly(connection, len(line)) != line:
                 raise ValueError("the echo is not what was said")
             longest = max(longest, time.monotonic() - begun)
@@ -149,7 +166,7 @@ def stream(address, port):
             if count == 1:
                 print("ready", flush=True)
             time.sleep(0.005)
-    return {"lines": count, "longest_gap": longest}
+    return {"lines": count, "longest_gap": longest, "longest_outage": outage}
 
 
 def probe(address, port, seconds):

@@ -67,7 +67,7 @@ class Renewal(ClusterTest):
         after = {host: self.lab.log(host, 1000).count("registered with") for host in self.hosts}
         self.assertEqual(after, sessions)
         stream.send_signal(signal.SIGTERM)
-        self.assertLess(finish(stream)["longest_gap"], 1.0)
+        self.assertLess(finish(stream)["longest_outage"], 1.0)
         # New connections are made with the new ones.
         self.lab("restart", "h3")
         late = Workload(self, "h3", "late").attach("shop")

@@ -5,10 +5,10 @@ import json
 import re
 import shutil
 import threading
-import time
 from pathlib import Path
 
 import search_path  # noqa: F401
+from idle_clock import IdleClock, daemons
 from lab import SOURCE, ClusterTest, main, wait_until
 
 STRANGER = SOURCE / "tests/cluster/programs/stranger.py"
@@ -26,7 +26,7 @@ LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resou
          "/shoal.events.Events/", "/shoal.images.Images/", "/shoal.streams.Streams/",
          "/shoal.agent.", "/shoal.diagnose.", "/shoal.external.")
 WRONG_TOKEN = "SWMTKN-1-" + "0" * 50 + "-" + "0" * 25
-ANNOYED = 2  # seconds that a good join may take beside a flood, over what it takes alone
+ANNOYED = 2  # idle seconds that a good join may take beside a flood, over what it takes alone
 
 
 def all_methods():
@@ -98,12 +98,11 @@ class Strangers(ClusterTest):
         return sorted(row.split()[0] for row in rows.splitlines() if not row.endswith(" Down"))
 
     def join_and_leave(self):
-        """Seconds that h4 takes to join."""
-        begun = time.monotonic()
-        self.lab.shoal("h4", "join", "--token", self.token, self.address)
-        seconds = time.monotonic() - begun
+        """Returns the idle seconds that h4 takes to join."""
+        with IdleClock(daemons(self.lab, "h1", "h4")) as clock:
+            self.lab.shoal("h4", "join", "--token", self.token, self.address)
         self.lab.shoal("h4", "leave", "--force")
-        return seconds
+        return clock.seconds()
 
     def test_without_a_certificate_one_may_only_join(self):
         for method, status in self.statuses().items():
@@ -184,6 +183,9 @@ class Strangers(ClusterTest):
             self.assertEqual(set(answer) - {"UNAUTHENTICATED", "RESOURCE_EXHAUSTED"}, set())
         self.assertGreater(after["ca_requests_flooded_total"],
                            before["ca_requests_flooded_total"] + 5000)
+        self.assertEqual(after["ca_requests_flooded_total"] - before["ca_requests_flooded_total"],
+                         sum(answer.get("RESOURCE_EXHAUSTED", 0) for answer in answers),
+                         "only the flood's own requests are throttled")
         self.assertGreater(after["ca_bad_tokens_total"], before["ca_bad_tokens_total"])
         self.assertEqual(len(self.lab.json("h1", "node", "ls", "--json")), nodes + len(beside))
         self.assert_serves()

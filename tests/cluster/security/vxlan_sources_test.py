@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import search_path  # noqa: F401
 from inject import ethernet, udp
+from idle_clock import daemons, idle_seconds_until
 from lab import ClusterTest, main, run, slow, wait_until
 from workload import Workload
 
@@ -169,7 +170,8 @@ class Sources(ClusterTest):
             return self.heard() == ["h3"]
         self.assertFalse(hears_h3())
         self.join("h3")
-        wait_until(hears_h3, "h1 admits the new member", deadline=5)
+        pids = daemons(self.lab, "h1", "h3")
+        self.assertLess(idle_seconds_until(hears_h3, "h1 admits the new member", pids), 5)
         self.lab.shoal("h3", "leave")
         self.lab.shoal("h1", "node", "rm", "--force", "h3")
         wait_until(lambda: not hears_h3(), "h1 shuts out the removed node")

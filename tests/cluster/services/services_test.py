@@ -9,11 +9,12 @@ from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import missing
+from idle_clock import daemons, idle_seconds_until
 from lab import SKIPPED, main, slow, wait_until
 from shop import ShopTest
 
 REASON_SECONDS = 2  # until `service ps` says why, but for what else the machine has to do
-BUSY_SECONDS = 10   # with that
+BUSY_SECONDS = 10   # of the daemons' idle time, which also passes on a machine that is never idle
 # The second check hangs, so the number of failures stays at 1 until the test has seen it.
 FAIL_ONCE = "mkdir /tmp/checked || sleep 1000; false"
 
@@ -119,16 +120,22 @@ class Services(ShopTest):
                                     name).stdout
             return next((line for line in errors.splitlines() if reason in line), None)
 
+        pids = [self.containerd.process.pid, *daemons(self.lab, *self.hosts)]
         for name, (flags, image, reason) in cases.items():
             with self.subTest(name):
                 self.lab.shoal("h1", "service", "create", "-d", "--name", name, *flags, image,
                                "frontend")
                 watch = Stopwatch()
                 self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
-                sentence = wait_until(lambda name=name, reason=reason: said(name, reason),
-                                      f"{name} says {reason}", deadline=BUSY_SECONDS)
+                seen = []
+
+                def is_said(name=name, reason=reason, seen=seen):
+                    seen.append(said(name, reason))
+                    return seen[-1]
+                idle = idle_seconds_until(is_said, f"{name} says {reason}", pids)
+                self.assertLess(idle, BUSY_SECONDS)
                 self.assertLess(watch.seconds(), REASON_SECONDS)
-                self.assertIn(advice[name], sentence)
+                self.assertIn(advice[name], seen[-1])
 
     @slow
     def test_a_host_that_is_cut_off_is_asked_no_more(self):
@@ -164,7 +171,12 @@ class Services(ShopTest):
         self.lab("kill", "h3")
         self.addCleanup(self.lab, "start", "h3", check=False)
         # With the heartbeat of before it would be three times 5 s.
-        wait_until(lambda: self.running("web") == ["h2"] * 2, "they are on h2", deadline=12)
+        idle = idle_seconds_until(
+            lambda: self.lab.shoal("h1", "service", "ps", "-f", "desired-state=running", "--format",
+                                   "{{.Node}}", "web").stdout.split() == ["h2"] * 2,
+            "they are assigned to h2", daemons(self.lab, "h1"))
+        self.assertLess(idle, 9)
+        wait_until(lambda: self.running("web") == ["h2"] * 2, "they run on h2")
 
 
 if __name__ == "__main__":
