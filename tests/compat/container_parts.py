@@ -1,6 +1,5 @@
 """The parts of the scenario with log drivers, committed images and volume plugins."""
 import socket
-from pathlib import Path
 
 from part import HTTPD, WITH_BUSYBOX, Part, wait_for
 from lab import SOURCE, Refused, wait_until
@@ -57,7 +56,7 @@ class VolumePlugin(Part):
 
     def __init__(self, scenario):
         super().__init__(scenario)
-        self.store = Path(scenario.settings[self.worker]["LOG"]).with_name("plugin-store")
+        self.store = self.host_directory(self.worker) / "plugin-store"
         self.start_plugin(SOURCE / "tests/cluster/programs/volume_plugin.py", "store", self.store)
 
     def create(self):
@@ -71,3 +70,22 @@ class VolumePlugin(Part):
         """Only the stored mount has the ID with which the plugin releases the volume."""
         self.shoal(self.worker, "rm -f mounter")
         wait_until((self.store / "stored/remote").exists, "the plugin has unmounted the volume")
+
+
+class BoundVolume(Part):
+    """A container with a chosen runtime, which binds a volume of Shoal's by Docker's path."""
+    SINCE = (0, 4, 0)
+
+    def create(self):
+        self.shoal(self.worker, "volume create compat-bound")
+        self.shoal(self.worker, f"run --name binder {OFFLINE} --runtime io.containerd.runc.v2 "
+                                "-v /var/lib/docker/volumes/compat-bound/_data:/www tiny:1 sh -c",
+                   "echo ran >>/www/runs; busybox wc -l </www/runs")
+
+    def queries(self):
+        return [f"{self.worker} inspect binder"]
+
+    def check_changes(self):
+        self.shoal(self.worker, "start binder")
+        wait_for(lambda: self.shoal(self.worker, "logs binder"), "1\n2\n",
+                 "the container finds what it wrote")

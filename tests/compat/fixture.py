@@ -23,14 +23,12 @@ from containers import Containerd
 from lab import Lab
 from scenario import Scenario
 
-# The lab's name determines the hosts' addresses and paths, which the stored files contain.
-LAB_NAME = "compatdata"
 # The default lifetime of certificates would end the fixture after 90 days.
 CERT_EXPIRY = f"{10 * 365 * 24}h"
 # containerd stores the container records, the image and the containers' file systems here.
 CONTAINERD_DIRECTORIES = ("io.containerd.metadata.v1.bolt", "io.containerd.content.v1.content",
                           "io.containerd.snapshotter.v1.overlayfs")
-HOST_DIRECTORIES = ("state", "containers", "run/floating", "plugin-store")
+HOST_DIRECTORIES = ("state", "containers", "run/floating", "plugin-store", "project")
 IDENTITY = struct.Struct(">QQ")  # An endpoint record names its namespace by device and inode.
 
 
@@ -72,15 +70,17 @@ def this_machine():
 
 
 class FixtureLab(contextlib.ExitStack):
-    """Two hosts that are in no cluster, with their own containerd. Concurrent runs take turns."""
+    """Hosts that are in no cluster, with their own containerd. Concurrent runs take turns."""
     hosts = ["h1", "h2"]
+    # The lab's name determines the hosts' addresses and paths, which the stored files contain.
+    LAB_NAME = "compatdata"
     CONFIG = None  # the daemons' daemon.json
     addCleanup = contextlib.ExitStack.callback
 
     def start(self, version, programs=BIN):
-        lock = self.enter_context(open(f"/run/lock/shoal-{LAB_NAME}", "w"))
+        lock = self.enter_context(open(f"/run/lock/shoal-{self.LAB_NAME}", "w"))
         fcntl.flock(lock, fcntl.LOCK_EX)
-        self.lab = Lab(LAB_NAME)
+        self.lab = Lab(self.LAB_NAME)
         self.lab.down()  # A killed run may have left the lab behind.
         self.containerd = Containerd()
         self.callback(self.containerd.stop)

@@ -1,5 +1,7 @@
 """The base of the scenario's parts, with the image and the comparison that all of them use."""
+import io
 import tarfile
+from pathlib import Path
 
 import releases  # noqa: F401 (puts tests/cluster on the module path)
 from containers import BUSYBOX
@@ -32,7 +34,7 @@ def wait_for(get, expected, what):
     wait_until(matches, what)
 
 
-def write_image(path):
+def write_image(path, **files):
     with tarfile.open(path, "w") as tar:
         for name in ("bin", "www", "bin/sh", "bin/cat", "bin/httpd", "bin/seq"):
             entry = tarfile.TarInfo(name)
@@ -40,6 +42,10 @@ def write_image(path):
             entry.type, entry.linkname = (
                 (tarfile.SYMTYPE, "busybox") if "/" in name else (tarfile.DIRTYPE, ""))
             tar.addfile(entry)
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(content)
+            tar.addfile(entry, io.BytesIO(content))
 
 
 class Part:
@@ -56,6 +62,10 @@ class Part:
     def __init__(self, scenario):
         self.scenario, self.lab, self.shoal = scenario, scenario.lab, scenario.shoal
         self.manager, self.worker = scenario.manager, scenario.worker
+
+    def host_directory(self, host):
+        """A fixture has the HOST_DIRECTORIES (fixture.py) below this directory."""
+        return Path(self.scenario.settings[host]["LOG"]).parent
 
     def start_plugin(self, program, name, directory):
         """Runs a plugin on the worker until the test ends."""

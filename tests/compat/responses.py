@@ -35,6 +35,20 @@ def fields(document):
             if not UNSTEADY.search(item)}
 
 
+class MirroringRecorder(Recorder):
+    """Repeats each GET on the read-only socket."""
+
+    def __init__(self, api, address, image):
+        super().__init__(api, address, image)
+        socket = Path(api.path).with_name("docker-readonly.sock")
+        self.read_only = Recorder(Api(socket), address, image)
+
+    def __call__(self, method, *arguments, **options):
+        if method == "GET":
+            self.read_only(method, *arguments, **options)
+        return super().__call__(method, *arguments, **options)
+
+
 class ResponseLab(contextlib.ExitStack):
     """One host that is in no cluster, with its own containerd."""
     addCleanup = contextlib.ExitStack.callback
@@ -52,10 +66,12 @@ class ResponseLab(contextlib.ExitStack):
         image = Path(self.enter_context(tempfile.TemporaryDirectory()), "busybox.tar")
         root_file_system(image)
         host = self.lab.env("h1")
-        recorder = Recorder(Api(host["DOCKER_SOCKET"]), host["ADDRESS"], image.read_bytes())
+        recorder = MirroringRecorder(Api(host["DOCKER_SOCKET"]), host["ADDRESS"],
+                                     image.read_bytes())
         docker_requests.send_all(recorder)
-        for route, _, status, document in recorder.responses:
-            yield f"docker {route} {status}", document
+        for socket, each in (("docker", recorder), ("docker-readonly", recorder.read_only)):
+            for route, _, status, document in each.responses:
+                yield f"{socket} {route} {status}", document
 
     def create_overlay(self):
         self.lab.shoal("h1", "init", "--advertise-addr", self.lab.env("h1")["ADDRESS"])

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import cluster_parts
 import container_parts
+import deploy_parts
 import docker_parts
 import network_parts
 import service_parts
@@ -24,14 +25,17 @@ PARTS = (cluster_parts.RotatedCa, cluster_parts.ClusterSettings, cluster_parts.P
          network_parts.NetworkPlugin, network_parts.FloatingAddress, service_parts.Policy,
          service_parts.Mistakes, service_parts.FloatingIp, service_parts.StableSlot,
          service_parts.FileVersions, service_parts.UpdateHistory, container_parts.LogDrivers,
-         container_parts.CommittedImage, container_parts.VolumePlugin)
+         container_parts.CommittedImage, container_parts.VolumePlugin, container_parts.BoundVolume,
+         deploy_parts.ComposeProject, deploy_parts.SuppliedImage, deploy_parts.Schedule,
+         deploy_parts.DeclaredSlot)
+NO_PARTS = (0, 1, 0)  # With this version, a scenario has only its namespaces.
 SECRET, CONFIG, VOLUME_FILE = "open sesame\n", "colour = teal\n", "kept\n"
 SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT = 8080, 8081, 8082, 8083
 OVERLAYS = {"plain": "10.20.0", "encrypted": "10.21.0", "dual": "10.22.0"}
 # These fields describe the program, the machine or the moment, and not what was stored.
 VOLATILE = {"Version", "UpdatedAt", "Engine", "EngineVersion", "Kernel", "Features", "Platform",
             "Leader", "Notes", "Usage", "Containers", "ServiceStatus", "Health", "Peers",
-            "AppArmorProfile", "MaskedPaths", "Tunnel"}
+            "AppArmorProfile", "MaskedPaths", "Tunnel", "Runtimes"}
 MACHINE_SIZE = {"NanoCPUs", "MemoryBytes"}  # Only a node has these directly in Resources.
 
 

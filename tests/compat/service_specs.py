@@ -130,6 +130,12 @@ def settings_since_0_3():
                 Labels={"shoal.stable": "true", "shoal.allow.in": "self:80"})
 
 
+def settings_since_0_4():
+    device = {"PathOnHost": "/dev/null", "PathInContainer": "/dev/void", "CgroupPermissions": "rwm"}
+    return spec({"Devices": [device], "Privileged": True, "ShmSize": 1 << 20, "PidMode": "host",
+                 "IpcMode": "host", "SecurityOpt": ["apparmor=custom"]})
+
+
 def services():
     """Yields the members "sent", "create" and "update" of each record."""
     placed = {"Placement": NOWHERE}
@@ -157,6 +163,10 @@ def services():
                    "--log-driver=fluentd", "--log-opt=fluentd-async=true",
                    "--mount=source=data,target=/data,volume-subpath=sub,volume-driver=store"]):
         yield {"create": flags}
+    yield {"sent": settings_since_0_4()}
+    yield {"create": ["--replicas=0", "--device=/dev/null:/dev/void", "--privileged",
+                      "--shm-size=1m", "--pid=host", "--ipc=host",
+                      "--security-opt=no-new-privileges"]}
 
 
 def stored_service(socket, name):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The fixtures that need other hosts than the scenario has: a NAT router, or a Docker Swarm.
+"""Fixtures that need other hosts than the scenario has: a NAT router, a Swarm, or more workers.
 
 usage (as root): SHOAL_BIN_DIR=RELEASED_PROGRAMS side_fixtures.py data/COMMIT
 """
@@ -11,12 +11,13 @@ from pathlib import Path
 
 import releases  # noqa: F401 (puts tests/cluster on the module path)
 from dockerd import LabDockerd
+from fingerprints import fingerprint, identity
 from fixture import CERT_EXPIRY, FixtureLab, record
 from lab import wait_until
+from outage_fixture import OutageFixture
 from part import ECHO_PORT, WITH_BUSYBOX, wait_for
-from scenario import Scenario, address
+from scenario import NO_PARTS, Scenario, address
 
-NO_PARTS = (0, 1, 0)  # With this version, a scenario has only its namespaces.
 MIGRATE_SECONDS = 600
 
 
@@ -103,10 +104,13 @@ class MigrationFixture(FixtureLab):
     def migrate(self, *words):
         return self.lab.on("h1", "shoal", "migrate", *words, "--yes", timeout=MIGRATE_SECONDS)
 
+    def _volume(self, service, in_shoal):
+        engine = self.root / "h2" / ("containers" if in_shoal else "docker/lib")
+        return engine / "volumes" / service / "_data"
+
     def starts(self, service, in_shoal):
         """Returns one word for each task that has run on that engine's copy of the volume."""
-        engine = self.root / "h2" / ("containers" if in_shoal else "docker/lib")
-        file = engine / "volumes" / service / "_data/starts"
+        file = self._volume(service, in_shoal) / "starts"
         return file.read_text().split() if file.exists() else []
 
     def _create_swarm(self):
@@ -142,6 +146,18 @@ class MigrationFixture(FixtureLab):
                 worker.process.send_signal(signal.SIGCONT)
         wait_until(lambda: not worker("ps", "-aq").stdout, "Swarm's tasks are removed")
 
+    def _relocated(self, copies):
+        """Returns a record of fingerprints for the present inodes, which no archive can restore.
+
+        Shoal's copy keeps its stored fingerprint, because a task has changed that copy since.
+        """
+        text = copies.read_text()
+        stored = json.loads(text)
+        docker, shoal = (self._volume(copies.stem, in_shoal) for in_shoal in (False, True))
+        return (text.replace(stored["Docker"]["Identity"], identity(docker))
+                .replace(stored["Docker"]["Fingerprint"], fingerprint(docker))
+                .replace(stored["Shoal"]["Identity"], identity(shoal)))
+
     def save(self, release):
         self._create_swarm()
         self.init()
@@ -149,6 +165,9 @@ class MigrationFixture(FixtureLab):
         self.migrate("run", "moved")
         wait_for(lambda: len(self.starts("moved", True)), 2, "the task in Shoal has written")
         self._interrupt_move("halfway")
+        copies = self.root / "h2/state/migration/moved.copies"
+        wait_for(lambda: self._relocated(copies), copies.read_text(),
+                 "fingerprints.py computes what the release has stored")
         self.save_files(release, {query: self.scenario.ask(query) for query in (
             "h1 service inspect moved", "h1 secret inspect word", "h1 network inspect moved-net",
             "h2 volume inspect moved")})
@@ -158,10 +177,12 @@ class MigrationFixture(FixtureLab):
         # An archive cannot restore inode change times. A state was newer than Docker's files.
         for state in self.root.glob("h*/state/migration/*"):
             state.chmod(state.stat().st_mode)
+        for copies in self.root.glob("h2/state/migration/*.copies"):
+            copies.write_text(self._relocated(copies))
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    for kind in (NatFixture, MigrationFixture):
+    for kind in (NatFixture, MigrationFixture, OutageFixture):
         record(kind, Path(sys.argv[1], kind.FOLDER))

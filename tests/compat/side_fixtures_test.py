@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
-"""This build takes over a release's node behind NAT, and its migration in progress."""
+"""This build takes over a release's node behind NAT, its migration in progress, and its hold."""
 import json
 import shutil
+import time
 import unittest
 
 from releases import BIN, for_releases
+from advice import warnings
+from clocks import Clocks
 from lab import main, wait_until
+from outage_fixture import SLOTS, OutageFixture
 from part import ECHO_PORT, wait_for
 from scenario import address
 from side_fixtures import MigrationFixture, NatFixture
@@ -82,6 +86,74 @@ class Migration(SideTest):
             self.fixture.migrate(verb, *self.fixture.SERVICES)
         self.expect_starts(in_shoal=True, moved=3, halfway=2)
         self.assertEqual(self.swarm("service", "ls", "-q").stdout, "")
+
+
+@for_releases(since=(0, 4, 0))
+class Outage(SideTest):
+    def setUp(self):
+        self.fixture = self.load(OutageFixture)
+        self.lab, self.shoal = self.fixture.lab, self.fixture.shoal
+        self.facts = json.loads((self.RELEASE.data / "outage/facts.json").read_text())
+        # A hold ends at a time of the wall clock, so the daemons continue where the release ended.
+        clocks = Clocks(self.lab, self.fixture.hosts)
+        self.addCleanup(clocks.close)
+        clocks.set(self.facts["time"] + 60 - time.time())
+
+    def expect_ready(self, *hosts):
+        wait_for(lambda: self.shoal("h1", "node inspect -f {{.Status.State}}", *hosts).split(),
+                 ["ready"] * len(hosts), "the nodes are ready")
+
+    def start_with_known_addresses(self, host, kind):
+        """A line for an unknown node makes the daemon write back the lines that it has read."""
+        file, unknown = self.fixture.root / host / "state/known-addresses", "a" * 25
+        stored = file.read_text()
+        file.write_text(f"{stored}{kind} {unknown} {self.fixture.first_address}:9\n")
+        self.lab("start", host)
+        wait_until(lambda: unknown not in file.read_text(), f"{host} rewrites the file")
+        self.assertIn(stored, file.read_text())
+
+    def test_the_hold_continues_until_it_is_ended(self):
+        fixture = self.fixture
+        for from_log in (False, True):
+            if from_log:
+                self.lab("kill", "h1")
+                shutil.rmtree(fixture.root / "h1/state/manager/tables")
+            self.lab("start", "h1")
+            wait_until(lambda: "eviction-held" in warnings(self.lab, "h1"), "the leader holds")
+            fixture.scenario.check_answers(self.answers)
+            fixture.expect_agents(*fixture.hosts)
+        self.shoal("h1", "update --eviction-hold 0s")
+        fixture.expect_agents("h1")
+        self.lab("start", *fixture.workers)
+        fixture.expect_agents(*fixture.hosts)
+
+    def test_the_workers_start_from_their_own_files(self):
+        fixture = self.fixture
+        for host, kind in (("h2", "manager"), ("h3", "peer")):
+            with self.subTest("known-addresses", kind=kind):
+                self.start_with_known_addresses(host, kind)
+        self.lab("start", "h4")
+        fixture.expect_path("h3", "h4")
+        with self.subTest("cluster.changes"):
+            fixture.scenario.ends["h2"].wait_for_name("tasks.web", [self.facts["backend"]])
+        with self.subTest("named-by-service"):
+            self.lab.shoal("h2", "volume", "prune", "--force", check=False)
+            self.assertIn(self.facts["anonymous"], self.shoal("h2", "volume ls -q"))
+        self.lab("start", "h1")
+        self.expect_ready(*fixture.hosts)
+        with self.subTest("removed-volumes"):
+            fixture.service("slots", f"--constraint node.hostname==h1 {SLOTS}")
+
+    def test_the_manager_and_its_workers_follow_the_name(self):
+        self.lab.on("h1", "ip", "-4", "address", "flush", "dev", "eth0")
+        moved = self.fixture.add_manager_address(252)
+        self.fixture.publish(moved)
+        # Without its cache, h3 has the name only from node.state.
+        (self.fixture.root / "h3/state/cluster.cache").unlink()
+        self.lab("start", "all")
+        self.expect_ready(*self.fixture.hosts)
+        wait_for(lambda: self.shoal("h1", "node inspect -f {{.ManagerStatus.Addr}} h1"),
+                 f"{moved}:2377\n", "the manager advertises the name's new address")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,152 @@
+"""The parts of the scenario with a Compose project, a supplied image, a schedule and devices."""
+import time
+from pathlib import Path
+
+from part import WITH_BUSYBOX, Part, wait_for, write_image
+from lab import wait_until
+from service_parts import ON_MANAGER, ON_WORKER, ServicePart
+
+# Compose 2.40.1 printed this model for a project in /project. The mock repeats it, so that every
+# version of `shoal deploy` gets the same input, and no test needs Compose.
+MODEL = Path(__file__).resolve().with_name("compose_model.json")
+MOCK_DOCKER = """#!/bin/sh
+case "$*" in
+  "compose version --short") echo 2.40.1 ;;
+  *"config --format json") cat compose.yaml ;;
+  *"config --services") echo web ;;
+  *) exit 1 ;;
+esac
+"""
+
+
+class ComposeProject(Part):
+    """A project with a named and an anonymous volume, a bind, and a file that became a secret."""
+    SINCE = (0, 4, 0)
+    PORT = 8088
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        self.project = self.host_directory(self.manager) / "project"
+        self.mock = scenario.directory / "docker"
+        self.mock.write_text(MOCK_DOCKER)
+        self.mock.chmod(0o755)
+
+    def _deploy(self, *flags):
+        return self.lab.on(self.manager, "env", "-C", self.project, "sh", "-c",
+                           'PATH=$0:$PATH shoal deploy "$@" 2>&1', self.mock.parent, *flags).stdout
+
+    def _expect(self, file, content):
+        wait_for(lambda: self.scenario.fetch(self.worker, self.PORT, file), content,
+                 f"the project serves {file}")
+
+    def create(self):
+        (self.project / "site").mkdir(parents=True)
+        model = MODEL.read_text().replace("/project", str(self.project))
+        for name, content in (("compose.yaml", model), ("title", "News"), ("site/draft", "first")):
+            (self.project / name).write_text(content)
+        self._deploy()
+        # A task copies the draft only into an empty volume.
+        self._expect("data/post", "first")
+        (self.project / "site/draft").write_text("second")
+
+    def queries(self):
+        return [f"{self.manager} {command}" for command in (
+            "service inspect blog_web", "GET /services/blog_web", "network inspect blog_default")]
+
+    def check_traffic(self):
+        for file, content in (("data/post", "first"), ("site/draft", "second"), ("title", "News")):
+            self._expect(file, content)
+        wait_for(lambda: self._deploy("--dry-run").partition("Plan for blog:")[2].split()[:3],
+                 ["keep", "service", "web"], "deploying the project again would change nothing")
+
+    def check_changes(self):
+        (self.project / "title").write_text("Later")
+        self._deploy()
+        self._expect("title", "Later")
+        self._expect("data/post", "first")
+
+
+class SuppliedImage(ServicePart):
+    """The worker has received the image from the manager."""
+    SINCE = (0, 4, 0)
+    NAME, IMAGE = "supplied", "localhost/supplied:1"  # No registry listens there.
+
+    def _import(self, release):
+        archive = self.scenario.directory / "supplied.tar"
+        write_image(archive, release=release)
+        self.shoal(self.manager, "import", archive, self.IMAGE)
+
+    def create(self):
+        self._import(b"first")
+        self.create_service(f"--network plain --constraint {ON_WORKER} {self.IMAGE} httpd -f -h /")
+
+    def queries(self):
+        return [*super().queries(), f"{self.worker} GET /images/{self.IMAGE}/json"]
+
+    def check_traffic(self):
+        wait_for(lambda: self.read("release"), "first", "the task has the supplied image")
+
+    def check_changes(self):
+        """The worker follows a tag only if it still knows that it has received the image."""
+        self._import(b"second")
+        self.update("-d --force")
+        wait_for(lambda: self.read("release"), "second", "the task has the manager's new image")
+
+
+class Schedule(ServicePart):
+    """A yearly job that has run once on request. A fixture of an earlier year runs once more."""
+    SINCE = (0, 4, 0)
+    NAME = "yearly"
+
+    def _years(self):
+        """Returns the year of each run."""
+        file = self.host_directory(self.worker) / "containers/volumes/runs/_data/years"
+        return file.read_text().split() if file.exists() else []
+
+    def _run(self):
+        before = self._years()
+        self.update("-d --force")
+        wait_for(lambda: len(self._years()), len(before) + 1, "the job runs on request")
+        wait_until(lambda: all(state.startswith("Complete") for state in self.shoal(
+            self.manager, "service ps --format {{.CurrentState}}", self.NAME).splitlines()),
+            "the run ends")
+
+    def create(self):
+        self.shoal(self.manager, f"service create -d --no-resolve-image --name {self.NAME} "
+                                 "--mode replicated-job -l shoal.schedule=@yearly --constraint "
+                                 f"{ON_WORKER} --mount source=runs,target=/www {WITH_BUSYBOX} "
+                                 "tiny:1 sh -c", "busybox date -u +%Y >>/www/years")
+        self._run()
+
+    def queries(self):
+        return [f"{self.manager} service inspect --format {{{{.Spec.Labels}}}} {self.NAME}"]
+
+    def check_traffic(self):
+        year = time.gmtime().tm_year
+        wait_until(lambda: f"next run {year + 1}-01-01 00:00 UTC" in self.shoal(
+            self.manager, f"service ls --filter name={self.NAME}"), "the job waits for its time")
+        wait_for(lambda: self._years().count(str(year)), 1, "the job has run once this year")
+
+    def check_changes(self):
+        self._run()
+
+
+class DeclaredSlot(ServicePart):
+    """A service with a device and a runtime. It has never run, but its slot has a node."""
+    SINCE = (0, 4, 0)
+    NAME = "declared"
+
+    def create(self):
+        node = self.shoal(self.manager, "node inspect --format {{.ID}}", self.worker).strip()
+        self.create_service("-d --replicas 0 --network plain --device /dev/null:/dev/void:r "
+                            "--shm-size 1m --runtime runc --mount source=declared,target=/www "
+                            f"-l shoal.stable=true -l shoal.data-nodes=1={node} "
+                            f"--constraint {ON_MANAGER} tiny:1 sh -c",
+                            "echo /dev/v* >/www/devices; exec httpd -f -h /www")
+
+    def check_changes(self):
+        self.update("-d --replicas 1 --label-rm shoal.data-nodes")
+        wait_until(lambda: f"waits for node {self.worker}" in
+                   self.shoal(self.manager, "service ps --no-trunc", self.NAME), "the slot waits")
+        self.update(f"-d --constraint-rm {ON_MANAGER}")
+        wait_for(lambda: self.read("devices"), "/dev/void\n", "the task has its device")
