@@ -6,11 +6,13 @@ usage: check.py [--root DIR] [--cache FILE]   exit code 1 if a rule is broken
 """
 import argparse
 import json
+import subprocess
 import sys
 import time
 from pathlib import Path
 
 import child_processes
+import elapsed_time
 import error_text
 import health_codes
 import layering
@@ -22,14 +24,15 @@ import text_rules
 import tree as source_tree
 
 
-def violations(root, cache=None):
+def violations(root, cache=None, formatting=True):
     tree = source_tree.load(root)
     ratchet_file = Path(root) / "tests/structure/ratchet.json"
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
-    return [*layering.check(tree), *text_rules.check(tree, ratchet, cache),
+    return [*layering.check(tree), *text_rules.check(tree, ratchet),
+            *(text_rules.check_format(tree, cache) if formatting else ()),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
             *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree),
-            *single_copy.check(tree)]
+            *single_copy.check(tree), *elapsed_time.check(tree)]
 
 
 def main():
@@ -42,7 +45,11 @@ def main():
         print("\n".join(layering.lone_headers(source_tree.load(arguments.root))))
         return 0
     begun = time.monotonic()
-    found = violations(arguments.root, arguments.cache)
+    # Other versions lay out the same code differently.
+    formatting = "version 14." in subprocess.check_output(["clang-format", "--version"], text=True)
+    if not formatting:
+        print("format (structure.format) ... skipped 'needs clang-format 14, as in Debian 12'")
+    found = violations(arguments.root, arguments.cache, formatting)
     for violation in found:
         print(violation)
     print(f"{len(found)} violations, {time.monotonic() - begun:.2f} s")

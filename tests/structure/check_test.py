@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 import check
+import elapsed_time
 import error_text
 import layering
 import symbols
@@ -83,6 +84,16 @@ class Planted(unittest.TestCase):
         self.expect("raft/storage/store.cc", "inherits descriptors")
         self.plant("vxlan/filter/foreign_check.cc", "void start() { fork(); }\n")
         self.expect("vxlan/filter/foreign_check.cc", "inherits descriptors")
+
+    def test_an_upper_bound_on_elapsed_time(self):
+        for path, now, less, greater in (
+                ("raft/a_test.cc", "steady_clock::now()", "EXPECT_LT", "EXPECT_GE"),
+                ("raft/a_test.py", "time.monotonic()", "self.assertLess", "self.assertGreater")):
+            for code in (f"{less}({now} - begun, 1);", f"took = {now} - begun;\n{less}(took, 1);"):
+                self.plant(path, code + "\n")
+                self.expect(path, "bounds elapsed time")
+            self.plant(path, f"took = {now} - begun;\n{greater}(took, 1);\n{less}(sent, took);\n")
+            self.assertEqual(list(elapsed_time.check(source_tree.load(self.root))), [])
 
     def expect_duplicate(self, helper, *statements):
         for statement in statements:

@@ -40,7 +40,7 @@ def is_script(tree, path):
     return "." not in os.path.basename(path) and tree.text(path).startswith("#!")
 
 
-def check(tree, ratchet, cache):
+def check(tree, ratchet):
     used = {"file_length": set(), "readme": set()}
     for path in tree.files:
         suffix = Path(path).suffix
@@ -56,7 +56,6 @@ def check(tree, ratchet, cache):
         for name in sorted(set(ratchet.get(kind, [])) - names):
             yield Violation("tests/structure/ratchet.json", 1, f'"{kind}" need not name {name}',
                             "the ratchet only shrinks: remove this exception, the rule is kept")
-    yield from _check_format(tree, cache)
 
 
 def _check_lengths(tree, path, suffix, ratchet, used):
@@ -146,7 +145,7 @@ def _check_readmes(tree, ratchet, used):
                                 "purpose, who may use it, in what order to read it: no more")
 
 
-def _check_format(tree, cache):
+def check_format(tree, cache):
     """clang-format of what has changed since it was last seen right; `cache`: a file, or None."""
     style = tree.text(".clang-format") if ".clang-format" in tree.files else ""
     digest = {p: hashlib.sha256((style + tree.text(p)).encode()).hexdigest() for p in tree.cpp()}
