@@ -4,7 +4,7 @@
 
 # `git archive` replaces this placeholder with the commit (export-subst in .gitattributes).
 set(commit "$Format:%h$")
-if(NOT commit MATCHES "^[0-9a-f]+$")
+if(NOT commit MATCHES "^[0-9a-f]+(-dirty)?$")
   set(commit unknown)
 endif()
 
