@@ -10,7 +10,7 @@ namespace shoal::worker {
 namespace {
 
 constexpr StreamMethod<containerd::ReadContentRequest, containerd::ReadContentResponse>
-    kReadContentRange{kReadContent};
+    kReadOfferedRange{kReadContent};
 // The caller has given up by then.
 constexpr Duration kChunkReadTime = std::chrono::seconds(10);
 constexpr size_t kMaxKnownFacts = 4096;
@@ -116,7 +116,7 @@ Result<supply::ReadLayerResponse> ImageOffers::read(const supply::ReadLayerReque
   const auto append = [&](const containerd::ReadContentResponse& part) {
     data.append(part.data(), 0, request.size() - data.size());
   };
-  SHOAL_TRY(images_.containerd().each(kReadContentRange, range, kChunkReadTime, append));
+  SHOAL_TRY(images_.containerd().each(kReadOfferedRange, range, kChunkReadTime, append));
   return response;
 }
 
