@@ -12,7 +12,7 @@
 # unity.py writes. If file-local names still clash, rename one of them or list its source as ALONE.
 
 option(SHOAL_UNITY "Compile many sources of a target as one unit" ON)
-# The option SHOAL_LARGE_UNITS chooses between these two sizes.
+# ShoalToolchain.cmake chooses between these two sizes by the machine's memory.
 set(SHOAL_SOURCES_PER_SMALL_UNIT 24)
 set(SHOAL_SOURCES_PER_LARGE_UNIT 80)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -57,7 +57,8 @@ function(shoal_add_units target)
   endif()
   math(EXPR units "(${count} - 1) / ${SHOAL_SOURCES_PER_LARGE_UNIT} + 1")
   if(NOT SHOAL_LARGE_UNITS)
-    math(EXPR units "(${count} - 1) / ${SHOAL_SOURCES_PER_SMALL_UNIT} + 1")
+    # Each small unit is a part of one large unit, so it has no clash of names that the large lacks.
+    math(EXPR units "${units} * ((${count} - 1) / ${units} / ${SHOAL_SOURCES_PER_SMALL_UNIT} + 1)")
   endif()
   foreach(number RANGE 1 ${units})
     math(EXPR first "(${number} - 1) * ${count} / ${units}")

@@ -35,11 +35,15 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 # A compiler needs up to 2 GB for a small unit, and twice as much for a large one
-# (ShoalSources.cmake).
+# (ShoalSources.cmake). Sanitizers need still more, so they always get small units.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
 cmake_host_system_information(RESULT cpus QUERY NUMBER_OF_LOGICAL_CORES)
 math(EXPR compilers "${megabytes} / 3800")
-option(SHOAL_LARGE_UNITS "Compile faster, with 4 GB of memory for each compiler" OFF)
+set(enough_memory OFF)
+if(compilers GREATER_EQUAL cpus AND NOT SHOAL_SANITIZE)
+  set(enough_memory ON)
+endif()
+option(SHOAL_LARGE_UNITS "Compile faster, with 4 GB of memory for each compiler" ${enough_memory})
 if(NOT SHOAL_LARGE_UNITS)
   math(EXPR compilers "${megabytes} / 1900")
 endif()

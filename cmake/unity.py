@@ -31,7 +31,8 @@ TYPE = re.compile(r"^(?:struct|class|union|enum class|enum|concept) (\w+)(?![\w:
 TEMPLATE_ARGUMENTS = re.compile(r"<[^<>;{}\n]*>")
 # A function or a variable. A member's definition has "::" before its name.
 VALUE = re.compile(r"^(?!using |namespace |struct |class |union |enum |template |typedef )"
-                   r"(?:\[\[\w+\]\] )?[A-Za-z_][\w:&* ]*?[ &*](\w+)(?:[({\[;]| =)", re.MULTILINE)
+                   r"(?:\[\[\w+\]\] )?[A-Za-z_][\w:&* ]*?(?:[ &*]|(?<!:)\n {4})(\w+)"
+                   r"(?:[({\[;]| =)", re.MULTILINE)
 WORD = re.compile(r"(\.|->|::)?\s*\b([A-Za-z_]\w*)")
 
 

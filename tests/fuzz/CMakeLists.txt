@@ -20,7 +20,7 @@ if(NOT SHOAL_FUZZ)
   # This object is separate because only it holds the path of the checkout, which ccache cannot share.
   add_library(fuzz_table OBJECT ${CMAKE_CURRENT_BINARY_DIR}/table.cc)
   target_include_directories(fuzz_table PRIVATE ${CMAKE_SOURCE_DIR})
-  shoal_executable(fuzz_corpora ALONE ${targets} corpus_runner.cc DEPS fuzz_table test_main)
+  shoal_executable(fuzz_corpora SOURCES ${targets} corpus_runner.cc DEPS fuzz_table test_main)
 endif()
 
 function(shoal_fuzz name)

@@ -55,6 +55,12 @@ class Unit(unittest.TestCase):
         self.join(source("first", 1), source("second", 2))
         self.assertEqual(self.output(), "3 6")
 
+    def test_a_name_on_the_line_after_its_type_is_local_too(self):
+        self.join(*(local(f"constexpr int\n    kWrapped{{{number}}};")
+                    + f"int {name}() {{ return kWrapped; }}\n"
+                    for name, number in (("first", 1), ("second", 2))))
+        self.assertEqual(self.output(), "1 2")
+
     def test_a_local_function_does_not_capture_a_later_call(self):
         self.join(local("int pick(int) { return 1; }") + "int first() { return pick(0); }\n",
                   '#include "pick.h"\nint second() { return pick(0); }\n',
