@@ -124,7 +124,8 @@ class Build(unittest.TestCase):
         self.addCleanup(os.close, reader)
         tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (tree / "deploy").mkdir()
-        shutil.copy(SOURCE / "deploy/quickstart", tree / "deploy")
+        for name in ("quickstart", "build"):
+            shutil.copy(SOURCE / "deploy" / name, tree / "deploy")
         for name, text in (("cmake", CMAKE),
                            ("deploy/install-packages", '#!/bin/sh\necho "install $*" >>calls\n')):
             (tree / name).write_text(text)
@@ -143,8 +144,8 @@ class Build(unittest.TestCase):
             finally:
                 os.write(seen, b"\n")
         self.assertEqual(script.returncode, 1)
-        install, configure, build = (tree / "calls").read_text().splitlines()
-        self.assertEqual(install, "install demo build")
+        *installs, configure, build = (tree / "calls").read_text().splitlines()
+        self.assertEqual(installs, ["install demo build", "install build"])
         self.assertIn("--preset release -DSHOAL_TESTS=OFF", configure)
         self.assertIn("--target programs", build)
 
