@@ -107,6 +107,14 @@ class HelpFormatter final : public CLI::Formatter {
  public:
   HelpFormatter() { label("SUBCOMMAND", "COMMAND"); }
 
+  // CLI11's releases differ in the blank lines around a footer.
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    std::string text = Formatter::make_help(app, std::move(name), mode);
+    text.erase(text.find_last_not_of('\n') + 1);
+    return text + "\n\n" + footer_of(app);
+  }
+
   std::string make_description(const CLI::App* app) const override {
     return summary_and_syntax(*app).first + "\n\n";
   }
@@ -115,6 +123,11 @@ class HelpFormatter final : public CLI::Formatter {
     const std::string syntax = summary_and_syntax(*app).second;
     return syntax.empty() ? Formatter::make_usage(app, name)
                           : "Usage: " + name + " " + syntax + "\n";
+  }
+
+  std::string make_option_name(const CLI::Option* option, bool positional) const override {
+    const std::string& shown = option->get_option_text();
+    return positional && !shown.empty() ? shown : Formatter::make_option_name(option, positional);
   }
 
   std::string make_option_opts(const CLI::Option* option) const override {
@@ -164,7 +177,10 @@ class HelpFormatter final : public CLI::Formatter {
     return names + summary_and_syntax(*command).first + "\n";
   }
 
-  std::string make_footer(const CLI::App* app) const override {
+  std::string make_footer(const CLI::App* /*app*/) const override { return ""; }
+
+ private:
+  static std::string footer_of(const CLI::App* app) {
     const std::string path = command_path(*app);
     std::string out;
     for (const auto& [command, arguments] : kHelpExamples) {
@@ -176,7 +192,7 @@ class HelpFormatter final : public CLI::Formatter {
       out += "Run 'shoal " + (path.empty() ? "" : path + " ") +
              "COMMAND --help' for more information on a command.\n";
     }
-    const std::string own = Formatter::make_footer(app);
+    const std::string own = app->get_footer().empty() ? "" : app->get_footer() + "\n";
     return own.empty() || out.empty() ? own + out : own + "\n" + out;
   }
 };

@@ -69,11 +69,12 @@ class Builder {
         leaf<ServiceScaleCommand>(service_, "scale", "Scale one or more replicated services");
     scale
         ->add_option_function<std::vector<std::string>>(
-            "SERVICE=REPLICAS",
+            "SERVICE",
             [scaled = scaled](const std::vector<std::string>& texts) {
               for (const std::string& text : texts) scaled->services.push_back(scale_of(text));
             },
             "Service and its number of replicas, such as web=5")
+        ->option_text("SERVICE=REPLICAS")  // CLI11 2.4 allows no "=" in a name.
         ->required();
     add_following(scale, scaled->detach);
 
