@@ -3,7 +3,7 @@
 namespace shoal::raft::script {
 namespace {
 
-std::string quoted(std::string_view data) {
+std::string in_quotes(std::string_view data) {
   constexpr char kHex[] = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : data) {
@@ -90,7 +90,7 @@ std::string_view message_name(MessageType type) {
 
 std::string describe(const Entry& entry) {
   const std::string place = std::to_string(entry.term) + "/" + std::to_string(entry.index);
-  if (entry.type != EntryType::kConfChange) return place + " EntryNormal " + quoted(entry.data);
+  if (entry.type != EntryType::kConfChange) return place + " EntryNormal " + in_quotes(entry.data);
   const auto set = decode_conf_changes(entry.data);
   if (!set) return place + " EntryConfChangeV2 malformed";
   return place + (set->single ? " EntryConfChange" : " EntryConfChangeV2") + describe(*set);
