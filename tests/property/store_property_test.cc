@@ -15,7 +15,7 @@ namespace {
 constexpr int kSteps = 300;
 constexpr WallTime kStart{1'700'000'000'000'000'000};
 
-Prefix prefix(std::string_view text) { return *Prefix::parse(text); }
+Prefix cidr(std::string_view text) { return *Prefix::parse(text); }
 
 template <typename Id>
 Id id_of(std::string text) {
@@ -30,7 +30,7 @@ Cluster small_cluster() {
   cluster.worker_secret = std::string(16, 'w');
   cluster.manager_secret = std::string(16, 'm');
   cluster.gossip_keys.keys = {{1, std::string(32, 'k')}};
-  cluster.address_pools = {prefix("10.0.0.0/25"), prefix("10.0.1.0/27"), prefix("fd00::/121")};
+  cluster.address_pools = {cidr("10.0.0.0/25"), cidr("10.0.1.0/27"), cidr("fd00::/121")};
   cluster.mask_length_v4 = 28;
   cluster.mask_length_v6 = 124;
   return cluster;

@@ -17,7 +17,7 @@ constexpr char kName[] = "com.docker.network.bridge.name";
 Prefix prefix(const std::string& text) { return *Prefix::parse(text); }
 Ip ip(const std::string& text) { return *Ip::parse(text); }
 
-manager::Network network(std::map<std::string, std::string> options = {}) {
+manager::Network bridge_network(std::map<std::string, std::string> options = {}) {
   manager::Network out;
   out.id = NetworkId("abcdefghijklmnopqrstuvwxy");
   out.spec.name = "shop";
@@ -102,7 +102,7 @@ TEST(BridgeDriverTest, SpecsThatABridgeCannotBe) {
 }
 
 TEST(BridgeDriverTest, TheBridgeHasTheGatewaysAndItsSubnetsAreMasqueraded) {
-  const auto desired = BridgeDriver().network(network());
+  const auto desired = BridgeDriver().network(bridge_network());
   EXPECT_EQ(desired.bridge.name, "br-abcdefghijkl");
   EXPECT_EQ(desired.bridge.mtu, 1500U);
   EXPECT_THAT(desired.addresses, ElementsAre(prefix("172.18.0.1/16"), prefix("fd00::1/64")));
@@ -113,24 +113,26 @@ TEST(BridgeDriverTest, TheBridgeHasTheGatewaysAndItsSubnetsAreMasqueraded) {
 
 TEST(BridgeDriverTest, OptionsChangeWhatIsDesired) {
   const BridgeDriver driver;
-  EXPECT_EQ(driver.network(network({{kName, "front0"}})).bridge.name, "front0");
+  EXPECT_EQ(driver.network(bridge_network({{kName, "front0"}})).bridge.name, "front0");
+  EXPECT_THAT(driver.network(bridge_network({{"com.docker.network.bridge.inhibit_ipv4", "true"}}))
+                  .addresses,
+              ElementsAre(prefix("fd00::1/64")));
   EXPECT_THAT(
-      driver.network(network({{"com.docker.network.bridge.inhibit_ipv4", "true"}})).addresses,
-      ElementsAre(prefix("fd00::1/64")));
-  EXPECT_THAT(driver.network(network({{"com.docker.network.bridge.enable_ip_masquerade", "false"}}))
-                  .rules.masquerade,
-              ElementsAre());
+      driver.network(bridge_network({{"com.docker.network.bridge.enable_ip_masquerade", "false"}}))
+          .rules.masquerade,
+      ElementsAre());
   const auto endpoint = driver.endpoint(
-      network({{"com.docker.network.bridge.enable_icc", "false"}, {kMtu, "1400"}}), placement());
+      bridge_network({{"com.docker.network.bridge.enable_icc", "false"}, {kMtu, "1400"}}),
+      placement());
   EXPECT_TRUE(endpoint.port.isolated);
   EXPECT_EQ(endpoint.mtu, 1400U);
 }
 
 TEST(BridgeDriverTest, ChecksForSpoofingUnlessTheOptionIsFalse) {
   const BridgeDriver driver;
-  EXPECT_TRUE(driver.network(network()).spoof_check);
-  EXPECT_TRUE(driver.endpoint(network(), placement()).port.forward_lldp);
-  EXPECT_FALSE(driver.network(network({{"shoal.spoof_check", "false"}})).spoof_check);
+  EXPECT_TRUE(driver.network(bridge_network()).spoof_check);
+  EXPECT_TRUE(driver.endpoint(bridge_network(), placement()).port.forward_lldp);
+  EXPECT_FALSE(driver.network(bridge_network({{"shoal.spoof_check", "false"}})).spoof_check);
   EXPECT_FALSE(parse_bridge_options({{"shoal.spoof_check", "maybe"}}).ok());
   EXPECT_THAT(parse_bridge_options({{"shoal.multicast_rate", "5"}}).error().message,
               HasSubstr("only to overlay networks"));
@@ -138,14 +140,14 @@ TEST(BridgeDriverTest, ChecksForSpoofingUnlessTheOptionIsFalse) {
 
 TEST(BridgeDriverTest, GatewayModesAreOfEachFamily) {
   const BridgeDriver driver;
-  const auto routed = network({{"com.docker.network.bridge.gateway_mode_ipv4", "routed"}});
+  const auto routed = bridge_network({{"com.docker.network.bridge.gateway_mode_ipv4", "routed"}});
   EXPECT_TRUE(driver.is_routed(routed, Family::kV4));
   EXPECT_FALSE(driver.is_routed(routed, Family::kV6));
   EXPECT_TRUE(driver.is_open(routed));
-  EXPECT_FALSE(driver.is_open(network()));
+  EXPECT_FALSE(driver.is_open(bridge_network()));
   EXPECT_THAT(driver.network(routed).rules.masquerade, ElementsAre(prefix("fd00::/64")));
   manager::Network isolated =
-      network({{"com.docker.network.bridge.gateway_mode_ipv6", "isolated"}});
+      bridge_network({{"com.docker.network.bridge.gateway_mode_ipv6", "isolated"}});
   EXPECT_THAT(driver.validate(isolated.spec).error().message, HasSubstr("--internal"));
   isolated.spec.internal = true;
   EXPECT_TRUE(driver.validate(isolated.spec).ok());
@@ -155,16 +157,16 @@ TEST(BridgeDriverTest, GatewayModesAreOfEachFamily) {
 
 TEST(BridgeDriverTest, TheWayOutIsOfTheChosenEndpointAndNeverOfAnInternalNetwork) {
   const BridgeDriver driver;
-  EXPECT_THAT(driver.endpoint(network(), placement()).gateways,
+  EXPECT_THAT(driver.endpoint(bridge_network(), placement()).gateways,
               ElementsAre(ip("172.18.0.1"), ip("fd00::1")));
-  manager::Network elsewhere = network();
+  manager::Network elsewhere = bridge_network();
   elsewhere.subnets[0].aux_addresses[std::string(kGatewayAddressV4)] = ip("172.18.0.9");
   EXPECT_THAT(driver.endpoint(elsewhere, placement()).gateways,
               ElementsAre(ip("172.18.0.9"), ip("fd00::1")));
   Placement other = placement();
   other.gateway = false;
-  EXPECT_THAT(driver.endpoint(network(), other).gateways, ElementsAre());
-  manager::Network internal = network();
+  EXPECT_THAT(driver.endpoint(bridge_network(), other).gateways, ElementsAre());
+  manager::Network internal = bridge_network();
   internal.spec.internal = true;
   EXPECT_THAT(driver.endpoint(internal, placement()).gateways, ElementsAre());
   EXPECT_TRUE(driver.network(internal).rules.internal);
@@ -175,9 +177,9 @@ TEST(BridgeDriverTest, TheWayOutIsOfTheChosenEndpointAndNeverOfAnInternalNetwork
 TEST(BridgeDriverTest, PortsArePublishedWhereTheNetworkSaysSo) {
   const BridgeDriver driver;
   const std::string key = "com.docker.network.bridge.host_binding_ipv4";
-  EXPECT_EQ(driver.publishes_at(network()), Ip());
-  EXPECT_EQ(driver.publishes_at(network({{key, "127.0.0.1"}})), ip("127.0.0.1"));
-  EXPECT_EQ(driver.publishes_at(network({{key, "::"}})), ip("::"));
+  EXPECT_EQ(driver.publishes_at(bridge_network()), Ip());
+  EXPECT_EQ(driver.publishes_at(bridge_network({{key, "127.0.0.1"}})), ip("127.0.0.1"));
+  EXPECT_EQ(driver.publishes_at(bridge_network({{key, "::"}})), ip("::"));
   for (const char* bad : {"", "localhost", "224.0.0.1", "10.0.0.0/8"}) {
     EXPECT_FALSE(parse_bridge_options({{key, bad}}).ok()) << bad;
   }
