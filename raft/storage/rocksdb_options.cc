@@ -75,6 +75,8 @@ rocksdb::Options small_rocksdb_options() {
 
   rocksdb::Options options;
   options.create_if_missing = true;
+  // Shoal never reads that file, so a lack of space for it must not keep the database closed.
+  options.fail_if_options_file_error = false;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   options.write_buffer_size = kWriteBufferBytes;
   options.max_write_buffer_number = 4;
