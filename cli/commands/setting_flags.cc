@@ -36,12 +36,18 @@ void add_setting_list(CLI::App* app, const settings::Setting& row, settings::Typ
   });
 }
 
-// The switches of settings also accept a few words that Docker does not.
-std::string check_setting_switch(const std::string& text) {
-  for (const char* word : {"yes", "no", "y", "n", "on", "off", "enable", "disable"}) {
-    if (to_lowercase(text) == word) return "";
+// The switches of settings also accept a few words that Docker does not. CLI11 2.4 would count
+// "True" or "yes" as 0, so it gets a number.
+std::string switch_as_number(const std::string& text) {
+  for (const char* word : {"yes", "y", "on", "enable"}) {
+    if (to_lowercase(text) == word) return "1";
   }
-  return boolean_value()(text);
+  for (const char* word : {"no", "n", "off", "disable"}) {
+    if (to_lowercase(text) == word) return "0";
+  }
+  const Result<bool> on = parse_bool("", text);
+  if (!on) throw CLI::ValidationError(boolean_value()(text));
+  return *on ? "1" : "0";
 }
 
 void add_setting_flag(CLI::App* app, const settings::Setting& row, settings::TypedFlags& flags) {
@@ -63,7 +69,7 @@ void add_setting_flag(CLI::App* app, const settings::Setting& row, settings::Typ
     case FlagKind::kSwitch:
       app->add_flag_function(names, store_switch, setting_help(row))
           ->multi_option_policy(CLI::MultiOptionPolicy::TakeLast)
-          ->check(check_setting_switch);
+          ->transform(switch_as_number);
       break;
     case FlagKind::kText:
     case FlagKind::kValue: {
