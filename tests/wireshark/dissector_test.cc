@@ -122,9 +122,14 @@ class DissectorTest : public testing::Test {
     }
     write("keys", as_bytes(keys));
     write("capture", capture.view());
-    std::string command = "tshark -r " + (directory_ / "capture").string() +
-                          " -X lua_script:" SHOAL_SOURCE_DIR
-                          "/tools/wireshark/shoal_gossip.lua -V -O shoal_gossip";
+    const std::string home = directory_.string();
+    std::filesystem::copy(SHOAL_SOURCE_DIR "/tools/wireshark/shoal_gossip.lua", directory_,
+                          std::filesystem::copy_options::overwrite_existing);
+    std::string command = "chmod -R a+rX " + home + " && HOME=" + home;
+    // Wireshark 4.4 loads no scripts for root.
+    if (geteuid() == 0) command += " setpriv --reuid 65534 --regid 65534 --clear-groups";
+    command += " tshark -r " + home + "/capture -X lua_script:" + home +
+               "/shoal_gossip.lua -V -O shoal_gossip";
     if (with_keys) command += " -o shoal_gossip.keys:" + (directory_ / "keys").string();
     std::FILE* pipe = popen((command + " 2>&1").c_str(), "r");
     EXPECT_NE(pipe, nullptr);

@@ -1,8 +1,9 @@
 -- Wireshark dissector of Shoal's gossip, version 2 (docs/protocol/gossip.md), in plain Lua.
 --
 --   wireshark -X lua_script:tools/wireshark/shoal_gossip.lua \
---     -o shoal_gossip.keys:/root/gossip.keys            (made by `shoal-state gossip-keys`)
+--     -o shoal_gossip.keys:gossip.keys                  (made by `shoal-state gossip-keys`)
 --
+-- Run it as an ordinary user, because Wireshark 4.4 loads no scripts for root.
 -- With the keys it decrypts what the header's key opens. The tag is not checked: it covers the
 -- receiver's id and epoch, which are not in the packet; damaged or forged packets show as nonsense.
 -- Compressed bodies are decompressed where this Wireshark can (4.2 and later), else named.
