@@ -45,7 +45,11 @@ TEST_F(DnsTable, IsWhatItsTextSays) {
   lab_.in("e", "nft delete table ip shoal-dns");
   lab_.in("e", "nft '" + dns_text(5300) + "'");
   EXPECT_EQ(listed(), made);
-  EXPECT_FALSE(lead(5300)) << "nobody can tell who made it";
+  // nft 1.1 updates UDP's checksum with another instruction than nft 1.0 and Shoal do.
+  const std::string code = lab_.in("e", "nft --debug=netlink list table ip shoal-dns");
+  const bool differs = code.find("csum_type 0 csum_off 0 csum_flags 0x1") != std::string::npos;
+  EXPECT_EQ(lead(5300), differs) << "only other instructions are replaced";
+  EXPECT_EQ(listed(), made);
 }
 
 TEST_F(DnsTable, TheSharedTableReadsBackAsItWasWritten) {
