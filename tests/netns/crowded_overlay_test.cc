@@ -126,7 +126,7 @@ TEST_F(CrowdedOverlay, ThePeriodicPassReachesEveryEndpoint) {
   // The kernel does not notify this setting.
   const std::string files = "/proc/sys/net/ipv6/conf/ve*/accept_ra";
   in_overlay("for file in " + files + "; do echo 1 > $file; done");
-  EXPECT_TRUE(eventually([&] { return in_overlay("sort -u " + files) == "0\n"; }));
+  EXPECT_TRUE(eventually([&] { return in_overlay("cat " + files + " | sort -u") == "0\n"; }));
 }
 
 TEST_F(CrowdedOverlay, ThePeriodicPassChecksTheDevicesBetweenDumps) {
