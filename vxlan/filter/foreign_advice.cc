@@ -408,9 +408,8 @@ std::string advise_on_packet(const ForeignDrop& base, const RulePlace& rule,
   const std::string chain = shell_safe(rule.chain.empty() ? base.chain : rule.chain);
   const std::string show =
       query.command_prefix +
-      (iptables.empty()
-           ? separated({"nft -a list chain", base.family, shell_safe(base.table), chain}, " ")
-           : separated({iptables, "-L", chain, "-nv --line-numbers"}, " "));
+      (iptables.empty() ? separated({"nft -a list table", base.family, shell_safe(base.table)}, " ")
+                        : separated({iptables, "-L", chain, "-nv --line-numbers"}, " "));
   const SamplePacket& packet = query.packet;
   const bool to_other_bridge = base.has_docker && !query.link.empty() && packet.out != query.link &&
                                is_bridge_name(packet.out) && !packet.dnat &&
