@@ -1,5 +1,6 @@
 #include "worker/runtime/builds/buildah.h"
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -15,6 +16,7 @@ namespace {
 
 // A build lasts until it ends or its client leaves.
 constexpr std::chrono::hours kBuildahTime{24 * 365};
+constexpr rlim_t kBuildahUlimit = 1 << 20;
 // The daemon has applied the host's policy to each image that reaches buildah.
 constexpr char kAcceptAllPolicy[] = R"({"default":[{"type":"insecureAcceptAnything"}]})";
 // systemd cannot start a scope for a process ID of another namespace.
@@ -114,6 +116,18 @@ std::vector<std::string> Buildah::build_arguments(const images::BuildImageReques
     add("ulimit",
         limit.name() + "=" + std::to_string(limit.soft()) + ":" + std::to_string(limit.hard()));
   }
+  // buildah 1.39 raises these two limits, which fails without CAP_SYS_RESOURCE. As in Docker, a
+  // step gets no more than the daemon has unless the client asks.
+  const auto inherit_limit = [&](const std::string& name, int resource) {
+    rlimit own{};
+    if (getrlimit(resource, &own) != 0 || own.rlim_max >= kBuildahUlimit) return;
+    for (const containers::Ulimit& limit : request.ulimits()) {
+      if (limit.name() == name) return;
+    }
+    add("ulimit", name + "=" + std::to_string(own.rlim_max));
+  };
+  inherit_limit("nofile", RLIMIT_NOFILE);
+  inherit_limit("nproc", RLIMIT_NPROC);
   out.push_back(call.work + "/context");
   return out;
 }
