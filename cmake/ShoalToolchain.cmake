@@ -23,6 +23,9 @@ find_program(SHOAL_MOLD mold)
 # A cross compiler does not find mold under its plain name.
 if(SHOAL_MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
+  # mold 2.37 writes over an existing program, and leaves old relocations in a static PIE's unused
+  # slots. They would corrupt its data at each start.
+  list(PREPEND CMAKE_CXX_LINK_EXECUTABLE "rm -f <TARGET>")
 endif()
 
 # Dev: quick to compile, debuggable, every check on. Release: what is measured and shipped.
