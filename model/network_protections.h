@@ -1,6 +1,7 @@
 // Finds the options and labels that make a network or an endpoint look protected although they have
-// no effect. Docker's client hides the warnings of a new network, so a near miss is refused. A
-// stored object keeps its meaning, and raises a health warning. Pure.
+// no effect. Docker's client hides the warnings of a new network, so a near miss is refused if it
+// asks for a protection that the network lacks. A stored object keeps its meaning, and raises a
+// health warning. Pure.
 #pragma once
 
 #include <span>

@@ -27,10 +27,64 @@ TEST(NetworkProtections, NearMissesAreRefused) {
   EXPECT_THAT(option_error("bridge", "host_binding_ip"), HasSubstr("host_binding_ipv4"));
   EXPECT_THAT(option_error("bridge", "gateway_mode"), HasSubstr("gateway_mode_ipv4"));
   EXPECT_THAT(option_error("bridge", "internal"), HasSubstr("--internal"));
-  EXPECT_THAT(option_error("overlay", "shoal.spoof-check"), HasSubstr("shoal.spoof_check"));
   EXPECT_THAT(option_error("macvlan", "macvlan-mode"), HasSubstr("macvlan_mode"));
   EXPECT_THAT(option_error("macvlan", "encrypted"), HasSubstr("use the driver overlay"));
   EXPECT_FALSE(check_protections({.driver = "overlay", .labels = {{"shoal.allow.in", "api"}}}));
+}
+
+TEST(NetworkProtections, ANearMissCountsOnlyIfItAsksForAMissingProtection) {
+  const std::string bridge = "com.docker.network.bridge.";
+  const struct {
+    std::string driver, key, harmless, refused;
+    Labels remedy;  // With these options, the refused value asks for nothing missing.
+  } cases[] = {
+      {"overlay", "encrypt", "false", "true", {{"encrypted", ""}}},
+      {"overlay", "Encryption", "None", "esp", {{"encrypted", ""}}},
+      {"overlay", "disable_encryption", "true", "false", {{"encrypted", ""}}},
+      {"overlay", "multicast", "yes", "no", {{"shoal.multicast", "false"}}},
+      {"overlay", "multicast_rate", "1000", "10", {{"shoal.multicast_rate", "10"}}},
+      {"bridge", "enable_icc", "true", "false", {{bridge + "enable_icc", "0"}}},
+      {"bridge", "disable_icc", "false", "", {{bridge + "enable_icc", "false"}}},
+      {"bridge",
+       bridge + "enable_ip6_masquerade",
+       "true",
+       "false",
+       {{bridge + "enable_ip_masquerade", "false"}}},
+      {"bridge",
+       bridge + "host_binding_ipv6",
+       "::",
+       "::1",
+       {{bridge + "host_binding_ipv4", "127.0.0.1"}}},
+      {"bridge", "inhibit_ipv4", "false", "true", {{bridge + "inhibit_ipv4", "true"}}},
+      {"bridge", "gateway_mode", "nat", "routed", {{bridge + "gateway_mode_ipv4", "routed"}}},
+      {"macvlan", "macvlan-mode", "bridge", "private", {{"macvlan_mode", "private"}}},
+  };
+  for (const auto& each : cases) {
+    NetworkSpec spec{.driver = each.driver, .options = {{each.key, each.harmless}}};
+    EXPECT_TRUE(find_missed_protections(spec).empty()) << each.key;
+    spec.options[each.key] = each.refused;
+    EXPECT_FALSE(check_protections(spec)) << each.key;
+    spec.options.insert(each.remedy.begin(), each.remedy.end());
+    EXPECT_TRUE(find_missed_protections(spec).empty()) << each.key;
+  }
+  EXPECT_NE(option_error("bridge", bridge + "enable_icc=false", ""), "");
+  EXPECT_EQ(option_error("overlay", "shoal.spoof-check"), "");
+  EXPECT_FALSE(check_protections(
+      {.driver = "overlay",
+       .options = {{"shoal.spoof-check", "true"}, {"shoal.spoof_check", "false"}}}));
+  EXPECT_FALSE(check_protections(
+      {.driver = "bridge",
+       .options = {{"host_binding", "127.0.0.1"}, {bridge + "host_binding_ipv4", "192.0.2.1"}}}));
+}
+
+TEST(NetworkProtections, MisplacedOptionsThatAskForNothingAreAccepted) {
+  const Labels options = {{"encrypted", "false"}, {"internal", "false"}, {"disable_ipv6", "0"}};
+  EXPECT_TRUE(find_missed_endpoint_protections(options).empty());
+  NetworkSpec spec{.driver = "overlay", .ipam_options = options};
+  EXPECT_TRUE(check_protections(spec));
+  spec.options["encrypted"] = "";
+  spec.ipam_options["encrypted"] = "true";
+  EXPECT_TRUE(check_protections(spec));
 }
 
 TEST(NetworkProtections, ValidAndUnrelatedOptionsAreAccepted) {

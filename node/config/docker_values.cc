@@ -171,8 +171,10 @@ void drop_unknown_bridge_options(Table& options, Config& out) {
     const auto parsed = worker::parse_bridge_options({{option.first, ""}});
     const bool unknown = !parsed && (parsed.error().code == ErrorClass::kUnimplemented ||
                                      parsed.error().reason == ErrorReason::kUnknownBridgeOption);
-    const auto missed =
-        manager::find_missed_protections({.driver = "bridge", .options = {{option.first, ""}}});
+    // A value of another type might ask for anything.
+    const auto* text = std::get_if<std::string>(&option.second.held);
+    const auto missed = manager::find_missed_protections(
+        {.driver = "bridge", .options = {{option.first, text == nullptr ? "?" : *text}}});
     if (unknown && !missed.empty()) {
       note_unapplied("default-network-opts: " + missed[0].cause + "; " + missed[0].remedy, out);
     } else if (unknown) {
