@@ -105,6 +105,7 @@ class AuditedStream final : public rpc::Stream {
     if (!logged_.exchange(true)) entry_.write(status);
     inner_->finish(status);
   }
+  void set_notice(const std::string& notice) override { inner_->set_notice(notice); }
   void on_gone(std::function<void()> gone) override { inner_->on_gone(std::move(gone)); }
   bool is_gone() override { return inner_->is_gone(); }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <set>
+#include <utility>
 
 #include "api/backend/filters.h"
 #include "api/backend/routes.h"
@@ -91,7 +92,8 @@ void find_tasks(rpc::Handler& backend, const resources::FindTasksRequest& reques
 // itself checks that the object is unused, so an object that came into use meanwhile stays.
 class Prune : public std::enable_shared_from_this<Prune> {
  public:
-  using Removed = std::function<void(const Result<uint64_t>& freed_bytes)>;
+  using Removed =
+      std::function<void(const Result<uint64_t>& freed_bytes, const std::string& notice)>;
   using Remove = std::function<void(const std::string& id, const Removed& removed)>;
 
   // `type` is that of the event that ends the prune.
@@ -104,6 +106,11 @@ class Prune : public std::enable_shared_from_this<Prune> {
     candidate.set_name(name);
   }
 
+  // Passes the first notice on to the client.
+  void note(const std::string& notice) {
+    if (!notice.empty() && !std::exchange(has_notice_, true)) stream_->set_notice(notice);
+  }
+
   void next() {
     if (stream_->is_gone()) return;
     if (candidates_.empty()) {
@@ -111,7 +118,10 @@ class Prune : public std::enable_shared_from_this<Prune> {
       return stream_->finish(errors_.empty() ? ok_status() : Status(errors_.join()));
     }
     remove_(candidates_.front().id(),
-            [self = shared_from_this()](const Result<uint64_t>& freed) { self->removed(freed); });
+            [self = shared_from_this()](const Result<uint64_t>& freed, const std::string& notice) {
+              self->note(notice);
+              self->removed(freed);
+            });
   }
 
  private:
@@ -139,6 +149,7 @@ class Prune : public std::enable_shared_from_this<Prune> {
   std::deque<resources::Pruned> candidates_;
   ErrorList errors_;
   uint64_t freed_bytes_ = 0;
+  bool has_notice_ = false;
 };
 
 uint64_t freed_bytes(const control::RemoveNetworkResponse&) { return 0; }
@@ -154,8 +165,9 @@ Prune::Remove remover(rpc::Handler& backend, const rpc::Method<Request, Response
     Request request;
     name_object(request, id);
     backend.call(method, std::move(request), rpc::kNoDeadline,
-                 [removed](const Result<Response>& result, const auto&) {
-                   removed(result ? Result<uint64_t>(freed_bytes(*result)) : result.error());
+                 [removed](const Result<Response>& result, const std::string& notice) {
+                   removed(result ? Result<uint64_t>(freed_bytes(*result)) : result.error(),
+                           notice);
                  });
   };
 }
@@ -223,16 +235,17 @@ void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPt
   resources::FindVolumesRequest request;
   request.mutable_list()->set_for_prune(true);
   *request.mutable_filters() = filters;
-  backend.call(
-      rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,
-      [prune, stream, filters](const Result<containers::ListVolumesResponse>& found, const auto&) {
-        if (!found) return stream->finish(found.error());
-        for (const containers::Volume& volume : found->volumes()) {
-          if (plain_name_matches(filters, volume.name()).contains(false)) continue;
-          if (volume.containers().empty()) prune->add(volume.name(), volume.name());
-        }
-        prune->next();
-      });
+  backend.call(rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,
+               [prune, stream, filters](const Result<containers::ListVolumesResponse>& found,
+                                        const std::string& notice) {
+                 if (!found) return stream->finish(found.error());
+                 prune->note(notice);
+                 for (const containers::Volume& volume : found->volumes()) {
+                   if (plain_name_matches(filters, volume.name()).contains(false)) continue;
+                   if (volume.containers().empty()) prune->add(volume.name(), volume.name());
+                 }
+                 prune->next();
+               });
 }
 
 // Returns the network's driver, which the scope chooses if the spec names none.

@@ -23,11 +23,13 @@ struct PruneReader final : rpc::Stream {
     written();
   }
   void finish(const Status& status) override { end = status; }
+  void set_notice(const std::string& notice) override { notices.push_back(notice); }
   void on_gone(std::function<void()>) override {}
   bool is_gone() override { return names.size() >= limit; }
 
   size_t limit = SIZE_MAX;
   Names names;
+  Names notices;
   std::optional<Status> end;
 };
 
@@ -108,6 +110,24 @@ TEST_F(ResourceRoutes, AFilteredListKeepsTheOrderAndTheNotice) {
          seen.push_back(notice);
        });
   EXPECT_THAT(seen, ElementsAre("web-b", "web-a", "no quorum"));
+}
+
+TEST_F(ResourceRoutes, APruneThatLosesTheLeaderGoesOnAndWarnsOnce) {
+  routes_.add(rpc::kListVolumes, [](const auto&, const auto& reply) {
+    containers::ListVolumesResponse listed;
+    for (const char* name : {"data", "logs", "spare"}) listed.add_volumes()->set_name(name);
+    reply(listed);
+  });
+  routes_.add(rpc::kRemoveVolume, [](const auto& request, const auto& reply) {
+    if (request.name() != "spare") return reply(conflict("kept"), "no leader");
+    reply(containers::RemoveVolumeResponse());
+  });
+  reader_->method = rpc::MethodId::kPruneVolumes;
+  reader_->request = &prune_;
+  open(reader_);
+  EXPECT_THAT(reader_->names, ElementsAre("spare"));
+  EXPECT_THAT(reader_->notices, ElementsAre("no leader"));
+  EXPECT_TRUE(reader_->end.value_or(internal_error("not finished")).ok());
 }
 
 TEST_F(ResourceRoutes, PruneSparesProtectedAndUsedNetworks) {

@@ -8,6 +8,7 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "base/runtime/log.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/volumes/service_marker.h"
 #include "worker/tasks/service_volumes.h"
@@ -16,6 +17,17 @@ namespace shoal::api {
 namespace {
 
 using NeededVolumes = worker::ServiceVolumes::Answer;
+
+// Returns the notice of a prune that keeps volumes because the leader did not answer. Docker's
+// client cannot show a notice, so the log gets a line too.
+std::string warn_of_kept_volumes(const Error& error) {
+  const bool older = error.code == ErrorClass::kUnimplemented;
+  const std::string reason = older ? "the leader runs an older shoald" : error.message;
+  log::warn("volumes", "named volumes are kept by a prune without a leader error={}", reason);
+  return "warning: cannot ask the managers which volumes services need (" + reason +
+         "), so named volumes are kept: prune again later, or delete a volume and its data with "
+         "`shoal volume rm NAME`";
+}
 
 // Callbacks hold copies of this object.
 class ServiceVolumeRoutes {
@@ -47,35 +59,28 @@ class ServiceVolumeRoutes {
     Result<containers::ListVolumesResponse> listed = runtime_.volumes().list(request);
     if (!listed) return reply(listed.error());
     auto& volumes = *listed->mutable_volumes();
-    if (needed) {
-      const auto is_needed = [&](const auto& each) {
-        return needed->needed().contains(each.name());
-      };
-      volumes.erase(std::remove_if(volumes.begin(), volumes.end(), is_needed), volumes.end());
-    } else {
-      // The prune ends at the first volume that it cannot judge.
-      std::stable_partition(volumes.begin(), volumes.end(),
-                            [this](const auto& each) { return !may_be_needed(each.name()); });
-    }
-    reply(std::move(listed));
+    const auto is_kept = [&](const containers::Volume& each) {
+      if (needed) return needed->needed().contains(each.name());
+      return each.containers().empty() && may_be_needed(each.name());
+    };
+    const auto end = std::remove_if(volumes.begin(), volumes.end(), is_kept);
+    const bool warns = !needed && end != volumes.end();
+    volumes.erase(end, volumes.end());
+    reply(std::move(listed), warns ? warn_of_kept_volumes(needed.error()) : "");
   }
 
   void remove(const containers::RemoveVolumeRequest& request, const NeededVolumes& needed,
               const Reply<containers::RemoveVolumeResponse>& reply) const {
     const std::string& name = request.name();
     const bool named = may_be_needed(name);
-    const std::string remedy = "delete its data with `shoal volume rm " + name + "`";
     if (needed && needed->needed().contains(name)) {
       return reply(conflict("volume " + name + " is kept, because service \"" +
                             needed->needed().at(name) + "\" needs it: to discard it anyway, " +
-                            remedy));
+                            "delete its data with `shoal volume rm " + name + "`"));
     }
     if (!needed && named && request.measure()) {
-      const bool older = needed.error().code == ErrorClass::kUnimplemented;
-      return reply(
-          unavailable("cannot ask the managers whether a service needs volume " + name + " (" +
-                      (older ? "the leader runs an older shoald" : needed.error().message) +
-                      "), so named volumes are kept: prune again later, or " + remedy));
+      return reply(conflict("volume " + name + " is kept, because a service may need it"),
+                   warn_of_kept_volumes(needed.error()));
     }
     const auto removed = runtime_.volumes().remove(request);
     if (!removed || !named) return reply(removed);

@@ -15,10 +15,14 @@ WallTime wall_now() {
   return {std::chrono::duration_cast<Duration>(since_1970).count()};
 }
 
+void Client::keep_notice(const Call& ended) {
+  if (!ended.notice().empty()) notice_ = ended.notice();
+}
+
 Status Client::finish(Call& call, google::protobuf::MessageLite& response) {
   Result<bool> more = true;
   while (more && *more) more = call.receive(response);
-  if (!call.notice().empty()) notice_ = call.notice();
+  keep_notice(call);
   return more ? ok_status() : Status(more.error());
 }
 

@@ -53,6 +53,7 @@ class Client {
     call.end();
     Response response;
     while (SHOAL_TRY(call.receive(response))) take(response);
+    keep_notice(call);
     return ok_status();
   }
 
@@ -68,6 +69,7 @@ class Client {
       take(response);
       call.restart_timeout(timeout_seconds_);
     }
+    keep_notice(call);
     return ok_status();
   }
 
@@ -89,6 +91,7 @@ class Client {
  private:
   // Takes the one answer and the call's end.
   Status finish(Call& call, google::protobuf::MessageLite& response);
+  void keep_notice(const Call& ended);
 
   std::string socket_;
   uint32_t timeout_seconds_;

@@ -82,6 +82,8 @@ class Stream {
   // went away. Only one write may be pending.
   virtual void write(const google::protobuf::Message& piece, std::function<void()> written) = 0;
   virtual void finish(const Status& status) = 0;
+  // As Call::notice, at most once and before finish(). Only a client on this host receives it.
+  virtual void set_notice(const std::string& /*notice*/) {}
   // `gone` is called once if the caller goes away, or immediately if it already has.
   virtual void on_gone(std::function<void()> gone) = 0;
   virtual bool is_gone() = 0;

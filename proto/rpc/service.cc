@@ -65,8 +65,10 @@ RpcType type_of(const google::protobuf::MethodDescriptor& method) {
 // Thread rule: any thread; the mutex guards all members but the request.
 class GrpcStream final : public Stream, public grpc::ServerWriteReactor<ByteBuffer> {
  public:
-  static std::shared_ptr<GrpcStream> open(MethodId id, const Message& prototype) {
+  static std::shared_ptr<GrpcStream> open(MethodId id, const Message& prototype,
+                                          CallbackServerContext& context) {
     auto stream = std::make_shared<GrpcStream>();
+    stream->context_ = &context;
     stream->own_request_.reset(prototype.New());
     stream->method = id;
     stream->request = stream->own_request_.get();
@@ -87,6 +89,11 @@ class GrpcStream final : public Stream, public grpc::ServerWriteReactor<ByteBuff
   void finish(const Status& status) override {
     const std::lock_guard lock(mutex_);
     finish_locked(grpc_status(status));
+  }
+
+  void set_notice(const std::string& notice) override {
+    const std::lock_guard lock(mutex_);
+    if (!finished_) context_->AddTrailingMetadata(kNoticeMetadata, header_text(notice));
   }
 
   void on_gone(std::function<void()> gone) override {
@@ -146,6 +153,7 @@ class GrpcStream final : public Stream, public grpc::ServerWriteReactor<ByteBuff
 
   std::unique_ptr<Message> own_request_;
   std::mutex mutex_;
+  CallbackServerContext* context_ = nullptr;  // valid until finished_ is set
   std::shared_ptr<GrpcStream> keep_;
   ByteBuffer outgoing_;  // while written_ is set
   std::function<void()> written_;
@@ -238,7 +246,7 @@ grpc::internal::MethodHandler* Service::handler_for(const Binding& binding) {
   if (binding.type == RpcType::SERVER_STREAMING) {
     return new grpc::internal::CallbackServerStreamingHandler<ByteBuffer, ByteBuffer>(
         [this, binding](CallbackServerContext* context, const ByteBuffer* in) {
-          const auto stream = GrpcStream::open(binding.id, *binding.request);
+          const auto stream = GrpcStream::open(binding.id, *binding.request, *context);
           const Result<Forwarder> forwarder = admit(*context);
           const Status accepted = forwarder ? stream->parse_request(*in) : forwarder.error();
           if (accepted) {

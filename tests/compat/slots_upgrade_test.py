@@ -10,8 +10,8 @@ class SlotsUpgrade(ReleasedLab, SlotsTest):
     """h1 is the manager, and the data is on the worker h2."""
     RELEASE = RELEASES[2]
 
-    def refusal(self, flag=""):
-        errors = self.prune(flag).stderr
+    def refusal(self):
+        errors = self.prune().stderr
         self.assertEqual(self.volumes("h2"), ["data"])
         return errors
 
@@ -19,7 +19,10 @@ class SlotsUpgrade(ReleasedLab, SlotsTest):
         self.database("--label", "shoal.stable=true", linger=0)
         self.idle_database()
         self.replace_daemon("h2", BIN)
-        self.assertIn("the leader runs an older shoald", self.refusal("-f"))
+        self.assertEqual(self.prune("-f").returncode, 0)
+        self.assertIn("the leader runs an older shoald",
+                      self.lab.on("h2", BIN / "shoal", "volume", "prune", "-f").stderr)
+        self.assertEqual(self.volumes("h2"), ["data"])
         self.upgrade_manager("h1")
         wait_until(lambda: 'service "db" needs it' in self.refusal(), "h2 reaches the leader")
         self.availability("h2", "drain")

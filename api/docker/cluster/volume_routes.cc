@@ -86,8 +86,9 @@ Status prune_volumes(Exchange& exchange) {
     bytes += pruned.bytes();
     return ok_status();
   }));
-  return exchange.respond(
-      200, Value::object({{"VolumesDeleted", std::move(names)}, {"SpaceReclaimed", bytes}}));
+  Value report = Value::object({{"VolumesDeleted", std::move(names)}, {"SpaceReclaimed", bytes}});
+  if (!exchange.notices().empty()) report.set("Warning", exchange.notices().front());
+  return exchange.respond(200, report);
 }
 
 }  // namespace

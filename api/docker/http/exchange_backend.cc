@@ -180,6 +180,7 @@ class StreamMailbox final : public rpc::Stream {
     std::unique_ptr<ProtoMessage> message;
     std::function<void()> written;
     std::optional<Status> end;  // only after the last message
+    std::string notice;         // only with the end
   };
 
   StreamMailbox(std::shared_ptr<const ProtoMessage> own_request, Waker waker, UniqueFd upload)
@@ -204,6 +205,11 @@ class StreamMailbox final : public rpc::Stream {
     wake(waker_);
   }
 
+  void set_notice(const std::string& notice) override {
+    const std::lock_guard lock(mutex_);
+    notice_ = notice;
+  }
+
   void on_gone(std::function<void()> gone) override {
     std::unique_lock lock(mutex_);
     if (waker_) return gone_.swap(gone);
@@ -224,8 +230,8 @@ class StreamMailbox final : public rpc::Stream {
 
   Delivery take() {
     const std::lock_guard lock(mutex_);
-    if (message_) return {std::move(message_), std::exchange(written_, nullptr), std::nullopt};
-    return {nullptr, nullptr, end_};
+    if (message_) return {std::move(message_), std::exchange(written_, nullptr), std::nullopt, ""};
+    return {nullptr, nullptr, end_, end_ ? notice_ : ""};
   }
 
   // Drops the callbacks, which may own this stream, and cancels the stream unless it has ended.
@@ -249,6 +255,7 @@ class StreamMailbox final : public rpc::Stream {
   std::function<void()> written_;
   std::function<void()> gone_;
   std::optional<Status> end_;
+  std::string notice_;
   bool is_gone_ = false;
 };
 
@@ -283,6 +290,7 @@ Status Exchange::stream_untyped(rpc::MethodId method, const std::shared_ptr<cons
   }
   while (true) {
     const StreamMailbox::Delivery delivery = mailbox->take();
+    if (!delivery.notice.empty()) state_.notices.push_back(delivery.notice);
     if (delivery.end) return *delivery.end;
     if (!delivery.message) {
       SHOAL_TRY(wait_for_wake(state_.connection, waker, Instant::max()));

@@ -95,7 +95,8 @@ class Executor {
       const Status removed = remove(name, request);
       if (removed) {
         names += name + "\n";
-      } else if (removed.error().code != ErrorClass::kNotFound) {
+      } else if (removed.error().code != ErrorClass::kNotFound &&
+                 removed.error().code != ErrorClass::kConflict) {
         errors.add(removed.error());
       }
     }
