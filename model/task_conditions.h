@@ -29,6 +29,11 @@ inline bool is_given_up(const TaskStatus& status) {
   return status.state == TaskState::kRejected && status.message.starts_with(kGivenUpMessage);
 }
 
+// The message of a pending task that waits for the node with its data begins with one of these. Its
+// remedy follows the last ": ". The texts are compared, so they must never change.
+inline constexpr char kSlotWaitsMessage[] = "slot waits for node ";
+inline constexpr char kHungHomeMessage[] = "waiting for node ";
+
 // The managers have not told the task to stop. It may have ended by itself.
 inline bool is_wanted(const Task& task) { return task.desired <= TaskState::kRunning; }
 

@@ -142,7 +142,7 @@ void note_left_data(const Store& store, const SummarizeContainer& summarize,
     if (left.empty()) continue;
     std::string& message = task.status.message;
     for (const Home& home : left) message += (message.empty() ? "" : "; ") + homes.describe(home);
-    message += ": to accept the move, run " + homes.release_command(left);
+    message += ": " + left_data_remedy(homes, left);
   }
 }
 

@@ -15,18 +15,19 @@ HealthWarning no_session_warning() {
           "the node gossips but has no session with the managers, so it gets no new tasks; its "
           "running tasks keep serving",
           "run `shoal status` on the node, and allow its TCP connections to the managers' cluster "
-          "port (2377 by default), or drain the node to move its tasks"};
+          "port (2377 by default), or drain the node to move its tasks without their local data"};
 }
 
 HealthWarning daemon_down_warning(const Node& node) {
   return {kDaemonDownCode, node.status.message + "; the node gets no new tasks",
-          "run `systemctl restart shoald` on the node, or drain the node to replace its tasks"};
+          "run `systemctl restart shoald` on the node, or drain the node to replace its tasks "
+          "without their local data"};
 }
 
 HealthWarning held_warning(std::string cause) {
   return {kEvictionHeldCode, std::move(cause),
           "check the managers' network and load; if a node is really gone, run `shoal node update "
-          "--availability drain NODE` to replace its tasks now"};
+          "--availability drain NODE` to replace its tasks now, without their local data"};
 }
 
 std::string codes_of(const std::vector<HealthWarning>& warnings) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "manager/orchestrator/service_warnings.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 
@@ -83,8 +84,9 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
     const auto only_hangs = [&] { return obstacle_on(home.node) == node->status.message; };
     if (!homes.stable() && node != nullptr && is_hung(*node) &&
         context_.loads.without(earlier.alive, only_hangs)) {
-      task.message = "waiting for node " + homes.node_name(home) + " (" + node->status.message +
-                     "), which has the slot's data: to start without the data, drain the node";
+      task.message = kHungHomeMessage + homes.node_name(home) + " (" + node->status.message +
+                     "), which has the slot's data: repair the node, or drain the node to start "
+                     "without the data";
       return;
     }
     const Node* same_host = homes.rejoined(home);

@@ -3,10 +3,15 @@
 #include <algorithm>
 #include <string>
 
+#include "base/codec/shell_word.h"
 #include "manager/orchestrator/network_labels.h"
+#include "manager/scheduler/scheduler.h"
 #include "model/generic_resources.h"
+#include "model/health_report.h"
 #include "model/network_protections.h"
+#include "model/node_conditions.h"
 #include "model/rules/rules.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -27,10 +32,7 @@ void warn_of_left_data(const Service& service, const SlotHomes& homes,
   if (left.size() > kMaxSlotsInWarning) {
     cause += "; and " + std::to_string(left.size() - kMaxSlotsInWarning) + " more";
   }
-  out.push_back({"volume-left-behind", cause,
-                 "copy the data, or move the task back with a constraint; to accept the move, "
-                 "which deletes no volume, run " +
-                     homes.release_command(left)});
+  out.push_back({"volume-left-behind", cause, left_data_remedy(homes, left)});
 }
 
 const Node* node_ignoring_log_settings(const Store& store, const Service& service,
@@ -43,21 +45,59 @@ const Node* node_ignoring_log_settings(const Store& store, const Service& servic
   return nullptr;
 }
 
+// Returns the hostname if a command takes it literally and finds only this node, or else the ID.
+std::string node_argument(const Store& store, const Node& node) {
+  const std::string& name = node.description.hostname;
+  const Result<const Node*> found = store.find_node(name);
+  const bool plain = as_shell_word(name) == name && !name.starts_with('-') && name != "self";
+  return plain && found && *found == &node ? name : node.id.str();
+}
+
+// Returns the steps that let the node take tasks again, or "" if it takes them now.
+std::string steps_to_reopen(const Store& store, const Node& node) {
+  const bool works = node.status.state == NodeState::kReady && !is_daemon_down(node) &&
+                     !is_cut_off(node) && !is_shutting_down(node) && !is_hung(node);
+  if (node.spec.availability == Availability::kActive) return works ? "" : "bring the node back";
+  return std::string(works ? "" : "bring the node back and ") + "run `shoal node activate " +
+         node_argument(store, node) + "`";
+}
+
+std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, const Home& home) {
+  const std::string release = homes.release_command({&home, 1});
+  const Node* namesake = homes.rejoined(home);
+  const Node* node = namesake != nullptr ? namesake : store.node(home.node);
+  std::string steps = node == nullptr ? "join the host again" : steps_to_reopen(store, *node);
+  // A reinstalled host has the same name, so only the operator can tell that the data is there.
+  if (namesake != nullptr && steps.empty()) {
+    return "a new node has that hostname; check that it has the data or restore a backup there, "
+           "because the slot would otherwise start empty, and then run " +
+           release;
+  }
+  if (steps.empty()) steps = "change the service or the node so that the task can run there";
+  return "to keep its data, " + steps +
+         ", or copy the data to another node and set the label shoal.data-nodes; as a last "
+         "resort, let the slot move without its data with " +
+         release;
+}
+
 }  // namespace
+
+std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left) {
+  return "copy the data, or make its node available and move the task back with a constraint; to "
+         "accept the move without its data, which deletes no volume, run " +
+         homes.release_command(left);
+}
 
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason) {
-  std::string remedy = "let the slot move without its data with ";
-  // A reinstalled host has the same name, so only the operator can tell that the data is there.
-  const Node* namesake = homes.rejoined(home);
-  if (namesake != nullptr && namesake->status.state == NodeState::kReady &&
-      namesake->spec.availability == Availability::kActive) {
-    remedy = "a new node has that hostname; if it has the data, start the slot there with ";
-  } else if (store.node(home.node) != nullptr) {
-    remedy.insert(0, "bring the node back, or ");
+  HealthWarning out{"slot-waiting", kSlotWaitsMessage + homes.node_name(home) + " (" + reason + ")",
+                    waiting_slot_remedy(store, homes, home)};
+  // The text becomes the task's message, and the command grows with each slot that is released.
+  if (out.text().size() > kMaxWarningText) {
+    out.remedy = "bring the node back, or let the slot move without its data with " +
+                 homes.release_command({&home, 1});
   }
-  return {"slot-waiting", "slot waits for node " + homes.node_name(home) + " (" + reason + ")",
-          remedy + homes.release_command({&home, 1})};
+  return out;
 }
 
 HealthWarning waiting_drain_warning(const Store& store, const Service& service, const Task& task) {

@@ -1,6 +1,7 @@
 // The health warnings that the leader derives from the stored state of one service. Pure.
 #pragma once
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,9 @@ HealthWarning unreserved_warning(const Service& service, const GenericResources&
 
 // Reports a log driver or option that release 0.2.0 stored with the service, and did not apply.
 HealthWarning unapplied_log_warning(const Service& service, const std::string& setting);
+
+// Returns the remedy for the homes that a service's tasks have left.
+std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left);
 
 // Explains why a stable slot has no running task. `reason` is why its node is unsuitable.
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,

@@ -157,7 +157,7 @@ TEST_F(SlotHomesTest, ASlotSaysThatItsNodeWasRemoved) {
   start(true);
   apply(RemoveNode{id_of<NodeId>("h3"), true});
   pass(10);
-  EXPECT_THAT(current().task.status.message, HasSubstr("h3 (removed from the cluster): let the"));
+  EXPECT_THAT(current().task.status.message, HasSubstr("h3 (removed from the cluster): to keep"));
   ASSERT_THAT(codes(), ElementsAre("slot-waiting"));
   follow(orchestrator_.warnings()[0].remedy);
   EXPECT_EQ(running().size(), 1U);

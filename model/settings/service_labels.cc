@@ -78,7 +78,8 @@ std::optional<LabelProblem> check_stable(const Label& label, const ServiceSpec& 
   return LabelProblem{
       "the order start-first does not apply with label shoal.stable, because two tasks would have "
       "the same data and addresses",
-      "use stop-first for updates and rollbacks, or remove the label"};
+      "use stop-first for updates and rollbacks, or remove the label if the service has no data to "
+      "lose"};
 }
 
 Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) {

@@ -98,7 +98,7 @@ void HostWatch::publish() {
     hang.cause = "the disk of " + probes_->directory() + " does not complete writes";
     warnings.push_back({manager::kDiskStalledCode, hang.cause + ", so tasks may not start here",
                         "look for I/O errors with `dmesg`, and repair the disk or reduce its load; "
-                        "drain the node to move its running tasks"});
+                        "drain the node to move its running tasks without their local data"});
   }
   health_.set(std::move(warnings));
   if (std::exchange(hang_, hang) != hang) on_hang_(hang_);

@@ -66,8 +66,8 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
   if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
     text.summary = "On " + node.name + ", " + node.stored.status().message();
     text.remedy = "Run `systemctl restart shoald` on " + node.name +
-                  ". To replace its tasks now, run `shoal node drain " + node.reference +
-                  "` on a manager";
+                  ". To replace its tasks now, without their local data, run `shoal node drain " +
+                  node.reference + "` on a manager";
     text.evidence.emplace_back("Its data plane process still sends beacons");
     return diagnose::error_finding("daemon-down", as_sentences(std::move(text)));
   }

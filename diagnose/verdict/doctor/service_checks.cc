@@ -164,7 +164,7 @@ class ServiceJudge {
     const auto running = std::ranges::find_if(slot, is_up);
     const auto live = std::ranges::find_if(slot, is_live);
     if (live != slot.end() && is_unschedulable(**live)) {
-      unschedulable_.add("", "The scheduler says: " + (*live)->task().status().message());
+      note_unschedulable((*live)->task().status().message());
     } else if (running == slot.end() && is_short()) {
       // After an exit, the next task is expected to wait for a while.
       if (live != slot.end() && (exits.empty() || is_stuck(**live))) note_wait(**live);
@@ -232,6 +232,43 @@ class ServiceJudge {
     return !changing_ || now_ - WallTime{task.task().created_at()} >= kTaskStepTime;
   }
 
+  // Only the leader knows how a slot gets back to its data, so its remedy becomes the finding's.
+  void note_unschedulable(std::string said) {
+    const size_t colon = said.rfind(": ");
+    const bool awaits_data =
+        said.starts_with(manager::kSlotWaitsMessage) || said.starts_with(manager::kHungHomeMessage);
+    if (awaits_data && colon != std::string::npos && data_remedy_.empty()) {
+      data_remedy_ = "The task needs the node that has its data" + said.substr(colon);
+      said.resize(colon);
+    }
+    unschedulable_.add("", "The scheduler says: " + said);
+  }
+
+  // Returns the ID or the hostname of the only node that the constraints allow, or "".
+  std::string required_node() const {
+    for (std::string constraint : service_.spec().task().placement().constraints()) {
+      std::erase(constraint, ' ');
+      for (const std::string_view prefix : {"node.id==", "node.hostname=="}) {
+        if (constraint.starts_with(prefix)) return constraint.substr(prefix.size());
+      }
+    }
+    return "";
+  }
+
+  std::string unschedulable_remedy() const {
+    if (!data_remedy_.empty()) return data_remedy_;
+    const std::string node = required_node();
+    if (node.empty()) {
+      return "Add a node that meets the requirement, or change the service's constraints, "
+             "reservations or replicas";
+    }
+    return "A constraint allows only one node. If that node is down, bring it back. If it is "
+           "drained or paused, run `shoal node activate " +
+           reference_to(node, "NODE") +
+           "`. Otherwise change the service's reservations, replicas or constraints. On another "
+           "node, a task starts without its local data";
+  }
+
   Duration waited(const ListedTask& task) const {
     return now_ - WallTime{std::max(task.task().status().at(), task.task().created_at())};
   }
@@ -288,13 +325,11 @@ class ServiceJudge {
       failing_.refer_to_log(out_.findings.back());
     }
     if (unschedulable_.count == 0) return;
-    out_.findings.push_back(
-        make("task-unschedulable",
-             unschedulable_.worded("No node can run " + counted(unschedulable_.count, "task") +
-                                       " of " + subject() + progress(),
-                                   "Add a node that meets the requirement, or change the service's "
-                                   "constraints, reservations or replicas; " +
-                                       list_tasks() + " lists the tasks")));
+    out_.findings.push_back(make(
+        "task-unschedulable",
+        unschedulable_.worded("No node can run " + counted(unschedulable_.count, "task") + " of " +
+                                  subject() + progress(),
+                              unschedulable_remedy() + "; " + list_tasks() + " lists the tasks")));
   }
 
   void report_exits() {
@@ -338,8 +373,9 @@ class ServiceJudge {
   const services::Service& service_;
   SlotTasks tasks_;
   WallTime now_;
-  bool changing_ = false;   // A task is stopping, or has just stopped.
-  bool abandoned_ = false;  // The restart policy leaves a slot empty.
+  bool changing_ = false;    // A task is stopping, or has just stopped.
+  bool abandoned_ = false;   // The restart policy leaves a slot empty.
+  std::string data_remedy_;  // for the first task that waits for the node with its data
   SlotGroup failing_;
   SlotGroup exiting_;
   SlotGroup unschedulable_;

@@ -173,6 +173,25 @@ TEST(ServiceChecks, AServiceBelowItsCountSaysWhatItWaitsFor) {
   });
 }
 
+TEST(ServiceChecks, ATaskThatNeedsOneNodeIsNotToldToAddAnother) {
+  const auto remedy = [](const char* message, const char* constraint = "node.role==worker") {
+    const auto constrain = [constraint](services::Service& service) {
+      service.mutable_spec()->mutable_task()->mutable_placement()->add_constraints(constraint);
+    };
+    return verdict_on({{kPending, 60, -1, message}}, constrain).findings.at(0).remedy();
+  };
+  EXPECT_THAT(remedy("no room"), testing::StartsWith("Add a node"));
+  for (const std::string& text :
+       {remedy("slot waits for node h2 (availability is drain): run `shoal node activate h2`"),
+        remedy("no suitable node", "node.hostname == h2")}) {
+    EXPECT_THAT(text, testing::HasSubstr("`shoal node activate h2`"));
+    EXPECT_THAT(text, testing::Not(testing::HasSubstr("Add a node")));
+  }
+  EXPECT_THAT(remedy("waiting for node h2 (hung: disk), which has the slot's data: repair it"),
+              testing::HasSubstr("has its data: repair it"));
+  EXPECT_THAT(remedy("no suitable node", "node.id==$(x)"), testing::HasSubstr("activate NODE`"));
+}
+
 TEST(ServiceChecks, NoStateOfATaskLeavesAShortServiceWithoutAFinding) {
   for (const auto state : {kNew, kPending, kAssigned, kAccepted, kPreparing, kReady, kStarting,
                            kComplete, kShutdown, kFailed, kRejected, kOrphaned}) {

@@ -113,7 +113,9 @@ std::optional<diagnose::Finding> judge_subnet(const std::string& host, const Net
   if (network.network == "bridge") {
     text.remedy += "set bip in shoald's configuration, stop its containers and restart shoald.";
   } else if (network.network == "shoal_gwbridge") {
-    text.remedy += "drain the node: the bridge gets another subnet after its last container.";
+    text.remedy +=
+        "drain the node: the bridge gets another subnet after its last container. Tasks that move "
+        "leave their local data behind.";
   } else {
     text.remedy += "recreate the network with another `--subnet`.";
   }

@@ -62,7 +62,8 @@ diagnose::Hop judge_listeners(std::span<const ListeningSocket> sockets, const Ho
     return failed(diagnose::error_finding(
         "accept-queue-full",
         {name + " listens on " + port + ", but does not accept its connections",
-         "the program is stuck, paused or overloaded: check its logs, and restart or scale it",
+         "the program is stuck, paused or overloaded: check its logs, and restart it, or scale it "
+         "if it keeps no data",
          {std::to_string(full->queued()) + " connections wait on " + listener_text(*full) +
           ", whose backlog is " + std::to_string(full->backlog())}}));
   }

@@ -125,8 +125,9 @@ Result<containers::Volume> Volumes::make(const std::string& name,
       found.error().code == ErrorClass::kDataLoss && (!options.empty() || !plugin.empty());
   if (found.error().code != ErrorClass::kNotFound && !restores_options) return found;
   if (!restores_options && names_in(directory_).size() >= kMost) {
-    return resource_exhausted("this host has reached the limit of " + std::to_string(kMost) +
-                              " volumes: remove some with `shoal volume rm`");
+    return resource_exhausted(
+        "this host has reached the limit of " + std::to_string(kMost) +
+        " volumes: remove some with `shoal volume rm`, which deletes their data");
   }
   containers::Volume volume = new_volume_record(name, labels);
   volume.mutable_options()->insert(options.begin(), options.end());
