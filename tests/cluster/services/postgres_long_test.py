@@ -15,7 +15,7 @@ import search_path  # noqa: F401
 import postgres
 import transcripts
 from debian_images import POSTGRES_UID
-from lab import SOURCE, wait_until
+from lab import wait_until
 from postgres_cluster import SERVICE, PostgresCluster
 
 
@@ -144,9 +144,8 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
         self.assert_safe()
 
     def test_volume_backup_and_restore_as_in_the_manual(self):
-        page = (SOURCE / "docs/guides/databases.md").read_text(encoding="utf-8")
-        stop, back_up, restore, start = map(
-            transcripts.parse, re.findall(r"```console\n.*?```", page, re.DOTALL))
+        stop, back_up, restore, start = postgres.blocks_of_the_manual(
+            "Back up and restore a volume")
         self.exports["h3"] = f"cd {self.files}\n"
         earlier = self.witness.starts()
         self.follow(stop + back_up)
