@@ -43,7 +43,7 @@ set(suites control_socket demotion dns_upstreams
     evictions ipv6_sysctl name_precedence policy_guide policy_pairs
     image_supply oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules
-    docker_agents maintenance node_removal partition gossip quickstart)
+    docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
@@ -51,7 +51,7 @@ list(APPEND suites ${docker_suites})
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
-    own_settings parity plugin_protocol policy_churn rounds spellings trace)
+    own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer failover scale rounds quickstart soak load source)
@@ -96,7 +96,8 @@ endforeach()
 set_tests_properties(long_churn PROPERTIES TIMEOUT 4500)
 add_test(NAME churn_verdict COMMAND ${Python3_EXECUTABLE} -B ${file_of_growth})
 add_test(NAME idle_clock COMMAND ${Python3_EXECUTABLE} -B ${file_of_idle_clock})
-set_tests_properties(churn_verdict idle_clock PROPERTIES LABELS unit TIMEOUT 60)
+add_test(NAME search_harness COMMAND ${Python3_EXECUTABLE} -B ${file_of_search})
+set_tests_properties(churn_verdict idle_clock search_harness PROPERTIES LABELS unit TIMEOUT 60)
 add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${file_of_density} -v)
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
@@ -118,6 +119,12 @@ foreach(suite IN ITEMS postgres false_alarms migration recovery remedies rollbac
   set_tests_properties(data_${suite} PROPERTIES LABELS data TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+shoal_cluster_suite(data from_docker)
+shoal_cluster_suite(data project_data)
+add_test(NAME data_ledger_search COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
+  ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/storage/ledger_search.py --seeds 1-20 --steps 12)
+set_tests_properties(data_ledger_search PROPERTIES LABELS data TIMEOUT 7200 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The container suites again, on newer versions of containerd. with-containerd names their Debian suites.
 foreach(version IN ITEMS 1.7 2)
   foreach(suite IN ITEMS containers health adoption volumes tasks logs runtime completion links load_images pull_images)
@@ -147,7 +154,7 @@ endforeach()
 shoal_cluster_suite(clients ansible)
 # Each pair is a suite and the script that provides its programs.
 foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo
-    deploy_guide:with-new-clients)
+    deploy_guide:with-new-clients database_guide:with-new-clients)
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)
   add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}

@@ -1,0 +1,161 @@
+"""The three hosts of the ledger search: a terminal on each, and a view of what runs there."""
+import shlex
+import signal
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from docker_api import DOCKER, NEW_CLIENTS, Api
+from lab import Refused, run, wait_until
+from ledger_project import MOCK_COMPOSE, write_image
+
+HOSTS = ("h1", "h2", "h3")
+MANAGERS = HOSTS[:2]
+WAIT_SECONDS = 120  # Several labs share the machine.
+COMMAND_SECONDS = 2 * WAIT_SECONDS
+
+
+@dataclass
+class Server:
+    """A container of the ledger server. Its pid is 0 unless it runs."""
+    host: str
+    name: str
+    pid: int
+    ledger: str
+    project: str
+    service: str
+    is_task: bool
+    directory: str  # in which Compose has created it
+
+    @property
+    def deployed_name(self):
+        return f"{self.project}_{self.service}"
+
+    def is_ending(self):
+        root = Path(f"/proc/{self.pid}/root")
+        try:
+            return not root.exists() or (root / "dev/shm/closing").exists()
+        except (ProcessLookupError, PermissionError):  # The process is exiting.
+            return True
+
+    def request(self, address, row=""):
+        """Sends a request from this container. Returns the rows, or None without an answer."""
+        words = run("timeout", 5, "nsenter", "--target", self.pid, "--net", "--mount", "--root",
+                    "/bin/wget", "-Y", "off", "-qO-", f"http://{address}/?{row}",
+                    check=False).stdout.split()
+        return words[:-1] if words[-1:] == ["end"] else None
+
+
+class Hosts:
+    def __init__(self, lab, transcript, project):
+        self.lab, self.transcript, self.project = lab, transcript, project
+        self.control("up", len(HOSTS), "--managers", len(MANAGERS), "--own-srv")
+        self.env = {host: lab.env(host) for host in HOSTS}
+        self.apis = {host: Api(self.env[host]["DOCKER_SOCKET"]) for host in HOSTS}
+        self.root = Path(self.env["h1"]["SRV"]).parents[1]
+        tools = self.root / "tools"
+        tools.mkdir()
+        (tools / "docker").symlink_to(DOCKER)
+        if NEW_CLIENTS:
+            (tools / "docker-compose").symlink_to(Path(NEW_CLIENTS) / "docker-compose")
+        else:
+            (tools / "docker-compose").write_text(MOCK_COMPOSE)
+            (tools / "docker-compose").chmod(0o755)
+        lab.environment.update(PATH=f"{tools}:{lab.environment['PATH']}", DOCKER_CONFIG=str(tools),
+                               DOCKER_HOST="unix:///run/shoal/docker.sock")
+        image = write_image(tools)
+        for host in MANAGERS:
+            lab.shoal(host, "load", "-i", image)
+        self.save_project()
+
+    def note(self, text):
+        self.transcript.append(f"# {text}")
+
+    def control(self, *words):
+        self.transcript.append("$ deploy/lab " + " ".join(map(str, words)))
+        self.lab(*words)
+
+    def save_project(self):
+        """Both managers have a checkout of the project."""
+        text = self.project.compose_file()
+        self.transcript.append(f"{','.join(MANAGERS)}$ echo {shlex.quote(text)} "
+                               f">{self.project.directory}/compose.yaml")
+        for host in MANAGERS:
+            directory = Path(self.env[host]["SRV"]) / Path(self.project.directory).name
+            directory.mkdir(exist_ok=True)
+            (directory / "compose.yaml").write_text(text)
+            (directory / "model.json").write_text(self.project.model())
+
+    def type(self, host, command, interrupt_after=None, check=False):
+        """Runs a command in the project's directory, and returns its exit code and its output.
+
+        `interrupt_after` counts the seconds from the first line of output to Ctrl-C.
+        """
+        directory = self.project.directory if host in MANAGERS else "/"
+        self.transcript.append(f"{host}:{directory}$ {command}")
+        with self.lab.start(host, "env", "-C", directory, "timeout", "-k", 30, COMMAND_SECONDS,
+                            "sh", "-c", f"exec 2>&1; {command}") as process:
+            output = process.stdout.readline()
+            if interrupt_after is not None:
+                self.transcript[-1] += f"  # Ctrl-C, {interrupt_after} s after its first line"
+                time.sleep(interrupt_after)
+                process.send_signal(signal.SIGINT)
+            output += process.stdout.read() + process.stderr.read()
+        if process.returncode:
+            self.transcript[-1] += f"  # exit code {process.returncode}"
+        self.transcript.extend("    " + line for line in output.splitlines())
+        if process.returncode == 124 or (check and process.returncode):  # 124 is from `timeout`.
+            raise Refused(f"{command}: exit code {process.returncode}\n{output}")
+        return process.returncode, output
+
+    def reboot(self, host):
+        self.type(host, f"shoald --stop-containers --containerd {self.env[host]['CONTAINERD']} "
+                        f"--containers-dir {self.root / host}/containers", check=True)
+        for command in ("stop", "reset", "start"):
+            self.control(command, host)
+        for manager in MANAGERS:
+            wait_until(lambda: all(node["Status"]["State"] == "ready"
+                                   for node in self.get("/nodes", manager)),
+                       "all nodes are ready", WAIT_SECONDS)
+
+    def get(self, route, host="h1", **query):
+        """Waits through an election or a daemon's start. Returns None if the object is gone."""
+        def attempt():
+            try:
+                response = self.apis[host].request("GET", route, **query)
+            except OSError as error:
+                raise Refused(error) from error
+            if response.status not in (200, 404):
+                raise Refused(response.body)
+            return response
+        response = wait_until(attempt, f"{host} answers GET {route}", WAIT_SECONDS)
+        return response.json() if response.status == 200 else None
+
+    def services(self):
+        return {service["Spec"]["Name"]: service for service in self.get("/services")}
+
+    def drained(self):
+        return sorted(node["Description"]["Hostname"] for node in self.get("/nodes")
+                      if node["Spec"]["Availability"] == "drain")
+
+    def servers(self, stopped=False):
+        """Leaves out Compose's one-off containers, which do not have the service's name."""
+        found = []
+        for host in HOSTS:
+            for listed in self.get("/containers/json", host, all=int(stopped)):
+                labels = listed["Labels"]
+                if "ledger" not in labels or labels.get("com.docker.compose.oneoff") == "True":
+                    continue
+                task_of = labels.get("com.docker.swarm.service.name")
+                names = task_of.split("_") if task_of else [
+                    labels[f"com.docker.compose.{key}"] for key in ("project", "service")]
+                if details := self.get(f"/containers/{listed['Id']}/json", host):
+                    found.append(Server(host, details["Name"].lstrip("/"), details["State"]["Pid"],
+                                        labels["ledger"], *names, bool(task_of),
+                                        labels.get("com.docker.compose.project.working_dir")))
+        return found
+
+    def second_writers(self):
+        """Returns the files in which a server has recorded that it found its data locked."""
+        return [path.relative_to(self.root) for data in ("srv/*/data", "containers/volumes/*/_data")
+                for host in HOSTS for path in self.root.glob(f"{host}/{data}/second-writer")]

@@ -1,0 +1,107 @@
+"""The ledger server's image, and the Compose project that runs it."""
+import json
+import re
+import shutil
+import tarfile
+from dataclasses import dataclass
+
+from containers import root_file_system, saved_image
+from lab import run
+
+IMAGE = "localhost/ledger:1"
+PROGRAMS = {
+    # The kernel's lock reveals a second copy, however briefly it runs. Like a database, the server
+    # keeps its data open for a while after it has stopped answering.
+    "bin/ledger": """\
+#!/bin/sh
+exec 9>>/data/rows
+flock -n 9 || hostname >>/data/second-writer
+[ -z "$EXIT_AT_ONCE" ] || exit 0
+trap 'touch /dev/shm/closing; kill $!; sleep 3; exit 0' TERM
+rm -f /dev/shm/closing
+httpd -f -h /ledger &
+wait
+""",
+    # `GET /?ROW` appends a row. Every response lists all rows.
+    "ledger/cgi-bin/index.cgi": """\
+#!/bin/sh
+[ -z "$QUERY_STRING" ] || echo "$QUERY_STRING" >>/data/rows
+printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\nend\\n' "$(cat /data/rows)"
+"""}
+# Without Compose 2, this program prints the model, and leaves the containers to Debian's Compose.
+# That one refuses the stack's overlay, so it gets a bridge.
+MOCK_COMPOSE = """\
+#!/bin/sh
+case "$*" in
+  "version --short") echo 2.40.1 ;;
+  *"config --format json") cat model.json ;;
+  *) echo 'networks: {default: {name: own_bridge}}' >bridge.yaml
+    COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose -f compose.yaml -f bridge.yaml "$@" ;;
+esac
+"""
+
+
+def write_image(directory):
+    """Returns the path of an archive for `shoal load`."""
+    root, script = directory / "root.tar", directory / "script"
+    root_file_system(root)
+    flock = shutil.which("flock")
+    with tarfile.open(root, "a", dereference=True) as tar:
+        tar.add(flock, "bin/flock")
+        for library in re.findall(r"/\S+", run("ldd", flock).stdout):
+            tar.add(library)
+        for name, text in PROGRAMS.items():
+            script.write_text(text)
+            script.chmod(0o755)
+            tar.add(script, name)
+    saved_image(directory / "ledger.tar", root, IMAGE, Cmd=["ledger"])
+    return directory / "ledger.tar"
+
+
+@dataclass
+class Project:
+    storage: str  # named, anonymous or bind
+    restart: str
+    directory: str = "/srv/shop"
+    name: str = "shop"
+    service: str = "db"
+    constraint: str = ""
+    release: int = 1
+
+    @property
+    def deployed_name(self):
+        return f"{self.name}_{self.service}"
+
+    @property
+    def ledger(self):
+        """Names the data that the file means. As in Compose, a new name can mean a new volume."""
+        return {"named": self.name, "anonymous": self.deployed_name, "bind": "data"}[self.storage]
+
+    def server(self):
+        source = {"named": "data:", "anonymous": "", "bind": "./data:"}[self.storage]
+        deploy = {"update_config": {"monitor": "200ms"}, "rollback_config": {"monitor": "200ms"}}
+        if self.constraint:
+            deploy["placement"] = {"constraints": [self.constraint]}
+        return {"image": IMAGE, "restart": self.restart, "volumes": [source + "/data"],
+                "labels": {"ledger": self.ledger}, "environment": {"RELEASE": str(self.release)},
+                "deploy": deploy}
+
+    def compose_file(self):
+        app = {"image": IMAGE, "command": ["true"], "profiles": ["tools"],
+               "depends_on": [self.service]}
+        name = {} if self.directory == f"/srv/{self.name}" else {"name": self.name}
+        return json.dumps({**name, "services": {self.service: self.server(), "app": app},
+                           "volumes": {"data": {}} if self.storage == "named" else {}})
+
+    def model(self):
+        """Returns what `compose config --format json` prints in Compose 2."""
+        mount = {"named": {"type": "volume", "source": "data", "volume": {}},
+                 "anonymous": {"type": "volume", "volume": {}},
+                 "bind": {"type": "bind", "source": f"{self.directory}/data",
+                          "bind": {"create_host_path": True}}}[self.storage]
+        server = {**self.server(), "volumes": [{**mount, "target": "/data"}],
+                  "networks": {"default": None}}
+        volumes = {"data": {"name": f"{self.name}_data"}} if self.storage == "named" else {}
+        return json.dumps({"name": self.name, "services": {self.service: server},
+                           "networks": {"default": {"name": f"{self.name}_default"}},
+                           "volumes": volumes})

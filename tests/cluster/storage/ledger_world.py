@@ -1,0 +1,221 @@
+"""The steps of the ledger search. Each do_NAME method is one thing that an operator does.
+
+No step asks to delete data, and none does what would also harm the data on Docker without Swarm.
+"""
+import itertools
+import json
+
+from lab import wait_until
+from ledger_advice import first_remedy
+from ledger_client import Client
+from ledger_hosts import HOSTS, MANAGERS, WAIT_SECONDS, Hosts
+from ledger_project import Project
+from search import Violation
+
+MAX_REMEDIES = 6  # A deployment can have several obstacles, and each attempt removes one.
+DEPLOY_WAIT_SECONDS = WAIT_SECONDS // MAX_REMEDIES  # After a timeout, the next attempt waits on.
+DRAINED_WAIT_SECONDS = 3  # for a deployment whose task is expected to find no node
+
+
+class World:
+    HOSTS = HOSTS
+
+    def __init__(self, lab, transcript, storage, restart):
+        self.project = Project(storage, restart)
+        self.hosts = Hosts(lab, transcript, self.project)
+        self.client = Client(self.hosts, self.project)
+        self.type = self.hosts.type
+        self.suffixes = itertools.count(2)
+
+    def take(self, name, *arguments):
+        getattr(self, "do_" + name.replace("-", "_"))(*arguments)
+        self.settle()
+
+    def finish(self):
+        """Whatever has happened, a deployment must bring back every row."""
+        self.do_deploy("h1")
+
+    @property
+    def ledger(self):
+        return self.client.ledgers[self.project.ledger]
+
+    def is_deployed(self):
+        return self.project.deployed_name in self.hosts.services()
+
+    def node(self, name):
+        """The name `data` stands for the host that has the ledger."""
+        return (self.ledger.host or "h1") if name == "data" else name
+
+    def manager(self, name):
+        """Until a stack has used them, only their host knows of a bind or an anonymous volume."""
+        if self.project.storage != "named" and self.project.name not in self.ledger.stacks:
+            return self.ledger.host or name
+        return name
+
+    def container_holds_ledger(self):
+        """Removing Compose's container gives up its anonymous volume."""
+        return self.project.storage == "anonymous" and not self.ledger.stacks
+
+    def settle(self):
+        """Waits until each service runs or gives a reason, and returns the servers that answer."""
+        def is_steady(name, service):
+            tasks = sorted(self.hosts.get("/tasks", filters={"service": [name]}),
+                           key=lambda task: task["CreatedAt"])
+            if any(task["Status"]["State"] == "rejected" for task in tasks[-2:]) or any(
+                    task["Status"].get("Err") and task["Status"]["State"] != "failed"
+                    for task in tasks[-1:]):
+                return True
+            update = (service.get("UpdateStatus") or {}).get("State")
+            return update not in ("updating", "rollback_started") and any(
+                server.is_task and server.deployed_name == name and not server.is_ending()
+                for server in self.hosts.servers())
+        wait_until(lambda: all(itertools.starmap(is_steady, self.hosts.services().items())),
+                   "each service runs, or its task says why not", WAIT_SECONDS, pause=0.5)
+        return self.client.check()
+
+    def expect_service(self):
+        wait_until(lambda: any(server.is_task and server.deployed_name == self.project.deployed_name
+                               and self.client.check_name(server) for server in self.settle()),
+                   f"{self.project.deployed_name} answers", WAIT_SECONDS, pause=1)
+
+    def follow(self, host, kind, argument, there):
+        if kind == "command":
+            self.type(there or host, argument)
+        elif kind == "activate":
+            self.do_activate()
+        elif kind == "constrain":
+            self.do_constrain(argument if argument in HOSTS else "data")
+        elif kind == "wait":
+            self.do_doctor(host)
+
+    def do_deploy(self, host):
+        """Follows the advice of each refusal, which must bring the service back."""
+        host, flags = self.manager(host), []
+        for attempt in range(MAX_REMEDIES):
+            drained = attempt == 0 and self.hosts.drained()
+            seconds = DRAINED_WAIT_SECONDS if drained else DEPLOY_WAIT_SECONDS
+            code, output = self.type(
+                host, " ".join([f"shoal deploy --wait-timeout {seconds}", *flags]))
+            if code == 0:
+                return self.expect_service()
+            self.client.check()
+            remedy = first_remedy(output)
+            if not remedy:
+                break
+            if remedy[0] == "prune":
+                flags.append("--prune")
+            elif remedy[0] == "project":
+                flags.append(f"-p {remedy[1]}")
+                self.project.name = remedy[1]  # Later commands read the name from the file.
+                self.hosts.save_project()
+            elif remedy[0] == "move":
+                host = self.node("data")
+            else:
+                self.follow(host, *remedy)
+        raise Violation("dead end", f"the advice does not bring the service back:\n{output}")
+
+    def do_release(self, host):
+        self.project.release += 1
+        self.hosts.save_project()
+        self.do_deploy(host)
+
+    def do_doctor(self, host):
+        """Follows the remedy of each finding about a service."""
+        self.hosts.transcript.append(f"{host}$ shoal doctor")
+        report = json.loads(self.hosts.lab.shoal(host, "doctor", "--json", check=False).stdout)
+        for finding in report["Findings"]:
+            if not any(name in json.dumps(finding) for name in self.hosts.services()):
+                continue
+            self.hosts.transcript.append(f"    {finding['Summary']} {finding['Remedy']}")
+            if remedy := first_remedy(finding["Remedy"]):
+                self.follow(host, *remedy)
+
+    def start_with_compose(self, host, words, **options):
+        host = self.manager(host)
+        # Docker too would run Compose's containers of the old and the new name side by side.
+        for server in self.hosts.servers(stopped=True):
+            if not server.is_task and server.deployed_name != self.project.deployed_name:
+                self.type(server.host, f"shoal rm -f {server.name}", check=True)
+        self.type(host, f"shoal compose {words}", **options)
+
+    def do_up(self, host):
+        self.start_with_compose(host, "up -d")
+
+    def do_run_app(self, host):
+        self.start_with_compose(host, "run --rm -T app")
+
+    def do_run_server(self, host):
+        """Without a deployment, Docker too would start a second server."""
+        if self.is_deployed():
+            self.start_with_compose(host, f"run --rm -T -e EXIT_AT_ONCE=1 {self.project.service}")
+
+    def do_stop(self, host):
+        self.type(host, "shoal compose stop")
+
+    def do_down(self, host):
+        if self.container_holds_ledger():
+            return self.do_stop(host)
+        self.type(host, "shoal compose down")
+
+    def do_stack_rm(self, host, **options):
+        self.type(host, f"shoal stack rm {self.project.name}", **options)
+
+    def do_interrupt(self, command, host, seconds):
+        options = {"interrupt_after": float(seconds)}
+        if command == "up":
+            self.start_with_compose(host, "up -d", **options)
+        elif command == "stack-rm":
+            self.do_stack_rm(host, **options)
+        else:
+            self.project.release += 1
+            self.hosts.save_project()
+            self.type(self.manager(host), "shoal deploy --prune", **options)
+
+    def do_rename_service(self):
+        self.project.service = f"db{next(self.suffixes)}"
+        self.hosts.save_project()
+
+    def do_rename_directory(self):
+        if self.project.storage == "bind" and self.node("data") not in MANAGERS:
+            return  # The data would not move with the checkouts.
+        name = f"shop{next(self.suffixes)}"
+        for host in MANAGERS:
+            self.type(host, f"mv {self.project.directory} /srv/{name}", check=True)
+        self.project.name, self.project.directory = name, f"/srv/{name}"
+        self.hosts.save_project()
+
+    def do_constrain(self, node):
+        others = {"none": "", "worker": "node.role==worker", "manager": "node.role==manager",
+                  "away": f"node.hostname!={self.node('data')}"}
+        self.project.constraint = others.get(node, f"node.hostname=={self.node(node)}")
+        self.hosts.save_project()
+
+    def do_place(self, node, host):
+        self.do_constrain(node)
+        self.do_deploy(host)
+
+    def do_rollback(self, host):
+        if not self.is_deployed():
+            self.do_deploy(host)
+        if not self.hosts.services().get(self.project.deployed_name, {}).get("PreviousSpec"):
+            self.do_release(host)
+        self.type(host, f"shoal service rollback --detach {self.project.deployed_name}")
+
+    def do_prune(self, node):
+        if not self.container_holds_ledger():
+            self.type(self.node(node), "shoal system prune --force")
+        # Without a service, the volume is unused, and a prune asks to delete it.
+        if self.is_deployed():
+            self.type(self.node(node), "shoal volume prune --force")
+
+    def do_drain(self, node):
+        """At most one node is drained at a time."""
+        self.do_activate()
+        self.type("h1", f"shoal node drain {self.node(node)}", check=True)
+
+    def do_activate(self):
+        for node in self.hosts.drained():
+            self.type("h1", f"shoal node activate {node}", check=True)
+
+    def do_reboot(self, node):
+        self.hosts.reboot(self.node(node))
