@@ -22,8 +22,9 @@ using NeededVolumes = worker::ServiceVolumes::Answer;
 // client cannot show a notice, so the log gets a line too.
 std::string warn_of_kept_volumes(const Error& error) {
   const bool older = error.code == ErrorClass::kUnimplemented;
-  const std::string reason = older ? "the leader runs an older shoald" : error.message;
-  log::warn("volumes", "named volumes are kept by a prune without a leader error={}", reason);
+  const std::string reason = older ? "the leader runs an older shoald" : "no leader answers";
+  log::warn("volumes", "named volumes are kept by a prune without a leader error={}",
+            error.message);
   return "warning: cannot ask the managers which volumes services need (" + reason +
          "), so named volumes are kept: prune again later, or delete a volume and its data with "
          "`shoal volume rm NAME`";
@@ -66,6 +67,11 @@ class ServiceVolumeRoutes {
     const auto end = std::remove_if(volumes.begin(), volumes.end(), is_kept);
     const bool warns = !needed && end != volumes.end();
     volumes.erase(end, volumes.end());
+    // A volume that a service has mounted by its name counts as named, also after `stack rm`.
+    for (containers::Volume& each : volumes) {
+      if (!request.for_prune() || !may_be_needed(each.name())) continue;
+      each.mutable_labels()->erase(std::string(worker::Volumes::kAnonymousLabel));
+    }
     reply(std::move(listed), warns ? warn_of_kept_volumes(needed.error()) : "");
   }
 

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """A prune without a leader succeeds through every door, keeps the named volumes, and warns."""
+from pathlib import Path
+
 import search_path  # noqa: F401
 from containers import main
 from docker_api import Api, DockerTest
@@ -22,9 +24,10 @@ class LeaderlessPrune(DockerTest):
 
     def check_every_door(self, host):
         def log_of_dockers_prune():
-            earlier = len(self.lab("log", host).stdout)
+            log = Path(self.lab.env(host)["LOG"])
+            earlier = len(log.read_text())
             self.docker("volume", "prune", "-f", "--filter", "all=true", host=host)
-            return self.lab("log", host).stdout[earlier:]
+            return log.read_text()[earlier:]
         self.lab.shoal(host, "volume", "create", "data")
         for command in COMMANDS:
             with self.subTest(host=host, command=command):
