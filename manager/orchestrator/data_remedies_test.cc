@@ -21,6 +21,7 @@ class DataRemediesTest : public SlotHomesTest {
 };
 
 TEST_F(DataRemediesTest, TheFirstStepFitsTheStateOfTheNode) {
+  db_.task.placement.constraints = {"node.labels.disk!=old"};
   start(true);
   set_availability("h3", Availability::kDrain);
   expect_advice("to keep its data, run `shoal node activate h3`");
@@ -28,8 +29,10 @@ TEST_F(DataRemediesTest, TheFirstStepFitsTheStateOfTheNode) {
   expect_advice("to keep its data, bring the node back and run `shoal node activate h3`");
   set_availability("h3", Availability::kActive);
   expect_advice("to keep its data, bring the node back, or");
-  db_.task.placement.constraints = {"node.hostname==h1"};
-  change();
+  UpdateNode relabel{.id = id_of<NodeId>("h3")};
+  relabel.spec = store_.node(relabel.id)->spec;
+  relabel.spec->labels["disk"] = "old";
+  apply(relabel);
   set_state("h3", NodeState::kReady);
   expect_advice("to keep its data, change the service or the node");
   apply(RemoveNode{id_of<NodeId>("h3"), true});

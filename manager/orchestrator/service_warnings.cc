@@ -73,9 +73,9 @@ std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, cons
            "because the slot would otherwise start empty, and then run " +
            release;
   }
-  if (steps.empty()) steps = "change the service or the node so that the task can run there";
+  if (steps.empty()) steps = "change the service or the node";
   return "to keep its data, " + steps +
-         ", or copy the data to another node and set the label shoal.data-nodes; as a last "
+         ", or copy the data and set the label shoal.data-nodes; as a last "
          "resort, let the slot move without its data with " +
          release;
 }
