@@ -5,6 +5,7 @@
 #include <future>
 
 #include "api/backend/routes.h"
+#include "api/backend/service_lookup.h"
 #include "base/runtime/allocation_cache.h"
 #include "base/runtime/events.h"
 #include "diagnose/observe/agent.h"
@@ -184,7 +185,8 @@ void Node::start_containers() {
     done.wait_for(kMaxWait);
   };
   c.containers =
-      std::make_unique<worker::Containers>(std::move(places), c.attachments.for_containers());
+      std::make_unique<worker::Containers>(std::move(places), c.attachments.for_containers(),
+                                           api::make_service_lookup(c.strand, c.parts, c.router));
   c.image_supply =
       std::make_unique<worker::ImageSupply>(c.containers->images(), make_supply_ports(c));
   c.image_keeper = std::make_unique<worker::ImageKeeper>(*c.image_supply, *c.containers);

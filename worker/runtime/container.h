@@ -87,10 +87,11 @@ struct Container {
   std::vector<containerd::Mount> rootfs;
   bool made = false;  // containerd knows it
   bool gone = false;
-  bool settled = true;   // false from adoption until containerd has reported its task's state
-  uint64_t run = 0;      // counts its starts: what is about another one is void
-  size_t readers = 0;    // of its log; for ContainerLogs
-  bool awaited = false;  // a reader was announced and has not come yet
+  bool admitted = false;  // WriterGuard counts it as running.
+  bool settled = true;    // false from adoption until containerd has reported its task's state
+  uint64_t run = 0;       // counts its starts: what is about another one is void
+  size_t readers = 0;     // of its log; for ContainerLogs
+  bool awaited = false;   // a reader was announced and has not come yet
   std::map<std::string, Exec> execs;                     // by containerd's IDs; for ExecProcesses
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 

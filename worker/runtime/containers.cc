@@ -65,7 +65,7 @@ Status end_placeholder_task(Containerd& client, TaskSteps& tasks, const Containe
 
 }  // namespace
 
-Containers::Containers(RuntimePlaces places, ContainerNetworks networks)
+Containers::Containers(RuntimePlaces places, ContainerNetworks networks, ServiceLookup services)
     : places_(std::move(places)),
       networks_(std::move(networks), stopping_.get_token()),
       containerd_(places_.socket, containerd_namespace_of(places_.directory)),
@@ -74,7 +74,8 @@ Containers::Containers(RuntimePlaces places, ContainerNetworks networks)
       table_(places_.directory,
              {[this] { return adopter_.ready(); },
               [this](const ContainerPtr& of) { return driver_.call(of, lifecycle::Settle{}); }},
-             stopping_.get_token()) {}
+             stopping_.get_token()),
+      writers_(std::move(services), containerd_, table_, images_, volumes_.store()) {}
 
 void Containers::stop() {
   stopping_.request_stop();

@@ -50,7 +50,7 @@ class Containers {
   // More starts at once would only make each slower.
   static constexpr size_t kMostJobs = 32;
 
-  Containers(RuntimePlaces places, ContainerNetworks networks);
+  Containers(RuntimePlaces places, ContainerNetworks networks, ServiceLookup services = {});
   ~Containers() { stop(); }
 
   // Containers go on. Calls under way are answered, with kUnavailable where they are not done;
@@ -77,6 +77,7 @@ class Containers {
   ContainerLogs& logs() { return logs_; }
   FileAccess& files() { return files_; }
   ContainerVolumes& volumes() { return volumes_; }
+  WriterGuard& writers() { return writers_; }
   ContainerRenamer& renamer() { return renamer_; }
   const RuntimePlaces& places() const { return places_; }
 
@@ -126,6 +127,7 @@ class Containers {
   Images images_;
   ContainerTable table_;
   ContainerVolumes volumes_{places_, table_, stop_token()};
+  WriterGuard writers_;
   ContainerHost host_{places_, containerd_.space(), table_, volumes_, stop_token()};
   ContainerLinks links_{table_, networks_};
   Execs execs_{places_, containerd_, table_, crew_};
@@ -137,7 +139,8 @@ class Containers {
   RecordStore records_{containerd_, table_, networks_, stop_token()};
   ContainerStorage storage_{places_,  containerd_, table_, records_, host_,
                             volumes_, streams_,    execs_, logs_};
-  TaskSteps tasks_{places_, containerd_, table_, records_, host_, links_, volumes_, streams_};
+  TaskSteps tasks_{places_, containerd_, table_,   records_, host_,
+                   links_,  volumes_,    streams_, writers_};
   ContainerEndpoints endpoints_{places_, table_, networks_, records_};
   LifecycleDriver driver_{places_, containerd_,
                           table_,  {records_, storage_, tasks_, endpoints_, probes_},

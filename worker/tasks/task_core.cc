@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/error_reason.h"
 #include "model/registry.h"
 #include "model/task_conditions.h"
 #include "worker/runtime/lifecycle/rules.h"
@@ -146,7 +147,8 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   if (result) held.step_backoff.reset();
   const bool begins = step.kind == Kind::kMake || step.kind == Kind::kStart;
   const bool is_gone = !result && result.error().code == ErrorClass::kNotFound;
-  if (begins && !result) {
+  const bool waits = !result && result.error().reason == ErrorReason::kSecondWriter;
+  if (begins && !result && !waits) {
     if (step.kind == Kind::kStart && !is_over(held.status)) {
       held.status.exit_code = lifecycle::exit_code_of_failure(result.error());
     }
@@ -157,7 +159,7 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
     held.container.reset();
   } else if (!result || held.has(begins ? State::kMade : State::kRuns)) {
     // It failed, or the news of its effect are on their way here.
-    retries_[step.task] = at.now + (result ? kTryAgain : held.step_backoff.next());
+    retries_[step.task] = at.now + (result || waits ? kTryAgain : held.step_backoff.next());
     if (!result) become(step.task, held, held.status.state, result.error().message, at);
   }
   advance(step.task, at);
@@ -355,7 +357,8 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
   if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
   if (held.status.state > TaskState::kPreparing) {
     return become(id, held, TaskState::kFailed,
-                  "the task's container is gone: it was removed manually, or containerd lost it",
+                  "the task's container is gone or unreadable: it was removed manually, or its "
+                  "record in containerd is lost or damaged",
                   at);
   }
   if (host_stopping_) return;
@@ -395,7 +398,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
                     at);
     }
     if (hang_.holds(held.inherited)) return become(id, held, TaskState::kReady, kHeldByHang, at);
-    become(id, held, TaskState::kStarting, "", at);
+    if (held.status.state < TaskState::kStarting) become(id, held, TaskState::kStarting, "", at);
     return step(id, held, Kind::kStart);
   }
   if (host_stopping_) return;  // A health check may fail while the container stops.

@@ -22,6 +22,7 @@
 //     start its replacement. An unhealthy one is reported as stopping first (task_conditions.h).
 //   - A task does not start while an outgoing container of its slot runs on this node, or one with
 //     mounts that the managers do not know, as after a restore.
+//   - A start that would open storage twice (writer_rules.h) is repeated, and the task says why.
 //   - A task whose desired state is ready gets its image and its container, and then waits.
 //   - An image is looked for, or pulled, once for all tasks that wait for it.
 //   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).

@@ -3,6 +3,7 @@
 #include <thread>
 #include <utility>
 
+#include "model/container/project.h"
 #include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containers.h"
 
@@ -15,9 +16,14 @@ Result<std::string> make_container(Containers& containers, containers::Container
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() != "bind" || mount.make_source()) continue;
     if (binds_docker_directory(mount)) continue;  // Creating the container checks this source.
-    if (mount.source().find(".sock") == std::string::npos) {
-      SHOAL_TRY(check_bind_source(mount.source()));
+    if (mount.source().find(".sock") != std::string::npos) continue;
+    const Status exists = check_bind_source(mount.source());
+    if (exists) continue;
+    Error error = exists.error();
+    if (spec.labels().contains(kComposeProjectLabel)) {
+      error.message += ": restore the path, or deploy the project from its new place";
     }
+    return error;
   }
   containers::CreateRequest create;
   *create.mutable_spec() = std::move(spec);
@@ -50,7 +56,13 @@ class ContainerTaskRuntime final : public TaskRuntime {
       containers::StartRequest request;
       request.set_container(id);
       const std::vector<GivenFile> expanded = SHOAL_TRY(files());
-      SHOAL_TRY(all.start(request, expanded, may_run));
+      // The start checks this too, but it would record each attempt of a waiting task as a failure.
+      const ContainerPtr of = SHOAL_TRY(all.table().find(id));
+      SHOAL_TRY(all.writers().admit(of));
+      if (const auto started = all.start(request, expanded, may_run); !started) {
+        all.writers().release(of);
+        return started.error();
+      }
       return std::string();
     });
   }

@@ -16,19 +16,13 @@ from docker_api import DockerTest
 from faulty_registry import ALIAS, BLOBS, FLAKY, REGISTRY, RELATIVE, STORE, put
 from lab import COMMAND_SECONDS, SOURCE, ClusterTest, run, slow, wait_until
 from log_collectors import bound
+from records import field, replace_record
 from registry import PASSWORD, USER, tar_of
 
 MIB = 1 << 20
 LONG = "a" * (3 * MIB)
 # RE2's parser takes kilobytes for each of these classes.
 COSTLY = r"\pL\pN"
-# Sends standard input to containerd's UpdateContainer. The arguments are its socket and namespace.
-UPDATE_CONTAINER = """
-import grpc, sys
-grpc.insecure_channel("unix:" + sys.argv[1]).unary_unary(
-    "/containerd.services.containers.v1.Containers/Update")(
-        bytes.fromhex(input()), timeout=60, metadata=[("containerd-namespace", sys.argv[2])])
-"""
 # Sends each type of the tunnel's packets, with random content and from many ports, to a relay.
 JUNK = """
 import os, socket, sys
@@ -47,17 +41,6 @@ def memory_of(pid, kind):
 def cap_memory(pid, spare):
     cap = memory_of(pid, "VmData") + spare
     resource.prlimit(int(pid), resource.RLIMIT_DATA, (cap, resource.RLIM_INFINITY))
-
-
-def field(number, value):
-    """Encodes a Protobuf field, whose value is a number, a string or bytes."""
-    def varint(rest):
-        return bytes([rest]) if rest < 128 else bytes([rest & 127 | 128]) + varint(rest >> 7)
-
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    data = value.encode() if isinstance(value, str) else value
-    return varint(number << 3 | 2) + varint(len(data)) + data
 
 
 class LimitsTest(DockerTest):
@@ -334,15 +317,8 @@ class UnreadableRecords(DockerTest):
 
     def ctr(self, *words):
         ctr = ("ctr", "--address", self.containerd.socket)
-        self.namespace = run(*ctr, "namespaces", "ls", "-q").stdout.strip()
-        return run(*ctr, "--namespace", self.namespace, *words).stdout
-
-    def replace_record(self, container, record):
-        extension = field(1, "shoal") + field(2, field(1, "record") + field(2, record))
-        request = field(1, field(1, container) + field(10, extension))
-        self.assertIn(container, self.ctr("containers", "ls", "-q"))
-        run("/usr/bin/python3", "-c", UPDATE_CONTAINER, self.containerd.socket, self.namespace,
-            input=(request + field(2, field(1, "extensions.shoal"))).hex(), stdin=None)
+        namespace = run(*ctr, "namespaces", "ls", "-q").stdout.strip()
+        return run(*ctr, "--namespace", namespace, *words).stdout
 
     def assert_fails(self, reason, *command):
         self.assertIn(reason, self.lab.shoal("h1", *command, check=False).stderr)
@@ -357,8 +333,8 @@ class UnreadableRecords(DockerTest):
         other = self.container("other", "--network=none", "busybox", "sleep", "1000")
         # A name wins over the beginning of another container's ID.
         damaged = self.docker("create", "--name", other[:4], "busybox").stdout.strip()
-        self.replace_record(newer, field(1, newer) + field(6, 99))
-        self.replace_record(damaged, b"\xff")
+        replace_record(self.containerd.socket, newer, field(1, newer) + field(6, 99))
+        replace_record(self.containerd.socket, damaged, b"\xff")
         (row.parents[1] / "disposable").touch()  # as after a crash during the creation
         stored = self.ctr("containers", "info", newer)
         self.lab("restart", "h1")

@@ -12,6 +12,8 @@
 #include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/leftovers.h"
+#include "worker/runtime/containerd/task_calls.h"
+#include "worker/runtime/writers/real_mounts.h"
 
 namespace shoal::worker {
 namespace {
@@ -23,12 +25,13 @@ constexpr std::chrono::minutes kListTime{5};  // for the records of kMostContain
 
 // The name comes from a label, which may be outdated. If another container has that name, only the
 // ID refers to this one.
-void add_placeholders(ContainerTable& table, const std::vector<containerd::Container>& records) {
+void add_placeholders(Containerd& client, ContainerTable& table, const Volumes& volumes,
+                      const std::vector<containerd::Container>& records) {
   const auto name_of = [](const containerd::Container& stored) {
     const auto label = stored.labels().find("shoal.name");
     return label == stored.labels().end() ? stored.id() : label->second;
   };
-  const std::lock_guard lock(table.mutex());
+  std::unique_lock lock(table.mutex());
   std::multiset<std::string> names;
   for (const containerd::Container& stored : records) {
     const ContainerPtr readable = table.get(stored.id());
@@ -41,6 +44,13 @@ void add_placeholders(ContainerTable& table, const std::vector<containerd::Conta
     const std::string name = names.count(name_of(stored)) == 1 ? name_of(stored) : stored.id();
     const auto of = std::make_shared<Container>();
     of->record = placeholder_record(stored.id(), name, record.error());
+    lock.unlock();
+    const std::string& oci_spec = stored.spec().value();
+    const auto mounts = recover_mounts(stored.id(), oci_spec, volumes,
+                                       [&] { return find_live_pid(client, stored.id()); });
+    of->record.mutable_spec()->mutable_mounts()->Assign(mounts.begin(), mounts.end());
+    of->process = parse_oci_process(oci_spec);
+    lock.lock();
     table.add(of);
   }
 }
@@ -93,7 +103,7 @@ Status ContainerAdopter::adopt() {
     ids.insert(stored.id());
     adopt_one(stored, tasks ? listed[stored.id()] : &unknown);
   }
-  add_placeholders(table_, records);
+  add_placeholders(containerd_, table_, volumes_.store(), records);
   for (const std::string& id : remove_leftovers(containerd_, places_.directory, ids)) {
     // Not on this thread: a step of that container may be waiting for the adoption.
     crew_.post([this, id] { finish_removal(id); });

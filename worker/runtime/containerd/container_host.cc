@@ -216,7 +216,11 @@ OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& sp
     if (mount.type != "volume") continue;
     mount.type = "bind";
     for (const containers::Mount& each : spec.mounts()) {
-      if (clean_path(each.target()) == mount.target) mount.source = volumes_.source_of(each);
+      if (clean_path(each.target()) != mount.target) continue;
+      mount.source = volumes_.source_of(each);
+      if (each.mount_id().empty()) continue;
+      container.annotations[kPinnedSourceAnnotation + mount.target] =
+          clean_path(volumes_.store().path_of(each.source()) + "/" + each.subpath());
     }
   }
   add_substitute_paths(spec, container);

@@ -31,7 +31,7 @@ Result<containers::Container> unpack_record(const containerd::Container& from);
 
 // A placeholder stands for a record that unpack_record() refuses with `error`. It keeps the ID and
 // the name in the table, so that a user can remove the container. It is never listed or stored, and
-// its lifecycle core gets no input.
+// its lifecycle core gets no input. The adoption adds the mounts of its OCI spec.
 containers::Container placeholder_record(const std::string& id, const std::string& name,
                                          const Error& error);
 bool is_placeholder(const containers::Container& record);

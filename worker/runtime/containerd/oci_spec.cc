@@ -266,6 +266,31 @@ std::string render_oci_process(const OciProcess& process) {
   return json::serialize(out);
 }
 
+std::vector<OciMount> parse_oci_binds(std::string_view spec) {
+  const auto member = [](const json::value* from, std::string_view name) {
+    return from != nullptr && from->is_object() ? find_json(from->get_object(), name) : nullptr;
+  };
+  const auto text = [](const json::value* value) {
+    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+  };
+  std::vector<OciMount> out;
+  const auto whole = parse_json(spec);
+  const json::value* mounts = whole ? member(&*whole, "mounts") : nullptr;
+  if (mounts == nullptr || !mounts->is_array()) return out;
+  for (const json::value& each : mounts->get_array()) {
+    if (text(member(&each, "type")) != "bind") continue;
+    const std::string target = text(member(&each, "destination"));
+    const json::value* pinned =
+        member(member(&*whole, "annotations"), kPinnedSourceAnnotation + target);
+    out.push_back({"bind", text(pinned != nullptr ? pinned : member(&each, "source")), target, {}});
+    const json::value* options = member(&each, "options");
+    if (options == nullptr || !options->is_array()) continue;
+    for (const json::value& option : options->get_array())
+      out.back().options.push_back(text(&option));
+  }
+  return out;
+}
+
 OciProcess parse_oci_process(std::string_view spec) {
   const auto whole = parse_json(spec);
   if (!whole || !whole->is_object()) return {};

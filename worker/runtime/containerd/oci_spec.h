@@ -122,4 +122,10 @@ std::string render_oci_process(const OciProcess& process);   // its "process" al
 // The process of what render_oci_spec() made; an empty one of anything else.
 OciProcess parse_oci_process(std::string_view spec);
 
+// The annotation with this prefix and a mount's target has the path that a pinned source stands
+// for.
+inline constexpr char kPinnedSourceAnnotation[] = "shoal.source:";
+// Returns the bind mounts of such a spec, with those paths as their sources.
+std::vector<OciMount> parse_oci_binds(std::string_view spec);
+
 }  // namespace shoal::worker

@@ -80,6 +80,16 @@ Result<std::vector<containerd::Mount>> snapshot_mounts(Containerd& client, const
   return std::vector<containerd::Mount>(snapshot.mounts().begin(), snapshot.mounts().end());
 }
 
+Result<uint32_t> find_live_pid(Containerd& client, const std::string& id) {
+  containerd::GetTaskRequest request;
+  request.set_container_id(id);
+  const auto found = client.call(kGetTask, request);
+  if (!found && found.error().code != ErrorClass::kNotFound) return found.error();
+  if (!found || found->process().status() == containerd::STOPPED) return 0U;
+  if (found->process().pid() == 0) return unavailable("the container's shim does not answer");
+  return found->process().pid();
+}
+
 Result<bool> has_oom_kills(Containerd& client, const std::string& id) {
   containerd::TaskMetricsRequest request;
   request.add_filters("id==\"" + id + "\"");

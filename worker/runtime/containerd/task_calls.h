@@ -34,6 +34,8 @@ Status resize_terminal(Containerd& client, const std::string& id, const std::str
 Status close_shim_input(Containerd& client, const std::string& id, const std::string& exec);
 // Reads the cgroup's count of OOM kills. The cgroup exists until the task is deleted.
 Result<bool> has_oom_kills(Containerd& client, const std::string& id);
+// Returns the PID of the container's first process, or 0 if it has none.
+Result<uint32_t> find_live_pid(Containerd& client, const std::string& id);
 // Returns the mounts of the container's root file system.
 Result<std::vector<containerd::Mount>> snapshot_mounts(Containerd& client, const std::string& id);
 

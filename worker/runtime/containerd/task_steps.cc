@@ -34,6 +34,7 @@ lifecycle::Task lifecycle_task_of(const containerd::Process& process) {
 
 Status TaskSteps::prepare(const ContainerPtr& of) {
   of->copies.wait_until_idle();
+  SHOAL_TRY(writers_.admit(of));
   if (SHOAL_TRY(links_.update_variables(of))) SHOAL_TRY(records_.save(of));
   SHOAL_TRY(host_.prepare_start(of));
   return use_space(of);
@@ -155,6 +156,7 @@ void TaskSteps::release(const ContainerPtr& of, bool start_failed) {
   if (start_failed) LoggerControl(table_.io_of(of)).finish(kAbortCommand);
   streams_.hang_up_clients(of);
   volumes_.release(of);
+  writers_.release(of);
 }
 
 }  // namespace shoal::worker

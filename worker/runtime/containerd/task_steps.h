@@ -11,6 +11,7 @@
 #include "worker/runtime/containerd/container_host.h"
 #include "worker/runtime/containerd/record_store.h"
 #include "worker/runtime/exec/container_streams.h"
+#include "worker/runtime/writers/writer_guard.h"
 
 namespace shoal::worker {
 
@@ -20,7 +21,7 @@ class TaskSteps {
  public:
   TaskSteps(const RuntimePlaces& places, Containerd& client, ContainerTable& table,
             RecordStore& records, ContainerHost& host, ContainerLinks& links,
-            ContainerVolumes& volumes, ContainerStreams& streams)
+            ContainerVolumes& volumes, ContainerStreams& streams, WriterGuard& writers)
       : places_(places),
         containerd_(client),
         table_(table),
@@ -28,7 +29,8 @@ class TaskSteps {
         host_(host),
         links_(links),
         volumes_(volumes),
-        streams_(streams) {}
+        streams_(streams),
+        writers_(writers) {}
 
   Status prepare(const ContainerPtr& of);
   Result<uint32_t> create(const ContainerPtr& of);  // It returns the pid.
@@ -49,6 +51,7 @@ class TaskSteps {
   ContainerLinks& links_;
   ContainerVolumes& volumes_;
   ContainerStreams& streams_;
+  WriterGuard& writers_;
 };
 
 }  // namespace shoal::worker

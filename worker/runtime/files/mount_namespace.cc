@@ -17,6 +17,7 @@
 #include "base/runtime/namespaces.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/writers/mount_table.h"
 
 namespace shoal::worker {
 namespace {
@@ -60,21 +61,6 @@ Result<std::string> mountinfo_of(const UniqueFd& file) {
   return internal_error("its mount is not listed in /proc/self/mountinfo");
 }
 
-// Returns the mount point of a line of mountinfo, which writes a space as \040.
-std::string mount_point_in(const std::string& line) {
-  std::istringstream fields(line);
-  std::string escaped;
-  for (int i = 0; i < 5; ++i) fields >> escaped;
-  std::string path;
-  for (size_t i = 0; i < escaped.size(); ++i) {
-    const bool octal = escaped[i] == '\\' && i + 3 < escaped.size();
-    path += octal ? static_cast<char>(std::strtol(escaped.substr(i + 1, 3).c_str(), nullptr, 8))
-                  : escaped[i];
-    if (octal) i += 3;
-  }
-  return path;
-}
-
 }  // namespace
 
 Status in_mount_namespace_of(const std::string& socket, const std::function<Status()>& job) {
@@ -105,12 +91,11 @@ Status check_nothing_mounted(const std::string& path) {
   const std::string whole =
       std::filesystem::canonical(given.parent_path(), error) / given.filename();
   if (error) return internal_error("cannot resolve " + path + ": " + error.message());
-  std::istringstream lines(SHOAL_TRY(read_file("/proc/thread-self/mountinfo")));
-  for (std::string line; std::getline(lines, line);) {
-    const std::string mount_point = mount_point_in(line);
-    if (mount_point != whole && !mount_point.starts_with(whole + "/")) continue;
+  const MountTable mounts(SHOAL_TRY(read_file("/proc/thread-self/mountinfo")));
+  for (const MountTable::Entry& mount : mounts.entries()) {
+    if (!lies_within(mount.point, whole)) continue;
     return conflict("another file system is mounted in " + path + ": run `umount " +
-                    as_shell_word(mount_point) + "` first");
+                    as_shell_word(mount.point) + "` first");
   }
   return ok_status();
 }
@@ -129,7 +114,8 @@ Status check_propagation_source(const std::string& path, const std::string& prop
   if (line->find(" shared:") != line->npos || (!shared && line->find(" master:") != line->npos)) {
     return ok_status();
   }
-  const std::string mount_point = mount_point_in(*line);
+  const MountTable mounts(*line);
+  const std::string mount_point = mounts.entries().empty() ? path : mounts.entries()[0].point;
   return invalid_argument("path " + path + " is mounted on " + mount_point + " but it is not a " +
                           (shared ? "shared" : "shared or slave") + " mount: remove " +
                           propagation + ", or run `mount --make-shared " + mount_point + "`");

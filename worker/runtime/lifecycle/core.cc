@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/error_reason.h"
 #include "worker/runtime/lifecycle/adoption.h"
 #include "worker/runtime/lifecycle/rules.h"
 
@@ -245,8 +246,10 @@ void Core::fail_start(ClientId client, const StepDone& failure) {
     state_.error = failure.status.error().message;
     restart_event_due_ = false;
     // Docker gives up here. Shoal does not, because a manager, a port or a directory may come back.
-    const bool goes_on =
-        state_.phase == Phase::kRestarting && starts_with_host(settings_.restart, false);
+    const bool restarts = state_.phase == Phase::kRestarting;
+    const bool refused = failure.status.error().reason == ErrorReason::kSecondWriter;
+    const bool goes_on = restarts && !refused && starts_with_host(settings_.restart, false);
+    if (restarts && refused) state_.finished_at = at_.wall;  // See halt().
     if (!goes_on) {
       state_.exit_code = exit_code_of_failure(failure.status.error());
       if (state_.phase != Phase::kCreated) state_.phase = Phase::kExited;

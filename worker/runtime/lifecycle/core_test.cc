@@ -8,6 +8,7 @@
 #include <map>
 #include <string>
 
+#include "base/types/error_reason.h"
 #include "worker/runtime/lifecycle/adoption.h"
 
 namespace shoal::worker::lifecycle {
@@ -184,6 +185,12 @@ TEST(LifecycleCore, Transitions) {
          b.run().exit(0).forget().fail(Kind::kPrepare, conflict("")).after(100ms).after(200ms);
        },
        "prepare abort save " + start + " save", kRunning},
+      {"unless a service has taken the container's place", always,
+       [](Bench& b) {
+         const Error refusal = conflict("").because(ErrorReason::kSecondWriter);
+         b.run().exit(0).forget().fail(Kind::kPrepare, refusal).after(100ms).after(1h);
+       },
+       "prepare abort save", kExited},
       {"a restarting container refuses a pause and a removal", always,
        [](Bench& b) { b.run().exit(0).forget().ask(Pause{}).ask(Remove{}); },
        "(conflict) (conflict)", kRestarting},

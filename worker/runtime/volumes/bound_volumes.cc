@@ -11,7 +11,9 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/containerd/bind_source.h"
+#include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/volumes/volumes.h"
+#include "worker/runtime/writers/real_mounts.h"
 
 namespace shoal::worker {
 namespace {
@@ -20,28 +22,17 @@ constexpr int kMaxFollowedLinks = 40;  // The kernel has the same limit.
 constexpr auto kRemoteTypePrefixes = std::to_array<std::string_view>(
     {"9p", "afs", "autofs", "beegfs", "ceph", "cifs", "fuse", "gpfs", "lustre", "nfs", "smb"});
 
-std::set<std::string> remote_mount_points() {
-  std::set<std::string> out;
-  FILE* const mounts = setmntent("/proc/thread-self/mounts", "re");
-  if (mounts == nullptr) return out;
-  mntent entry{};
-  std::array<char, PATH_MAX> line{};
-  while (getmntent_r(mounts, &entry, line.data(), PATH_MAX) != nullptr) {
-    const std::string_view type = entry.mnt_type;
-    const auto matches = [type](std::string_view prefix) { return type.starts_with(prefix); };
-    if (std::ranges::any_of(kRemoteTypePrefixes, matches)) out.insert(entry.mnt_dir);
-  }
-  endmntent(mounts);
-  return out;
-}
-
 // Maps each path of the host that containers mount to their IDs.
-BoundVolumes mounted_host_paths(const ContainerTable& table, const Volumes& volumes) {
+BoundVolumes mounted_host_paths(const ContainerTable& table, const Volumes& volumes,
+                                Binders binders) {
   BoundVolumes paths;
   BoundVolumes named;
   {
     const std::lock_guard lock(table.mutex());
     for (const auto& [id, container] : table.all()) {
+      const bool may_run =
+          container->is_active() || !container->settled || is_placeholder(container->record);
+      if (binders == Binders::kActive && !may_run) continue;
       for (const containers::Mount& mount : container->spec().mounts()) {
         if (mount.type() == "bind") paths[bind_source_of(mount)].insert(id);
         const bool may_have_device = !mount.anonymous() || !mount.volume_options().empty();
@@ -61,6 +52,21 @@ BoundVolumes mounted_host_paths(const ContainerTable& table, const Volumes& volu
 }
 
 }  // namespace
+
+std::set<std::string> remote_mount_points() {
+  std::set<std::string> out;
+  FILE* const mounts = setmntent("/proc/thread-self/mounts", "re");
+  if (mounts == nullptr) return out;
+  mntent entry{};
+  std::array<char, PATH_MAX> line{};
+  while (getmntent_r(mounts, &entry, line.data(), PATH_MAX) != nullptr) {
+    const std::string_view type = entry.mnt_type;
+    const auto matches = [type](std::string_view prefix) { return type.starts_with(prefix); };
+    if (std::ranges::any_of(kRemoteTypePrefixes, matches)) out.insert(entry.mnt_dir);
+  }
+  endmntent(mounts);
+  return out;
+}
 
 std::string resolve_local_links(const std::string& path, const std::set<std::string>& remote) {
   std::filesystem::path resolved = "/";
@@ -87,9 +93,10 @@ std::string resolve_local_links(const std::string& path, const std::set<std::str
   return resolved;
 }
 
-BoundVolumes find_bound_volumes(const ContainerTable& table, const Volumes& volumes) {
+BoundVolumes find_bound_volumes(const ContainerTable& table, const Volumes& volumes,
+                                Binders binders) {
   BoundVolumes out;
-  const BoundVolumes paths = mounted_host_paths(table, volumes);
+  const BoundVolumes paths = mounted_host_paths(table, volumes, binders);
   if (paths.empty()) return out;
   const std::set<std::string> remote = remote_mount_points();
   const std::string root = clean_path(table.directory() + "/volumes");
@@ -103,6 +110,31 @@ BoundVolumes find_bound_volumes(const ContainerTable& table, const Volumes& volu
     // A path may also pass through a volume, by a link that leads out of it.
     add(clean_path(each.first), root);
     add(resolve_local_links(each.first, remote), resolved_root);
+  }
+  return out;
+}
+
+std::set<std::string> find_mounting_containers(const ContainerTable& table,
+                                               const std::string& volume) {
+  std::map<std::pair<std::string, uint32_t>, std::vector<std::string>> targets;  // by ID and PID
+  {
+    const std::lock_guard lock(table.mutex());
+    for (const auto& [id, container] : table.all()) {
+      for (const containers::Mount& mount : container->spec().mounts()) {
+        if (mount.type() != "bind" || !container->is_running()) continue;
+        targets[{id, container->record.status().pid()}].push_back(clean_path(mount.target()));
+      }
+    }
+  }
+  std::set<std::string> out;
+  if (targets.empty()) return out;
+  const std::string location =
+      HostLocations().locate(table.directory() + "/volumes") + "/" + volume;
+  for (const auto& [process, paths] : targets) {
+    const MountTable mounted = mounts_of_process(process.second);
+    for (const std::string& path : paths) {
+      if (lies_within(mounted.locate(path), location)) out.insert(process.first);
+    }
   }
   return out;
 }

@@ -16,10 +16,17 @@ namespace shoal::worker {
 class ContainerTable;
 class Volumes;
 
-// Maps a volume's name to the IDs of the containers, whether they run or not.
+// Maps a volume's name to the IDs of the containers.
 using BoundVolumes = std::map<std::string, std::set<std::string>>;
 
-BoundVolumes find_bound_volumes(const ContainerTable& table, const Volumes& volumes);
+enum class Binders { kAll, kActive };
+BoundVolumes find_bound_volumes(const ContainerTable& table, const Volumes& volumes,
+                                Binders binders = Binders::kAll);
+// Asks the kernel which running containers bind the volume, because a link may have changed since.
+std::set<std::string> find_mounting_containers(const ContainerTable& table,
+                                               const std::string& volume);
+
+std::set<std::string> remote_mount_points();
 
 // Resolves the symbolic links in an absolute path, which need not exist. It does not look into the
 // directories in `remote`, because their server may never answer.

@@ -25,9 +25,10 @@ class BoundVolumesTest : public testing::Test {
     mount_.set_source(source);
   }
   bool is_listed_as_used() { return !volumes_.list({}).value().volumes(0).containers().empty(); }
-  bool remove() {
+  bool remove(bool prunes = true) {
     containers::RemoveVolumeRequest request;
     request.set_name("db");
+    request.set_measure(prunes);
     return volumes_.remove(request).ok();
   }
 
@@ -52,6 +53,15 @@ TEST_F(BoundVolumesTest, EveryPathIntoAVolumeKeepsIt) {
   use("bind", "/var/lib/docker/volumes/db/_data");
   mount_.set_substitute_source(data_);
   EXPECT_FALSE(remove());
+}
+
+TEST_F(BoundVolumesTest, ARemovalByNameIgnoresOnlyAStoppedContainer) {
+  use("bind", data_);
+  container_->record.mutable_status()->set_state(containers::ContainerStatus::RUNNING);
+  EXPECT_FALSE(remove(false));
+  container_->record.mutable_status()->set_state(containers::ContainerStatus::EXITED);
+  EXPECT_FALSE(remove(true));
+  EXPECT_TRUE(remove(false));
 }
 
 TEST_F(BoundVolumesTest, TheDeviceOfAMountedVolumeKeepsIt) {

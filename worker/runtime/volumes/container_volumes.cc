@@ -341,6 +341,7 @@ std::vector<std::string> ContainerVolumes::users_of(const std::string& volume,
     if (uses || (binders != bound.end() && binders->second.contains(id))) out.push_back(id);
   }
   for (const auto& [id, oci_spec] : unreadable_) {
+    if (std::ranges::count(out, id) != 0) continue;
     if (oci_spec.find(volumes_.path_of(volume)) != std::string::npos) out.push_back(id);
   }
   return out;
@@ -375,8 +376,13 @@ Result<containers::Volume> ContainerVolumes::find_local(const std::string& name)
   return not_found("no such local volume: " + name + ": it belongs to plugin " + found->plugin());
 }
 
-Status ContainerVolumes::check_unused(const std::string& name) {
-  const std::vector<std::string> users = users_of(name, find_bound_volumes(table_, volumes_));
+Status ContainerVolumes::check_unused(const containers::RemoveVolumeRequest& request) {
+  const std::string& name = request.name();
+  // Only a prune sets `measure`.
+  BoundVolumes bound =
+      find_bound_volumes(table_, volumes_, request.measure() ? Binders::kAll : Binders::kActive);
+  bound[name].merge(find_mounting_containers(table_, name));
+  const std::vector<std::string> users = users_of(name, bound);
   if (users.empty()) return ok_status();
   return conflict("remove " + name + ": volume is in use by container " +
                   users.front().substr(0, kShortContainerId) +
@@ -400,7 +406,7 @@ Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
   const std::string plugin =
       request.with_plugins() ? SHOAL_TRY(drivers_->choose_plugin(name, "")) : "";
   if (!plugin.empty()) {
-    SHOAL_TRY(check_unused(name));
+    SHOAL_TRY(check_unused(request));
     SHOAL_TRY(drivers_->remove(name, plugin, request.force()));
     return response;
   }
@@ -411,7 +417,7 @@ Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
   if (unreadable && (found.error().code == ErrorClass::kNotFound || request.measure())) {
     return found.error();
   }
-  SHOAL_TRY(check_unused(name));
+  SHOAL_TRY(check_unused(request));
   const std::filesystem::path files = volumes_.path_of(name);
   SHOAL_TRY(unreadable ? remove_unreadable_volume(files.parent_path()) : volumes_.remove(name));
   return response;

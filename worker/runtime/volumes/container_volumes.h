@@ -1,7 +1,7 @@
 // ContainerVolumes ties the volumes of this host (volumes.h) to the containers that mount them, and
-// serves the volume calls. A volume that a container names or binds is never removed. A plugin is
-// asked to remove a volume only by `volume rm`, or by `rm -v` or `--rm` of a container that is no
-// task.
+// serves the volume calls. A volume that a container names or binds is never removed, except that
+// `volume rm` ignores the binds of stopped containers. A plugin is asked to remove a volume only by
+// `volume rm`, or by `rm -v` or `--rm` of a container that is no task.
 //
 // Thread rule: any thread. The calls block. A lock for each name serializes the creation and the
 // removal of that volume, and is the only lock of this class that is held while a plugin works. It
@@ -79,7 +79,7 @@ class ContainerVolumes {
   Result<std::string> mount_volume(const std::string& user, const containers::Mount& mount);
   void release_local(const ContainerPtr& of);
   Result<containers::Volume> find_local(const std::string& name) const;
-  Status check_unused(const std::string& name);
+  Status check_unused(const containers::RemoveVolumeRequest& request);
 
   const std::string socket_;
   const std::string pins_;  // the directory of the pinned paths (volume_files.h)
