@@ -23,5 +23,6 @@ def first_remedy(text):
     if not found:
         return None
     _, start, kind, match = min(found)
-    there = re.search(r"on (h\d)\b[^\n`]* there with $", text[:start])
+    there = re.search(r"on (h\d)\b[^\n`]*(?: there with `[^`]+`|`[^`]+` on this node)",
+                      text[text.rfind("\n", 0, start) + 1:].splitlines()[0])
     return kind, match[1] if match.groups() else None, there and there[1]

@@ -17,6 +17,10 @@ DEPLOY_WAIT_SECONDS = WAIT_SECONDS // MAX_REMEDIES  # After a timeout, the next 
 DRAINED_WAIT_SECONDS = 3  # for a deployment whose task is expected to find no node
 
 
+def is_blocked(status):
+    return (status.get("Err") and status["State"] != "failed") or first_remedy(status["Message"])
+
+
 class World:
     HOSTS = HOSTS
 
@@ -61,9 +65,9 @@ class World:
         def is_steady(name, service):
             tasks = sorted(self.hosts.get("/tasks", filters={"service": [name]}),
                            key=lambda task: task["CreatedAt"])
-            if any(task["Status"]["State"] == "rejected" for task in tasks[-2:]) or any(
-                    task["Status"].get("Err") and task["Status"]["State"] != "failed"
-                    for task in tasks[-1:]):
+            latest = [task["Status"] for task in tasks[-2:]]
+            if any(status["State"] == "rejected" for status in latest) or (
+                    latest and is_blocked(latest[-1])):
                 return True
             update = (service.get("UpdateStatus") or {}).get("State")
             return update not in ("updating", "rollback_started") and any(
