@@ -24,21 +24,23 @@ bool is_tasks_server(const StorageWriter& container, const StorageWriter& task) 
 
 bool may_be_renamed_server(const StorageWriter& container, const StorageWriter& task) {
   if (container.project.empty() || task.project.empty()) return false;
-  const bool same_key =
-      task.service == task.project + container.service.substr(container.project.size());
-  return (same_key || container.project == task.project) && container.command == task.command &&
-         container.env == task.env;
+  return container.command == task.command && container.env == task.env;
 }
 
 bool is_renamed_server(const StorageWriter& container, const StorageWriter& task) {
+  if (!may_be_renamed_server(container, task)) return false;
+  const bool keeps_a_name =
+      container.project == task.project ||
+      task.service == task.project + container.service.substr(container.project.size());
   bool shares = false;
   for (const StorageWriter::Storage& each : container.storage) {
     const bool shared =
         std::ranges::count(task.storage, each.location, &StorageWriter::Storage::location) != 0;
     if (!shared && !each.anonymous) return false;
-    shares = shares || shared;
+    // A bind follows a renamed directory, whereas another project names a volume on purpose.
+    shares = shares || (shared && (keeps_a_name || !each.location.ends_with("/_data")));
   }
-  return shares && may_be_renamed_server(container, task);
+  return shares;
 }
 
 bool share_storage(const StorageWriter& one, const StorageWriter& other) {

@@ -45,11 +45,13 @@ TEST_F(WriterRulesTest, AOneOffMayRunAnyOtherCommand) {
   EXPECT_EQ(refusal(one_off, task_) + refusal(task_, one_off), "");
 }
 
-TEST_F(WriterRulesTest, ARenamedServerDiffersInNothingButOneName) {
+TEST_F(WriterRulesTest, ARenamedServerDiffersInNothingButItsNames) {
   compose_.service = "shop_store";
   EXPECT_NE(refusal(compose_, task_), "");
   compose_.project = "mall";
   compose_.service = "mall_store";
+  EXPECT_NE(refusal(compose_, task_), "");
+  for (StorageWriter* each : {&compose_, &task_, &earlier_}) each->storage[0].location += "/_data";
   EXPECT_EQ(refusal(compose_, task_), "");
   compose_.service = "mall_db";
   compose_.storage.push_back({"8:1/own", true});
