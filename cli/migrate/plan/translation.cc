@@ -4,6 +4,7 @@
 
 #include "base/codec/text.h"
 #include "base/types/ip.h"
+#include "cli/migrate/plan/real_mounts.h"
 #include "model/network_options.h"
 #include "model/network_protections.h"
 #include "model/rules/rules.h"
@@ -140,6 +141,7 @@ Value translate_service(const Service& service, const Situation& situation, Rema
   }
   translate_node_ids(situation, spec, remarks);
   translate_docker_socket(situation, spec, remarks);
+  follow_real_mounts(service, situation, spec, remarks);
   if (!service.finished) return spec;
   remarks.differences.emplace_back(
       "It has ended, so it is created without running. The next deployment runs it.");
