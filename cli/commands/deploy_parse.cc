@@ -26,7 +26,8 @@ void add_deploy_command(CLI::App& root, Invocation& invocation) {
   app->add_option("--wait-timeout", command->wait_seconds,
                   "Seconds to wait for each service (default: derived from its settings)")
       ->check(CLI::Range(1, 1'000'000));
-  app->add_flag("-y,--yes", command->yes, "Do not ask before removing a network policy")
+  app->add_flag("-y,--yes", command->yes,
+                "Do not ask before removing a network policy or putting data at risk")
       ->check(boolean_value());
 }
 

@@ -12,6 +12,7 @@
 #include "cli/deploy/plan/addresses.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/survey.h"
+#include "cli/deploy/takeover.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -27,6 +28,20 @@ std::vector<std::string> fitted(std::vector<std::string> lines) {
   if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return lines;
   for (std::string& line : lines) line = escape_line(line).substr(0, size.ws_col - 1U);
   return lines;
+}
+
+Status confirm_plan(const Plan& plan) {
+  if (!plan.lost_policies.empty() && !confirmed("This deployment removes a network policy.")) {
+    return conflict("the network policy stays, and nothing was changed");
+  }
+  std::set<std::string> asked;
+  for (const DataRisk& risk : plan.risks) {
+    const std::string warning = joined({"This deployment ", risk.consequence, "."});
+    if (asked.insert(warning).second && !confirmed(warning.c_str())) {
+      return conflict("nothing was changed");
+    }
+  }
+  return ok_status();
 }
 
 class Deployment {
@@ -53,9 +68,10 @@ class Deployment {
     SHOAL_TRY(prepare_images());
     plan = SHOAL_TRY(checked_plan());
     print(plan_text(plan, false));
-    if (!plan.lost_policies.empty() && !command_.yes &&
-        !confirmed("This deployment removes a network policy.")) {
-      return conflict("the network policy stays, and nothing was changed");
+    if (!command_.yes) SHOAL_TRY(confirm_plan(plan));
+    for (const VolumeCopy& copy : plan.copies) {
+      print(joined({"Copying volume ", copy.volume.name, "\n"}));
+      SHOAL_TRY(takeover_.copy(copy));
     }
     Painter painter;
     const auto show = [&, first = true](const std::vector<std::string>& lines) mutable {
@@ -94,8 +110,19 @@ class Deployment {
     Stack stack = translate(project_, facts_);
     SHOAL_TRY(compare_files(client_, stack, facts_));
     const std::set<std::string> disabled = SHOAL_TRY(disabled_services());
+    const ProjectDirectory directory = identify_directory(compose_.directory());
+    label_with_directory(stack, facts_, directory);
     Plan plan = make_plan(std::move(stack), facts_, disabled, command_.prune);
-    if (!command_.yes && !command_.dry_run && isatty(STDIN_FILENO) == 0) {
+    takeover_.examine(plan, directory);
+    const bool cannot_ask = !command_.yes && !command_.dry_run && isatty(STDIN_FILENO) == 0;
+    // A risk often explains another refusal, such as a port that the first server has.
+    if (cannot_ask || !plan.stack.refusals.empty()) {
+      for (const DataRisk& risk : plan.risks) {
+        plan.stack.refusals.insert(joined(
+            {risk.cause, "; ", risk.remedy, "; with --yes, the deployment ", risk.consequence}));
+      }
+    }
+    if (cannot_ask) {
       for (const std::string& loss : plan.lost_policies) {
         plan.stack.refusals.insert(loss + "; add the label to the file, or confirm with --yes");
       }
@@ -182,6 +209,7 @@ class Deployment {
   const std::unique_ptr<migrate::Fleet> fleet_;
   const std::unique_ptr<Cluster> cluster_;
   Facts facts_;
+  Takeover takeover_{*fleet_, facts_};
 };
 
 }  // namespace

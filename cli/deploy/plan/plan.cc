@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "api/view/container_view.h"
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/differences.h"
+#include "cli/deploy/plan/second_servers.h"
 #include "cli/deploy/plan/watch.h"
 #include "model/policy/rules.h"
 
@@ -46,13 +48,25 @@ std::string common_port(const Value& one, const Value& other, bool same_node) {
   return "";
 }
 
+// Returns whether `path` may be what the service's bind `source` was called before the project's
+// directory was renamed.
+bool may_be_former_path(const Value& spec, const std::string& source, const std::string& path) {
+  const std::string label = entry_at(spec, "Labels", kDirectoryLabel);
+  const std::string directory = label.substr(label.find(':') + 1) + "/";
+  return source.starts_with(directory) && !path.starts_with(directory) &&
+         path.ends_with(source.substr(directory.size() - 1));
+}
+
 // Returns a volume or a directory that both services write to, or "".
 std::string common_data(const Value& one, const Value& other) {
   for (const Value& mount : items_at(one, kMountsPath)) {
     std::string source = text_at(mount, "Source");
     if (source.empty() || source.ends_with(".sock") || flag_at(mount, "ReadOnly")) continue;
-    const Value* const same = find_item(items_at(other, kMountsPath), "Source", source);
-    if (same != nullptr && !flag_at(*same, "ReadOnly")) return source;
+    for (const Value& theirs : items_at(other, kMountsPath)) {
+      const std::string path = text_at(theirs, "Source");
+      if (flag_at(theirs, "ReadOnly")) continue;
+      if (path == source || may_be_former_path(one, source, path)) return source;
+    }
   }
   return "";
 }
@@ -260,6 +274,11 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   for (const auto& [name, pending] : plan.images) {
     add_line(text, pending == "built" ? "build" : "pull", "image " + name);
   }
+  for (const VolumeCopy& copy : plan.copies) {
+    add_line(text, "copy",
+             joined({"volume ", copy.volume.name, " from Docker on ", copy.host, " (",
+                     rough_size(copy.bytes), ")"}));
+  }
   for (const auto& [name, network] : stack.networks) {
     if (network.request.is_null()) continue;
     const Result<bool> encrypted = parse_bool("", text_at(network.request, "Options.encrypted"));
@@ -287,6 +306,9 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   }
   for (const std::string& warning : stack.warnings) text += "Warning: " + warning + "\n";
   for (const std::string& loss : plan.lost_policies) text += "Warning: " + loss + "\n";
+  for (const DataRisk& risk : plan.risks) {
+    text += joined({"Warning: ", risk.cause, "; ", risk.remedy, "\n"});
+  }
   return text;
 }
 

@@ -32,6 +32,20 @@ struct Orphan {
   bool goes_first = false;  // A service of the project needs its port or its data.
 };
 
+struct VolumeCopy {
+  DockerVolume volume;
+  std::string host;
+  uint64_t bytes = 0;
+  Value labels;
+};
+
+// A danger to data, which the user must confirm.
+struct DataRisk {
+  std::string cause;
+  std::string remedy;
+  std::string consequence;  // It continues "This deployment".
+};
+
 struct Plan {
   Stack stack;
   std::map<std::string, ServiceStep> services;  // by key
@@ -41,6 +55,8 @@ struct Plan {
   bool prunes = false;
   // Each entry names a service, and the policy that it would lose.
   std::vector<std::string> lost_policies;
+  std::vector<VolumeCopy> copies;
+  std::vector<DataRisk> risks;
 };
 
 // `disabled` has the names of the project's services whose profiles are off. They are no orphans.

@@ -114,6 +114,9 @@ std::string describe_wait(const ListedTask& task, bool is_job) {
     case TaskState::kPreparing:
       return "getting the image on " + task.node();
     case TaskState::kStarting:
+      if (task.task().status().message().starts_with("waiting for container ")) {
+        return task.node() + ": " + task.task().status().message();
+      }
       return is_job ? "" : "waiting for the health check on " + task.node();
     default:
       return "";

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "base/runtime/files.h"
 #include "cli/migrate/engine.h"
 
 namespace shoal::cli::migrate {
@@ -37,6 +38,7 @@ class FakeDaemon final : public Engine {
   std::filesystem::path root;
   std::string node;
   std::vector<FakeContainer> containers;
+  std::string volume_of_unlisted_container;
   std::map<std::string, std::string> images;  // IDs by name
   std::function<bool()> is_killed;
   std::function<void()> let_time_pass;
@@ -104,18 +106,30 @@ class FakeDaemon final : public Engine {
 
   Result<Value> volume_routes(const Request& request) const {
     const auto describe = [this](const std::string& name) {
-      return Value::object(
-          {{"Name", name}, {"Driver", "local"}, {"Mountpoint", files(name).string()}});
+      const Result<std::string> labels = read_file(files(name).parent_path() / "labels");
+      return Value::object({{"Name", name},
+                            {"Driver", "local"},
+                            {"Mountpoint", files(name).string()},
+                            {"Labels", labels ? parse_document(*labels).value() : Value()}});
     };
     std::string name = text_between(request.path, "/volumes/", "?");
     if (name.empty()) {
       Value list = Value::array();
-      for (const std::string& each : volumes()) list.push(describe(each));
+      for (const std::string& each : volumes()) {
+        const bool used = each == volume_of_unlisted_container ||
+                          std::ranges::count(containers, each, &FakeContainer::volume) != 0;
+        if (used || filter_in(request.path) != "false") list.push(describe(each));
+      }
       return Value::object({{"Volumes", list}});
     }
     if (name == "create") {
-      name = text_at(parse_document(request.json).value(), "Name");
+      const Value wanted = parse_document(request.json).value();
+      name = text_at(wanted, "Name");
       std::filesystem::create_directories(files(name));
+      if (!members_at(wanted, "Labels").empty()) {
+        SHOAL_TRY(
+            write_file_atomic(files(name).parent_path() / "labels", at(wanted, "Labels").json()));
+      }
     }
     if (!std::filesystem::exists(files(name).parent_path())) return not_found("no such volume");
     if (request.method == "DELETE" && !remove_volume(name)) return conflict("volume is in use");

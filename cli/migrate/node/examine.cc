@@ -54,7 +54,7 @@ Result<Value> examine_host(Engine& docker, Engine& shoal, VolumeMover& volumes,
                            const Value& wanted) {
   Value report;
   for (const std::string& name : texts_at(wanted, "Volumes")) {
-    const Result<Value> facts = volumes.compare(name);
+    const Result<Value> facts = volumes.compare(name, entry_at(wanted, "Sources", name));
     if (!facts && facts.error().code == ErrorClass::kUnavailable) return facts.error();
     put_entry(report, "Volumes", name,
               facts ? *facts : Value::object({{"Problem", facts.error().message}}));

@@ -6,8 +6,8 @@
 
 namespace shoal::cli::migrate {
 
-// `wanted` has the lists Volumes, Paths and Services, and the flag Images. A SIDE is Docker or
-// Shoal. The result has these members:
+// `wanted` has the lists Volumes, Paths and Services, and the flag Images. Sources has Docker's
+// name for a volume, if that differs. A SIDE is Docker or Shoal. The result has these members:
 //
 //     Volumes.NAME        State and Newest (plan/copies.h), or only Problem
 //     Volumes.NAME.SIDE   Path, Bytes, Inodes, Modified, Changed, InUse, the Problem that prevents

@@ -5,8 +5,10 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/standard_streams.h"
+#include "cli/migrate/node/compose_projects.h"
 #include "cli/migrate/node/examine.h"
 #include "cli/migrate/node/images.h"
+#include "cli/migrate/node/project_survey.h"
 #include "cli/migrate/node/secret_reader.h"
 #include "cli/migrate/node/survey.h"
 #include "cli/migrate/node/volume_mover.h"
@@ -32,6 +34,7 @@ class Step {
   Result<Value> run() {
     static const std::map<std::string, Status (Step::*)()> kSteps = {
         {"survey", &Step::survey},
+        {"survey-project", &Step::find_project},
         {"examine", &Step::examine},
         {"wait", &Step::wait},
         {"copy-network", &Step::copy_network},
@@ -45,7 +48,10 @@ class Step {
         {"measure-volumes", &Step::measure},
         {"declare-volumes", &Step::declare},
         {"take-volumes", &Step::take},
-        {"return-volumes", &Step::give_back}};
+        {"return-volumes", &Step::give_back},
+        {"examine-project", &Step::examine_project},
+        {"find-writers", &Step::list_writers},
+        {"import-volume", &Step::import_volume}};
     const auto found = kSteps.find(text_at(input_, "Step"));
     if (found == kSteps.end()) return unimplemented("this node lacks a step: upgrade Shoal on it");
     SHOAL_TRY((this->*found->second)());
@@ -58,11 +64,17 @@ class Step {
     const Result<Value> docker = survey_engine(docker_);
     if (!docker) {
       put(output_, "DockerError", docker.error().message);
+      put(output_, "DockerFiles", volumes_on_disk("/etc/docker/daemon.json"));
       return flag_at(input_, "Partial") ? ok_status() : docker.error();
     }
     put(output_, "Docker", *docker);
     put(output_, "VolumeStates", SHOAL_TRY(volumes_.states()));
     put(output_, "ShoalSocket", command_.shoal_socket);
+    return ok_status();
+  }
+
+  Status find_project() {
+    output_ = SHOAL_TRY(survey_project(docker_, shoal_, input_));
     return ok_status();
   }
 
@@ -160,6 +172,40 @@ class Step {
     }
     put(output_, "Notes", std::move(notes));
     return ok_status();
+  }
+
+  // The remaining steps serve `shoal deploy`.
+  Status examine_project() {
+    Value::Array names;
+    FreeSpace reclaimed;
+    for (const auto& source : members_at(input_, "Sources")) {
+      names.emplace_back(source.first);
+      const FileTree partial = SHOAL_TRY(volumes_.incomplete_import(source.first));
+      reclaimed.bytes += partial.bytes;
+      reclaimed.inodes += partial.inodes;
+    }
+    Value wanted = input_;
+    put(wanted, "Volumes", std::move(names));
+    output_ = SHOAL_TRY(examine_host(docker_, shoal_, volumes_, wanted));
+    put(output_, "Free.Shoal.Bytes", number_at(output_, "Free.Shoal.Bytes") + reclaimed.bytes);
+    put(output_, "Free.Shoal.Inodes", number_at(output_, "Free.Shoal.Inodes") + reclaimed.inodes);
+    const std::string project = text_at(input_, "Project");
+    put(output_, "StartedAtBoot", SHOAL_TRY(containers_started_at_boot(docker_, project)));
+    return ok_status();
+  }
+  Status list_writers() {
+    Value writers = SHOAL_TRY(find_writers(shoal_, input_));
+    if (flag_at(input_, "Docker")) {
+      const Value::Array more = SHOAL_TRY(find_writers(docker_, input_));
+      for (const Value& writer : more) writers.push(writer);
+    }
+    put(output_, "Writers", std::move(writers));
+    return ok_status();
+  }
+  Status import_volume() {
+    SHOAL_TRY(volumes_.lock());
+    return volumes_.import_volume(text_at(input_, "Name"), text_at(input_, "Source"),
+                                  at(input_, "Labels"));
   }
 
   const MigrateCommand& command_;

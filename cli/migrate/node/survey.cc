@@ -5,7 +5,6 @@
 namespace shoal::cli::migrate {
 namespace {
 
-constexpr char kServiceLabel[] = "com.docker.swarm.service.name";
 constexpr char kAllContainers[] = "/containers/json?all=1";
 
 bool has_stopped(const Value& container) {
@@ -13,19 +12,17 @@ bool has_stopped(const Value& container) {
   return state == "exited" || state == "dead" || state == "created";
 }
 
-std::string container_name(const Value& container) {
-  const std::vector<std::string> names = texts_at(container, "Names");
-  return names.empty() || names.front().empty() ? text_at(container, "Id")
-                                                : names.front().substr(1);
-}
-
 Value container_summary(const Value& container) {
   Value::Array volumes, anonymous, binds, networks;
+  Value compose = Value::object({{"Project", compose_label(container, "project")},
+                                 {"Service", compose_label(container, "service")},
+                                 {"Number", compose_label(container, "container-number")}});
   for (const Value& mount : items_at(container, "Mounts")) {
     if (text_at(mount, "Type") == "bind") binds.emplace_back(text_at(mount, "Source"));
     if (text_at(mount, "Type") != "volume") continue;
     if (is_anonymous_volume(text_at(mount, "Name"))) {
       anonymous.emplace_back(text_at(mount, "Destination"));
+      put_entry(compose, "Anonymous", text_at(mount, "Destination"), text_at(mount, "Name"));
     } else {
       volumes.emplace_back(text_at(mount, "Name"));
     }
@@ -33,7 +30,9 @@ Value container_summary(const Value& container) {
   for (const auto& network : members_at(container, "NetworkSettings.Networks")) {
     networks.emplace_back(network.first);
   }
+  if (text_at(compose, "Project").empty()) compose = Value::Object();
   return Value::object({{"Name", container_name(container)},
+                        {"Compose", std::move(compose)},
                         {"Service", entry_at(container, "Labels", kServiceLabel)},
                         {"Running", !has_stopped(container)},
                         {"Networks", std::move(networks)},
@@ -51,6 +50,18 @@ Value::Array special_registries(const Value& info) {
 }
 
 }  // namespace
+
+std::string container_name(const Value& container) {
+  const std::vector<std::string> names = texts_at(container, "Names");
+  return names.empty() || names.front().empty() ? text_at(container, "Id")
+                                                : names.front().substr(1);
+}
+
+std::string compose_label(const Value& container, const std::string& key) {
+  // Other containers inherit some of these labels from an image that Compose has built.
+  if (entry_at(container, "Labels", "com.docker.compose.oneoff") != "False") return "";
+  return entry_at(container, "Labels", "com.docker.compose." + key);
+}
 
 bool is_anonymous_volume(const std::string& name) {
   constexpr size_t kDigits = 64;
@@ -99,6 +110,22 @@ Status check_volume_unused(Engine& engine, const std::string& volume) {
                     ": stop that container");
   }
   return ok_status();
+}
+
+Status check_no_unlisted_user(Engine& shoal, const std::string& volume) {
+  const Value containers = SHOAL_TRY(shoal.get(kAllContainers));
+  const std::string directory = joined({"/volumes/", volume, "/"});
+  for (const Value& container : items_at(containers, "")) {
+    for (const Value& mount : items_at(container, "Mounts")) {
+      const bool binds = (text_at(mount, "Source") + "/").find(directory) != std::string::npos;
+      if (binds || text_at(mount, "Name") == volume) return ok_status();
+    }
+  }
+  const Value used = SHOAL_TRY(shoal.get("/volumes?" + filter_query("dangling", "false")));
+  if (find_item(items_at(used, "Volumes"), "Name", volume) == nullptr) return ok_status();
+  return conflict("a container whose record may be damaged uses volume " + volume +
+                  ": shoald's log has its ID after \"ignored a container\", and "
+                  "`shoal rm --force ID` kills it and keeps the volume");
 }
 
 Status wait_for_containers(Engine& engine, const std::vector<std::string>& services, bool removed,

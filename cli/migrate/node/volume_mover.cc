@@ -21,6 +21,9 @@ namespace fs = std::filesystem;
 
 constexpr std::chrono::hours kCopyTime(24 * 7);
 constexpr int kMaxKeptCopies = 100;
+constexpr char kIncompleteSuffix[] = ".incomplete-copy";
+// An imported volume has this label, with its final name.
+constexpr char kImportLabel[] = "copied-from-docker";
 
 std::string files_of(const Value& volume) { return text_at(volume, "Mountpoint"); }
 std::string incoming_of(const Value& volume) { return files_of(volume) + ".shoal-migration"; }
@@ -92,15 +95,17 @@ Result<Value> VolumeMover::states() {
   return states;
 }
 
-Result<Value> VolumeMover::compare(const std::string& name) {
-  const Sides sides = SHOAL_TRY(inspect(name));
+Result<Value> VolumeMover::compare(const std::string& name, const std::string& source) {
+  const Sides sides = SHOAL_TRY(inspect(name, source));
   if (sides.newest.empty()) return Value();
   Value facts = Value::object({{"State", sides.state}, {"Newest", sides.newest}});
   for (const Side* side : {&sides.docker, &sides.shoal}) {
     if (!side->exists()) continue;
-    const Status unused = check_volume_unused(*side->engine, name);
+    const Status unused = check_volume_unused(*side->engine, text_at(side->volume, "Name"));
     if (!unused && unused.error().code != ErrorClass::kConflict) return unused.error();
-    const Status replaceable = check_replaceable(files_of(side->volume));
+    Status copyable = check_replaceable(files_of(side->volume));
+    if (copyable && side == &sides.shoal) copyable = check_no_unlisted_user(shoal_, name);
+    if (!copyable && copyable.error().code == ErrorClass::kUnavailable) return copyable.error();
     const FileTree partial = SHOAL_TRY(scan_tree(incoming_of(side->volume)));
     put(facts, side->name,
         Value::object({{"Path", files_of(side->volume)},
@@ -109,7 +114,7 @@ Result<Value> VolumeMover::compare(const std::string& name) {
                        {"Modified", side->tree.modified},
                        {"Changed", side->condition >= CopyCondition::kChanged},
                        {"InUse", !unused.ok()},
-                       {"Problem", replaceable ? "" : replaceable.error().message},
+                       {"Problem", copyable ? "" : copyable.error().message},
                        {"PartialBytes", partial.bytes},
                        {"PartialInodes", partial.inodes}}));
   }
@@ -179,11 +184,64 @@ Result<std::string> VolumeMover::give_back(const std::string& name, const std::s
   return note;
 }
 
-Result<VolumeMover::Sides> VolumeMover::find(const std::string& name) {
+Status VolumeMover::import_volume(const std::string& name, const std::string& source,
+                                  const Value& labels) {
+  const Sides sides = SHOAL_TRY(inspect(name, source));
+  if (!sides.docker.exists()) return not_found("Docker no longer has volume " + source);
+  if (sides.shoal.exists()) {
+    if (sides.newest != kDockerSide && sides.newest != kBothSides) return ok_status();
+    return already_exists("Shoal now has a volume " + name + ", which differs from Docker's");
+  }
+  Value model = sides.docker.volume;
+  put(model, "Name", name);
+  for (const auto& [key, value] : members_at(labels, "")) put_entry(model, "Labels", key, value);
+  put_entry(model, "Labels", kImportLabel, name);
+  drop_entry(model, "Labels", "com.docker.volume.anonymous");  // A prune would take the copy.
+  if (!is_plain_volume(model)) {
+    SHOAL_TRY(check_volume_unused(docker_, source));
+    SHOAL_TRY(create_like(shoal_, model));
+    return ok_status();
+  }
+  const std::string incomplete = name + kIncompleteSuffix;
+  const std::string route = "/volumes/" + incomplete;
+  const std::optional<Value> left = SHOAL_TRY(shoal_.find(route));
+  if (left && entry_at(*left, "Labels", kImportLabel) != name) {
+    return already_exists("the copy needs the name " + incomplete + ", which another volume has");
+  }
+  if (left) SHOAL_TRY(shoal_.remove(route));
+  put(model, "Name", incomplete);
+  const Value created = SHOAL_TRY(create_like(shoal_, model));
+  Status filled = fill_and_rename(name, sides.docker, created);
+  if (!filled) (void)shoal_.remove(route);  // Otherwise the next attempt removes it.
+  return filled;
+}
+
+Status VolumeMover::fill_and_rename(const std::string& name, const Side& from,
+                                    const Value& incomplete) {
+  const Side to{&shoal_, kShoalSide, incomplete};
+  const Copy copy = SHOAL_TRY(copy_beside(from, to));
+  SHOAL_TRY(rename_durably(incoming_of(incomplete), files_of(incomplete)));
+  SHOAL_TRY(records_.record_equal(name, from.tree, copy.tree));
+  SHOAL_TRY(records_.set_state(name, kMovedState));
+  // shoald names a volume after its directory. The rename fails if that volume exists by now.
+  const fs::path directory = fs::path(files_of(incomplete)).parent_path();
+  return rename_durably(directory, directory.parent_path() / name);
+}
+
+Result<FileTree> VolumeMover::incomplete_import(const std::string& name) {
+  const std::string route = "/volumes/" + url_text(name) + kIncompleteSuffix;
+  const std::optional<Value> left = SHOAL_TRY(shoal_.find(route));
+  if (!left) return FileTree();
+  return scan_tree(fs::path(files_of(*left)).parent_path());
+}
+
+Result<VolumeMover::Sides> VolumeMover::find(const std::string& name, const std::string& source) {
   SHOAL_TRY(check_volume_name(name));
+  if (!source.empty()) SHOAL_TRY(check_volume_name(source));
   Sides sides{{&docker_, kDockerSide}, {&shoal_, kShoalSide}};
   for (Side* side : {&sides.docker, &sides.shoal}) {
-    side->volume = SHOAL_TRY(side->engine->find("/volumes/" + name)).value_or(Value());
+    const std::string& own = side == &sides.docker && !source.empty() ? source : name;
+    side->volume = SHOAL_TRY(side->engine->find("/volumes/" + own)).value_or(Value());
   }
   sides.state = SHOAL_TRY(records_.state(name));
   if (sides.state == kCopiedState) {
@@ -193,8 +251,9 @@ Result<VolumeMover::Sides> VolumeMover::find(const std::string& name) {
   return sides;
 }
 
-Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
-  Sides sides = SHOAL_TRY(find(name));
+Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name,
+                                                const std::string& source) {
+  Sides sides = SHOAL_TRY(find(name, source));
   if (sides.docker.exists() && sides.shoal.exists() &&
       !same_definition(sides.docker.volume, sides.shoal.volume)) {
     return already_exists("Shoal's volume " + name + " has another driver or other options");
@@ -214,7 +273,8 @@ Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
 
 Status VolumeMover::check_unused(const std::string& name) {
   SHOAL_TRY(check_volume_unused(docker_, name));
-  return check_volume_unused(shoal_, name);
+  SHOAL_TRY(check_volume_unused(shoal_, name));
+  return check_no_unlisted_user(shoal_, name);
 }
 
 Result<VolumeMover::Copy> VolumeMover::copy_beside(const Side& from, const Side& to) {

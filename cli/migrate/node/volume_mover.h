@@ -1,8 +1,9 @@
-// Copies named volumes between dockerd and shoald on one host.
+// Copies volumes between dockerd and shoald on one host.
 //
 // Each operation first compares both copies with their record (volume_records.h). A copy is made
 // beside its destination, synced, and then renamed into place. Nothing is written into a volume
-// that has files. The only files that are ever deleted are Shoal's, after they were copied back.
+// that has files. The only files that are ever deleted are an incomplete copy, and Shoal's after
+// they were copied back.
 #pragma once
 
 #include <string>
@@ -25,7 +26,8 @@ class VolumeMover {
   // Returns the state of each volume that has one, by name. It is never `copied`.
   Result<Value> states();
   // Returns a volume's entry in the report of examine.h, or null if there is nothing to compare.
-  Result<Value> compare(const std::string& name);
+  // `source` is Docker's name for the volume, if that differs.
+  Result<Value> compare(const std::string& name, const std::string& source = "");
 
   // Gives Shoal, or with `back` Docker, the definition of a volume whose data is on a device or in
   // a plugin.
@@ -35,6 +37,13 @@ class VolumeMover {
   // have changed, they fail unless `chosen` names a side. They return sentences for the user.
   Result<std::string> take(const std::string& name, const std::string& chosen = "");
   Result<std::string> give_back(const std::string& name, const std::string& chosen = "");
+
+  // Creates Shoal's volume `name` as a copy of Docker's `source`, with further labels. The volume
+  // has another name until it is complete, so no container can mount a part of it. If it exists,
+  // this succeeds only if it has all of Docker's data.
+  Status import_volume(const std::string& name, const std::string& source, const Value& labels);
+  // Returns the files of an interrupted import, which the next one removes.
+  Result<FileTree> incomplete_import(const std::string& name);
 
  private:
   struct Side {
@@ -58,8 +67,9 @@ class VolumeMover {
     FileTree tree;
   };
 
-  Result<Sides> find(const std::string& name);
-  Result<Sides> inspect(const std::string& name);
+  Result<Sides> find(const std::string& name, const std::string& source = "");
+  Result<Sides> inspect(const std::string& name, const std::string& source = "");
+  Status fill_and_rename(const std::string& name, const Side& from, const Value& incomplete);
   Status check_unused(const std::string& name);
   Result<Copy> copy_beside(const Side& from, const Side& to);
   // Moves a volume's files into a new volume of the same daemon.

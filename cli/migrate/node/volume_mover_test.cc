@@ -76,7 +76,7 @@ TEST_F(MigrationVolumes, NoWriteIsLostWhereverTheStepsAreKilled) {
   int killed = 0;
   for (int round = 1; round <= 24; ++round) {
     const bool back = random() % 2 == 0;
-    calls_left_ = static_cast<int>(random() % 12);
+    calls_left_ = static_cast<int>(random() % 19);
     const bool done = back ? mover_.give_back("data").ok() : mover_.take("data").ok();
     calls_left_ = kUnlimited;
     if (!done) {
