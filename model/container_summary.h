@@ -13,6 +13,8 @@ namespace shoal::manager {
 
 struct ContainerSummary {
   std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
+  std::set<std::string> data_paths;     // of writable binds; see is_data_path()
+  bool writes_data = false;             // to one of `data_paths`, or to a volume of any kind
   Labels labels;
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
   std::string log_driver;            // Empty unless it sends to a collector.

@@ -50,6 +50,10 @@ struct AssignedTask {
   std::optional<RegistryCredentials> registry_credentials;
   // The task must not start yet, because a node that enforces a policy may still deny it.
   bool wait = false;
+  // Only the leader has these two members. It sends them as a part of `spec`, so that nodes of
+  // every release apply them; see with_slot_settings().
+  std::string hostname;
+  std::vector<std::string> existing_paths;
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

@@ -28,6 +28,7 @@ struct RecordedHome {
   TaskId task;           // The last task there, or a generated ID. shoal.release names it.
   WallTime since;        // The task was created then.
   // Maps each local volume's name in the spec, which may be a template, to its name on the node.
+  // For a Compose project, it also maps the path of each writable bind to itself.
   std::map<std::string, std::string> volumes;
   bool released = false;
   bool declared = false;  // The label shoal.data-nodes named the node.
@@ -47,6 +48,11 @@ struct SlotRecord {
   // In a command, this is the version of the record that it replaces, or 0 if there is none.
   uint64_t version = 0;
   Unknown unknown;
+  // The identity of a Compose project's server with data: the hostname of its containers, and the
+  // pinned image that it last ran, with that image's name in the project's file.
+  std::string task_hostname;
+  std::string image;
+  std::string image_name;
 
   // The store erases an empty record.
   bool empty() const { return homes.empty() && counted.empty(); }

@@ -105,6 +105,25 @@ void add_task_details(const Store& store, const std::vector<control::TaskView>& 
   }
 }
 
+void add_project_homes(const Store& store, const std::string& project,
+                       shoal::control::ListServicesResponse& response) {
+  for (const SlotRecord* record : control::project_records(store, project)) {
+    for (const RecordedHome& home : record->homes) {
+      services::SlotHome& out = *response.add_homes();
+      out.set_service(record->service);
+      out.set_slot(record->slot);
+      out.set_node_id(home.node.str());
+      out.set_node_hostname(home.hostname);
+      out.set_since(home.since.nanoseconds);
+      out.mutable_storage()->insert(home.volumes.begin(), home.volumes.end());
+      out.set_released(home.released);
+      out.set_task_hostname(record->task_hostname);
+      out.set_image(record->image);
+      out.set_image_name(record->image_name);
+    }
+  }
+}
+
 const Service& service_in(const Answer& answer) {
   const auto* service = std::get_if<Service>(&answer);
   SHOAL_CHECK(service != nullptr, "changing a service answers with it");
@@ -237,6 +256,7 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
     auto& response = response_of<shoal::control::ListServicesResponse>(call);
     const auto& asked = request_of<shoal::control::ListServicesRequest>(call);
     response.set_details(asked.details());
+    if (!asked.locate_project().empty()) add_project_homes(store, asked.locate_project(), response);
     const auto& volumes = asked.locate_volumes();
     for (const auto& [name, node] :
          control::locate_volumes(store, {volumes.begin(), volumes.end()})) {

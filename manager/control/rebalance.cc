@@ -9,6 +9,7 @@
 #include "manager/scheduler/balance.h"
 #include "manager/store/swarm_scope.h"
 #include "model/node_conditions.h"
+#include "model/project_data.h"
 #include "model/rules/rules.h"
 #include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
@@ -49,8 +50,12 @@ std::vector<SlotPosition> slot_positions(const Store& store, const Service& serv
 // Returns why no task of the service may move, or "".
 std::string service_pin(const Service& service, const SummarizeContainer& summarize) {
   if (parse_slot_labels(service.spec).stable) return "the service has the label shoal.stable";
-  const std::set<std::string> volumes = summarize(service.spec.task).local_volumes;
+  const ContainerSummary container = summarize(service.spec.task);
+  const std::set<std::string>& volumes = container.local_volumes;
   if (!volumes.empty()) return "the service uses the local volume " + printable(*volumes.begin());
+  if (stays_with_data(service.spec, container)) {
+    return "the service has its data in " + printable(*container.data_paths.begin());
+  }
   switch (service.update.state) {
     case UpdateState::kUpdating:
       return "an update is in progress";

@@ -5,6 +5,8 @@
 
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "model/container/project.h"
+#include "model/project_data.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -47,7 +49,7 @@ std::vector<uint32_t> slots_needing(const Node& node, const Service& service,
   for (const auto& [slot, own] : homes.all()) {
     // A released stable slot still returns to its node, if it can.
     const bool returns =
-        homes.stable() && own.front().node == node.id && slot <= service.spec.replicas;
+        homes.waits() && own.front().node == node.id && slot <= service.spec.replicas;
     if (returns || std::ranges::any_of(own, is_here)) out.push_back(slot);
   }
   if (!homes.all().empty() && homes.all().size() >= service.spec.replicas) return out;
@@ -88,6 +90,40 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
     }
   }
   return out;
+}
+
+std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project) {
+  constexpr size_t kMaxRecords = 1024;
+  const std::string prefix = project + "_";
+  std::vector<const SlotRecord*> out;
+  for (auto it = store.slot_records().lower_bound({prefix, 0});
+       it != store.slot_records().end() && it->second.service.starts_with(prefix); ++it) {
+    if (const Service* service = store.service_named(it->second.service)) {
+      const auto stack = service->spec.labels.find(kStackLabel);
+      if (stack == service->spec.labels.end() || stack->second != project) continue;
+    }
+    out.push_back(&it->second);
+  }
+  std::ranges::stable_sort(out, {}, &SlotRecord::slot);
+  out.resize(std::min(out.size(), kMaxRecords));
+  return out;
+}
+
+void add_slot_settings(const Store& store, const Service& service, AssignedTask& assigned) {
+  const Task& task = assigned.task;
+  assigned.hostname = labelled_hostname(service.spec, task.slot);
+  if (!is_project_server(service.spec)) return;
+  const auto record = store.slot_records().find({service.spec.name, task.slot});
+  if (record == store.slot_records().end()) return;
+  if (assigned.hostname.empty()) assigned.hostname = record->second.task_hostname;
+  for (const RecordedHome& home : record->second.homes) {
+    // Users reset a project by removing both its stack and its directories.
+    if (home.node != task.node_id || home.service != service.id) continue;
+    if (home.declared || home.released) continue;
+    for (const auto& [path, name] : home.volumes) {
+      if (is_data_path(path) && !is_scratch_path(path)) assigned.existing_paths.push_back(path);
+    }
+  }
 }
 
 std::map<std::string, NodeId> locate_volumes(const Store& store,

@@ -5,9 +5,11 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "manager/store/store.h"
 #include "model/container_summary.h"
+#include "model/session_messages.h"
 
 namespace shoal::manager::control {
 
@@ -23,6 +25,14 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
 // Returns the node on which a slot last used each of these volumes. Released homes do not count.
 std::map<std::string, NodeId> locate_volumes(const Store& store,
                                              const std::set<std::string>& volumes);
+
+// Returns the records of a Compose project's services, including removed ones. If they do not all
+// fit into one answer, those of the highest slots are left out.
+std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project);
+
+// Sets the hostname of the task's slot, and the paths at which the slot has data on the task's
+// node.
+void add_slot_settings(const Store& store, const Service& service, AssignedTask& assigned);
 
 // Returns the records that change because the node has removed these volumes, as many as one
 // command can carry. A home ends with its last volume.

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "base/crypto/crypto.h"
+#include "manager/control/slot_volumes.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/store/revocable.h"
 #include "model/registry.h"
@@ -160,6 +161,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
     if (!is_long_policy_label(key, value)) out.service_labels.emplace(key, value);
   }
   out.host_ports = ports_of(*service, PublishMode::kHost);
+  control::add_slot_settings(store_, *service, out);
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "manager/dispatcher/wire.h"
 
+#include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
@@ -40,7 +41,12 @@ void put(dispatch::ManagerMessage& out, const Assignments& message) {
   for (const EndpointId& id : message.removed_endpoints) set.add_removed_endpoints(id.str());
   for (const Node& node : message.nodes) *set.add_nodes() = to_wire(node);
   for (const NodeId& id : message.removed_nodes) set.add_removed_nodes(id.str());
-  for (const AssignedTask& task : message.tasks) *set.add_tasks() = to_wire(task);
+  for (const AssignedTask& task : message.tasks) {
+    dispatch::AssignedTask& added = *set.add_tasks() = to_wire(task);
+    if (task.hostname.empty() && task.existing_paths.empty()) continue;
+    added.mutable_spec()->set_container(
+        with_slot_settings(task.spec.container, task.hostname, task.existing_paths));
+  }
   for (const TaskId& id : message.removed_tasks) set.add_removed_tasks(id.str());
   for (const ServiceView& service : message.services) *set.add_services() = to_wire(service);
   for (const ServiceId& id : message.removed_services) set.add_removed_services(id.str());

@@ -110,10 +110,13 @@ class OrchestratorTest : public StoreTest {
     return out;
   }
 
-  // In these tests, a container spec is the name of its local volume.
+  // In these tests, a container spec is the name of its local volume, or the path of its bind.
   static ContainerSummary summarize(const TaskSpec& task) {
     ContainerSummary out;
-    if (!task.container.empty()) out.local_volumes = {task.container};
+    if (!task.container.empty()) {
+      (task.container.starts_with('/') ? out.data_paths : out.local_volumes).insert(task.container);
+    }
+    out.writes_data = !task.container.empty();
     out.has_writable_mount = !task.container.empty();
     return out;
   }

@@ -62,10 +62,10 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
   const SlotHomes& homes = context_.homes;
   const std::span<const Home> own = homes.of(task.slot);
   for (const Home& home : own) {
-    if (home.released && !homes.stable()) continue;
+    if (home.released && !homes.waits()) continue;
     if (take(home.node, task)) return;
     const std::string reason = obstacle_on(home.node);
-    if (homes.stable() && !home.released) {
+    if (homes.waits() && !home.released) {
       const HealthWarning warning = waiting_slot_warning(context_.store, homes, home, reason);
       task.message = warning.text();
       if (warnings_.size() >= kMaxSlotsInWarning) return;
@@ -74,7 +74,7 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
       return;
     }
     const auto is_free = [&] { return obstacle_on(home.node).empty(); };
-    if (!task.ready && !homes.stable() && context_.loads.without(earlier.alive, is_free)) {
+    if (!task.ready && !homes.waits() && context_.loads.without(earlier.alive, is_free)) {
       task.message = "waiting for the previous task to stop, because the slot's data is on node " +
                      homes.node_name(home) + " (" + reason + ")";
       return;
@@ -82,7 +82,7 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
     // A hang usually passes, and a task that left would start with an empty volume.
     const Node* node = context_.store.node(home.node);
     const auto only_hangs = [&] { return obstacle_on(home.node) == node->status.message; };
-    if (!homes.stable() && node != nullptr && is_hung(*node) &&
+    if (!homes.waits() && node != nullptr && is_hung(*node) &&
         context_.loads.without(earlier.alive, only_hangs)) {
       task.message = kHungHomeMessage + homes.node_name(home) + " (" + node->status.message +
                      "), which has the slot's data: repair the node, or drain the node to start "
@@ -90,7 +90,7 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
       return;
     }
     const Node* same_host = homes.rejoined(home);
-    if ((same_host != nullptr && take(same_host->id, task)) || homes.stable()) return;
+    if ((same_host != nullptr && take(same_host->id, task)) || homes.waits()) return;
     // The node may be usable again by the time that the task is to start. The successor of a
     // running task cannot wait, because that task stops only when the successor is prepared.
     if (task.ready && earlier.old == nullptr) {

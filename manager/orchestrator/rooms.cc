@@ -50,7 +50,7 @@ Room Rooms::for_successor(const Task& old, const Task* ready) {
   const bool at_home = std::ranges::any_of(homes_.of(old.slot), [&](const Home& home) {
     return !home.released && home.node == old.node_id;
   });
-  const bool stays = at_home && (here.kind == Room::Kind::kAfterStop || homes_.stable());
+  const bool stays = at_home && (here.kind == Room::Kind::kAfterStop || homes_.waits());
   return stays || !has_room() ? here : Room();
 }
 
@@ -67,7 +67,7 @@ Room::Kind Rooms::at_target(const Task& task) {
 bool Rooms::lacks_node(const Task& pending) {
   if (service_.is_global()) return !obstacle_on(pending.node_id).empty();
   const std::span<const Home> own = homes_.of(pending.slot);
-  if (homes_.stable() && !own.empty() && !own.front().released) {
+  if (homes_.waits() && !own.empty() && !own.front().released) {
     return !obstacle_on(own.front().node).empty();
   }
   return !has_room();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/orchestrator/slots.h"
+#include "model/project_data.h"
 
 namespace shoal::manager {
 namespace {
@@ -51,6 +52,18 @@ void add_earlier_home(RecordedHome earlier, std::vector<RecordedHome>& homes) {
   homes.push_back(std::move(earlier));
 }
 
+// A container without a hostname is named after its ID.
+std::string last_hostname(std::span<const Task* const> newest_first) {
+  constexpr size_t kHostnameDigits = 12;
+  std::string failed;
+  for (const Task* task : newest_first) {
+    std::string name = task->status.container.substr(0, kHostnameDigits);
+    if (!name.empty() && task->status.running_at != WallTime()) return name;
+    if (failed.empty() && task->status.state == TaskState::kFailed) failed = std::move(name);
+  }
+  return failed;
+}
+
 }  // namespace
 
 bool may_have_run(const Task& task, bool stable) {
@@ -79,6 +92,7 @@ std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
     if (bytes >= kRecordBytesOfCommand) break;
     out.push_back(record);
     bytes += record.service.size() + (1 + record.counted.size()) * kBytesOfEntry;
+    bytes += record.task_hostname.size() + record.image.size() + record.image_name.size();
     for (const RecordedHome& home : record.homes) {
       bytes += home.hostname.size() + 4 * kBytesOfEntry;
       for (const auto& [key, name] : home.volumes) {
@@ -102,10 +116,15 @@ SlotRecord SlotHistory::stored(uint32_t slot) const {
   return {.service = service_.spec.name, .slot = slot};
 }
 
-RecordedHome SlotHistory::home_of(const Task& task) {
-  const auto [container, fresh] = containers_.try_emplace(task.revision);
-  const TaskSpec* spec = service_.task_of(task.revision);
+const ContainerSummary& SlotHistory::container_of(uint64_t revision) {
+  const auto [container, fresh] = containers_.try_emplace(revision);
+  const TaskSpec* spec = service_.task_of(revision);
   if (fresh && spec != nullptr) container->second = summarize_(*spec);
+  return container->second;
+}
+
+RecordedHome SlotHistory::home_of(const Task& task) {
+  const ContainerSummary& container = container_of(task.revision);
   const Node unknown{.id = task.node_id};
   const Node* node = store_.node(task.node_id);
   if (node == nullptr) {
@@ -114,12 +133,36 @@ RecordedHome SlotHistory::home_of(const Task& task) {
   }
   RecordedHome out{task.node_id, node->description.hostname, service_.id, task.id, task.created_at};
   out.released = labels_.releases(task.id);
+  auto storage = volumes_on_node(container, service_, task.slot, *node);
+  // A node creates the source of a bind only when the container starts.
+  const bool unused = task.is_over() && task.status.running_at == WallTime();
+  if (!unused && stays_with_data(service_.spec, container)) {
+    for (const std::string& path : container.data_paths) storage.emplace(path, path);
+  }
   size_t bytes = 0;
-  for (const auto& [key, name] : volumes_on_node(container->second, service_, task.slot, *node)) {
+  for (const auto& [key, name] : storage) {
     bytes += key.size() + name.size() + kBytesOfEntry;
     if (bytes <= kMaxVolumeBytesOfHome) out.volumes.emplace(key, name);
   }
   return out;
+}
+
+void SlotHistory::describe_server(std::span<const Task* const> newest_first, SlotRecord& record) {
+  RecordedHome& home = record.homes.front();
+  const Task* task = home.service == service_.id ? store_.task(home.task) : nullptr;
+  if (task == nullptr || !keeps_identity(service_.spec, container_of(task->revision))) return;
+  const RecordedHome complete = home_of(*task);
+  for (const auto& storage : complete.volumes) {
+    if (is_data_path(storage.first)) home.volumes.insert(storage);
+  }
+  const std::string labelled = labelled_hostname(service_.spec, record.slot);
+  if (!labelled.empty()) record.task_hostname = labelled;
+  if (record.task_hostname.empty()) record.task_hostname = last_hostname(newest_first);
+  const auto name = service_.spec.labels.find(kImageLabel);
+  const bool ran = task->revision == service_.revision && task->status.running_at != WallTime();
+  if (!ran || name == service_.spec.labels.end()) return;
+  record.image = service_.spec.task.image;
+  record.image_name = name->second;
 }
 
 SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* const> newest_first) {
@@ -142,11 +185,15 @@ SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* con
   std::vector<const Task*> counted;
   std::vector<std::pair<const Task*, bool>> fresh;  // with whether a successor was counted before
   bool succeeded = false;
+  const bool of_project = is_project_server(service_.spec);
+  const bool waits =
+      labels_.stable ||
+      (of_project && stays_with_data(service_.spec, container_of(service_.revision)));
   for (const Task* task : newest_first) {
     if (is_counted(record, *task)) {
       succeeded = true;
       counted.push_back(task);
-    } else if (!may_have_run(*task, labels_.stable)) {
+    } else if (!may_have_run(*task, waits)) {
       continue;
     } else if (counted.empty() && !has_certainly_run(task)) {
       uncertain.push_back(task);
@@ -160,6 +207,7 @@ SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* con
   }
   // Forgetting a task is no reason to write a record that has homes.
   if (!fresh.empty() || record.homes.empty()) set_counted(counted, record);
+  if (of_project && !record.homes.empty()) describe_server(newest_first, record);
   out.presumed = record.homes;
   for (auto it = uncertain.rbegin(); it != uncertain.rend(); ++it) {
     add_newest_home(home_of(**it), out.presumed);

@@ -46,7 +46,10 @@ class SlotHistory {
   SlotRecord declare(uint32_t slot, const NodeId& node, const TaskId& id, WallTime now);
 
  private:
+  const ContainerSummary& container_of(uint64_t revision);
   RecordedHome home_of(const Task& task);
+  // Records the binds and the identity of a project's server, also if 0.4.0 has counted its task.
+  void describe_server(std::span<const Task* const> newest_first, SlotRecord& record);
 
   const Store& store_;
   const Service& service_;

@@ -4,6 +4,7 @@
 
 #include "manager/orchestrator/slot_history.h"
 #include "manager/store/stable_addresses.h"
+#include "model/project_data.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -31,7 +32,8 @@ bool has_slot_records(const Store& store, const Service& service) {
 bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container) {
   const bool has_volumes =
       service.spec.mode == ServiceMode::kReplicated && !container.local_volumes.empty();
-  return has_volumes || has_slot_records(store, service) || parse_slot_labels(service.spec).stable;
+  return has_volumes || keeps_identity(service.spec, container) ||
+         has_slot_records(store, service) || parse_slot_labels(service.spec).stable;
 }
 
 SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
@@ -42,7 +44,9 @@ SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<con
   const bool replicated = service.spec.mode == ServiceMode::kReplicated;
   if (replicated) container_ = summarize(service.spec.task);
   stable_ = parse_slot_labels(service.spec).stable;
-  if (!stable_ && !has_volumes() && !has_slot_records(store, service)) return;
+  stays_ = stays_with_data(service.spec, container_);
+  records_ = stable_ || has_volumes() || keeps_identity(service.spec, container_);
+  if (!records_ && !has_slot_records(store, service)) return;
   std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
   if (has_stable_addresses(store, service.id)) find_address_holders(tasks);
   if (replicated) find_homes(tasks, numbers, summarize);
@@ -71,10 +75,10 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
   }
   for (const Task* task : newest_first) {
     const bool placed = !task->is_over() && !is_pending(*task);
-    if ((placed || may_have_run(*task, stable_)) && task->desired != TaskState::kRemove) {
+    if ((placed || may_have_run(*task, waits())) && task->desired != TaskState::kRemove) {
       current_nodes_.try_emplace(task->slot, task->node_id);
     }
-    if (stable_ || has_volumes() || slots.contains(task->slot)) slots[task->slot].push_back(task);
+    if (records_ || slots.contains(task->slot)) slots[task->slot].push_back(task);
   }
   SlotHistory history(store_, service_, summarize);
   for (const auto& [slot, tasks] : slots) {
@@ -95,7 +99,7 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
       continue;
     }
     for (const Task* task : tasks) {
-      const bool spare = task->is_over() && may_have_run(*task, stable_) && !retains(*task);
+      const bool spare = task->is_over() && may_have_run(*task, waits()) && !retains(*task);
       if (spare && abandoned.contains(task->node_id)) released_tasks_.push_back(task->id);
     }
   }
@@ -116,7 +120,8 @@ std::vector<Home> SlotHomes::select_homes(const std::vector<RecordedHome>& recor
   // Without volumes, only the newest node is a home, and only of a stable or declared slot.
   for (const RecordedHome& home : recorded) {
     const auto volume = std::ranges::find_if(home.volumes, [this](const auto& names) {
-      return container_.local_volumes.contains(names.first);
+      return container_.local_volumes.contains(names.first) ||
+             (stays_ && container_.data_paths.contains(names.first));
     });
     const bool has_volume = volume != home.volumes.end();
     const bool ties = &home == recorded.data() && (stable_ || home.declared) &&
@@ -186,8 +191,8 @@ const Node* SlotHomes::rejoined(const Home& home) const {
 }
 
 std::string SlotHomes::describe(const Home& home) const {
-  return "data stayed behind on node " + node_name(home) + " (volume " + printable(home.volume) +
-         ")";
+  return "data stayed behind on node " + node_name(home) +
+         (is_data_path(home.volume) ? " (path " : " (volume ") + printable(home.volume) + ")";
 }
 
 std::string SlotHomes::release_command(std::span<const Home> homes) const {

@@ -1,11 +1,11 @@
 // SlotHomes: the nodes that hold the data of a service's slots, and the tasks that hold the
 // addresses of its stable slots.
 //
-// A home is a node on which a slot has run with a named local volume. For a stable slot, the last
-// node is a home even without volumes. The homes come from the stored slot records and from the
-// tasks (slot_history.h). While a manager is too old for slot records, the tasks are the only
-// record, so the orchestrator retains each home's task whatever the history limit. Only replicated
-// services have homes.
+// A home is a node on which a slot has run with a named local volume, or with a writable bind of a
+// Compose project. For a stable slot, the last node is a home even without volumes. The homes come
+// from the stored slot records and from the tasks (slot_history.h). While a manager is too old for
+// slot records, the tasks are the only record, so the orchestrator retains each home's task
+// whatever the history limit. Only replicated services have homes.
 //
 // Pure. An object is valid until the store changes.
 #pragma once
@@ -28,12 +28,12 @@ struct Home {
   TaskId task;  // These three are as in RecordedHome. The task may no longer exist.
   std::string hostname;
   WallTime since;
-  std::string volume;     // one of the volumes there; empty: the task had none
+  std::string volume;     // one of the volumes or paths there; empty: the task had none
   bool released = false;  // by the label shoal.release
 };
 
 bool has_slot_records(const Store& store, const Service& service);
-// Returns true for a service with stable slots, slot records or volumes to record.
+// Returns true for a service with stable slots, slot records or data to record.
 bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container);
 
 class SlotHomes {
@@ -46,6 +46,8 @@ class SlotHomes {
             const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize);
 
   bool stable() const { return stable_; }
+  // Returns true if a slot waits for its home, and does not start elsewhere without its data.
+  bool waits() const { return stable_ || stays_; }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
   // By slot, and newest first.
   const std::map<uint32_t, std::vector<Home>>& all() const { return homes_; }
@@ -92,6 +94,8 @@ class SlotHomes {
   const bool stores_records_;
   ContainerSummary container_;  // empty unless the service is replicated
   bool stable_ = false;
+  bool stays_ = false;    // see stays_with_data()
+  bool records_ = false;  // Every slot gets a record.
   std::map<uint32_t, std::vector<Home>> homes_;
   std::map<uint32_t, NodeId> current_nodes_;  // of the slots that the service has now
   std::map<SlotKey, const Task*> address_holders_;

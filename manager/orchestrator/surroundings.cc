@@ -92,7 +92,7 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
     const bool serves = !is_lost(*node) && !is_held(*node);
     if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.
-    if (homes.stable() && (availability == Availability::kPause || is_cut_off(*node))) {
+    if (homes.waits() && (availability == Availability::kPause || is_cut_off(*node))) {
       around.paused.insert(node->id);
     }
     if (slots.empty() || task->is_over() || task->desired != TaskState::kRunning) continue;

@@ -40,6 +40,9 @@ store::SlotRecord to_wire(const SlotRecord& record) {
   for (const TaskId& id : record.counted) out.add_counted(id.str());
   out.set_counted_before(record.counted_before.nanoseconds);
   out.set_version(record.version);
+  out.set_task_hostname(record.task_hostname);
+  out.set_image(record.image);
+  out.set_image_name(record.image_name);
   put_unknown(record.unknown, out);
   return out;
 }
@@ -53,6 +56,9 @@ Result<SlotRecord> from_wire(const store::SlotRecord& record) {
                                        [](const std::string& id) { return TaskId::parse(id); }));
   out.counted_before = {record.counted_before()};
   out.version = record.version();
+  out.task_hostname = record.task_hostname();
+  out.image = record.image();
+  out.image_name = record.image_name();
   out.unknown = SHOAL_TRY(unknown_of(record));
   return out;
 }

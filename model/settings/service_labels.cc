@@ -87,25 +87,47 @@ Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) 
   return valid_if(!out.released.empty());
 }
 
-Status read_data_nodes(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
-  std::map<uint32_t, NodeId> nodes;
-  const std::string_view text = label.second;
+// Parses "1=VALUE,2=VALUE".
+Result<std::map<uint32_t, std::string>> parse_slot_values(std::string_view text) {
+  std::map<uint32_t, std::string> values;
   for (size_t start = 0; start <= text.size();) {
     const std::string_view item = text.substr(start, text.find(',', start) - start);
     uint32_t slot = 0;
     const std::string_view rest(std::from_chars(item.begin(), item.end(), slot).ptr, item.end());
     SHOAL_TRY(valid_if(slot != 0 && slot <= kMostReplicas && rest.starts_with('=')));
-    const Result<NodeId> node = NodeId::parse(std::string(rest.substr(1)));
-    SHOAL_TRY(valid_if(node && nodes.emplace(slot, *node).second));
+    SHOAL_TRY(valid_if(values.emplace(slot, rest.substr(1)).second));
     start += item.size() + 1;
+  }
+  return values;
+}
+
+Status read_data_nodes(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  const auto values = SHOAL_TRY(parse_slot_values(label.second));
+  std::map<uint32_t, NodeId> nodes;
+  for (const auto& [slot, value] : values) {
+    const Result<NodeId> node = NodeId::parse(value);
+    SHOAL_TRY(valid_if(node.ok()));
+    nodes.emplace(slot, *node);
   }
   if (spec.mode == ServiceMode::kReplicated) out.data_nodes = std::move(nodes);
   return ok_status();
 }
 
-std::optional<LabelProblem> check_data_nodes(const Label&, const ServiceSpec& spec) {
+Status read_hostnames(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  constexpr size_t kMaxDnsLabel = 63;
+  auto names = SHOAL_TRY(parse_slot_values(label.second));
+  for (const auto& [slot, name] : names) {
+    const bool plain =
+        name.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz-") == std::string::npos;
+    SHOAL_TRY(valid_if(plain && !name.empty() && name.size() <= kMaxDnsLabel && name[0] != '-'));
+  }
+  if (spec.mode == ServiceMode::kReplicated) out.hostnames = std::move(names);
+  return ok_status();
+}
+
+std::optional<LabelProblem> check_has_slots(const Label& label, const ServiceSpec& spec) {
   if (spec.mode == ServiceMode::kReplicated) return std::nullopt;
-  return LabelProblem{"label shoal.data-nodes applies only to a replicated service",
+  return LabelProblem{"label " + label.first + " applies only to a replicated service",
                       "remove the label"};
 }
 
@@ -248,7 +270,9 @@ constexpr LabelRow kLabelRows[] = {
     {kStableLabel, "true or false", read_stable, check_stable},
     {kReleaseLabel, "task IDs of at least 12 characters, separated by commas", read_release},
     {kDataNodesLabel, "SLOT=NODE with a full node ID, once for each slot, separated by commas",
-     read_data_nodes, check_data_nodes},
+     read_data_nodes, check_has_slots},
+    {kHostnamesLabel, "SLOT=NAME with a lower-case hostname without dots, separated by commas",
+     read_hostnames, check_has_slots},
     {policy::kInLabel, "a list such as \"api:5432, self, container:backup\", or none",
      read_rules<policy::parse_in_rules, &PolicyText::in>, check_rules},
     {policy::kOutLabel, "a list such as \"192.0.2.0/24:53/udp, internet:443\", or none",
@@ -350,6 +374,13 @@ ServiceLabels parse_slot_labels(const ServiceSpec& spec) {
     if (label != spec.labels.end()) (void)find_label_row(key)->read(*label, spec, out);
   }
   return out;
+}
+
+std::string labelled_hostname(const ServiceSpec& spec, uint32_t slot) {
+  const auto label = spec.labels.find(kHostnamesLabel);
+  ServiceLabels out;
+  if (label == spec.labels.end() || !read_hostnames(*label, spec, out)) return "";
+  return out.hostnames[slot];
 }
 
 std::optional<Cron> parse_schedule(const ServiceSpec& spec) {

@@ -17,6 +17,7 @@ namespace shoal::manager {
 inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
 inline constexpr char kDataNodesLabel[] = "shoal.data-nodes";
+inline constexpr char kHostnamesLabel[] = "shoal.hostnames";
 inline constexpr char kFloatingLabel[] = "shoal.floating";
 inline constexpr char kScheduleLabel[] = "shoal.schedule";
 inline constexpr char kRuntimeLabel[] = "shoal.runtime";
@@ -31,6 +32,8 @@ struct ServiceLabels {
   std::vector<std::string> released;
   // The node that has each slot's data. Only the request that sets or changes the label reads it.
   std::map<uint32_t, NodeId> data_nodes;
+  // The hostname of each slot's later tasks, unless the spec has one.
+  std::map<uint32_t, std::string> hostnames;
   // The policy has only the lists that can be parsed.
   PolicyText policy;
   // One live node holds each of these addresses. They are sorted, and do not repeat.
@@ -49,6 +52,9 @@ struct ServiceLabels {
 ServiceLabels parse_service_labels(const ServiceSpec& spec);
 // Reads only `stable` and `released`, for callers that run for each task. A policy can be long.
 ServiceLabels parse_slot_labels(const ServiceSpec& spec);
+
+// Returns the hostname that shoal.hostnames gives the slot, or "".
+std::string labelled_hostname(const ServiceSpec& spec, uint32_t slot);
 
 // Returns nothing unless the service is a job with a valid shoal.schedule.
 std::optional<Cron> parse_schedule(const ServiceSpec& spec);

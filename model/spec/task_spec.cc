@@ -1,8 +1,11 @@
 #include "model/spec/task_spec.h"
 
+#include <algorithm>
+
 #include "base/template/characters.h"
 #include "base/template/template.h"
 #include "model/port.h"
+#include "model/project_data.h"
 #include "model/settings/ignored_settings.h"
 #include "model/settings/setting.h"
 #include "model/spec/container_rules.h"
@@ -79,6 +82,15 @@ bool is_lasting_local_volume(const containers::Mount& mount) {
   const auto device = mount.volume_options().find("device");
   if (device != mount.volume_options().end() && !device->second.starts_with("/dev/")) return false;
   return name.find(".Task.ID") == std::string::npos && name.find(".Task.Name") == std::string::npos;
+}
+
+// Returns the path of a bind, or of a local volume that binds a directory. Otherwise it returns "".
+std::string bound_host_path(const containers::Mount& mount) {
+  if (mount.type() == "bind") return mount.source();
+  const auto device = mount.volume_options().find("device");
+  if (device == mount.volume_options().end() || names_volume_plugin(mount.volume_driver()))
+    return "";
+  return device->second.starts_with("//") ? "" : device->second;
 }
 
 // Returns the template itself if it is invalid, because no task can then create the volume.
@@ -200,7 +212,11 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;
-    if (mount.type() != "tmpfs" && !mount.read_only()) out.has_writable_mount = true;
+    if (mount.type() == "tmpfs" || mount.read_only()) continue;
+    out.has_writable_mount = true;
+    const std::string path = bound_host_path(mount);
+    if (manager::is_data_path(path)) out.data_paths.insert(path);
+    if (mount.type() == "volume" || !out.data_paths.empty()) out.writes_data = true;
   }
   if (spec.privileged() || !spec.devices().empty()) {
     out.has_bind_mounts = true;
@@ -208,6 +224,17 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   }
   out.expand_volume = expand_volume;
   return out;
+}
+
+std::string with_slot_settings(const std::string& container, const std::string& hostname,
+                               const std::vector<std::string>& existing_paths) {
+  containers::ContainerSpec spec;
+  if (!spec.ParseFromString(container)) return container;
+  if (spec.hostname().empty() && spec.network_mode() != "host") spec.set_hostname(hostname);
+  for (containers::Mount& mount : *spec.mutable_mounts()) {
+    if (std::ranges::count(existing_paths, mount.source()) != 0) mount.set_make_source(false);
+  }
+  return spec.SerializeAsString();
 }
 
 Status check_tasks_can_run(const manager::ServiceSpec& spec) {

@@ -41,4 +41,9 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task);
 // call this function, because older versions have committed specs that fail the check.
 Status check_tasks_can_run(const manager::ServiceSpec& spec);
 
+// Returns the serialized container spec with `hostname`, unless it has its own or uses the host's.
+// The node does not create the sources of the binds at `existing_paths` if they are missing.
+std::string with_slot_settings(const std::string& container, const std::string& hostname,
+                               const std::vector<std::string>& existing_paths);
+
 }  // namespace shoal

@@ -1,0 +1,48 @@
+#include "model/project_data.h"
+
+#include <algorithm>
+#include <array>
+
+#include "model/container/project.h"
+#include "model/settings/service_labels.h"
+
+namespace shoal::manager {
+
+bool is_below(const std::string& path, const std::string& directory) {
+  return path == directory || path.starts_with(directory + "/");
+}
+
+bool is_on_every_host(const std::string& path) {
+  static constexpr std::array kPaths = {"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo",
+                                        "/etc/ssl/certs", "/lib/modules",  "/dev/log"};
+  return std::ranges::any_of(kPaths, [&](const char* each) { return is_below(path, each); });
+}
+
+bool is_data_path(const std::string& path) {
+  static constexpr std::array kSystem = {"/proc", "/sys", "/dev", "/run", "/var/run"};
+  return path.starts_with('/') && path != "/" && !path.ends_with(".sock") &&
+         !is_on_every_host(path) &&
+         std::ranges::none_of(kSystem, [&](const char* each) { return is_below(path, each); });
+}
+
+bool is_scratch_path(const std::string& path) {
+  return is_below(path, "/tmp") && std::ranges::count(path, '/') <= 2;
+}
+
+bool is_project_server(const ServiceSpec& spec) {
+  return spec.mode == ServiceMode::kReplicated && spec.labels.contains(kComposeProjectLabel) &&
+         spec.labels.contains(kStackLabel);
+}
+
+bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container) {
+  if (container.local_volumes.empty() && container.data_paths.empty()) return false;
+  if (!is_project_server(spec)) return false;
+  const auto stable = spec.labels.find(kStableLabel);
+  return stable == spec.labels.end() || stable->second != "false";
+}
+
+bool keeps_identity(const ServiceSpec& spec, const ContainerSummary& container) {
+  return container.writes_data && is_project_server(spec);
+}
+
+}  // namespace shoal::manager
