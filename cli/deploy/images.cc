@@ -6,6 +6,8 @@
 #include "base/runtime/duration.h"
 #include "cli/client/registries/image_pull.h"
 #include "cli/client/registries/registry_commands.h"
+#include "cli/deploy/plan/data_facts.h"
+#include "cli/deploy/survey.h"
 #include "model/container/image_name.h"
 #include "proto/images.pb.h"
 
@@ -50,6 +52,39 @@ std::string pin_of(const std::string& name, const images::ImageSummary& image) {
   return image.id();
 }
 
+struct LastImage {
+  std::string pin;
+  int64_t since = 0;
+};
+
+// Returns the image of the same name with which the service has last written its data, if any.
+LastImage last_image(const Project& project, const Facts& facts, const std::string& key) {
+  const std::string service = project.name_of("services", key);
+  if (const Deployed* const deployed = facts.service(service)) {
+    const Value& spec = deployed->spec();
+    const auto has_data = [](const Value& mount) {
+      return !flag_at(mount, "ReadOnly") && (text_at(mount, "Type") == "volume" ||
+                                             manager::is_data_path(text_at(mount, "Source")));
+    };
+    if (at(spec, "Mode.Replicated").is_null() ||
+        entry_at(spec, "Labels", kImageLabel) != project.image_of(key) ||
+        std::ranges::none_of(items_at(spec, kMountsPath), has_data)) {
+      return {};
+    }
+    return {text_at(spec, kImagePath), deployed->seen.state.service().updated_at()};
+  }
+  LastImage last;
+  const bool mounts = !items_at(project.entry("services", key), "volumes").empty();
+  for (const services::SlotHome& home : facts.homes) {
+    const bool renamed = mounts && !is_in_project(project, home.service());
+    if ((home.service() == service || renamed) && home.image_name() == project.image_of(key) &&
+        home.since() > last.since) {
+      last = {home.image(), home.since()};
+    }
+  }
+  return last;
+}
+
 class ServiceImage {
  public:
   ServiceImage(Client& client, const Project& project, const Facts& facts, const std::string& key)
@@ -58,6 +93,8 @@ class ServiceImage {
         deployed_(facts.service(project.name_of("services", key))),
         name_(project.image_of(key)),
         reference_(name_) {
+    const auto change = facts.image_changes.find(key);
+    stale_ = change != facts.image_changes.end() && change->second.may_be_stale();
     // A service may use the image that another one builds.
     for (const auto& [other, service] : members_at(project.model, "services")) {
       built_ = built_ || (!at(service, "build").is_null() && project.image_of(other) == name_);
@@ -76,9 +113,9 @@ class ServiceImage {
         deployed_ != nullptr && entry_at(deployed_->spec(), "Labels", kImageLabel) == name_;
     const bool refreshes = age && *age != Duration::max();
     // Another manager may have deployed the project, and the tag may have moved since then.
-    if (!local && same_name) {
+    if ((!local || stale_) && same_name) {
       image.pin = text_at(deployed_->spec(), kImagePath);
-      if (!built_ && !refreshes) reference_ = image.pin;
+      if (stale_ || (!built_ && !refreshes)) reference_ = image.pin;
       local = SHOAL_TRY(find());
     }
     if (local) describe(*local, image);
@@ -97,6 +134,25 @@ class ServiceImage {
       image.platforms.push_back(text_at(each, "OS") + "/" + text_at(each, "Architecture"));
     }
     return image;
+  }
+
+  // Returns nothing if the images are equal, or if the file asks for a build or a pull.
+  Result<std::optional<ImageChange>> compare(const LastImage& last, const Facts& facts) {
+    std::optional<ImageChange> change;
+    const Result<Duration> age = max_age(source_);
+    if (last.pin.empty() || built_ || !age) return change;
+    const std::optional<images::ImageDetails> local = SHOAL_TRY(find());
+    if (!local || is_older(*local, *age) || pin_of(name_, local->summary()) == last.pin)
+      return change;
+    change = ImageChange{.local_built = Duration(local->summary().created_at()) / 1s,
+                         .tagged_since = local->summary().tagged_at() > last.since};
+    const Value step =
+        migrate::step_named("survey-project", {{"Images", Value::array({last.pin})}});
+    for (const auto& [node, survey] : ask_nodes(*migrate::live_fleet(client_), facts, step)) {
+      const Value* const built = at(survey, "Images").find(last.pin);
+      if (built != nullptr) change->last_built = static_cast<int64_t>(number_at(*built, ""));
+    }
+    return change;
   }
 
   Status pull() {
@@ -163,12 +219,16 @@ class ServiceImage {
   const std::string name_;
   std::string reference_;
   bool built_ = false;
+  bool stale_ = false;  // see ImageChange::may_be_stale()
 };
 
 }  // namespace
 
 Status inspect_images(Client& client, const Project& project, Facts& facts) {
   for (const auto& [key, service] : members_at(project.model, "services")) {
+    const std::optional<ImageChange> change = SHOAL_TRY(
+        ServiceImage(client, project, facts, key).compare(last_image(project, facts, key), facts));
+    if (change) facts.image_changes[key] = *change;
     facts.images[key] = SHOAL_TRY(ServiceImage(client, project, facts, key).inspect());
   }
   return ok_status();

@@ -12,7 +12,8 @@
 
 namespace shoal::cli::deploy {
 
-// Sets `facts.images` from the images that are here, and asks no registry.
+// Sets `facts.images` and `facts.image_changes` from the images that are here, and asks no
+// registry. A deployed server with data keeps its image if this node may only have an outdated one.
 Status inspect_images(Client& client, const Project& project, Facts& facts);
 
 // Pulls what is missing or due, and sets `facts.images`. The builds must have ended. `announce`

@@ -2,11 +2,13 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cstring>
 #include <filesystem>
 
 #include "base/runtime/files.h"
 #include "model/rules/file_rules.h"
+#include "model/spec/mount_rules.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 
@@ -24,25 +26,70 @@ Result<HostFile> read_host_file(const std::string& path) {
   return HostFile{std::move(data), status.st_uid, status.st_gid, status.st_mode & kPermissions};
 }
 
-void survey_nodes(migrate::Fleet& fleet, Facts& facts) {
+// Returns the volumes and paths that the project uses, or has used.
+std::set<std::string> storage_of(const Project& project, const Facts& facts) {
+  std::set<std::string> names;
+  const auto add_path = [&names](const std::string& path) {
+    if (manager::is_data_path(path)) names.insert(path);
+  };
+  for (const auto& [key, volume] : members_at(project.model, "volumes")) {
+    names.insert(project.name_of("volumes", key));
+    add_path(text_at(volume, "driver_opts.device"));
+  }
+  for (const auto& [key, service] : members_at(project.model, "services")) {
+    for (const Value& item : items_at(service, "volumes")) add_path(text_at(item, "source"));
+  }
+  for (const services::SlotHome& home : facts.homes) {
+    if (home.slot() != 1) continue;
+    for (const auto& storage : home.storage()) names.insert(storage.second);
+  }
+  // The names of the volumes that stand in for anonymous ones depend on the images.
+  for (const auto& [node, survey] : facts.surveys) {
+    for (const Value& volume : items_at(survey, "Shoal.Volumes")) {
+      const std::string name = text_at(volume, "Name");
+      if (name.starts_with(project.name + "_")) names.insert(name);
+    }
+  }
+  return names;
+}
+
+Status read_reservations(Client& client, const Project& project, Facts& facts) {
+  const auto reserves = [](const auto& service) {
+    return !at(service.second, "mem_reservation").is_null() ||
+           !at(service.second, "deploy.resources.reservations").is_null();
+  };
+  facts.reserved.clear();
+  if (std::ranges::none_of(members_at(project.model, "services"), reserves)) return ok_status();
+  const auto list = SHOAL_TRY(client.call(kListTasks, control::ListTasksRequest()));
+  for (const control::ListedTask& each : list.tasks()) {
+    const Deployed* const service = facts.service(each.service());
+    const auto state = static_cast<manager::TaskState>(each.task().status().state());
+    if (service == nullptr || state > manager::TaskState::kRunning) continue;
+    add_reservations(service->spec(), 1, facts.reserved[each.task().node_id()]);
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+std::map<std::string, Value> ask_nodes(migrate::Fleet& fleet, const Facts& facts,
+                                       const Value& step) {
+  std::map<std::string, Value> outputs;
   std::vector<migrate::Host> hosts;
   for (const manager::Node& node : facts.nodes) {
-    facts.surveys[node.id.str()] = Value();
+    outputs[node.id.str()] = Value();
     if (node.status.state != manager::NodeState::kReady) continue;
     migrate::Host& host = hosts.emplace_back();
     host.name = node.description.hostname;
     host.shoal_node = node.id.str();
   }
   migrate::Steps steps;
-  for (const migrate::Host& host : hosts) {
-    steps[&host] = migrate::step_named("survey", {{"Partial", true}});
+  for (const migrate::Host& host : hosts) steps[&host] = step;
+  for (const auto& [host, output] : fleet.try_steps(steps)) {
+    if (output) outputs[host->shoal_node] = *output;
   }
-  for (const auto& [host, survey] : fleet.try_steps(steps)) {
-    if (survey) facts.surveys[host->shoal_node] = *survey;
-  }
+  return outputs;
 }
-
-}  // namespace
 
 Result<std::string> require_manager(Client& client) {
   const control::StatusResponse status = SHOAL_TRY(client.call(kStatus, control::StatusRequest()));
@@ -95,19 +142,24 @@ Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project,
   for (const common::Node& node : nodes.nodes()) {
     facts.nodes.push_back(SHOAL_TRY(manager::wire::from_wire(node)));
   }
-  facts.surveys.clear();
-  if (needs_survey(project, facts)) survey_nodes(fleet, facts);
-
   control::ListServicesRequest request;
-  for (const auto& volume : members_at(project.model, "volumes")) {
-    request.add_locate_volumes(project.name_of("volumes", volume.first));
+  request.set_locate_project(project.name);
+  const auto records = SHOAL_TRY(client.call(kListServices, request));
+  facts.homes.assign(records.homes().begin(), records.homes().end());
+  facts.surveys.clear();
+  facts.project_surveys.clear();
+  if (needs_survey(project, facts)) {
+    facts.surveys = ask_nodes(fleet, facts, migrate::step_named("survey", {{"Partial", true}}));
+    const Value step = migrate::step_named(
+        "survey-project",
+        {{"Project", project.name}, {"Storage", array_of(storage_of(project, facts))}});
+    facts.project_surveys = ask_nodes(fleet, facts, step);
+    SHOAL_TRY(read_reservations(client, project, facts));
   }
-  // The names of the volumes that stand in for anonymous ones depend on the images.
-  for (const auto& [node, survey] : facts.surveys) {
-    for (const Value& volume : items_at(survey, "Shoal.Volumes")) {
-      const std::string name = text_at(volume, "Name");
-      if (name.starts_with(project.name + "_")) request.add_locate_volumes(name);
-    }
+
+  request.Clear();
+  for (const std::string& name : storage_of(project, facts)) {
+    if (!name.starts_with('/')) request.add_locate_volumes(name);
   }
   if (request.locate_volumes().empty()) return ok_status();
   const auto located = SHOAL_TRY(client.call(kListServices, request));
@@ -117,6 +169,7 @@ Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project,
 
 Status read_inputs(const Compose& compose, const Project& project, Facts& facts) {
   const std::filesystem::path directory = compose.directory();
+  facts.directory = clean_path(directory.string());
   for (const std::string& path : files_to_read(project)) {
     facts.host_files.emplace(path, read_host_file(directory / path));
   }

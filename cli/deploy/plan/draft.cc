@@ -1,7 +1,6 @@
 #include "cli/deploy/plan/draft.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 
 #include "model/container/long_names.h"
@@ -47,16 +46,6 @@ std::string name_for_path(const std::string& prefix, const std::string& path) {
       name, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_' && c != '.'; }, '-');
   const std::string hashed = abbreviate_name(prefix + "/" + path);
   return name + "-" + hashed.substr(hashed.size() - kHashDigits);
-}
-
-bool is_below(const std::string& path, const std::string& directory) {
-  return path == directory || path.starts_with(directory + "/");
-}
-
-bool is_on_every_host(const std::string& path) {
-  static constexpr std::array kPaths = {"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo",
-                                        "/etc/ssl/certs", "/lib/modules",  "/dev/log"};
-  return std::ranges::any_of(kPaths, [&](const char* each) { return is_below(path, each); });
 }
 
 }  // namespace shoal::cli::deploy

@@ -9,14 +9,17 @@
 
 namespace shoal::cli::deploy {
 
-// A volume whose data is on one node.
+using manager::is_below;
+using manager::is_on_every_host;
+
+// A volume whose data is on one node. The search for data describes a bind in the same way.
 struct LocalVolume {
   std::string name;    // for a volume of each replica, that of the first one
   std::string source;  // as the mount spells it
   std::string shown;   // such as "volume shop_data"
   bool per_replica = false;
   bool external = false;
-  bool adopted = false;  // A container of `compose up` on this host has it.
+  std::string adopted_on{};  // the node on which a container of `compose up` has it
 };
 
 struct Draft {
@@ -31,12 +34,15 @@ struct Draft {
   // The steps leave these members for the choice of a node and of the update order.
   std::vector<LocalVolume> volumes{};
   std::vector<std::string> binds{};      // paths that exist only on one host
+  std::set<std::string> data_binds{};    // those of `binds` to which it writes data
   std::vector<std::string> host_ties{};  // other reasons to stay on one host, such as "device X"
   bool has_writable_mount = false;
   bool needs_manager = false;
+  std::string node{};  // The placement sets it, unless the scheduler chooses.
 
   uint64_t replicas() const;
   bool is_global() const;
+  bool has_slots() const { return !is_global() && !service.is_job(); }
   // Returns whether the file places the tasks itself, under `deploy`.
   bool has_own_placement() const;
 
@@ -54,14 +60,12 @@ void translate_networks(Draft& draft);
 void translate_ports(Draft& draft);
 void choose_policies(Draft& draft);
 void place_services(std::vector<Draft>& drafts);
+void keep_identity(Draft& draft);
 
 // Mounts a read-only file of this host as a secret. Returns false if it must stay a bind.
 bool mount_as_secret(Draft& draft, const std::string& path, const std::string& target);
 
 // Returns a name for an object that stands for `path`. Different paths have different names.
 std::string name_for_path(const std::string& prefix, const std::string& path);
-bool is_below(const std::string& path, const std::string& directory);
-// Returns whether every node has a file of its own at `path`, such as /etc/localtime.
-bool is_on_every_host(const std::string& path);
 
 }  // namespace shoal::cli::deploy

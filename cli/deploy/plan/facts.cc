@@ -25,4 +25,20 @@ const Deployed* Facts::service(const std::string& name) const {
   return found == services.end() ? nullptr : &found->second;
 }
 
+const services::SlotHome* Facts::home(const std::string& service, uint32_t slot) const {
+  for (const services::SlotHome& each : homes) {
+    if (each.service() == service && each.slot() == slot) return &each;
+  }
+  return nullptr;
+}
+
+void add_reservations(const Value& spec, uint64_t tasks, manager::Resources& sum) {
+  const auto add = [&](const char* key, int64_t& total) {
+    const uint64_t each = number_at(at(spec, "TaskTemplate.Resources.Reservations"), key);
+    total = static_cast<int64_t>(static_cast<uint64_t>(total) + each * tasks);
+  };
+  add("NanoCPUs", sum.nano_cpus);
+  add("MemoryBytes", sum.memory);
+}
+
 }  // namespace shoal::cli::deploy

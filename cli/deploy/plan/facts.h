@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -9,11 +10,12 @@
 #include "cli/deploy/plan/project.h"
 #include "model/files.h"
 #include "model/objects.h"
+#include "model/project_data.h"
 #include "proto/control.pb.h"
 
 namespace shoal::cli::deploy {
 
-inline constexpr char kImageLabel[] = "com.docker.stack.image";
+using manager::kImageLabel;
 inline constexpr char kContainerPath[] = "TaskTemplate.ContainerSpec";
 inline constexpr char kImagePath[] = "TaskTemplate.ContainerSpec.Image";
 inline constexpr char kMountsPath[] = "TaskTemplate.ContainerSpec.Mounts";
@@ -65,6 +67,17 @@ struct Image {
   std::vector<std::string> platforms;  // "linux/amd64"
 };
 
+// The image that a server with data has last run, if this node has another one of the same name.
+struct ImageChange {
+  // These two are in seconds since 1970. The first is empty if no node has told it.
+  std::optional<int64_t> last_built;
+  int64_t local_built = 0;
+  bool tagged_since = false;  // This node's image got its name after the server's last deployment.
+
+  bool is_downgrade() const { return last_built && local_built < *last_built; }
+  bool may_be_stale() const { return !tagged_since && (!last_built || is_downgrade()); }
+};
+
 // A regular file of this host.
 struct HostFile {
   std::string data;
@@ -80,8 +93,11 @@ struct FileComparison {
 };
 
 struct Facts {
-  std::string self;  // the ID of this node
+  std::string self;       // the ID of this node
+  std::string directory;  // of the project
   std::vector<manager::Node> nodes;
+  // What running tasks reserve, by node ID. It is read only if the project reserves something.
+  std::map<std::string, manager::Resources> reserved;
   std::map<std::string, Deployed> services;  // of the whole cluster, by name
   Value::Array networks;                     // including the local ones of this host
   std::map<FileName, Value> files;           // the documents of all secrets and configs
@@ -92,8 +108,13 @@ struct Facts {
   // The output of the step "survey" (cli/migrate/node/survey.h) by node ID, or null if the node has
   // not answered. The map is empty if needs_survey() is false.
   std::map<std::string, Value> surveys;
+  // The same for the step "survey-project" (cli/migrate/node/project_survey.h), which 0.4.0 lacks.
+  std::map<std::string, Value> project_surveys;
+  // The managers' records of the project's slots. Each slot's newest home comes before its others.
+  std::vector<services::SlotHome> homes;
 
   std::map<std::string, Image> images;                 // by the service's key in the project
+  std::map<std::string, ImageChange> image_changes;    // by the same key
   std::map<std::string, Result<HostFile>> host_files;  // by path; see files_to_read()
   std::map<std::string, std::string> variables;        // see variables_to_read()
   std::map<FileName, FileComparison> comparisons;      // Only the plan reads these.
@@ -101,7 +122,12 @@ struct Facts {
   const manager::Node* node(std::string_view id) const;
   std::string hostname(std::string_view id) const;
   const Deployed* service(const std::string& name) const;
+  // Returns the slot's newest home, or null.
+  const services::SlotHome* home(const std::string& service, uint32_t slot = 1) const;
 };
+
+// Adds the CPUs and the memory that `tasks` tasks of a service reserve.
+void add_reservations(const Value& spec, uint64_t tasks, manager::Resources& sum);
 
 // Returns the stack that an object with these labels belongs to, or "".
 std::string stack_of(const Value& labels);

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/codec/option_text.h"
-#include "cli/deploy/plan/draft.h"
+#include "cli/deploy/plan/data_facts.h"
 #include "cli/migrate/node/survey.h"
 #include "model/container/project.h"
 #include "model/spec/mount_rules.h"
@@ -75,45 +75,105 @@ MountsByTarget collect_mounts(Draft& draft, const std::string& key, int depth) {
   return mounts;
 }
 
-// Returns the anonymous volume in which a container of `compose up` has left the data of a mount.
-std::string adopted_volume(const Draft& draft, const std::string& owner,
-                           const std::string& target) {
+// Returns the anonymous volume that a mount's source names for the first slot, or "".
+std::string anonymous_volume_in(const std::string& source) {
   constexpr size_t kNameDigits = 64;
-  if (const Deployed* const deployed =
-          draft.facts.service(draft.project.name_of("services", owner))) {
+  const size_t start = source.starts_with("{{") ? source.find("}}") + 2 : 0;
+  const std::string name = source.substr(std::min(start, source.size()), kNameDigits);
+  return migrate::is_anonymous_volume(name) ? name : "";
+}
+
+// Returns the source with which `service` mounts or has last mounted `target`, or "".
+std::string earlier_source(const Facts& facts, const std::string& service,
+                           const std::string& target) {
+  const std::string own = name_for_path(service, target) + kSlotSuffix;
+  if (const Deployed* const deployed = facts.service(service)) {
     const Value* const mount = find_item(items_at(deployed->spec(), kMountsPath), "Target", target);
-    const std::string source = mount == nullptr ? "" : text_at(*mount, "Source");
-    const size_t start = source.starts_with("{{") ? source.find("}}") + 2 : 0;
-    const std::string name = source.substr(std::min(start, source.size()), kNameDigits);
-    return migrate::is_anonymous_volume(name) ? name : "";
+    std::string source = mount == nullptr ? "" : text_at(*mount, "Source");
+    if (source.find(own) != std::string::npos || migrate::is_anonymous_volume(source))
+      return source;
   }
-  for (const Value& container : draft.facts.containers) {
-    const auto label = [&](const char* key) {
-      return entry_at(container, "Labels", joined({"com.docker.compose.", key}));
-    };
-    if (label("service") != owner || label("container-number") != "1") continue;
-    const Value* const mount = find_item(items_at(container, "Mounts"), "Destination", target);
-    std::string name = mount == nullptr ? "" : text_at(*mount, "Name");
-    if (migrate::is_anonymous_volume(name)) return name;
+  for (const services::SlotHome& home : facts.homes) {
+    if (home.service() != service || home.slot() != 1) continue;
+    for (const auto& storage : home.storage()) {
+      if (storage.first.find(own) != std::string::npos) return storage.first;
+    }
   }
   return "";
 }
 
+struct AdoptedVolume {
+  std::string name;
+  std::string node;  // It is empty if the managers know the node.
+};
+
+// Returns the anonymous volume in which a container of `compose up` has left the data of a mount.
+AdoptedVolume volume_of_container(const Facts& facts, const std::string& owner,
+                                  const std::string& target) {
+  AdoptedVolume empty;
+  for (const ComposeContainer& container : compose_containers(facts, owner, 1)) {
+    const Value* const mount =
+        find_item(items_at(*container.summary, "Mounts"), "Destination", target);
+    const std::string name = mount == nullptr ? "" : text_at(*mount, "Name");
+    if (container.in_docker || !migrate::is_anonymous_volume(name)) continue;
+    if (content_of(facts, container.node, name) != Content::kEmpty) return {name, container.node};
+    if (empty.name.empty() && container.has_run()) empty = {name, container.node};
+  }
+  return empty;
+}
+
+// A renamed service gets new anonymous volumes, as in Compose.
+void warn_of_former_service(Draft& draft, const std::string& target) {
+  for (const services::SlotHome& home : draft.facts.homes) {
+    if (home.slot() != 1 || is_in_project(draft.project, home.service())) continue;
+    const auto old = home.storage().find(earlier_source(draft.facts, home.service(), target));
+    if (old == home.storage().end()) continue;
+    draft.warn(joined({"it gets a new volume at ", target, "; to use the data of ", home.service(),
+                       ", mount the external volume ", old->second, " there"}));
+  }
+}
+
+// The data of a deployment wins, because a later `compose up` has created a new volume.
+AdoptedVolume adopted_volume(Draft& draft, const std::string& owner, const std::string& target) {
+  const std::string service = draft.project.name_of("services", owner);
+  const std::string source = earlier_source(draft.facts, service, target);
+  AdoptedVolume earlier{anonymous_volume_in(source), ""};
+  if (draft.facts.service(service) != nullptr) return earlier;
+  AdoptedVolume left = volume_of_container(draft.facts, owner, target);
+  // A leader of 0.4.0 answers only for the volumes that it is asked about.
+  if (source.empty() &&
+      !draft.facts.recorded_nodes.contains(name_for_path(service, target) + ".1")) {
+    if (left.name.empty() && draft.has_slots()) warn_of_former_service(draft, target);
+    return left;
+  }
+  if (left.name != earlier.name &&
+      content_of(draft.facts, left.node, left.name) == Content::kFiles) {
+    draft.warn(joined({"it returns to its last deployment's data at ", target,
+                       "; the files of Compose's container stay in volume ", left.name}));
+  }
+  return earlier;
+}
+
 // Compose keeps a container's anonymous volumes, whereas every task would get new ones. Each
 // replica therefore gets a named volume.
-LocalVolume kept_volume(const Draft& draft, const std::string& owner, const std::string& target) {
+LocalVolume kept_volume(Draft& draft, const std::string& owner, const std::string& target) {
   const std::string name = name_for_path(draft.project.name_of("services", owner), target);
-  const std::string adopted = adopted_volume(draft, owner, target);
+  const AdoptedVolume adopted = adopted_volume(draft, owner, target);
   const bool own = owner == draft.service.key;
   LocalVolume volume{name + ".1", name + kSlotSuffix, "the volume at " + target, own};
-  if (!adopted.empty()) {
-    volume.name = adopted;
+  if (!adopted.name.empty()) {
+    volume.name = adopted.name;
     volume.source =
-        joined({R"({{if eq .Task.Slot "1"}})", adopted, "{{else}}", volume.source, "{{end}}"});
-    volume.adopted = draft.deployed == nullptr;
+        joined({R"({{if eq .Task.Slot "1"}})", adopted.name, "{{else}}", volume.source, "{{end}}"});
+    volume.adopted_on = adopted.node;
   }
   if (!own) volume.source = volume.name;
   return volume;
+}
+
+void add_host_path(Draft& draft, const std::string& path, bool read_only) {
+  draft.binds.push_back(path);
+  if (!read_only && manager::is_data_path(path)) draft.data_binds.insert(path);
 }
 
 void translate_volume(Draft& draft, const ProjectMount& from, const std::string& target,
@@ -144,7 +204,7 @@ void translate_volume(Draft& draft, const ProjectMount& from, const std::string&
   if (names_volume_plugin(driver)) return;
   const std::string device = text_at(definition, "driver_opts.device");
   if (device.starts_with('/') && !device.starts_with("//")) {
-    draft.binds.push_back(device);
+    add_host_path(draft, device, flag_at(mount, "ReadOnly"));
   } else if (device.empty() || text_at(definition, "driver_opts.type") == "tmpfs") {
     draft.volumes.push_back(volume);
   }
@@ -171,7 +231,7 @@ bool translate_bind(Draft& draft, const Value& item, const std::string& target, 
   if (is_socket) {
     draft.needs_manager = true;
   } else if (!is_on_every_host(path)) {
-    draft.binds.push_back(path);
+    add_host_path(draft, path, read_only);
     draft.has_writable_mount = draft.has_writable_mount || !read_only;
   }
   return true;

@@ -2,25 +2,20 @@
 //
 // Services that share a local volume or a bind form a group, which runs on one node. A single task
 // with volumes needs only a stable slot. All other groups get a constraint on their node's ID.
+// The groups with existing data are placed first, so that new volumes can join that data.
 #include <algorithm>
 #include <numeric>
+#include <tuple>
 
-#include "cli/deploy/plan/draft.h"
+#include "cli/deploy/plan/data_search.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
 #include "model/placement/runtime.h"
 #include "model/settings/service_labels.h"
+#include "model/slot_record.h"
 
 namespace shoal::cli::deploy {
 namespace {
-
-constexpr std::string_view kPinPrefix = "node.id==";
-constexpr char kChooseNode[] = "add node.hostname==NAME to deploy.placement.constraints";
-
-bool is_available(const manager::Node& node) {
-  return node.status.state == manager::NodeState::kReady &&
-         node.spec.availability == manager::Availability::kActive;
-}
 
 std::string named_runtime(const Value& spec) {
   const std::string set = text_at(spec, "TaskTemplate.ContainerSpec.Runtime");
@@ -33,73 +28,66 @@ bool can_be_stable(const Draft& draft) {
          text_at(draft.service.spec, "RollbackConfig.Order") == "stop-first";
 }
 
-// Returns the node that an earlier deployment has chosen for the service, or "".
-std::string pinned_node(const Deployed* deployed) {
-  if (deployed == nullptr) return "";
-  for (const std::string& constraint : texts_at(deployed->spec(), kConstraintsPath)) {
-    if (constraint.starts_with(kPinPrefix)) return constraint.substr(kPinPrefix.size());
-  }
-  return "";
+bool has_opted_out(const Draft& draft) {
+  return entry_at(draft.service.spec, "Labels", manager::kStableLabel) == "false";
 }
 
-std::string last_node(const Deployed& deployed) {
-  const services::Task* last = nullptr;
-  for (const control::ListedTask& each : deployed.seen.tasks) {
-    const int64_t since = each.task().status().running_at();
-    if (since > (last == nullptr ? 0 : last->status().running_at())) last = &each.task();
-  }
-  return last == nullptr ? pinned_node(&deployed) : last->node_id();
+// Returns the node of the earlier deployment, unless the operator has given it up.
+std::string standing_pin(const Draft& draft) {
+  const std::string pin = pinned_node(draft.deployed);
+  const services::SlotHome* const home = draft.facts.home(draft.service.name);
+  return home != nullptr && home->released() && !is_available(draft.facts.node(pin)) ? "" : pin;
 }
 
-bool has_mount(const Deployed& deployed, const std::string& source) {
-  return std::ranges::any_of(items_at(deployed.spec(), kMountsPath), [&](const Value& mount) {
-    return text_at(mount, "Source") == source ||
-           text_at(mount, "VolumeOptions.DriverConfig.Options.device") == source;
-  });
-}
+// What the groups of one project have in common.
+struct ProjectNodes {
+  std::map<std::string, size_t> with_data;  // the number of groups, by node ID
+  std::map<std::string, manager::Resources> reserved;
+};
 
-// Returns the node on which Shoal has last used the volume, or "".
-std::string known_node(const Facts& facts, const std::string& stack, const LocalVolume& volume) {
-  if (volume.adopted) return facts.self;
-  const auto recorded = facts.recorded_nodes.find(volume.name);
-  if (recorded != facts.recorded_nodes.end() && facts.node(recorded->second) != nullptr) {
-    return recorded->second;
-  }
-  for (const auto& [name, deployed] : facts.services) {
-    if (deployed.stack() != stack || !has_mount(deployed, volume.source)) continue;
-    std::string node = last_node(deployed);
-    if (facts.node(node) != nullptr) return node;
-  }
-  return "";
-}
-
-// `engine` is "Shoal" or "Docker".
-std::vector<std::string> nodes_with(const Facts& facts, const char* engine,
-                                    const std::string& volume) {
-  std::vector<std::string> nodes;
-  for (const auto& [node, survey] : facts.surveys) {
-    const Value::Array& volumes = items_at(at(survey, engine), "Volumes");
-    if (find_item(volumes, "Name", volume) != nullptr) nodes.push_back(node);
-  }
-  return nodes;
-}
+// A draft, with the storage that does not tie it to other services.
+struct GroupMember {
+  Draft* draft;
+  std::vector<std::string> placed_binds;    // The file chooses their nodes.
+  std::vector<LocalVolume> spread_volumes;  // Each replica has its own.
+};
 
 class Group {
  public:
-  explicit Group(std::vector<Draft*> members)
-      : members_(std::move(members)), first_(*members_.front()), facts_(first_.facts) {}
+  Group(std::vector<GroupMember> parts, ProjectNodes& project)
+      : parts_(std::move(parts)),
+        first_(*parts_.front().draft),
+        facts_(first_.facts),
+        project_(project) {
+    for (const GroupMember& part : parts_) members_.push_back(part.draft);
+  }
+
+  void find_data() {
+    const size_t refusals = first_.stack.refusals.size();
+    for (const GroupMember& part : parts_) note_needs(part);
+    refused_ = first_.stack.refusals.size() != refusals;
+    if (homes_.size() == 1) occupy(homes_.begin()->first);
+  }
 
   void place() {
-    for (Draft* member : members_) note_needs(*member);
+    if (refused_) return;
     if (homes_.size() > 1) return refuse_conflict();
     std::string node = homes_.empty() ? "" : homes_.begin()->first;
     const bool pinned = needs_pin();
-    if (pinned && node.empty()) node = choose_node();
+    if (node.empty() && (pinned || starts_with_project() || leaves_empty_home())) {
+      node = choose_node(pinned);
+      declares_ = true;
+      if (!node.empty()) occupy(node);
+    }
     if (pinned && node.empty()) {
       return first_.refuse("", "no active node meets the constraints of " + names());
     }
     if (!node.empty() && !check_node(node)) return;
-    for (Draft* member : members_) keep_on(*member, node, pinned);
+    for (const GroupMember& part : parts_) {
+      keep_on(*part.draft, node, pinned);
+      declare(part, node, pinned);
+      check_binds(part, node, pinned);
+    }
   }
 
  private:
@@ -122,70 +110,84 @@ class Group {
     return listed(keys);
   }
 
-  std::string hostnames(std::vector<std::string> nodes) const {
-    for (std::string& node : nodes) node = facts_.hostname(node);
-    std::ranges::sort(nodes);
-    return shortened(nodes);
-  }
-
-  void note_needs(Draft& member) {
-    for (const LocalVolume& volume : member.volumes) locate(member, volume);
-    const std::string pin = pinned_node(member.deployed);
+  void note_needs(const GroupMember& part) {
+    Draft& member = *part.draft;
+    const AllowsNode allowed = [this](const std::string& node) { return allows(node); };
+    const auto note = [this](const DataLocation& found, const std::string& why) {
+      if (found.node.empty()) return false;
+      homes_.emplace(found.node, why);
+      declares_ = declares_ || !found.recorded;
+      return true;
+    };
+    for (const LocalVolume& volume : member.volumes) {
+      note(locate_volume(member, volume, allowed), "volume " + volume.name);
+    }
+    // The first replica takes over the anonymous volumes of Compose's first container.
+    for (const LocalVolume& volume : part.spread_volumes) {
+      if (member.deployed != nullptr || facts_.home(member.service.name) != nullptr) break;
+      if (volume.per_replica) note(locate_volume(member, volume, allowed), volume.shown);
+    }
+    for (const std::string& path : part.placed_binds) {
+      const bool single = member.has_slots() && member.replicas() <= 1 && !has_opted_out(member);
+      if (single && member.data_binds.contains(path))
+        note(locate_bind(member, path, allowed), path);
+    }
+    const std::string pin = standing_pin(member);
     for (const std::string& tie : member.host_ties) {
       homes_.emplace(pin.empty() ? facts_.self : pin, tie);
     }
     for (const std::string& path : member.binds) {
-      const bool had_it = member.deployed != nullptr && has_mount(*member.deployed, literal(path));
-      const std::string before = had_it ? last_node(*member.deployed) : "";
-      homes_.emplace(before.empty() ? facts_.self : before, path);
-      if (!pin.empty()) homes_.emplace(pin, "its earlier deployment");
+      const DataLocation found = locate_bind(member, path, allowed);
+      if (!note(found, path)) homes_.emplace(facts_.self, path);
+      if (found.recorded || facts_.node(pin) == nullptr) continue;
+      if (!has_mount(member.deployed, literal(path))) homes_.emplace(pin, "its earlier deployment");
     }
   }
 
-  void locate(Draft& member, const LocalVolume& volume) {
-    const std::string what = "volume " + volume.name;
-    const std::string known = known_node(facts_, member.stack.name, volume);
-    if (allows(known)) {
-      homes_.emplace(known, what);
-      return;
-    }
-    std::vector<std::string> found = nodes_with(facts_, "Shoal", volume.name);
-    if (found.empty() && known.empty()) return note_missing(member, volume);
-    const std::string holders = hostnames(known.empty() ? found : std::vector{known});
-    std::erase_if(found, [&](const std::string& node) { return !allows(node); });
-    if (found.size() == 1) {
-      homes_.emplace(found.front(), what);
-      declares_ = true;
-    } else if (found.empty()) {
-      member.refuse("volumes",
-                    joined({what, " is on ", holders, ", where ", names(),
-                            " may not run; change the constraints, or copy the volume"}));
-    } else {
-      member.refuse("volumes", joined({what, " exists on ", hostnames(found),
-                                       "; to choose the node with the right data, ", kChooseNode}));
-    }
+  void occupy(const std::string& node) {
+    const auto has_data = [](const Draft* member) {
+      const auto lasts = [&](const LocalVolume& volume) {
+        return !volume.per_replica || !member->service.is_job();
+      };
+      return !member->data_binds.empty() || std::ranges::any_of(member->volumes, lasts);
+    };
+    if (std::ranges::any_of(members_, has_data)) ++project_.with_data[node];
+    project_.reserved[node] = reserved_with_group(node);
   }
 
-  void note_missing(Draft& member, const LocalVolume& volume) const {
-    if (facts_.surveys.empty()) return;
-    const std::string what = "volume " + volume.name;
-    if (volume.external) {
-      return member.refuse("volumes",
-                           joined({"no node has the external ", what, "; create it with ",
-                                   "`shoal volume create ", volume.name, "`"}));
+  manager::Resources reserved_with_group(const std::string& node) const {
+    manager::Resources sum = project_.reserved[node];
+    for (const Draft* member : members_) {
+      if (member->deployed != nullptr && last_node(*member->deployed) == node) continue;
+      add_reservations(member->service.spec, member->replicas(), sum);
     }
-    std::vector<std::string> silent;
-    for (const auto& [node, survey] : facts_.surveys) {
-      if (survey.is_null()) silent.push_back(node);
-    }
-    if (const auto in_docker = nodes_with(facts_, "Docker", volume.name); !in_docker.empty()) {
-      member.warn(
-          joined({what, " starts empty, because Shoal does not use the one that Docker has on ",
-                  hostnames(in_docker)}));
-    } else if (!silent.empty() && member.deployed == nullptr) {
-      member.warn(joined(
-          {what, " starts empty; these nodes could not be searched for it: ", hostnames(silent)}));
-    }
+    return sum;
+  }
+
+  // Returns whether a single task's new volumes go to the project's other data. Only the scheduler
+  // knows which generic resources are free.
+  bool starts_with_project() const {
+    const auto is_new = [&](const LocalVolume& each) {
+      return !has_mount(first_.deployed, each.source);
+    };
+    const auto labels_nodes = [&](const char* labels) {
+      return !entry_at(first_.source, labels, manager::kDataNodesLabel).empty();
+    };
+    const auto is_too_old = [](const manager::Node& node) {
+      return node.spec.role == manager::Role::kManager &&
+             node.description.state_version < manager::kSlotRecordsVersion;
+    };
+    return std::ranges::any_of(first_.volumes, is_new) && !first_.has_own_placement() &&
+           !labels_nodes("labels") && !labels_nodes("deploy.labels") &&
+           items_at(first_.source, "deploy.resources.reservations.generic_resources").empty() &&
+           std::ranges::none_of(facts_.nodes, is_too_old);
+  }
+
+  // The search has found no data that the single task needs, but its slot would wait for its node.
+  bool leaves_empty_home() const {
+    const services::SlotHome* const home = facts_.home(first_.service.name);
+    return home != nullptr && !home->storage().empty() && !allows(home->node_id()) &&
+           first_.has_slots() && first_.replicas() <= 1;
   }
 
   void refuse_conflict() {
@@ -204,19 +206,27 @@ class Group {
     return !can_be_stable(first_) || (shared && first_.replicas() > 1);
   }
 
-  std::string choose_node() const {
+  // Without `pinned`, the scheduler chooses if no node has room.
+  std::string choose_node(bool pinned) const {
     for (const Draft* member : members_) {
-      if (allows(pinned_node(member->deployed))) return pinned_node(member->deployed);
+      if (allows(standing_pin(*member))) return standing_pin(*member);
     }
     std::string chosen;
+    std::tuple<bool, size_t, bool> best;
     for (const manager::Node& node : facts_.nodes) {
+      const std::string id = node.id.str();
+      const manager::NodeDescription& host = node.description;
       const auto runs = [&](const Draft* member) {
-        return manager::supports_platform(node.description, member->image.platforms) &&
-               manager::has_runtime(node.description, named_runtime(member->service.spec));
+        return manager::supports_platform(host, member->image.platforms) &&
+               manager::has_runtime(host, named_runtime(member->service.spec));
       };
-      const bool fits = is_available(node) && allows(node.id.str());
-      if (!fits || !std::ranges::all_of(members_, runs)) continue;
-      if (chosen.empty() || node.id.view() == facts_.self) chosen = node.id.str();
+      if (!is_available(&node) || !allows(id) || !std::ranges::all_of(members_, runs)) continue;
+      const manager::Resources needed = reserved_with_group(id);
+      const bool has_room = needed.nano_cpus <= host.nano_cpus && needed.memory <= host.memory;
+      const std::tuple rank(has_room, project_.with_data[id], id == facts_.self);
+      if ((!has_room && !pinned) || (!chosen.empty() && rank <= best)) continue;
+      chosen = id;
+      best = rank;
     }
     return chosen;
   }
@@ -225,7 +235,7 @@ class Group {
   bool check_node(const std::string& id) {
     const manager::Node* const node = facts_.node(id);
     const bool all_deployed = std::ranges::count(members_, nullptr, &Draft::deployed) == 0;
-    if (allows(id) && (all_deployed || is_available(*node))) return true;
+    if (allows(id) && (all_deployed || is_available(node))) return true;
     const char* const problem = node == nullptr ? "has left the cluster; "
                                 : !allows(id)   ? "may not run it; "
                                                 : "is down, paused or drained; activate it, or ";
@@ -237,6 +247,7 @@ class Group {
 
   void keep_on(Draft& member, const std::string& node, bool pinned) const {
     Value& spec = member.service.spec;
+    member.node = node;
     const std::string pin = joined({kPinPrefix, node});
     if (pinned && std::ranges::count(texts_at(spec, kConstraintsPath), pin) == 0) {
       member.append(kConstraintsPath, pin);
@@ -251,23 +262,61 @@ class Group {
     member.service.decisions.push_back("stays on " + where + ", with " + shortened(reasons));
     if (member.volumes.empty() || !can_be_stable(member)) return;
     put_entry(spec, "Labels", manager::kStableLabel, "true");
-    if (!node.empty() && (declares_ || member.deployed == nullptr)) {
-      put_entry(spec, "Labels", manager::kDataNodesLabel, "1=" + node);
+  }
+
+  // Tells the managers the node of the slots whose records name none, or another one.
+  void declare(const GroupMember& part, const std::string& node, bool pinned) const {
+    Draft& member = *part.draft;
+    if (node.empty() || !member.has_slots() || has_opted_out(member)) return;
+    if (member.volumes.empty() && member.data_binds.empty() && part.spread_volumes.empty()) return;
+    const bool tells_first = (declares_ || member.deployed == nullptr) &&
+                             (!pinned || (!member.volumes.empty() && can_be_stable(member)));
+    std::string label = tells_first ? "1=" + node : "";
+    // A replica with volumes of its own must go on waiting for them.
+    const bool all_move = pinned && std::ranges::none_of(member.volumes, &LocalVolume::per_replica);
+    for (const services::SlotHome& home : facts_.homes) {
+      if (&home != facts_.home(member.service.name, home.slot()) || home.node_id() == node)
+        continue;
+      if (!part.spread_volumes.empty() || (home.slot() == 1 ? tells_first : !all_move)) continue;
+      if (home.slot() > 1 && !declares_) continue;
+      label += joined({label.empty() ? "" : ",", std::to_string(home.slot()), "=", node});
+    }
+    if (!label.empty()) put_entry(member.service.spec, "Labels", manager::kDataNodesLabel, label);
+  }
+
+  void check_binds(const GroupMember& part, const std::string& node, bool pinned) const {
+    Draft& member = *part.draft;
+    std::vector<std::string> nodes;
+    for (const manager::Node& each : facts_.nodes) {
+      const std::string id = each.id.str();
+      const bool anywhere = node.empty() || (!pinned && member.replicas() > 1);
+      if (anywhere ? allows(id) && is_available(&each) : id == node) nodes.push_back(id);
+    }
+    const bool same_nodes =
+        member.deployed != nullptr && texts_at(member.deployed->spec(), kConstraintsPath) ==
+                                          texts_at(member.service.spec, kConstraintsPath);
+    for (const std::string& path : member.binds.empty() ? part.placed_binds : member.binds) {
+      if (!same_nodes || !has_mount(member.deployed, literal(path)))
+        check_bind_exists(member, path, nodes);
     }
   }
 
-  const std::vector<Draft*> members_;
+  const std::vector<GroupMember> parts_;
+  std::vector<Draft*> members_;
   Draft& first_;
   const Facts& facts_;
+  ProjectNodes& project_;
+  bool refused_ = false;
   std::map<std::string, std::string> homes_;  // the nodes that the group needs, each with a reason
-  bool declares_ = false;                     // The managers do not know where a volume is.
+  bool declares_ = false;                     // The managers do not know where the data is.
 };
 
 // Removes the needs that do not tie all replicas to one node, or that the file's placement
 // overrides.
-void apply_own_placement(Draft& draft) {
+GroupMember apply_own_placement(Draft& draft) {
+  GroupMember member{&draft, {}, {}};
   Value& spec = draft.service.spec;
-  const bool opted_out = entry_at(spec, "Labels", manager::kStableLabel) == "false";
+  const bool opted_out = has_opted_out(draft);
   const bool spreads =
       draft.is_global() ||
       (draft.replicas() > 1 && (draft.has_own_placement() ||
@@ -284,6 +333,8 @@ void apply_own_placement(Draft& draft) {
   if (has_data && can_be_stable(draft) && !opted_out && !draft.is_global()) {
     put_entry(spec, "Labels", manager::kStableLabel, "true");
   }
+  if (leaves_volumes && !opted_out && draft.has_slots()) member.spread_volumes = draft.volumes;
+  if (leaves_binds && !draft.is_global()) member.placed_binds = draft.binds;
   if (leaves_volumes) draft.volumes.clear();
   if (draft.has_own_placement()) {
     draft.binds.clear();
@@ -292,6 +343,7 @@ void apply_own_placement(Draft& draft) {
     draft.append(kConstraintsPath, "node.role==manager");
     draft.service.decisions.emplace_back("runs on a manager, for the Docker socket");
   }
+  return member;
 }
 
 }  // namespace
@@ -300,23 +352,34 @@ bool needs_survey(const Project& project, const Facts& facts) {
   for (const auto& [key, service] : members_at(project.model, "services")) {
     const Deployed* const deployed = facts.service(project.name_of("services", key));
     if (deployed == nullptr) return true;
+    // A constraint may send the service to a copy of its data.
+    if (!items_at(service, "deploy.placement.constraints").empty() &&
+        !items_at(deployed->spec(), kMountsPath).empty()) {
+      return true;
+    }
+    const services::SlotHome* const home = facts.home(project.name_of("services", key));
+    if (home != nullptr && (home->released() || facts.node(home->node_id()) == nullptr))
+      return true;
     for (const Value& item : items_at(service, "volumes")) {
       const std::string source = text_at(item, "source");
-      if (text_at(item, "type") != "volume" || source.empty()) continue;
-      // A constraint may send the service to a copy of its volume.
-      if (!items_at(service, "deploy.placement.constraints").empty()) return true;
-      if (!has_mount(*deployed, project.name_of("volumes", source))) return true;
+      const auto file = facts.host_files.find(source);
+      if (source.empty() || (file != facts.host_files.end() && file->second.ok())) continue;
+      const bool is_volume = text_at(item, "type") == "volume";
+      if (!has_mount(deployed, is_volume ? project.name_of("volumes", source) : source))
+        return true;
     }
   }
   return false;
 }
 
 void place_services(std::vector<Draft>& drafts) {
+  if (drafts.empty()) return;
+  std::vector<GroupMember> parts;
   std::vector<size_t> group_of(drafts.size());
   std::iota(group_of.begin(), group_of.end(), 0);
   std::map<std::string, size_t> first_user;
   for (size_t i = 0; i < drafts.size(); ++i) {
-    apply_own_placement(drafts[i]);
+    parts.push_back(apply_own_placement(drafts[i]));
     std::vector<std::string> shared = drafts[i].binds;
     for (const LocalVolume& volume : drafts[i].volumes) shared.push_back(volume.name);
     for (const std::string& name : shared) {
@@ -325,9 +388,20 @@ void place_services(std::vector<Draft>& drafts) {
       std::ranges::replace(group_of, from, to);
     }
   }
-  std::map<size_t, std::vector<Draft*>> groups;
-  for (size_t i = 0; i < drafts.size(); ++i) groups[group_of[i]].push_back(&drafts[i]);
-  for (auto& [number, members] : groups) Group(std::move(members)).place();
+  std::map<size_t, std::vector<GroupMember>> members;
+  for (size_t i = 0; i < drafts.size(); ++i) members[group_of[i]].push_back(std::move(parts[i]));
+  const Facts& facts = drafts.front().facts;
+  ProjectNodes project{{}, facts.reserved};
+  // A service whose profile is off has data too. Spread replicas say nothing about the project.
+  for (const services::SlotHome& home : facts.homes) {
+    if (home.released() || home.storage().empty() || facts.home(home.service(), 2) != nullptr)
+      continue;
+    project.with_data[home.node_id()] = 1;
+  }
+  std::vector<Group> groups;
+  groups.reserve(members.size());
+  for (auto& [number, own] : members) groups.emplace_back(std::move(own), project).find_data();
+  for (Group& group : groups) group.place();
 }
 
 }  // namespace shoal::cli::deploy

@@ -241,7 +241,9 @@ void translate_labels(Draft& draft) {
   put_entry(spec, "Labels", kComposeProjectLabel, draft.stack.name);
   put_entry(spec, "Labels", kImageLabel, draft.project.image_of(draft.service.key));
   // These labels record an operator's action, and have no further effect if they stay.
-  for (const char* key : {manager::kReleaseLabel, manager::kDataNodesLabel}) {
+  for (const char* key :
+       {manager::kReleaseLabel, manager::kDataNodesLabel, manager::kHostnamesLabel}) {
+    if (!draft.has_slots()) break;
     if (draft.deployed == nullptr || at(spec, "Labels").find(key) != nullptr) continue;
     const std::string value = entry_at(draft.deployed->spec(), "Labels", key);
     if (!value.empty()) put_entry(spec, "Labels", key, value);

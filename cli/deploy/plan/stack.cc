@@ -178,6 +178,7 @@ Stack translate(const Project& project, const Facts& facts) {
   }
   place_services(drafts);
   for (Draft& draft : drafts) {
+    keep_identity(draft);
     if (const Status valid = check_spec(draft); !valid) draft.refuse("", valid.error().message);
   }
   refuse_running_containers(drafts, facts, stack);

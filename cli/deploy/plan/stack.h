@@ -41,11 +41,21 @@ struct File {
   std::string data;
 };
 
+// A volume that only Docker Engine has. It must be copied before a service uses it.
+struct DockerVolume {
+  std::string name;    // in Shoal
+  std::string source;  // its name in Docker
+  std::string node;    // the node's ID
+
+  friend bool operator==(const DockerVolume&, const DockerVolume&) = default;
+};
+
 struct Stack {
   std::string name;
   std::vector<Service> services;  // each after its dependencies
   std::map<std::string, Network> networks;
   std::map<FileName, File> files;
+  std::vector<DockerVolume> docker_volumes;
 
   std::set<std::string> ignored;  // keys that have no meaning on a cluster
   std::set<std::string> warnings;
