@@ -12,9 +12,9 @@ if(SHOAL_CCACHE)
   # Relative paths and no directory in the hash: checkouts side by side share one cache.
   # ccache caches precompiled headers only with pch_defines and time_macros, and the two
   # include_file settings let it cache a checkout that was made a moment ago. A compiler is known
-  # by its content, so that a build root shares the cache with its host.
+  # by its content, and the locale is fixed, so that a build root shares the cache with its host.
   list(APPEND launcher CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
-    CCACHE_COMPILERCHECK=content
+    CCACHE_COMPILERCHECK=content LANG=C.UTF-8
     CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${SHOAL_CCACHE})
 endif()
 set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
