@@ -12,7 +12,7 @@ Result<OwnCertificate> ManagerImpl::issue_own_certificate(const OwnCertificate& 
   }
   OwnCertificate out{{}, cluster->trusted_roots()};
   // The node may have heard of a CA rotation before this replica did, and must not go back.
-  if (!is_leader() && !verify_issuer(current.certificate, out.roots)) {
+  if (!assembly_->is_leader() && !verify_issuer(current.certificate, out.roots)) {
     return unavailable("this manager's copy of the cluster state lacks the current root CA");
   }
   if (cluster->ca_rotation && current.roots == cluster->ca_rotation->root_certificate) {
@@ -25,16 +25,18 @@ Result<OwnCertificate> ManagerImpl::issue_own_certificate(const OwnCertificate& 
 
 void ManagerImpl::reload_identity() {
   tls_.reload();
-  calls_->forget_channels();
+  assembly_->calls().forget_channels();
 }
 
 std::vector<HostPort> ManagerImpl::silent_peers() const {
   std::vector<HostPort> out;
   // A follower hears only from its leader.
-  if (!driver_ || stopped_ || (!is_leader() && leader_raft_id() != 0)) return out;
-  for (const auto& member : driver_->status().members) {
+  if (driver() == nullptr || stopped_ ||
+      (!assembly_->is_leader() && assembly_->leader_raft_id() != 0))
+    return out;
+  for (const auto& member : driver()->status().members) {
     const auto address = HostPort::parse(member.member.address);
-    if (address && !answers(member, is_leader())) out.push_back(*address);
+    if (address && !answers(member, assembly_->is_leader())) out.push_back(*address);
   }
   return out;
 }

@@ -1,5 +1,5 @@
-// ManagerImpl: what stands behind Manager: raft driver, state machine, services, and the little
-// that ties them together.
+// ManagerImpl runs an Assembly (assembly.h) on RocksDB, TLS and gRPC. It adds the work that needs
+// them: the CA, the data key, joining, backups and the recovery from a lost quorum.
 //
 // Made off or on the strand; everything else on it. Components that post to the strand hold tokens
 // that die with them, on the strand.
@@ -8,18 +8,13 @@
 #include "base/types/lifetime.h"
 #include "manager/api/ca_rotation.h"
 #include "manager/api/ca_service.h"
-#include "manager/api/cluster_api.h"
 #include "manager/api/cluster_service.h"
-#include "manager/api/leader_calls.h"
 #include "manager/api/membership_service.h"
-#include "manager/api/raft_members.h"
+#include "manager/assembly.h"
 #include "manager/cluster_events.h"
 #include "manager/dispatcher/grpc_service.h"
-#include "manager/gossip_key_rotation.h"
 #include "manager/joiner.h"
 #include "manager/manager.h"
-#include "manager/orchestrator_loop.h"
-#include "manager/proposer.h"
 #include "manager/quorum.h"
 #include "manager/raft_gate.h"
 #include "manager/raft_guard.h"
@@ -34,9 +29,6 @@
 
 namespace shoal::manager {
 
-// The leader's housekeeping: learners become voters soon after they have caught up.
-inline constexpr Duration kHousekeeping = std::chrono::seconds(2);
-inline constexpr Duration kHousekeepingOfLearners = std::chrono::milliseconds(200);
 // When the data key is compared with the cluster's unlock key again: after a start, by when the log
 // is replayed, and after a disk that refused.
 inline constexpr Duration kFollowKeyAgain = std::chrono::seconds(5);
@@ -50,7 +42,7 @@ inline constexpr Duration kNoLeaderPatience = std::chrono::seconds(4);
 inline constexpr Duration kSilentMember = std::chrono::seconds(3);
 inline constexpr Duration kQuorumPoll = std::chrono::milliseconds(500);
 
-class ManagerImpl final : public Manager, public Replica, public raft::Observer {
+class ManagerImpl final : public Manager {
  public:
   ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng& rng, DataKey data_key,
               std::unique_ptr<raft::RocksLogStore> log, std::unique_ptr<StateMachine> machine);
@@ -66,7 +58,9 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void backup(std::function<void(Result<Copy>)> done) override;
   std::vector<grpc::Service*> cluster_port_services() override;
   void take_raft_link(UniqueFd socket) override;
-  ClusterHandler& local_cluster() override { return *cluster_api_; }
+  ClusterHandler& local_cluster() override { return assembly_->api(); }
+  const Store& store() const override { return machine_->store(); }
+  void read(Done done) override { assembly_->read(std::move(done)); }
   std::string unlock_key() const override { return data_key_.unlock_key(); }
   std::optional<RegistryCredentials> registry_credentials(const ServiceId& service,
                                                           const std::string& image) const override;
@@ -86,37 +80,23 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void stop() override;
 
  private:
-  // Replica
-  const Store& store() const override { return machine_->store(); }
-  const NodeId& self() const override { return config_.self; }
-  bool is_leader() const override { return driver_ && driver_->is_leader(); }
-  std::optional<HostPort> leader_address() const override;
-  void propose(Command command, AnswerDone done) override;
-  void read(StatusDone done) override;
-  WallTime wall() const override { return clock_.wall(); }
-  Rng& rng() override { return rng_; }
-  NodeState state_of(const Node& node) const override;
-  bool reachable(uint64_t raft_id) const override;
-  uint64_t leader_raft_id() const override { return driver_ ? driver_->leader() : 0; }
-  Status check_writable() const override { return succession_->check_writable(); }
-  std::optional<Error> quorum_lost() const override;
-  std::vector<Peer> peers() const override;
-  void describe_raft(shoal::control::GetRaftStatusResponse& out) const override;
+  std::unique_ptr<Assembly> make_assembly();
+  raft::Driver* driver() const { return assembly_->driver(); }
+  raft::RaftId own_raft_id() const { return assembly_->raft_id(); }
 
-  // raft::Observer
-  void on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) override;
-  void on_members(const std::vector<raft::Member>& members) override;
+  // Assembly::Hooks
+  void leader_changing(raft::RaftId leader, bool is_self);
+  void leader_changed();
+  std::optional<Error> quorum_lost() const;
+  void describe_raft(shoal::control::GetRaftStatusResponse& out) const;
 
   void receive_raft(raft::Message message);
   void make_driver(uint64_t raft_id, std::vector<raft::Member> peers);
   Status start_member(const RaftMemberFile& file);
   void propose_init();
   void wait_until_caught_up();
-  bool caught_up() const;
   void finish_pending(const Status& status);
-  void housekeeping();
   void follow_unlock_key();
-  void follow_raft_settings();
   // What is saved as the beginning of the new group, and as whom it goes on.
   struct NewGroup {
     raft::LogStore::Batch batch;
@@ -127,7 +107,6 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void finish_refound();
   Result<Copy> make_backup(std::string notice) const;
   bool answers(const raft::MemberStatus& member, bool leading) const;
-  std::vector<HealthWarning> raft_warnings(const raft::RaftStatus& status) const;
   QuorumView quorum() const;
   void watch_quorum();
   std::optional<QuorumView> quorum_without_leader() const;
@@ -146,21 +125,13 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   RaftGuard guard_;
   ClusterEvents events_;
   RaftGate gate_;
-  std::unique_ptr<Timer> raft_timer_;
-  std::unique_ptr<Timer> housekeeping_timer_;
   std::unique_ptr<Timer> join_timer_;
   std::unique_ptr<Timer> quorum_timer_;
   std::unique_ptr<Timer> key_timer_;
-  std::unique_ptr<LeaderCalls> calls_;
+  std::unique_ptr<Assembly> assembly_;
   std::unique_ptr<QuorumSurvey> survey_;
   std::unique_ptr<Succession> succession_;
-  std::unique_ptr<RaftMembers> members_;
-  std::unique_ptr<DispatcherServer> dispatcher_;
   std::unique_ptr<DispatchService> dispatch_service_;
-  std::unique_ptr<GossipKeyRotation> gossip_keys_;
-  std::unique_ptr<OrchestratorLoop> orchestrator_;
-  std::unique_ptr<LogCalls> log_calls_;
-  std::unique_ptr<ClusterApi> cluster_api_;
   std::unique_ptr<ClusterService> cluster_service_;
   std::unique_ptr<CaService> ca_service_;
   std::unique_ptr<CaSupervisor> ca_supervisor_;
@@ -168,10 +139,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<Joiner> joiner_;
   TlsContexts tls_;
   std::unique_ptr<raft::NetTransport> transport_;
-  std::unique_ptr<raft::Driver> driver_;
-  std::unique_ptr<Proposer> proposer_;
 
-  uint64_t raft_id_ = 0;
   uint64_t leader_changes_ = 0;
   std::optional<Command> init_;  // to be proposed by bootstrap() once this member leads
   Done pending_;                 // of bootstrap() or join()
@@ -180,7 +148,6 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::optional<RaftMemberFile> refounded_;  // to be written once it leads
   std::map<raft::RaftId, Instant> heard_;    // of other members, by messages
   std::optional<Instant> no_leader_since_;   // none while there is one, or raft does not run
-  bool was_member_ = false;
   bool stopped_ = false;
   std::function<void(const ManagerStatus&)> leader_callback_;
   std::function<void()> removed_callback_;

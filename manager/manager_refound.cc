@@ -75,7 +75,7 @@ Result<ManagerImpl::NewGroup> ManagerImpl::plan_refound(std::optional<Restoratio
 }
 
 void ManagerImpl::require_no_quorum(Done done) {
-  if (!driver_ || stopped_) return done(ok_status());
+  if (driver() == nullptr || stopped_) return done(ok_status());
   LeaderCalls::Call call;
   call.deadline = std::chrono::system_clock::now() + kQuorumTrial;
   call.anywhere = true;
@@ -86,7 +86,7 @@ void ManagerImpl::require_no_quorum(Done done) {
     if (decided) return done(quorum_exists_error(voters));
     survey_->ask([this, done] { done(check_may_force(quorum())); });
   };
-  calls_->start(std::move(call));
+  assembly_->calls().start(std::move(call));
 }
 
 std::unique_ptr<Succession> ManagerImpl::make_succession() {
@@ -95,20 +95,20 @@ std::unique_ptr<Succession> ManagerImpl::make_succession() {
     const std::optional<QuorumView> now = quorum_without_leader();
     return now && now->lost();
   };
-  ports.last_index = [this] { return driver_->status().last_index; };
-  ports.applied_index = [this] { return driver_->status().applied; };
+  ports.last_index = [this] { return driver()->status().last_index; };
+  ports.applied_index = [this] { return driver()->status().applied; };
   ports.yield = [this] {
-    driver_->stop();
+    driver()->stop();
     if (removed_callback_) removed_callback_();
   };
-  return std::make_unique<Succession>(strand_, clock_, *this, *calls_, config_.state_dir,
-                                      config_.control_address, std::move(ports));
+  return std::make_unique<Succession>(strand_, clock_, *assembly_, assembly_->calls(),
+                                      config_.state_dir, config_.control_address, std::move(ports));
 }
 
 void ManagerImpl::refused_by(raft::RaftId member, uint64_t generation) {
   const Cluster* cluster = store().cluster();
   if (stopped_ || cluster == nullptr || generation <= cluster->generation) return;
-  for (const Peer& peer : peers()) {
+  for (const Replica::Peer& peer : assembly_->peers()) {
     if (peer.raft_id == member) succession_->ask(peer.address, generation);
   }
 }
@@ -120,7 +120,7 @@ void ManagerImpl::look_for_successor(const std::vector<HostPort>& addresses) {
 
 void ManagerImpl::refound(std::optional<Restoration> from, Done done) {
   if (stopped_) return done(unavailable("this manager is stopping"));
-  if (driver_ || pending_) return done(conflict("this manager is already running"));
+  if (driver() != nullptr || pending_) return done(conflict("this manager is already running"));
   if (from && has_state(config_.state_dir)) {
     return done(conflict("this node already has manager state: it is part of a cluster"));
   }
@@ -159,7 +159,7 @@ Result<Manager::Copy> ManagerImpl::make_backup(std::string notice) const {
   header.cluster = cluster->id;
   header.taken_at = clock_.wall();
   header.taken_on = store().node_name(config_.self);
-  const raft::RaftStatus status = driver_->status();
+  const raft::RaftStatus status = driver()->status();
   header.index = std::max<uint64_t>(status.applied, machine_->applied_index());
   header.term = status.term;
   header.networks = static_cast<uint32_t>(store().networks().size());
@@ -180,7 +180,8 @@ Result<Manager::Copy> ManagerImpl::make_backup(std::string notice) const {
 }
 
 void ManagerImpl::backup(std::function<void(Result<Copy>)> done) {
-  if (!driver_ || stopped_) return done(unavailable("raft is not running on this manager"));
+  if (driver() == nullptr || stopped_)
+    return done(unavailable("raft is not running on this manager"));
   // As any call of the leader it waits for elections; what is read is this manager's own store.
   LeaderCalls::Call call;
   call.deadline = std::chrono::system_clock::now() + kDefaultCallDeadline;
@@ -195,7 +196,7 @@ void ManagerImpl::backup(std::function<void(Result<Copy>)> done) {
     if (!status) return done(status.error());
     done(make_backup(std::move(*notice)));
   };
-  calls_->start(std::move(call));
+  assembly_->calls().start(std::move(call));
 }
 
 }  // namespace shoal::manager

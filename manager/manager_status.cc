@@ -33,20 +33,20 @@ std::string_view progress_text(raft::ProgressState state) {
 
 ManagerStatus ManagerImpl::status() const {
   ManagerStatus out;
-  out.raft_id = raft_id_;
+  out.raft_id = own_raft_id();
   out.counters = ca_service_->counters();
   out.counters.merge(guard_.counters());
   if (const Cluster* cluster = store().cluster()) out.generation = cluster->generation;
-  if (!driver_) return out;
-  const auto raft = driver_->status();
-  out.is_leader = driver_->is_leader();
+  if (driver() == nullptr) return out;
+  const auto raft = driver()->status();
+  out.is_leader = driver()->is_leader();
   out.leader_raft_id = raft.leader;
   out.electing = no_leader_since_ && clock_.now() - *no_leader_since_ < kNoLeaderPatience;
-  out.awaits_node_update = calls_->awaits_node_update();
+  out.awaits_node_update = assembly_->calls().awaits_node_update();
   out.error = !raft.error.empty() ? raft.error : machine_->disk_error();
   if (out.error.empty()) out.error = data_key_error_;
   out.halted = raft.halted;
-  out.warnings = raft_warnings(raft);
+  out.warnings = assembly_->raft_warnings(raft);
   out.term = raft.term;
   out.commit_index = raft.commit;
   out.applied_index = raft.applied;
@@ -73,44 +73,23 @@ ManagerStatus ManagerImpl::status() const {
   return out;
 }
 
-std::vector<HealthWarning> ManagerImpl::raft_warnings(const raft::RaftStatus& status) const {
-  std::vector<HealthWarning> out;
-  if (auto own = own_raft_warning(status, store().node_name(config_.self)))
-    out.push_back(std::move(*own));
-  for (const raft::MemberStatus& member : status.members) {
-    if (!member.health || member.reachable) continue;
-    for (const Node* node : store().nodes()) {
-      if (node->raft_id != member.member.id) continue;
-      const bool explained = std::ranges::any_of(
-          dispatcher_->core().health_of(*node), [](const HealthWarning& warning) {
-            return warning.code == "manager-locked" || warning.code == "manager-disk" ||
-                   warning.code == "manager-halted";
-          });
-      auto warning = member_warning(member, store().node_name(node->id),
-                                    !explained && state_of(*node) == NodeState::kReady);
-      if (warning) out.push_back(std::move(*warning));
-    }
-  }
-  return out;
-}
-
 ManagerMetrics ManagerImpl::metrics() const {
   ManagerMetrics out;
   out.leader_changes = leader_changes_;
-  if (!driver_ || stopped_) return out;
-  const raft::RaftStatus raft = driver_->status();
+  if (driver() == nullptr || stopped_) return out;
+  const raft::RaftStatus raft = driver()->status();
   const QuorumView voters = quorum();
   out.has_leader = raft.leader != 0;
   out.term = raft.term;
   out.commit_index = raft.commit;
   out.applied_index = raft.applied;
   out.voters = voters.voters;
-  if (!driver_->is_leader()) return out;
+  if (!driver()->is_leader()) return out;
 
   ClusterMetrics& cluster = out.cluster.emplace();
   cluster.reachable_voters = voters.voters - voters.missing.size();
-  cluster.sessions = dispatcher_->core().session_count();
-  for (const Node* node : store().nodes()) ++cluster.nodes[state_of(*node)];
+  cluster.sessions = assembly_->dispatcher().core().session_count();
+  for (const Node* node : store().nodes()) ++cluster.nodes[assembly_->state_of(*node)];
   for (const Network* network : store().networks()) {
     if (network->is_removed()) continue;
     for (const SubnetUsage& usage : store().usage(network->id, clock_.wall())) {
@@ -136,8 +115,8 @@ std::string ManagerImpl::member_name(const raft::Member& member) const {
 
 bool ManagerImpl::answers(const raft::MemberStatus& member, bool leading) const {
   if (leading) return member.reachable;
-  if (member.member.id == raft_id_) {
-    return driver_->core() == nullptr || !driver_->core()->recovery().active();
+  if (member.member.id == own_raft_id()) {
+    return driver()->core() == nullptr || !driver()->core()->recovery().active();
   }
   if (survey_->reply_of(member.member.id)) return true;
   const auto heard = heard_.find(member.member.id);
@@ -146,12 +125,12 @@ bool ManagerImpl::answers(const raft::MemberStatus& member, bool leading) const 
 
 QuorumView ManagerImpl::quorum() const {
   QuorumView out;
-  if (!driver_) return out;
-  const bool leading = driver_->is_leader();
-  const std::vector<raft::MemberStatus> members = driver_->status().members;
+  if (driver() == nullptr) return out;
+  const bool leading = driver()->is_leader();
+  const std::vector<raft::MemberStatus> members = driver()->status().members;
   for (const auto& member : members) {
     const auto reply = leading ? std::nullopt : survey_->reply_of(member.member.id);
-    if (reply && reply->leader != 0 && reply->leader != raft_id_) {
+    if (reply && reply->leader != 0 && reply->leader != own_raft_id()) {
       out.follower = member_name(member.member);
       out.leader = "a manager that joined recently";
       for (const auto& other : members) {
@@ -163,7 +142,7 @@ QuorumView ManagerImpl::quorum() const {
     using Kind = QuorumSurvey::Reply::Kind;
     if (!answers(member, leading)) {
       // This manager has no vote while it recovers from a rollback.
-      const bool self = !leading && member.member.id == raft_id_;
+      const bool self = !leading && member.member.id == own_raft_id();
       (self ? out.unable : out.missing).push_back(member_name(member.member));
     } else if (reply && reply->kind != Kind::kVotes) {
       (reply->kind == Kind::kRejectsUs ? out.rejecting : out.unable)
@@ -175,7 +154,7 @@ QuorumView ManagerImpl::quorum() const {
 
 // Returns nothing while there is a leader, an election may still end, or a peer was not yet asked.
 std::optional<QuorumView> ManagerImpl::quorum_without_leader() const {
-  if (!driver_ || stopped_ || !no_leader_since_) return std::nullopt;
+  if (driver() == nullptr || stopped_ || !no_leader_since_) return std::nullopt;
   if (clock_.now() - *no_leader_since_ < kNoLeaderPatience) return std::nullopt;
   if (!survey_->has_asked_since(*no_leader_since_)) return std::nullopt;
   return quorum();
@@ -191,10 +170,10 @@ std::optional<Error> ManagerImpl::quorum_lost() const {
 void ManagerImpl::watch_quorum() {
   if (stopped_ || !no_leader_since_) return quorum_timer_->cancel();
   if (clock_.now() - *no_leader_since_ >= kQuorumPoll) survey_->refresh();
-  if (quorum_lost()) calls_->quorum_lost();
+  if (quorum_lost()) assembly_->calls().quorum_lost();
   if (guard_.take_refusal()) {
     ask_peers_for_members(
-        *this, *calls_,
+        *assembly_, assembly_->calls(),
         [this, alive = lifetime_.watch()](const std::vector<NodeId>& members, uint64_t index) {
           if (!alive.ended()) guard_.vouch(members, index, store());
         });
@@ -202,20 +181,10 @@ void ManagerImpl::watch_quorum() {
   quorum_timer_->wake_at(clock_.now() + kQuorumPoll, lifetime_.guard([this] { watch_quorum(); }));
 }
 
-std::vector<Replica::Peer> ManagerImpl::peers() const {
-  std::vector<Peer> out;
-  if (!driver_) return out;
-  for (const raft::Member& member : driver_->members()) {
-    const auto address = HostPort::parse(member.address);
-    if (member.id != raft_id_ && address) out.push_back({member.id, *address});
-  }
-  return out;
-}
-
 void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) const {
-  if (!driver_) return;
-  const raft::RaftStatus status = driver_->status();
-  const bool leading = driver_->is_leader();
+  if (driver() == nullptr) return;
+  const raft::RaftStatus status = driver()->status();
+  const bool leading = driver()->is_leader();
   out.set_leader_id(status.leader);
   out.set_term(status.term);
   const QuorumView now = quorum();
@@ -235,7 +204,7 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
     }
     item.set_heard(answers(member, leading));
     if (const auto reply = survey_->reply_of(member.member.id); reply && status.leader == 0) {
-      if (reply->leader != raft_id_) item.set_leader_id(reply->leader);
+      if (reply->leader != own_raft_id()) item.set_leader_id(reply->leader);
     }
     if (member.progress) {
       item.set_leader_view(true);
@@ -244,7 +213,7 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
       if (member.health == raft::MemberHealth::kStalled) item.set_progress(kProgressStalled);
       if (member.health == raft::MemberHealth::kRecovering) item.set_progress(kProgressRecovering);
     }
-    if (member.member.id != raft_id_) continue;
+    if (member.member.id != own_raft_id()) continue;
     item.set_answers(true);
     item.set_error(own_raft_state(status));
     item.set_role(role_text(status.role, member.member.learner));

@@ -201,7 +201,7 @@ void LeaderCalls::stop() {
 std::shared_ptr<grpc::Channel> LeaderCalls::channel_to(const std::string& address) {
   if (const auto known = channels_.find(address); known != channels_.end()) return known->second;
   if (channels_.size() >= kMaxChannels) channels_.clear();
-  return channels_[address] = manager_channel(identity_, address);
+  return channels_[address] = connect_(address);
 }
 
 }  // namespace shoal::manager

@@ -79,8 +79,11 @@ class LeaderCalls {
     StatusDone done;
   };
 
-  LeaderCalls(Strand& strand, Replica& replica, IdentityFiles identity)
-      : strand_(strand), replica_(replica), identity_(std::move(identity)) {}
+  // Opens a channel to a manager's cluster port.
+  using Connect = std::function<std::shared_ptr<grpc::Channel>(const std::string& address)>;
+
+  LeaderCalls(Strand& strand, Replica& replica, Connect connect)
+      : strand_(strand), replica_(replica), connect_(std::move(connect)) {}
   ~LeaderCalls();
 
   void start(Call call);
@@ -113,7 +116,7 @@ class LeaderCalls {
 
   Strand& strand_;
   Replica& replica_;
-  IdentityFiles identity_;
+  Connect connect_;
   std::set<std::shared_ptr<State>> calls_;
   size_t single_tries_ = 0;  // among calls_
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;

@@ -61,7 +61,7 @@ class LeaderCallsTest : public ::testing::Test {
   Strand strand_;
   Leading replica_;
   std::unique_ptr<LeaderCalls> calls_ =
-      std::make_unique<LeaderCalls>(strand_, replica_, IdentityFiles{});
+      std::make_unique<LeaderCalls>(strand_, replica_, LeaderCalls::Connect{});
   std::vector<uint64_t> since_;  // of each try
 };
 
