@@ -142,6 +142,7 @@ struct PlacedTask {
   bool ready = false;  // Its desired state is kReady, until ChangeTasks::start names it.
   std::string note;    // its message while it is ready on a node
   GenericResources generic_resources;  // that the task gets on `node`
+  TaskReason reason{};                 // It belongs to `message`.
 
   friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
 };

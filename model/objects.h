@@ -270,10 +270,15 @@ struct NodeAddresses {
   friend bool operator==(const NodeAddresses&, const NodeAddresses&) = default;
 };
 
+enum class NodeCondition : uint32_t;  // model/node_conditions.h has the values.
+// Each condition has the time at which it ends, or 0 if that is not known.
+using NodeConditions = std::map<NodeCondition, WallTime>;
+
 struct NodeStatus {
   NodeState state = NodeState::kUnknown;
-  std::string message;
+  std::string message;  // It is for display. Decisions read the conditions.
   Unknown unknown;
+  NodeConditions conditions{};
 
   friend bool operator==(const NodeStatus&, const NodeStatus&) = default;
 };

@@ -240,6 +240,8 @@ struct Service {
 // A report of many tasks with long port ranges must still fit into one raft entry.
 inline constexpr size_t kMaxReportedPorts = 32;
 
+enum class TaskReason : uint32_t;  // model/task_conditions.h has the values.
+
 struct TaskStatus {
   TaskState state = TaskState::kNew;
   WallTime at;          // since when
@@ -250,6 +252,7 @@ struct TaskStatus {
   // Only a running task has these two. A report with them needs kServiceUpdatesVersion.
   uint32_t pid = 0;
   std::vector<ServicePort> ports;  // on its host; empty if it has more than kMaxReportedPorts
+  TaskReason reason{};             // Decisions read this, and never the message.
 
   friend bool operator==(const TaskStatus&, const TaskStatus&) = default;
 };

@@ -2,10 +2,34 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "model/services.h"
 
 namespace shoal::manager {
+
+// Why a task is in its state. A reason exists only if some code branches on it. Older releases
+// decide by the message, so keep the sentences that released_sentences.cc lists.
+//
+// The numbers are stored: never change or reuse one. An unknown number is kept, and has no effect.
+enum class TaskReason : uint32_t {
+  kNone = 0,
+
+  // The managers keep the task pending.
+  kNoAddress = 1,    // One of its networks is full.
+  kOlderDaemon = 2,  // Its node cannot prepare a task without starting it.
+  kSlotWaits = 3,    // The node of its stable slot is unsuitable.
+  kHomeHung = 4,     // The node with its data hangs.
+
+  // The task's node reports these.
+  kGivenUp = 20,       // The disk or containerd hung before the task had started.
+  kStorageInUse = 21,  // The task starts when another container has closed its storage.
+};
+
+// Returns true if storing this reason and message would change nothing.
+inline bool already_says(const TaskStatus& status, TaskReason reason, std::string_view message) {
+  return status.reason == reason && status.message == message;
+}
 
 // A node reports this exit code while it stops a task on its own initiative. No process exits with
 // it, and older managers store it unchanged.
@@ -20,19 +44,10 @@ inline bool is_serving(const TaskStatus& status) {
   return status.state == TaskState::kRunning && !is_stopping(status);
 }
 
-// A node whose disk or containerd hangs rejects the tasks that have not started with this prefix.
-// The cause follows it. The text is compared, so it must never change.
-inline constexpr char kGivenUpMessage[] = "the node gave up the task";
-
 // The task never ran and never will, through no fault of its own.
 inline bool is_given_up(const TaskStatus& status) {
-  return status.state == TaskState::kRejected && status.message.starts_with(kGivenUpMessage);
+  return status.state == TaskState::kRejected && status.reason == TaskReason::kGivenUp;
 }
-
-// The message of a pending task that waits for the node with its data begins with one of these. Its
-// remedy follows the last ": ". The texts are compared, so they must never change.
-inline constexpr char kSlotWaitsMessage[] = "slot waits for node ";
-inline constexpr char kHungHomeMessage[] = "waiting for node ";
 
 // The managers have not told the task to stop. It may have ended by itself.
 inline bool is_wanted(const Task& task) { return task.desired <= TaskState::kRunning; }

@@ -8,6 +8,7 @@
 #include "model/nat.h"
 #include "model/placement/runtime.h"
 #include "model/port_limits.h"
+#include "model/released_sentences.h"
 #include "model/rules/rules.h"
 #include "model/swarm_vnis.h"
 
@@ -103,6 +104,26 @@ bool concerns_eviction(const Operation& operation) {
   return set != nullptr && set->settings.eviction_hold.has_value();
 }
 
+// An older manager would lose a type that the sentence beside it does not imply.
+bool says_more_than_sentences(const Operation& operation) {
+  const auto says_more = [](TaskReason reason, TaskState state, const std::string& message) {
+    return reason != TaskReason() && reason != released_reason(state, message);
+  };
+  if (const auto* change = std::get_if<ChangeTasks>(&operation)) {
+    return std::ranges::any_of(change->create, [&](const PlacedTask& task) {
+      return says_more(task.reason, TaskState::kPending, task.message);
+    });
+  }
+  if (const auto* news = std::get_if<ReportTasks>(&operation)) {
+    return std::ranges::any_of(news->reports, [&](const TaskReport& report) {
+      return says_more(report.status.reason, report.status.state, report.status.message);
+    });
+  }
+  const auto* node = std::get_if<UpdateNode>(&operation);
+  return node != nullptr && node->status && !node->status->conditions.empty() &&
+         node->status->conditions != released_conditions(node->status->message);
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -123,7 +144,9 @@ bool concerns_eviction(const Operation& operation) {
 // labels, and VNIs outside Swarm's range.
 // Version 11 brought slot records, evictions that can be undone, the eviction hold, and schedules.
 // It also brought the runtimes of services, which an older leader would not place correctly.
+// Version 12 brought node conditions and task reasons that their messages do not imply.
 uint32_t version_of(const Operation& operation) {
+  if (says_more_than_sentences(operation)) return kConditionsVersion;
   const ServiceSpec* const spec = service_spec_in(operation);
   if (spec != nullptr && !spec->task.runtime.empty()) return kRuntimesVersion;
   if (has_schedule(operation)) return kSchedulesVersion;
@@ -166,6 +189,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kSlotRecordsVersion; }
+uint32_t state_version() { return kConditionsVersion; }
 
 }  // namespace shoal::manager

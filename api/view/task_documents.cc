@@ -5,6 +5,7 @@
 #include "api/view/service_view.h"
 #include "api/view/spec_form.h"
 #include "api/view/values.h"
+#include "model/released_sentences.h"
 #include "model/settings/generic_resource_codec.h"
 #include "model/settings/service_ports.h"
 #include "model/settings/spec_schema.h"
@@ -50,10 +51,8 @@ std::string last_step(const services::TaskStatus& status) {
 std::string task_error(const services::TaskStatus& status) {
   if (failed_to_start(status)) return "starting container failed: " + status.message();
   if (status.state() <= kTaskShutdown || status.exit_code() <= 0) return status.message();
-  const std::string code = std::to_string(status.exit_code());
-  const std::string repeated = "exit code " + code + ": ";
-  const size_t skipped = status.message().starts_with(repeated) ? repeated.size() : 0;
-  return "task: non-zero exit (" + code + "): " + status.message().substr(skipped);
+  return "task: non-zero exit (" + std::to_string(status.exit_code()) +
+         "): " + manager::without_exit_code(status.message(), status.exit_code());
 }
 
 Value port_status(const control::ListedTask& listed, const containers::ContainerStatus* local) {

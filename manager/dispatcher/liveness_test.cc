@@ -88,7 +88,9 @@ TEST_F(LivenessTest, BeaconsKeepTheTasksOfANodeWithoutItsDaemon) {
   elapse_kept(16);
   EXPECT_EQ(a().status,
             (NodeStatus{NodeState::kDown,
-                        "shoald is down, and its workloads are kept until 1970-01-01T00:15:00Z"}));
+                        "shoald is down, and its workloads are kept until 1970-01-01T00:15:00Z",
+                        {},
+                        only_condition(NodeCondition::kDaemonDown, {900'000'000'000})}));
   EXPECT_TRUE(is_cut_off(a()));
   EXPECT_THAT(codes(), testing::ElementsAre("daemon-down"));
   const uint64_t version = a().version;
@@ -173,7 +175,8 @@ class OwnLivenessTest : public DispatcherTest {
   OwnLivenessTest() : DispatcherTest(Cluster().heartbeat_period, node_id('m')) {}
   const NodeStatus& status() { return store_.node(node_id('m'))->status; }
 
-  const NodeStatus cut_off_{NodeState::kDown, kCutOffMessage};
+  const NodeStatus cut_off_ =
+      node_status(NodeState::kDown, only_condition(NodeCondition::kNoSession));
 };
 
 TEST_F(OwnLivenessTest, ALeaderWhoseWorkerStartsLateKeepsItsTasks) {

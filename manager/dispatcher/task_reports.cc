@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/store/stable_addresses.h"
+#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -29,6 +30,7 @@ void stamp(TaskStatus& status, const TaskStatus& known, WallTime wall) {
 
 void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, WallTime wall) {
   const bool stores_details = store_.check_version(kServiceUpdatesVersion).ok();
+  const bool stores_reasons = store_.check_version(kConditionsVersion).ok();
   for (TaskReport& report : reports) {
     const Task* task = store_.task(report.id);
     if (task == nullptr || task->node_id != node) continue;
@@ -39,6 +41,9 @@ void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, Wall
     if (!stores_details || report.status.state != TaskState::kRunning) {
       report.status.pid = 0;
       report.status.ports.clear();
+    }
+    if (!stores_reasons) {
+      report.status.reason = released_reason(report.status.state, report.status.message);
     }
     if (!is_news(known, report.status)) continue;
     waiting.reports.insert_or_assign(report.id, std::move(report.status));

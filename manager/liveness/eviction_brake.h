@@ -7,9 +7,7 @@
 #pragma once
 
 #include <chrono>
-#include <optional>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "base/types/id.h"
@@ -26,15 +24,15 @@ class EvictionBrake {
     return silent >= kMinSilentNodes && 2 * silent > nodes;
   }
 
-  // The status messages name the end of the hold, so the brake needs the time of day.
+  // The end of the hold is stored with the nodes, so the brake needs the time of day.
   void set_clock(Instant now, WallTime wall) { epoch_ = wall + (Instant() - now); }
   // Returns true if that changes the end of a hold.
   bool set_limit(Duration limit);
 
   // Nodes that join a hold do not prolong it. A limit of zero turns the brake off.
   void hold(const std::vector<NodeId>& nodes, Instant now);
-  // Continues the hold of an earlier leader, who stored `message` for the node.
-  void resume(const NodeId& node, const std::string& message, Instant now);
+  // Continues the hold of an earlier leader, who stored `until` as its end. 0 means now.
+  void resume(const NodeId& node, WallTime until, Instant now);
   void returned(const NodeId& node, Instant when);
   void forget(const NodeId& node) { missing_.erase(node); }
   void clear() { missing_.clear(); }
@@ -46,15 +44,15 @@ class EvictionBrake {
   const std::set<NodeId>& missing() const { return missing_; }
   // It is Instant::max() without a hold.
   Instant ends_at() const;
-  // Returns the status message of the held nodes.
-  std::string message() const;
+  // Returns the time of day at which the hold ends at the latest.
+  WallTime held_until() const { return began_on_wall_ + limit_; }
 
  private:
   WallTime epoch_;  // the time of day at Instant()
   Duration limit_{};
   std::set<NodeId> missing_;
   Instant began_;
-  // This stays the same when the time of day is set, so that the stored messages do too.
+  // This stays the same when the time of day is set, so that the stored conditions do too.
   WallTime began_on_wall_;
   Instant last_return_;
   bool most_are_back_ = false;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/node_conditions.h"
+#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -34,9 +35,11 @@ void Liveness::watch(const Node& node, Instant now) {
     return set_deadline(node.id, record, now + new_leader_grace());
   }
   record.down = true;
-  if (is_held(node)) return brake_.resume(node.id, node.status.message, now);
+  if (is_held(node)) {
+    return brake_.resume(node.id, node.status.conditions.at(NodeCondition::kHeld), now);
+  }
   record.cut_off = is_cut_off(node);
-  record.cut_off_message = node.status.message;
+  record.cut_off_conditions = node.status.conditions;
   record.cut_off_until = now + new_leader_grace();
 }
 
@@ -141,15 +144,8 @@ void Liveness::witness_reported(const NodeId& node, const WitnessReport& report)
 bool Liveness::health_reported(const NodeId& node, const std::vector<HealthWarning>& warnings) {
   Record* record = find(node);
   if (record == nullptr) return false;
-  const auto has = [&warnings](const char* code) {
-    return std::ranges::any_of(warnings, [code](const auto& each) { return each.code == code; });
-  };
-  std::string condition;
-  for (const Impairment& impairment : kImpairments) {
-    if (condition.empty() && has(impairment.code)) condition = impairment.message;
-  }
-  if (has(kShuttingDownCode)) condition = kShuttingDownMessage;
-  return std::exchange(record->condition, condition) != condition;
+  const NodeConditions reported = reported_conditions(warnings);
+  return std::exchange(record->reported, reported) != reported;
 }
 
 Liveness::Effects Liveness::tick(Instant now) {
@@ -172,8 +168,8 @@ Instant Liveness::last_sign(const Record& record) const {
 
 // The node has missed a round. A host that announced its shutdown is no cause for suspicion.
 bool Liveness::is_silent(const NodeId& node, const Record& record, Instant now) const {
-  return node != self_ && record.condition != kShuttingDownMessage &&
-         now - last_sign(record) > period() * 3 / 2;
+  if (record.reported && record.reported->contains(NodeCondition::kShuttingDown)) return false;
+  return node != self_ && now - last_sign(record) > period() * 3 / 2;
 }
 
 void Liveness::follow_hold(Instant now) {
@@ -231,6 +227,18 @@ void Liveness::run_round(Instant now, Effects& effects) {
   }
   last_round_ = now;
   follow_hold(now);
+  follow_upgrade(effects);
+}
+
+// The upgrade of the last manager lets the store hold the conditions that a message has hidden.
+void Liveness::follow_upgrade(Effects& effects) {
+  const bool before = std::exchange(upgraded_, store_.check_version(kConditionsVersion).ok());
+  if (before == upgraded_) return;
+  for (const auto& [node, record] : nodes_) {
+    if (!record.down && record.reported && !record.reported->empty()) {
+      effects.changed.push_back(node);
+    }
+  }
 }
 
 void Liveness::add_to_inquiry(const NodeId& node, const Record& record, Instant now) {
@@ -283,25 +291,26 @@ bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) c
   const bool beacons = record.last_beacon > now - period() * 3 / 2;
   // A report is one round old when it is collected, and one round without a report is tolerated.
   const bool witnessed = record.witness.when > now - period() * 5 / 2;
-  std::string message = record.cut_off_message;
+  NodeConditions conditions = record.cut_off_conditions;
   if (gossips) {
     record.cut_off_until = record.last_gossip + period() * kMissedHeartbeats;
-    message = kCutOffMessage;
+    conditions = only_condition(NodeCondition::kNoSession);
   } else if (beacons) {
     record.cut_off_until = now;
   } else if (witnessed) {
     record.cut_off_until = record.last_gossip + period() * kMissedHeartbeats;
     const std::optional<WallTime>& kept_until = record.witness.kept_until;
-    message = kept_until ? daemon_down_message(*kept_until) : kCutOffMessage;
+    conditions = kept_until ? only_condition(NodeCondition::kDaemonDown, *kept_until)
+                            : only_condition(NodeCondition::kNoSession);
   }
   if (beacons && (!gossips || record.last_beacon > record.last_gossip)) {
-    message = daemon_down_message(record.kept_until);
+    conditions = only_condition(NodeCondition::kDaemonDown, record.kept_until);
   }
   const bool heard = gossips || beacons || witnessed;
   const bool cut_off = heard || (record.cut_off && now < record.cut_off_until);
-  if (record.cut_off == cut_off && record.cut_off_message == message) return false;
+  if (record.cut_off == cut_off && record.cut_off_conditions == conditions) return false;
   record.cut_off = cut_off;
-  record.cut_off_message = std::move(message);
+  record.cut_off_conditions = std::move(conditions);
   return true;
 }
 
@@ -335,25 +344,29 @@ bool Liveness::is_down(const NodeId& node) const {
   return it == nodes_.end() || it->second.down;
 }
 
+NodeConditions Liveness::conditions_of(const Node& node, const Record& record) const {
+  if (!record.down) {
+    if (record.reported) return *record.reported;
+    return node.status.state == NodeState::kReady ? node.status.conditions : NodeConditions();
+  }
+  if (record.cut_off) return record.cut_off_conditions;
+  const bool held =
+      brake_.missing().contains(node.id) && node.spec.availability != Availability::kDrain;
+  return held ? only_condition(NodeCondition::kHeld, brake_.held_until()) : NodeConditions();
+}
+
 std::optional<NodeStatus> Liveness::status_update(const Node& node) const {
   const Record& record = nodes_.at(node.id);
-  if (record.down && !record.cut_off && brake_.missing().contains(node.id) &&
-      node.spec.availability != Availability::kDrain) {
-    NodeStatus held{NodeState::kDown, brake_.message()};
-    if (is_held(node) && node.status.message == held.message) return std::nullopt;
-    return held;
+  if (!record.down && !record.had_session) return std::nullopt;
+  const NodeState state = record.down ? NodeState::kDown : NodeState::kReady;
+  NodeStatus wanted = node_status(state, conditions_of(node, record));
+  if (!wanted.conditions.empty() && !store_.check_version(kConditionsVersion)) {
+    wanted = node_status(state, released_conditions(wanted.message));
   }
-  if (record.down) {
-    const bool stored =
-        record.cut_off ? node.status.message == record.cut_off_message : !is_cut_off(node);
-    if (node.status.state == NodeState::kDown && stored) return std::nullopt;
-    return NodeStatus{NodeState::kDown, record.cut_off ? record.cut_off_message : "no heartbeat"};
+  if (node.status.state == state && node.status.conditions == wanted.conditions) {
+    return std::nullopt;
   }
-  if (!record.had_session) return std::nullopt;
-  const std::string stored = is_impaired(node) || is_shutting_down(node) ? node.status.message : "";
-  const std::string condition = record.condition.value_or(stored);
-  if (node.status.state == NodeState::kReady && condition == stored) return std::nullopt;
-  return NodeStatus{NodeState::kReady, condition};
+  return wanted;
 }
 
 }  // namespace shoal::manager

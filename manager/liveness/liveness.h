@@ -18,14 +18,13 @@
 // A new leader writes nothing. It reports the ready nodes as unknown, and gives them a longer
 // deadline, because they have to find it first.
 //
-// This is a pure core with one owner. It reads only the cluster's settings from `store`. Evidence
-// about a node that is not watched is ignored.
+// This is a pure core with one owner. It reads only the cluster's settings and the managers'
+// versions from `store`. Evidence about a node that is not watched is ignored.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <set>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -117,15 +116,15 @@ class Liveness {
     Instant last_beacon = kNever;
     WallTime kept_until;
     WitnessReport witness{kNever};
-    // The status message while the node is ready. It is absent until the node reports its health.
-    std::optional<std::string> condition;
+    // The conditions while the node is ready. They are absent until the node reports its health.
+    std::optional<NodeConditions> reported;
 
     // The verdict.
     Instant deadline;
     bool down = false;
     bool cut_off = false;  // The node is down, but its host is known to be alive.
     Instant cut_off_until;
-    std::string cut_off_message;
+    NodeConditions cut_off_conditions;
     Instant lost_at = kNever;  // It lost its last witness then, and the brake did not hold it.
   };
 
@@ -142,6 +141,8 @@ class Liveness {
   bool update_cut_off(const NodeId& node, Record& record, Instant now) const;
   Instant last_sign(const Record& record) const;
   bool is_silent(const NodeId& node, const Record& record, Instant now) const;
+  NodeConditions conditions_of(const Node& node, const Record& record) const;
+  void follow_upgrade(Effects& effects);
   void follow_hold(Instant now);
   void consider_hold(Instant now, const Effects& effects);
 
@@ -157,6 +158,7 @@ class Liveness {
   Instant next_ping_;
   Instant last_round_ = kNever;
   Inquiry inquiry_;
+  bool upgraded_ = false;  // All managers had kConditionsVersion in the last round.
 };
 
 }  // namespace shoal::manager

@@ -15,8 +15,10 @@ using testing::IsEmpty;
 
 const NodeStatus kReady{NodeState::kReady, ""};
 const NodeStatus kDead{NodeState::kDown, "no heartbeat"};
-const NodeStatus kCutOff{NodeState::kDown, kCutOffMessage};
+const NodeStatus kCutOff = node_status(NodeState::kDown, only_condition(NodeCondition::kNoSession));
 constexpr WallTime kKeptUntil{900'000'000'000};
+const NodeStatus kKept =
+    node_status(NodeState::kDown, only_condition(NodeCondition::kDaemonDown, kKeptUntil));
 
 NodeId id_of(size_t number) {
   const std::string digits = std::to_string(number);
@@ -129,7 +131,7 @@ TEST_F(LivenessCoreTest, WitnessesKeepANodeWithoutASessionCutOff) {
   EXPECT_EQ(status(), kCutOff);
   EXPECT_EQ(seconds_until_change(gossip_), -1);
   EXPECT_EQ(seconds_until_change(beacon_), 5);
-  EXPECT_EQ(status().message, daemon_down_message(kKeptUntil));
+  EXPECT_EQ(status(), kKept);
   EXPECT_EQ(seconds_until_change(beacon_), -1);
   EXPECT_EQ(seconds_until_change(), 10);
   EXPECT_EQ(status(), kDead);
@@ -182,7 +184,7 @@ TEST_F(LivenessWitnessTest, ADeadHostIsGivenUpAsQuicklyAsWithoutWitnesses) {
 TEST_F(LivenessWitnessTest, AWitnessMayHearOnlyTheDataPlane) {
   kept_until_ = kKeptUntil;
   EXPECT_EQ(until_change(), 15);
-  EXPECT_EQ(status().message, daemon_down_message(kKeptUntil));
+  EXPECT_EQ(status(), kKept);
 }
 
 TEST_F(LivenessWitnessTest, ANewLeaderAsksTheWitnessesInTime) {
@@ -236,13 +238,14 @@ TEST_F(LivenessCoreTest, OnlyANewPeriodRestartsTheDeadlines) {
 TEST_F(LivenessCoreTest, AShutdownOutranksAnImpairmentAndSurvivesAnElection) {
   EXPECT_TRUE(core.health_reported(a_, {{"disk-full"}, {kNoRuntimeCode}}));
   store_status(a_);
-  EXPECT_EQ(status(), (NodeStatus{NodeState::kReady, kNoRuntimeMessage}));
-  EXPECT_FALSE(core.health_reported(a_, {{kNoRuntimeCode}, {"clock-skew"}}));
+  EXPECT_EQ(status().message, "containerd is unreachable");
+  EXPECT_FALSE(core.health_reported(a_, {{kNoRuntimeCode}, {"clock-skew"}, {"disk-full"}}));
   EXPECT_TRUE(core.health_reported(a_, {{kNoRuntimeCode}, {kShuttingDownCode}}));
   store_status(a_);
   elect();
   open(a_);
-  EXPECT_EQ(status().message, kShuttingDownMessage);
+  EXPECT_EQ(status().message, "the host is shutting down");
+  EXPECT_TRUE(is_shutting_down(nodes.at(a_)) && is_impaired(nodes.at(a_)));
   EXPECT_TRUE(core.health_reported(a_, {}));
   EXPECT_EQ(core.status_update(nodes.at(a_)), kReady);
 }
@@ -326,8 +329,7 @@ class RandomCluster {
   }
 
   void expect_true_statuses(bool may_hold) const {
-    const NodeStatus daemon_down{NodeState::kDown, daemon_down_message(kKeptUntil)};
-    const NodeStatus expected[kModeCount] = {kReady, kCutOff, kCutOff, daemon_down, kDead};
+    const NodeStatus expected[kModeCount] = {kReady, kCutOff, kCutOff, kKept, kDead};
     for (const auto& [id, host] : hosts_) {
       if (may_hold && host.mode == kHostDown && is_held(leader_.nodes.at(id))) continue;
       EXPECT_EQ(leader_.nodes.at(id).status, expected[host.mode]) << "mode " << host.mode;

@@ -9,10 +9,10 @@ class CutOffTest : public OrchestratorTest {
  protected:
   using Counts = std::map<std::string, size_t>;
 
-  void set_status(NodeState state, const char* message) {
-    apply(UpdateNode{.id = id_of<NodeId>("h3"), .status = NodeStatus{state, message, {}}});
+  void set_status(NodeState state, const NodeConditions& conditions = {}) {
+    apply(UpdateNode{.id = id_of<NodeId>("h3"), .status = node_status(state, conditions)});
   }
-  void cut_off() { set_status(NodeState::kDown, kCutOffMessage); }
+  void cut_off() { set_status(NodeState::kDown, only_condition(NodeCondition::kNoSession)); }
   void start(const ServiceSpec& wanted) {
     create(wanted);
     propose();
@@ -37,7 +37,7 @@ TEST_F(CutOffTest, RunningTasksStayUntilTheNodeFallsSilent) {
   update(spec(5));
   pass(3);
   EXPECT_EQ(running(), (Counts{{"h1", 2}, {"h2", 2}, {"h3", 1}}));
-  set_status(NodeState::kDown, "no heartbeat");
+  set_status(NodeState::kDown);
   pass(3);
   EXPECT_FALSE(running().contains("h3"));
 }
@@ -105,16 +105,16 @@ TEST_F(CutOffTest, AGlobalUpdateResumesWhenTheNodeReturns) {
 }
 
 TEST_F(CutOffTest, AHostThatShutsDownGetsNoTaskUntilItIsBack) {
-  set_status(NodeState::kReady, kShuttingDownMessage);
+  set_status(NodeState::kReady, only_condition(NodeCondition::kShuttingDown));
   start(global());
   EXPECT_EQ(running(), (Counts{{"h1", 1}, {"h2", 1}}));
-  set_status(NodeState::kReady, "");
+  set_status(NodeState::kReady);
   pass(3);
   EXPECT_EQ(running(), (Counts{{"h1", 1}, {"h2", 1}, {"h3", 1}}));
 }
 
 TEST_F(CutOffTest, ANodeWithoutContainerdIsChosenLast) {
-  set_status(NodeState::kReady, kNoRuntimeMessage);
+  set_status(NodeState::kReady, only_condition(NodeCondition::kNoRuntime));
   start(spec(4));
   EXPECT_EQ(running(), (Counts{{"h1", 2}, {"h2", 2}}));
 }

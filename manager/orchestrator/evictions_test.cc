@@ -13,7 +13,8 @@ class EvictionTest : public HandoverTest {
     propose();
   }
   void hold(const std::string& node) {
-    const NodeStatus held{NodeState::kDown, message_with_time(kHeldPrefix, now_), {}};
+    const NodeStatus held =
+        node_status(NodeState::kDown, only_condition(NodeCondition::kHeld, now_));
     apply(UpdateNode{.id = id_of<NodeId>(node), .status = held});
     propose();
   }

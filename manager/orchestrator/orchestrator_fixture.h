@@ -8,6 +8,7 @@
 #include "manager/store/revocable.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/store_fixture.h"
+#include "model/released_sentences.h"
 
 namespace shoal::manager {
 
@@ -57,6 +58,15 @@ class OrchestratorTest : public StoreTest {
     apply(UpdateService{id_of<ServiceId>("web"), 0, spec, false});
   }
 
+  // An older manager or client must read the same reason from the message of a pending task.
+  static void expect_released_sentences(const Outcome& outcome) {
+    for (const Change& change : outcome.changes) {
+      const auto* task = std::get_if<Task>(&change.object);
+      if (task == nullptr || task->status.state != TaskState::kPending) continue;
+      const TaskStatus& status = task->status;
+      EXPECT_EQ(released_reason(status.state, status.message), status.reason) << status.message;
+    }
+  }
   // Proposes what is wanted till nothing is; returns how many commands it took.
   size_t propose() {
     size_t count = 0;
@@ -72,6 +82,7 @@ class OrchestratorTest : public StoreTest {
       for (auto& proposal : proposals) {
         EXPECT_TRUE(store_.check_version(version_of(proposal.operation)).ok());
         const Outcome outcome = run(std::move(proposal.operation));
+        expect_released_sentences(outcome);
         orchestrator_.applied(outcome.changes, now_);
         orchestrator_.answered(proposal.service, outcome.answer.ok(), now_);
       }

@@ -2,19 +2,16 @@
 
 #include <algorithm>
 #include <array>
-#include <string_view>
 #include <utility>
 
 #include "manager/orchestrator/service_warnings.h"
+#include "model/node_conditions.h"
+#include "model/released_sentences.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
 
 namespace {
-
-// Both texts are compared with the messages of stored tasks. The second is AddressSpace's.
-constexpr std::string_view kOlderDaemon = " runs an older shoald";
-constexpr std::string_view kNoAddress = "\" has no free IP";
 
 // The scheduler compares each candidate with every avoided node.
 constexpr size_t kMaxAvoidedNodes = 8;
@@ -23,15 +20,15 @@ constexpr size_t kMaxAvoidedNodes = 8;
 
 bool cannot_be_prepared(const Task& pending) {
   return lacks_address(pending) ||
-         (is_pending(pending) && pending.status.message.ends_with(kOlderDaemon));
+         (is_pending(pending) && pending.status.reason == TaskReason::kOlderDaemon);
 }
 
 bool lacks_address(const Task& task) {
-  return is_pending(task) && task.status.message.find(kNoAddress) != std::string::npos;
+  return is_pending(task) && task.status.reason == TaskReason::kNoAddress;
 }
 
 std::string reason_to_wait(const Task& pending) {
-  return lacks_address(pending) ? std::string(kNoAddress) : pending.status.message;
+  return lacks_address(pending) ? "no free address" : pending.status.message;
 }
 
 Placer::Placer(Context context) : context_(std::move(context)), service_(*context_.service) {
@@ -67,6 +64,7 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
     const std::string reason = obstacle_on(home.node);
     if (homes.waits() && !home.released) {
       const HealthWarning warning = waiting_slot_warning(context_.store, homes, home, reason);
+      task.reason = TaskReason::kSlotWaits;
       task.message = warning.text();
       if (warnings_.size() >= kMaxSlotsInWarning) return;
       const std::string name = service_.spec.name + "." + std::to_string(task.slot);
@@ -81,10 +79,13 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
     }
     // A hang usually passes, and a task that left would start with an empty volume.
     const Node* node = context_.store.node(home.node);
-    const auto only_hangs = [&] { return obstacle_on(home.node) == node->status.message; };
+    const auto only_hangs = [&] {
+      return context_.scheduler.only_hangs(home.node, service_, service_.spec.task);
+    };
     if (!homes.waits() && node != nullptr && is_hung(*node) &&
         context_.loads.without(earlier.alive, only_hangs)) {
-      task.message = kHungHomeMessage + homes.node_name(home) + " (" + node->status.message +
+      task.reason = TaskReason::kHomeHung;
+      task.message = "waiting for node " + homes.node_name(home) + " (" + node->status.message +
                      "), which has the slot's data: repair the node, or drain the node to start "
                      "without the data";
       return;
@@ -168,8 +169,9 @@ void Placer::settle(PlacedTask task) {
   const Node* node = context_.store.node(task.node);
   if (task.ready && task.message.empty() && node != nullptr &&
       node->description.state_version < kServiceUpdatesVersion) {
+    task.reason = TaskReason::kOlderDaemon;
     task.message = "the task is placed when it is due to start, because node " +
-                   context_.store.node_name(task.node) + std::string(kOlderDaemon);
+                   context_.store.node_name(task.node) + " runs an older shoald";
   }
   if (task.message.empty()) assign_resources(task);
   if (task.message.empty()) {
@@ -178,8 +180,12 @@ void Placer::settle(PlacedTask task) {
     context_.loads.add({task.id, task.node, task.slot, context_.service, std::move(reserved),
                         task.ready ? TaskState::kReady : TaskState::kRunning});
   } else {
+    if (task.reason == TaskReason::kNone || !context_.store.check_version(kConditionsVersion)) {
+      // The store gets only what the sentence implies.
+      task.reason = released_reason(TaskState::kPending, task.message);
+    }
     const Task* before = context_.store.task(task.id);
-    if (before != nullptr && before->status.message == task.message) return;
+    if (before != nullptr && already_says(before->status, task.reason, task.message)) return;
   }
   changed_.push_back(std::move(task));
 }

@@ -23,7 +23,8 @@ namespace shoal::manager {
 bool cannot_be_prepared(const Task& pending);
 // Returns true if the task is pending because a network has no address left.
 bool lacks_address(const Task& task);
-// Returns the message of a pending task, without the figures that a full network reports.
+// Returns the message of a pending task, without the figures that a full network reports. It only
+// groups the slots whose messages a plan would rewrite together.
 std::string reason_to_wait(const Task& pending);
 
 class Placer {

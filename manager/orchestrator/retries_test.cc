@@ -23,14 +23,12 @@ class RetriesTest : public HandoverTest {
     apply(ReportTasks{newest().node_id, {{newest().id, std::move(status)}}});
   }
   void give_up_newest() {
-    end_newest({.state = TaskState::kRejected, .message = kGivenUpMessage});
+    end_newest({.state = TaskState::kRejected, .reason = TaskReason::kGivenUp});
     propose();
   }
   void hang(const std::string& node) {
-    const auto* found =
-        std::ranges::find(kImpairments, std::string_view(kRuntimeHungCode), &Impairment::code);
-    apply(UpdateNode{.id = id_of<NodeId>(node),
-                     .status = NodeStatus{NodeState::kReady, found->message, {}}});
+    const NodeConditions hung = only_condition(NodeCondition::kRuntimeHung);
+    apply(UpdateNode{.id = id_of<NodeId>(node), .status = node_status(NodeState::kReady, hung)});
   }
 };
 

@@ -90,7 +90,8 @@ std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left)
 
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason) {
-  HealthWarning out{"slot-waiting", kSlotWaitsMessage + homes.node_name(home) + " (" + reason + ")",
+  HealthWarning out{"slot-waiting",
+                    "slot waits for node " + homes.node_name(home) + " (" + reason + ")",
                     waiting_slot_remedy(store, homes, home)};
   // The text becomes the task's message, and the command grows with each slot that is released.
   if (out.text().size() > kMaxWarningText) {

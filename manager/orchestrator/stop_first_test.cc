@@ -88,7 +88,8 @@ class StopFirstTest : public OrchestratorTest,
     switch (dice_.below(24)) {
       case 0: {
         NodeStatus status{well ? NodeState::kReady : NodeState::kDown};
-        if (!well && dice_.below(3) == 0) status.message = kCutOffMessage;
+        if (!well && dice_.below(3) == 0)
+          status.conditions = only_condition(NodeCondition::kNoSession);
         return apply(UpdateNode{.id = node, .status = status});
       }
       case 1:

@@ -88,7 +88,7 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
     if (node == nullptr) continue;
     const Availability availability = node->spec.availability;
     if (is_cut_off(*node)) around.cut_off.insert(node->id);
-    if (!node->status.message.empty() && is_hung(*node)) around.hung.insert(node->id);
+    if (is_hung(*node)) around.hung.insert(node->id);
     const bool serves = !is_lost(*node) && !is_held(*node);
     if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.

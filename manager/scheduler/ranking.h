@@ -18,6 +18,7 @@ namespace shoal::manager {
 struct Obstacle {
   std::string reason;
   std::string remedy;  // may be empty
+  bool is_hang = false;
 
   friend auto operator<=>(const Obstacle&, const Obstacle&) = default;  // NOLINT
 };

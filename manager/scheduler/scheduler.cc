@@ -31,14 +31,6 @@ std::string processors(int64_t nano) {
 
 }  // namespace
 
-bool is_hung(const Node& node) {
-  return std::ranges::any_of(kImpairments, [&node](const Impairment& each) {
-    const std::string_view code = each.code;
-    return node.status.message == each.message &&
-           (code == kRuntimeHungCode || code == kDiskStalledCode);
-  });
-}
-
 size_t Scheduler::Load::active_tasks(const ServiceId& service) const {
   const auto all = of_service.find(service);
   if (all == of_service.end()) return 0;
@@ -62,7 +54,7 @@ void Scheduler::note_change(Load& load) {
   if (load.rank) least_loaded_.erase(*load.rank);
   load.rank.reset();
   if (node.status.state != NodeState::kReady || node.spec.availability != Availability::kActive ||
-      (!node.status.message.empty() && is_impaired(node))) {
+      is_impaired(node)) {
     return;
   }
   load.rank.emplace(load.tasks - load.stopping_tasks, node.id);
@@ -199,7 +191,7 @@ std::optional<Obstacle> Scheduler::excludes(const Node& node, const TaskSpec& sp
   if (is_daemon_down(node)) return Obstacle{"shoald is down", "see `shoal node ls`"};
   if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
-  if (is_shutting_down(node)) return Obstacle{kShuttingDownMessage, ""};
+  if (is_shutting_down(node)) return Obstacle{"the host is shutting down", ""};
   if (node.spec.availability == Availability::kPause) return Obstacle{"availability is pause", ""};
   if (node.spec.availability == Availability::kDrain) return Obstacle{"availability is drain", ""};
   if (!spec.files.empty() && node.description.state_version < kFilesVersion) {
@@ -256,7 +248,7 @@ std::optional<Obstacle> Scheduler::why_not(const Load& load, const Service& serv
     }
   }
   // This comes last, so that it means that the task fits once the node has recovered.
-  if (is_hung(node)) return Obstacle{node.status.message, "see `shoal status` on the node"};
+  if (is_hung(node)) return Obstacle{node.status.message, "see `shoal status` on the node", true};
   return std::nullopt;
 }
 
@@ -291,6 +283,12 @@ std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
   const auto found = loads_.find(node);
   if (found == loads_.end()) return "removed from the cluster";
   return why_not(found->second, service, spec).value_or(Obstacle()).reason;
+}
+
+bool Scheduler::only_hangs(const NodeId& node, const Service& service, const TaskSpec& spec) const {
+  const auto found = loads_.find(node);
+  return found != loads_.end() &&
+         why_not(found->second, service, spec).value_or(Obstacle()).is_hang;
 }
 
 template <typename Test>

@@ -37,10 +37,6 @@ namespace shoal::manager {
 // In NodeDescription::features: programs there can use SCTP.
 inline constexpr char kSctpFeature[] = "sctp";
 
-// Returns true while the node's disk or containerd does not answer. Such a node can neither start
-// nor stop a task.
-bool is_hung(const Node& node);
-
 class Scheduler {
  public:
   // So many ends within kFailuresWithin, and a node is taken last for that service.
@@ -90,6 +86,8 @@ class Scheduler {
   std::string refuses(const NodeId& node, const Service& service, const TaskSpec& spec) const;
   // Returns "" if the node is suitable, or else only the reason.
   std::string obstacle_on(const NodeId& node, const Service& service, const TaskSpec& spec) const;
+  // Returns true if the node hangs, and is suitable otherwise.
+  bool only_hangs(const NodeId& node, const Service& service, const TaskSpec& spec) const;
   // Returns the generic resources that one more task gets on the node, or nothing if too few are
   // free. They count once add_task() has been called with them.
   std::optional<GenericResources> assign(const NodeId& node, const TaskSpec& spec) const;

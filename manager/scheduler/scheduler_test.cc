@@ -73,7 +73,7 @@ TEST_F(SchedulerTest, AnImpairedNodeGetsOnlyWhatNoSoundNodeCanTake) {
   add_node("a", "east");
   add_node("b", "west");
   const auto impair = [this](const std::string& name) {
-    nodes_[name].status.message = kNoRuntimeMessage;
+    nodes_[name].status.conditions = only_condition(NodeCondition::kNoRuntime);
     scheduler_.set_node(nodes_[name], {});
   };
   impair("a");

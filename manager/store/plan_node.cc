@@ -109,6 +109,7 @@ Result<Store::Plan> Store::plan(const RemoveNode& op, const Context& context) co
     Task lost = *task;
     lost.status.state = TaskState::kOrphaned;
     lost.status.at = context.now;
+    lost.status.reason = {};
     lost.status.message = "its node was removed from the cluster";
     lost.version = context.index;
     result.changes.push_back({std::move(lost), false});

@@ -6,6 +6,7 @@
 #include "manager/store/revocable.h"
 #include "manager/store/store.h"
 #include "model/rules/rules.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -165,18 +166,19 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
   if (before == nullptr && placed.ready) made.desired = TaskState::kReady;
   made.version = context.index;
 
-  const auto pending = [&](const std::string& why) {
+  const auto pending = [&](TaskReason reason, const std::string& why) {
     changes.clear();  // the addresses that it has so far
     // A task of a global service is of one node, and waits for that.
     if (!service.is_global()) made.node_id = NodeId();
-    if (before != nullptr && before->status.message == why) return;
-    made.status = {TaskState::kPending, context.now, {}, why, 0, {}};
+    if (before != nullptr && already_says(before->status, reason, why)) return;
+    made.status = {
+        .state = TaskState::kPending, .at = context.now, .message = why, .reason = reason};
     changes.push_back({std::move(made), false});
   };
   const bool there = node(placed.node) != nullptr;
   if (!there && service.is_global()) return;
-  if (placed.node.empty() || !placed.message.empty()) return pending(placed.message);
-  if (!there) return pending("the node it was to run on is gone");
+  if (placed.node.empty() || !placed.message.empty()) return pending(placed.reason, placed.message);
+  if (!there) return pending(TaskReason::kNone, "the node it was to run on is gone");
 
   std::vector<NetworkUse> uses = service.spec.task.networks;
   if (service.has_ingress() && !ingress_.empty()) uses.push_back({ingress_, {}, {}});
@@ -207,7 +209,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
       continue;
     }
     const auto leased = lease(*find_state(use.network), std::move(endpoint), rng, context, changes);
-    if (!leased) return pending(leased.error().message);
+    if (!leased) return pending(TaskReason::kNoAddress, leased.error().message);
   }
   made.generic_resources = placed.generic_resources;
   made.status = {TaskState::kAssigned, context.now, {}, placed.note, 0, {}};

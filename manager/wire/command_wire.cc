@@ -2,6 +2,7 @@
 
 #include "manager/wire/store_messages.h"
 #include "manager/wire/store_wire.h"
+#include "model/released_sentences.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
@@ -128,6 +129,7 @@ void put(store::Command& out, const ChangeTasks& op) {
     task->set_attempt(placed.attempt);
     task->set_node_id(placed.node.str());
     task->set_message(placed.message);
+    task->set_reason(static_cast<uint32_t>(placed.reason));
     task->set_predecessor(placed.predecessor.str());
     task->set_ready(placed.ready);
     task->set_note(placed.note);
@@ -374,6 +376,8 @@ Result<Operation> read(const store::ChangeTasks& message) {
         PlacedTask out{SHOAL_TRY(TaskId::parse(task.id())), task.slot(), task.attempt(), {}, {}};
         out.node = SHOAL_TRY(optional_id<NodeId>(task.node_id()));
         out.message = SHOAL_TRY(text(task.message(), "a task's message", kMaxText));
+        out.reason = task.reason() != 0 ? static_cast<TaskReason>(task.reason())
+                                        : released_reason(TaskState::kPending, out.message);
         out.predecessor = SHOAL_TRY(optional_id<TaskId>(task.predecessor()));
         out.ready = task.ready();
         out.note = SHOAL_TRY(text(task.note(), "a task's note", kMaxText));

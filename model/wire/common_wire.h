@@ -60,6 +60,8 @@ common::NodeAddresses to_wire(const NodeAddresses& addresses);
 Result<NodeAddresses> from_wire(const common::NodeAddresses& addresses);
 common::NodeStatus to_wire(const NodeStatus& status);
 Result<NodeStatus> from_wire(const common::NodeStatus& status);
+// Use this instead of the field, which older releases do not set.
+NodeConditions conditions_of(const common::NodeStatus& status);
 // `manager.leader` and `manager.reachable` are not part of the model: the API fills them in.
 common::Node to_wire(const Node& node);
 Result<Node> from_wire(const common::Node& node);

@@ -1,5 +1,6 @@
 #include "model/nat.h"
 #include "model/placement/runtime.h"
+#include "model/released_sentences.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 
@@ -182,7 +183,21 @@ common::NodeStatus to_wire(const NodeStatus& status) {
   common::NodeStatus out;
   out.set_state(to_wire(status.state));
   out.set_message(status.message);
+  for (const auto& [kind, until] : status.conditions) {
+    common::NodeCondition& condition = *out.add_conditions();
+    condition.set_kind(static_cast<uint32_t>(kind));
+    condition.set_until(until.nanoseconds);
+  }
   put_unknown(status.unknown, out);
+  return out;
+}
+
+NodeConditions conditions_of(const common::NodeStatus& status) {
+  if (status.conditions().empty()) return released_conditions(status.message());
+  NodeConditions out;
+  for (const common::NodeCondition& condition : status.conditions()) {
+    out.emplace(static_cast<NodeCondition>(condition.kind()), WallTime{condition.until()});
+  }
   return out;
 }
 
@@ -190,6 +205,8 @@ Result<NodeStatus> from_wire(const common::NodeStatus& status) {
   NodeStatus out;
   out.state = SHOAL_TRY(from_wire(status.state()));
   out.message = SHOAL_TRY(text(status.message(), "the status message", kMaxText));
+  SHOAL_TRY(count(static_cast<size_t>(status.conditions_size()), "node conditions", kMaxList));
+  out.conditions = conditions_of(status);
   out.unknown = SHOAL_TRY(unknown_of(status));
   return out;
 }

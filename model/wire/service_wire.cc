@@ -2,6 +2,7 @@
 
 #include <cmath>
 
+#include "model/released_sentences.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
@@ -409,11 +410,17 @@ services::TaskStatus to_wire(const TaskStatus& status) {
   out.set_at(status.at.nanoseconds);
   out.set_running_at(status.running_at.nanoseconds);
   out.set_message(status.message);
+  out.set_reason(static_cast<uint32_t>(status.reason));
   out.set_exit_code(status.exit_code);
   out.set_container(status.container);
   out.set_pid(status.pid);
   for (const ServicePort& port : status.ports) *out.add_ports() = to_wire(port);
   return out;
+}
+
+TaskReason reason_of(const services::TaskStatus& status) {
+  if (status.reason() != 0) return static_cast<TaskReason>(status.reason());
+  return released_reason(static_cast<TaskState>(status.state()), status.message());
 }
 
 Result<TaskStatus> from_wire(const services::TaskStatus& status) {
@@ -422,6 +429,7 @@ Result<TaskStatus> from_wire(const services::TaskStatus& status) {
   out.at = {status.at()};
   out.running_at = {status.running_at()};
   out.message = SHOAL_TRY(text(status.message(), "the task's message", kMaxText));
+  out.reason = reason_of(status);
   out.exit_code = status.exit_code();
   out.container = SHOAL_TRY(text(status.container(), "the task's container", kMaxText));
   out.pid = status.pid();

@@ -27,6 +27,8 @@ services::Service to_wire(const Service& service);
 Result<Service> from_wire(const services::Service& service);
 services::TaskStatus to_wire(const TaskStatus& status);
 Result<TaskStatus> from_wire(const services::TaskStatus& status);
+// Use this instead of the field, which older releases do not set.
+TaskReason reason_of(const services::TaskStatus& status);
 services::Task to_wire(const Task& task);
 Result<Task> from_wire(const services::Task& task);
 

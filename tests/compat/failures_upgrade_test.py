@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Beside nodes of 0.3.0, each way to handle a partial failure either works or is off."""
+"""Beside older nodes, each way to handle a partial failure either works or is off."""
 import contextlib
 import signal
 import time
@@ -137,6 +137,22 @@ class OldManager(MixedCluster):
         self.lose_and_regain("h4")
         after = self.containers()
         self.assertEqual([host for host in self.hosts if after[host] != before[host]], ["h4"])
+
+
+class ManagerWithoutConditions(MixedCluster):
+    RELEASE = RELEASES[3]
+    MANAGERS = 2
+
+    def test_a_node_stays_cut_off_through_the_last_upgrade(self) -> None:
+        before = self.start()
+        self.lab.on("h4", "nft", "table inet wall { chain output { type filter hook output "
+                    "priority 0; tcp dport 2377 drop; }; }")
+        wait_until(lambda: "it still gossips" in self.message("h4"), "h4 is cut off", PATIENCE)
+        self.upgrade_manager("h2")
+        self.assertIn("it still gossips", self.message("h4"))
+        self.lab.on("h4", "nft", "delete table inet wall")
+        self.setUp()
+        self.assertEqual(self.containers(), before)
 
 
 if __name__ == "__main__":

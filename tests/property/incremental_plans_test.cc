@@ -93,9 +93,13 @@ class RandomCluster {
                                   : pick({Availability::kDrain, Availability::kPause});
       if (chance(30)) op.spec->labels["zone"] = pick({"a", "b"});
     } else if (chance(25)) {
-      op.status = NodeStatus{NodeState::kReady, kImpairments[rng_.below(4)].message, {}};
+      using enum NodeCondition;
+      const NodeCondition impairment = pick({kNoRuntime, kDiskStalled, kRuntimeHung, kDiskFull});
+      op.status = node_status(NodeState::kReady, only_condition(impairment));
     } else {
-      op.status = NodeStatus{NodeState::kDown, pick({"", "", kCutOffMessage, kHeldPrefix}), {}};
+      op.status = node_status(NodeState::kDown, pick({NodeConditions(), NodeConditions(),
+                                                      only_condition(NodeCondition::kNoSession),
+                                                      only_condition(NodeCondition::kHeld)}));
     }
     apply(op);
   }

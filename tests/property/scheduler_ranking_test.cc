@@ -53,8 +53,8 @@ class ScannedCluster {
       scheduler_.remove_node(host.node.id);
       host = {host.node};
     }
-    host.node.status = {rng_.below(8) == 0 ? NodeState::kDown : NodeState::kReady,
-                        rng_.below(8) == 0 ? kNoRuntimeMessage : ""};
+    host.node.status = {rng_.below(8) == 0 ? NodeState::kDown : NodeState::kReady};
+    if (rng_.below(8) == 0) host.node.status.conditions = only_condition(NodeCondition::kNoRuntime);
     host.node.spec.labels["zone"] = std::to_string(rng_.below(3));
     scheduler_.set_node(host.node, {});
   }

@@ -28,7 +28,7 @@ class HangPolicyTest : public TaskCoreTest {
     const auto report = std::ranges::find(reports, id_of(letter), &manager::TaskReport::id);
     ASSERT_NE(report, reports.end());
     EXPECT_TRUE(manager::is_given_up(report->status)) << report->status.message;
-    EXPECT_THAT(report->status.message, testing::EndsWith(": it hangs"));
+    EXPECT_EQ(report->status.message, "the node gave up the task: it hangs");
   }
   void give_up(char letter) {
     ASSERT_THAT(stuck_after(HangPolicy::kMinWait), ElementsAre(id_of(letter)));

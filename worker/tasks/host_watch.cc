@@ -33,11 +33,7 @@ void HostWatch::task_failed() {
 }
 
 const Hang& HostWatch::set_status(const manager::NodeStatus& status) {
-  hang_.stored = std::ranges::any_of(manager::kImpairments, [&](const manager::Impairment& each) {
-    const std::string_view code = each.code;
-    return status.message == each.message &&
-           (code == manager::kRuntimeHungCode || code == manager::kDiskStalledCode);
-  });
+  hang_.stored = manager::is_hung(status);
   return hang_;
 }
 

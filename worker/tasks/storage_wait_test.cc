@@ -1,4 +1,5 @@
 #include "base/types/error_reason.h"
+#include "model/task_conditions.h"
 #include "worker/tasks/task_core_fixture.h"
 
 namespace shoal::worker::task_core_test {
@@ -19,6 +20,7 @@ TEST_F(StorageWaitTest, ATaskSaysWhyItWaitsAndStartsWhenItsStorageIsFree) {
   const manager::TaskStatus status = told().at(0).status;
   EXPECT_EQ(status.state, TaskState::kStarting);
   EXPECT_EQ(status.message, "waiting");
+  EXPECT_EQ(status.reason, manager::TaskReason::kStorageInUse);
   change('a', State::kRuns);
   core_.done(again, {""}, at());
   EXPECT_EQ(state(), TaskState::kRunning);

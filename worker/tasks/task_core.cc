@@ -11,13 +11,12 @@
 namespace shoal::worker {
 namespace {
 
+using manager::TaskReason;
 using manager::TaskState;
 using manager::TaskStatus;
 using Kind = TaskStep::Kind;
 using State = TaskContainer::State;
 using Health = TaskContainer::Health;
-
-constexpr char kHeldByHang[] = "waiting for the node's disk or containerd: see `shoal node ls`";
 
 bool is_over(const TaskStatus& status) { return status.state > TaskState::kRunning; }
 
@@ -160,7 +159,8 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   } else if (!result || held.has(begins ? State::kMade : State::kRuns)) {
     // It failed, or the news of its effect are on their way here.
     retries_[step.task] = at.now + (result || waits ? kTryAgain : held.step_backoff.next());
-    if (!result) become(step.task, held, held.status.state, result.error().message, at);
+    const TaskReason reason = waits ? TaskReason::kStorageInUse : TaskReason::kNone;
+    if (!result) become(step.task, held, held.status.state, result.error().message, at, reason);
   }
   advance(step.task, at);
 }
@@ -301,8 +301,8 @@ void TaskCore::give_up(const TaskId& id, Moment at) {
   if (held.busy) hang_.abandoned(id);
   if (fetching_.contains(held.image)) fetching_.at(held.image).waiting.erase(id);
   if (!held.wanted) return become(id, held, TaskState::kShutdown, "", at);
-  become(id, held, TaskState::kRejected, manager::kGivenUpMessage + (": " + hang_.hang().cause),
-         at);
+  become(id, held, TaskState::kRejected, "the node gave up the task: " + hang_.hang().cause, at,
+         TaskReason::kGivenUp);
 }
 
 void TaskCore::reject(const TaskId& id, Held& held, const Error& error, Moment at) {
@@ -444,14 +444,15 @@ void TaskCore::step(const TaskId& id, Held& held, Kind kind) {
 }
 
 void TaskCore::become(const TaskId& id, Held& held, TaskState state, std::string_view message,
-                      Moment at) {
+                      Moment at, TaskReason reason) {
   TaskStatus& status = held.status;
   if (is_over(status) || state < status.state) return;
   std::string said = task_message_of(message);
-  if (state == status.state && said == status.message) return;
+  if (state == status.state && manager::already_says(status, reason, said)) return;
   if (state != status.state) status.at = at.wall;
   if (state != status.state && state == TaskState::kRunning) status.running_at = at.wall;
   status.state = state;
+  status.reason = reason;
   status.message = std::move(said);
   if (held.container) status.container = held.container->id;
   // is_known() ignores these two, because older managers do not store them.

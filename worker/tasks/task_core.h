@@ -190,7 +190,7 @@ class TaskCore {
   const TaskId* blocker_of(const Held& held) const;
   void step(const TaskId& id, Held& held, TaskStep::Kind kind);
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,
-              Moment at);
+              Moment at, manager::TaskReason reason = {});
   void tell(const TaskId& id, const Held& held, Moment at);
   std::string await_image(const TaskId& id, const Held& held, Moment at);
   void start_fetch(const std::string& image, Fetch& fetch, Moment at);

@@ -9,13 +9,17 @@
 
 namespace shoal::worker {
 
+inline constexpr char kHeldByHang[] =
+    "waiting for the node's disk or containerd: see `shoal node ls`";
+
 // Programs and registries may print anything, but a message is one short line of ASCII text.
 std::string task_message_of(std::string_view text);
 
 // Explains the exit of a container with a code other than 0.
 std::string why_failed(const TaskId& id, const TaskContainer& container);
 
-// Returns whether a report of `status` would tell the managers nothing new.
+// Returns whether a report of `status` would tell the managers nothing new. It ignores the
+// reason, which older managers do not store.
 bool is_known(const manager::TaskStatus& status, const manager::TaskStatus& by_managers);
 
 }  // namespace shoal::worker

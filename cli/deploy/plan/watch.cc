@@ -6,6 +6,8 @@
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_spec.h"
+#include "model/task_conditions.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -114,7 +116,7 @@ std::string describe_wait(const ListedTask& task, bool is_job) {
     case TaskState::kPreparing:
       return "getting the image on " + task.node();
     case TaskState::kStarting:
-      if (task.task().status().message().starts_with("waiting for container ")) {
+      if (manager::wire::reason_of(task.task().status()) == manager::TaskReason::kStorageInUse) {
         return task.node() + ": " + task.task().status().message();
       }
       return is_job ? "" : "waiting for the health check on " + task.node();

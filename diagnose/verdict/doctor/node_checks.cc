@@ -6,6 +6,7 @@
 #include "diagnose/verdict/doctor/link_findings.h"
 #include "diagnose/verdict/doctor/wording.h"
 #include "model/node_conditions.h"
+#include "model/wire/common_wire.h"
 
 namespace shoal::diagnose::doctor {
 namespace {
@@ -63,7 +64,8 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
     }
   }
   // Only the leader knows that the node's data plane sends beacons.
-  if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
+  const manager::NodeConditions conditions = manager::wire::conditions_of(node.stored.status());
+  if (!left && conditions.contains(manager::NodeCondition::kDaemonDown)) {
     text.summary = "On " + node.name + ", " + node.stored.status().message();
     text.remedy = "Run `systemctl restart shoald` on " + node.name +
                   ". To replace its tasks now, without their local data, run `shoal node drain " +

@@ -2,8 +2,10 @@
 
 #include "diagnose/verdict/doctor/wording.h"
 #include "diagnose/verdict/host/restart_loop.h"
+#include "model/released_sentences.h"
 #include "model/services.h"
 #include "model/task_conditions.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::diagnose::doctor {
 namespace {
@@ -164,7 +166,7 @@ class ServiceJudge {
     const auto running = std::ranges::find_if(slot, is_up);
     const auto live = std::ranges::find_if(slot, is_live);
     if (live != slot.end() && is_unschedulable(**live)) {
-      note_unschedulable((*live)->task().status().message());
+      note_unschedulable((*live)->task().status());
     } else if (running == slot.end() && is_short()) {
       // After an exit, the next task is expected to wait for a while.
       if (live != slot.end() && (exits.empty() || is_stuck(**live))) note_wait(**live);
@@ -233,15 +235,14 @@ class ServiceJudge {
   }
 
   // Only the leader knows how a slot gets back to its data, so its remedy becomes the finding's.
-  void note_unschedulable(std::string said) {
-    const size_t colon = said.rfind(": ");
+  void note_unschedulable(const services::TaskStatus& status) {
+    const manager::TaskReason reason = manager::wire::reason_of(status);
     const bool awaits_data =
-        said.starts_with(manager::kSlotWaitsMessage) || said.starts_with(manager::kHungHomeMessage);
-    if (awaits_data && colon != std::string::npos && data_remedy_.empty()) {
-      data_remedy_ = "The task needs the node that has its data" + said.substr(colon);
-      said.resize(colon);
-    }
-    unschedulable_.add("", "The scheduler says: " + said);
+        reason == manager::TaskReason::kSlotWaits || reason == manager::TaskReason::kHomeHung;
+    const auto [cause, remedy] = manager::split_remedy(status.message());
+    const bool takes_remedy = awaits_data && !remedy.empty() && data_remedy_.empty();
+    if (takes_remedy) data_remedy_ = "The task needs the node that has its data: " + remedy;
+    unschedulable_.add("", "The scheduler says: " + (takes_remedy ? cause : status.message()));
   }
 
   // Returns the ID or the hostname of the only node that the constraints allow, or "".

@@ -94,7 +94,7 @@ void StopJudge::judge_stop(const TaskRecord& record) {
   const bool prepared = slot_has(record.slot, &record, [](const TaskRecord& other) {
     const TaskStatus& status = other.task.status;
     return other.standby() &&
-           (status.state == TaskState::kReady || status.message.ends_with("older shoald"));
+           (status.state == TaskState::kReady || status.reason == TaskReason::kOlderDaemon);
   });
   if (!prepared && service.waits_for_image(timeline.store())) {
     fail("stop-first stops a task before its successor has its image", record.name);

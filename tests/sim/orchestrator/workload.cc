@@ -85,7 +85,7 @@ std::vector<Operation> Workload::form_cluster() {
     Node node = test_node("h" + std::to_string(number));
     node.spec.labels["zone"] = number <= 2 ? "a" : "b";
     node.description.memory = 4 * kGibibyte;
-    node.description.state_version = number == older ? kDockerApiVersion : kSlotRecordsVersion;
+    node.description.state_version = number == older ? kDockerApiVersion : state_version();
     if (number == 1) {
       node.spec.role = Role::kManager;
       node.raft_id = 1;
