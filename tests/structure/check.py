@@ -20,6 +20,7 @@ import links
 import named_tests
 import remedies
 import single_copy
+import status_text
 import text_rules
 import tree as source_tree
 
@@ -32,7 +33,7 @@ def violations(root, cache=None, formatting=True):
             *(text_rules.check_format(tree, cache) if formatting else ()),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
             *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree),
-            *single_copy.check(tree), *elapsed_time.check(tree)]
+            *single_copy.check(tree), *elapsed_time.check(tree), *status_text.check(tree)]
 
 
 def main():

@@ -10,6 +10,7 @@ import check
 import elapsed_time
 import error_text
 import layering
+import status_text
 import symbols
 import tree as source_tree
 
@@ -73,6 +74,22 @@ class Planted(unittest.TestCase):
                    'Error other() {\n  return error.message.find("runc");\n}\n')
         found = error_text.check(source_tree.load(self.root))
         self.assertEqual([violation.line for violation in found], [10])
+
+    def test_a_decision_by_a_status_message(self) -> None:
+        for path, code in (
+                ("manager/scheduler/a.cc", "return node.status.message == each.sentence;"),
+                ("manager/orchestrator/a.cc", "return obstacle_on(id) != node->status.message;"),
+                ("manager/liveness/a.cc", "return message.substr(message.size() - kLength);"),
+                ("model/a.cc", "const auto& said = task.status.message;\nreturn said == kGone;"),
+                ("cli/a.cc", 'return task.status().message().starts_with("waiting");')):
+            with self.subTest(code):
+                self.plant(path, f"bool decide() {{\n  {code}\n}}\n")
+                self.expect(path, "reads the text of a status message")
+
+    def test_a_status_message_may_be_shown_and_decoded(self) -> None:
+        self.plant(status_text.DECODER, 'bool held() { return status.message == "held"; }\n')
+        self.plant("manager/scheduler/a.cc", 'auto why() { return "(" + node.status.message; }\n')
+        self.assertEqual(list(status_text.check(source_tree.load(self.root))), [])
 
     def test_a_child_that_inherits_descriptors(self):
         for call in ("fork()", "posix_spawnp(pid)", "std::system(command)"):

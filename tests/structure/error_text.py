@@ -20,7 +20,7 @@ EDGES = {
     "name_docker_login": "none: the reason chooses the error, and only a remedy is reworded",
 }
 NOT_PRODUCT = re.compile(r"tests/|.*_(test\.cc|fakes\.h|fixture\.h)$")
-# The status of a node or a task has a message too, but it is stored data and not an error.
+# The status of a node or a task has a message too, which status_text.py checks.
 MESSAGE = r"(?:(?<!status)(?:\.|->)message\b(?!\()|\berror_message\(\))"
 COPY = re.compile(
     rf"\b(?:auto|string|string_view)&? (\w+)(?: =|[({{])\s*[\w.()>-]*{MESSAGE}[)}}]?;")
