@@ -1,7 +1,9 @@
 shoal_library(cluster_sim_fakes SHELL FOLDERS engine fakes
   DEPS gossip_sim_world manager_server worker_runtime)
+shoal_library(cluster_sim_search SHELL FOLDERS search DEPS base_types)
+shoal_test(cluster_sim_search_test FOLDERS search DEPS cluster_sim_search)
 shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.cc
-  DEPS cluster_sim_fakes worker_dataplane_process)
+  DEPS cluster_sim_fakes cluster_sim_search node_membership worker_dataplane_process)
 
 # Every symbol that is named in link_hooks.cc is redirected to that file.
 shoal_wrap_options(symbols link_hooks.cc "_ZN|crypto_")
@@ -15,8 +17,11 @@ function(cluster_sim_test name label)
   add_test(NAME ${name} COMMAND cluster_sim ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${SHOAL_TEST_TIMEOUT})
 endfunction()
-cluster_sim_test(cluster_sim unit --seeds 100 --coverage)
-cluster_sim_test(cluster_sim_large slow --seed 1001 --seeds 40 --max-hosts 50)
+set(expect --expect ${CMAKE_CURRENT_SOURCE_DIR}/expected_failures.txt)
+cluster_sim_test(cluster_sim unit --seeds 70 --coverage ${expect})
+cluster_sim_test(cluster_sim_many slow --seeds 2000 --shrink ${expect})
+cluster_sim_test(cluster_sim_large slow --seed 2001 --seeds 100 --max-hosts 50 ${expect})
+set_tests_properties(cluster_sim_many cluster_sim_large PROPERTIES TIMEOUT 3600)
 cluster_sim_test(cluster_sim_1000_hosts slow --scenario large-cluster --hosts 1000)
 set_tests_properties(cluster_sim_1000_hosts PROPERTIES TIMEOUT 3600 RUN_SERIAL ON)
 file(GLOB groups CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
@@ -56,9 +61,10 @@ foreach(patch IN LISTS patches)
   # The test passes only if the simulator reports the violation that the patch names.
   file(STRINGS ${patch} expected REGEX "^Violation: " LIMIT_COUNT 1)
   string(REPLACE "Violation: " "" expected "${expected}")
-  # A patch may name a scenario that shows the bug. Otherwise the random runs have to.
+  # A patch may name a scenario that shows the bug. Otherwise the random runs have to, and the
+  # violation is a kind that cluster_sim_many does not accept from the product in the same seeds.
   file(STRINGS ${patch} scenario REGEX "^Scenario: " LIMIT_COUNT 1)
-  set(arguments --seeds 30)
+  set(arguments --seeds 300 --find ${expected})
   if(scenario)
     string(REPLACE "Scenario: " "--scenario;" arguments "${scenario}")
   endif()

@@ -1,145 +1,187 @@
 #include "tests/sim/cluster/faults.h"
 
+#include <algorithm>
 #include <array>
-#include <memory>
-#include <span>
+#include <string>
+#include <vector>
 
 namespace shoal::cluster_sim {
 namespace {
 
-enum class Kind : uint8_t {
-  kLocal,  // The host stays alive and reachable, however badly its daemon, disk or containerd do.
-  kPower,
-  kPort,     // One of the host's ports is blocked.
-  kPaths,    // The host is cut off in one or both directions.
-  kNetwork,  // Any path may be affected.
-};
+constexpr Duration kLeaderPause = 2s;
 
-struct Fault {
-  const char* name;
-  Kind kind;
-  void (*inject)(Cluster& cluster, HostIndex host);
-};
-
-int factor_up_to(Cluster& cluster, uint64_t most) {
-  return 2 + static_cast<int>(cluster.world().rng().below(most - 1));
+bool reboots(Action action) {
+  return action >= Action::kBlackout && action <= Action::kRebootWithoutKey;
 }
 
-void cut(Cluster& cluster, HostIndex host, bool outbound, bool inbound) {
-  for (HostIndex other = 0; other < cluster.size(); ++other) {
-    if (outbound) cluster.network().block(host, other);
-    if (inbound) cluster.network().block(other, host);
+void clear_faults(Machine& machine) {
+  machine.cpu.slowdown = 1;
+  machine.cpu.quota.reset();
+  machine.cpu.paused = false;
+  for (Device* device : {&machine.disk, &machine.containerd.device}) {
+    device->set_slowdown(1);
+    device->set_hung(false);
+  }
+  machine.disk.set_full(false);
+  machine.containerd.absent = false;
+  machine.kernel.calls_fail = false;
+  machine.kernel.taken_ports.clear();
+  machine.autolock = false;
+}
+
+void cut_off(Network& network, HostIndex host, bool outbound, bool inbound) {
+  for (HostIndex other = 0; other < network.size(); ++other) {
+    if (outbound) network.block(host, other);
+    if (inbound) network.block(other, host);
   }
 }
 
-void split(Cluster& cluster, HostIndex /*host*/) {
-  std::vector<bool> side(cluster.size());
-  for (auto&& each : side) each = cluster.world().rng().below(2) == 0;
-  for (HostIndex from = 0; from < cluster.size(); ++from) {
-    for (HostIndex to = 0; to < cluster.size(); ++to) {
-      if (side[from] != side[to]) cluster.network().block(from, to);
-    }
-  }
-}
-
-void kill_task(Cluster& cluster, HostIndex host) {
-  Containerd& containerd = cluster.machine(host).containerd;
-  for (auto& [id, container] : containerd.containers) {
-    if (container.runs()) return containerd.exit(container, 137);
-  }
-}
-
-constexpr std::array<Fault, 18> kFaults = {{
-    {"daemon crash", Kind::kLocal, [](Cluster& all, HostIndex host) { all.kill_daemon(host); }},
-    {"power failure", Kind::kPower, [](Cluster& all, HostIndex host) { all.power_off(host); }},
-    {"task crash", Kind::kLocal, kill_task},
-    {"pause", Kind::kLocal,
-     [](Cluster& all, HostIndex host) { all.machine(host).cpu.paused = true; }},
-    {"slow CPU", Kind::kLocal,
-     [](Cluster& all, HostIndex host) { all.machine(host).cpu.slowdown = factor_up_to(all, 100); }},
-    {"CPU quota", Kind::kLocal,
-     [](Cluster& all, HostIndex host) {
-       all.machine(host).cpu.quota = std::make_shared<Quota>(1ms * factor_up_to(all, 20), 1s);
-     }},
-    {"slow disk", Kind::kLocal,
-     [](Cluster& all, HostIndex host) {
-       all.machine(host).disk.set_slowdown(factor_up_to(all, 500));
-     }},
-    {"hung disk", Kind::kLocal,
-     [](Cluster& all, HostIndex host) { all.machine(host).disk.set_hung(true); }},
-    {"slow containerd", Kind::kLocal,
-     [](Cluster& all, HostIndex host) {
-       all.machine(host).containerd.device.set_slowdown(factor_up_to(all, 30));
-     }},
-    {"hung containerd", Kind::kLocal,
-     [](Cluster& all, HostIndex host) { all.machine(host).containerd.device.set_hung(true); }},
-    {"packet loss", Kind::kNetwork,
-     [](Cluster& all, HostIndex) { all.network().set_loss(0.01 * factor_up_to(all, 20)); }},
-    {"partition", Kind::kNetwork, split},
-    {"isolation", Kind::kPaths, [](Cluster& all, HostIndex host) { cut(all, host, true, true); }},
-    {"one-way partition, outbound", Kind::kPaths,
-     [](Cluster& all, HostIndex host) { cut(all, host, true, false); }},
-    {"one-way partition, inbound", Kind::kPaths,
-     [](Cluster& all, HostIndex host) { cut(all, host, false, true); }},
-    {"blocked cluster port", Kind::kPort,
-     [](Cluster& all, HostIndex host) { all.network().block_port(host, kClusterPort); }},
-    {"blocked gossip port", Kind::kPort,
-     [](Cluster& all, HostIndex host) { all.network().block_port(host, kGossipPort); }},
-    {"blocked data port", Kind::kPort,
-     [](Cluster& all, HostIndex host) { all.network().block_port(host, kDataPort); }},
-}};
-
-void excuse_all(Run& run, Instant until) {
-  for (HostIndex host = 0; host < run.cluster.size(); ++host) run.checker.note_fault(host, until);
-}
-
-// A single fault may cost a host its tasks only if nobody can hear that host.
-void excuse(Run& run, Kind kind, HostIndex host, Instant until) {
-  if (kind == Kind::kPower || kind == Kind::kPaths) run.checker.note_fault(host, until);
-  // The only manager cannot tell its own isolation from the death of two workers.
-  const bool only_manager = host == 0 && !run.cluster.machine(1).is_manager();
-  const bool no_brake = run.cluster.size() <= manager::kMinSilentNodes;
-  if (kind == Kind::kNetwork || (kind == Kind::kPaths && only_manager && no_brake)) {
-    excuse_all(run, until);
-  }
-}
-
-// Two faults can silence a host although neither does alone, if one of them is in the network.
-void excuse_overlaps(Run& run, const std::vector<InjectedFault>& injected) {
-  const InjectedFault& newest = injected.back();
-  for (const InjectedFault& other : std::span(injected).first(injected.size() - 1)) {
-    if (other.until + Checker::kAftermath < run.world.now()) continue;
-    if (!other.in_network && !newest.in_network) continue;
-    for (const InjectedFault* each : {&other, &newest}) {
-      run.checker.note_fault(each->host, newest.until);
-      if (each->in_network && run.cluster.machine(each->host).is_manager()) {
-        excuse_all(run, newest.until);
-      }
+void split(Network& network, HostIndex one, HostIndex other, uint64_t variant) {
+  SeededRng rng(variant);
+  std::vector<bool> side(network.size());
+  for (auto&& each : side) each = rng.below(2) == 0;
+  side[other] = !side[one];
+  for (HostIndex from = 0; from < network.size(); ++from) {
+    for (HostIndex to = 0; to < network.size(); ++to) {
+      if (side[from] != side[to]) network.block(from, to);
     }
   }
 }
 
 }  // namespace
 
-std::vector<std::string> fault_names() {
-  std::vector<std::string> names;
-  names.reserve(kFaults.size());
-  for (const Fault& fault : kFaults) names.emplace_back(fault.name);
-  return names;
+void ActiveFaults::begin(const Step& step, HostIndex host, HostIndex peer) {
+  World& world = cluster_.world();
+  if (step.action == Action::kLeaderPauses) {
+    return pause_leader(1s * step.amount, step.forever ? Instant::max() : world.now() + step.lasts);
+  }
+  const auto fault = active_.insert(active_.end(), Fault{step, host, peer});
+  if (step.action == Action::kCpuQuota)
+    fault->quota = std::make_shared<Quota>(1ms * step.amount, 1s);
+  if (reboots(step.action)) {
+    fault->boots_at = world.now() + 1s * step.amount;
+    world.at(fault->boots_at, [this] { reconcile(); });
+  }
+  reconcile();
+  if (step.forever) return;
+  world.after(step.lasts, [this, fault] {
+    cluster_.world().trace("step", std::string("end of ") + info_of(fault->step.action).name +
+                                       " host=" + host_name(fault->host));
+    active_.erase(fault);
+    reconcile();
+  });
 }
 
-std::string inject_fault(Run& run, Instant until, std::vector<InjectedFault>& injected) {
-  Rng& rng = run.world.rng();
-  const Fault& fault = kFaults.at(rng.below(kFaults.size()));
-  auto host = static_cast<HostIndex>(rng.below(run.cluster.size()));
-  const ManagerDaemon* const leader = run.cluster.leader();
-  if (leader != nullptr && rng.below(4) == 0) host = leader->process().host();
-  run.world.trace("fault", std::string(fault.name) + " on " + host_name(host));
-  excuse(run, fault.kind, host, until);
-  injected.push_back({host, fault.kind == Kind::kPort || fault.kind == Kind::kPaths, until});
-  excuse_overlaps(run, injected);
-  fault.inject(run.cluster, host);
-  return fault.name;
+void ActiveFaults::pause_leader(Duration interval, Instant until) {
+  World& world = cluster_.world();
+  if (world.now() + kLeaderPause > until) return;
+  if (const ManagerDaemon* const leader = cluster_.leader()) {
+    const HostIndex host = leader->process().host();
+    world.trace("step", "pause of the leader host=" + host_name(host));
+    begin({.action = Action::kPause, .lasts = kLeaderPause}, host, host);
+  }
+  world.after(interval, [this, interval, until] { pause_leader(interval, until); });
+}
+
+void ActiveFaults::reconcile() {
+  cluster_.network().heal();
+  for (HostIndex host = 0; host < cluster_.size(); ++host) clear_faults(cluster_.machine(host));
+  for (const Fault& fault : active_) {
+    apply_to_host(fault);
+    apply_to_network(fault);
+  }
+  for (HostIndex host = 0; host < cluster_.size(); ++host) switch_power(host);
+}
+
+void ActiveFaults::apply_to_host(const Fault& fault) {
+  Machine& machine = cluster_.machine(fault.host);
+  const auto factor = static_cast<int>(fault.step.amount);
+  switch (fault.step.action) {
+    case Action::kRebootWithoutContainerd:
+    case Action::kStoppedContainerd:
+      machine.containerd.absent = true;
+      break;
+    case Action::kRebootWithoutPort: {
+      const std::array ports = {kClusterPort, kGossipPort, kDataPort,
+                                service_port(fault.step.service)};
+      machine.kernel.taken_ports.insert(ports.at(fault.step.variant % ports.size()));
+      break;
+    }
+    case Action::kRebootWithoutKey:
+      machine.autolock = true;
+      break;
+    case Action::kPause:
+      machine.cpu.paused = true;
+      break;
+    case Action::kSlowCpu:
+      machine.cpu.slowdown = factor;
+      break;
+    case Action::kCpuQuota:
+      machine.cpu.quota = fault.quota;
+      break;
+    case Action::kSlowDisk:
+      return machine.disk.set_slowdown(factor);
+    case Action::kHungDisk:
+      return machine.disk.set_hung(true);
+    case Action::kFailingWrites:
+      return machine.disk.set_full(true);
+    case Action::kSlowContainerd:
+      return machine.containerd.device.set_slowdown(factor);
+    case Action::kHungContainerd:
+      return machine.containerd.device.set_hung(true);
+    case Action::kFailingKernel:
+      machine.kernel.calls_fail = true;
+      break;
+    default:
+      break;
+  }
+}
+
+void ActiveFaults::apply_to_network(const Fault& fault) {
+  Network& network = cluster_.network();
+  switch (fault.step.action) {
+    case Action::kPacketLoss:
+      return network.set_loss(0.01 * fault.step.amount);
+    case Action::kPartition:
+      return split(network, fault.host, fault.peer, fault.step.variant);
+    case Action::kIsolation:
+      return cut_off(network, fault.host, true, true);
+    case Action::kCutOutbound:
+      return cut_off(network, fault.host, true, false);
+    case Action::kCutInbound:
+      return cut_off(network, fault.host, false, true);
+    case Action::kCutLink:
+      network.block(fault.host, fault.peer);
+      return network.block(fault.peer, fault.host);
+    case Action::kBlockedClusterPort:
+      return network.block_port(fault.host, kClusterPort);
+    case Action::kBlockedGossipPort:
+      return network.block_port(fault.host, kGossipPort);
+    case Action::kBlockedDataPort:
+      return network.block_port(fault.host, kDataPort);
+    case Action::kBlockedTunnelPort:
+      return network.block_port(fault.host, kTunnelPort);
+    default:
+      break;
+  }
+}
+
+void ActiveFaults::switch_power(HostIndex host) {
+  const auto keeps_off = [this, host](const Fault& fault) {
+    if (fault.host != host) return fault.step.action == Action::kBlackout;
+    return fault.step.action == Action::kPowerFailure || cluster_.world().now() < fault.boots_at;
+  };
+  const auto stops_daemon = [host](const Fault& fault) {
+    return fault.host == host && fault.step.action == Action::kDaemonCrash;
+  };
+  if (std::ranges::any_of(active_, keeps_off)) {
+    if (cluster_.network().host(host).powered) cluster_.power_off(host);
+  } else if (std::ranges::any_of(active_, stops_daemon)) {
+    cluster_.power_on(host);
+    cluster_.kill_daemon(host);
+  } else {
+    cluster_.start_daemon(host);
+  }
 }
 
 }  // namespace shoal::cluster_sim

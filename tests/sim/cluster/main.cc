@@ -1,110 +1,131 @@
 // cluster_sim runs whole clusters in virtual time. docs/internals/cluster-simulator.md is its
 // manual.
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <array>
 #include <cstdlib>
+#include <fstream>
 #include <iostream>
-#include <optional>
-#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <vector>
 
 #include "tests/sim/cluster/calibration.h"
-#include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/random_run.h"
+#include "tests/sim/cluster/run.h"
 #include "tests/sim/cluster/scenarios.h"
+#include "tests/sim/cluster/search/child_run.h"
+#include "tests/sim/cluster/search/generator.h"
+#include "tests/sim/cluster/search/shrinker.h"
+#include "tests/sim/cluster/search/tally.h"
 
 namespace shoal::cluster_sim {
 namespace {
 
-// A run that takes this many seconds of real time is stuck.
-constexpr unsigned kRunTimeout = 3600;
 constexpr size_t kDefaultHosts = 40;
 
 struct Options {
   uint64_t seed = 1;
   uint64_t seeds = 1;
-  size_t max_hosts = 8;
+  uint32_t max_hosts = 10;
+  std::vector<uint32_t> steps;  // Empty means all.
+  std::string expect;
+  std::string find;
   std::string scenario;
   size_t hosts = 0;
   size_t calibrate = 0;
   bool trace = false;
   bool coverage = false;
+  bool shrink = false;
+  bool plan = false;
 };
 
-struct Outcome {
-  Report report;
-  std::string digest;
-};
-
-Report run_one(World& world, const Options& options, const Scenario* scenario) {
-  if (scenario == nullptr) return run_random(world, options.max_hosts);
-  if (scenario->run != nullptr) return scenario->run(world);
-  return scenario->run_on(world, options.hosts != 0 ? options.hosts : kDefaultHosts);
+RunPlan plan_of(const Options& options, uint64_t seed) {
+  RunPlan plan = generate_plan(seed, options.max_hosts);
+  if (options.steps.empty()) return plan;
+  if (const uint32_t last = std::ranges::max(options.steps); last > plan.steps.size()) {
+    throw std::invalid_argument("the seed has no step " + std::to_string(last) + ": see --plan");
+  }
+  std::erase_if(plan.steps, [&options](const Step& step) {
+    return std::ranges::count(options.steps, step.number) == 0;
+  });
+  return plan;
 }
 
-// Returns lines that begin with a letter for their kind.
-std::string run_and_encode(const Options& options, uint64_t seed, const Scenario* scenario) {
-  std::ostringstream out;
-  World world(seed, options.trace);
-  try {
-    const Report report = run_one(world, options, scenario);
-    for (const std::string& violation : report.violations) out << 'V' << violation << '\n';
-    for (const auto& [name, count] : report.seen) out << 'S' << count << ' ' << name << '\n';
-    out << 'D' << std::hex << world.digest() << '\n';
-  } catch (const SetUpFailed& error) {
-    out << 'V' << "set-up failed: " << error.what() << '\n';
-  }
-  return out.str();
+RunResult run_in_world(uint64_t seed, bool trace, const std::function<Report(World&)>& body) {
+  return run_in_child([&] {
+    World world(seed, trace);
+    RunResult result;
+    try {
+      result.report = body(world);
+    } catch (const SetUpFailed& error) {
+      result.report.violations.push_back({"run/set-up-fails", error.what()});
+    }
+    result.digest = world.digest();
+    return result;
+  });
 }
 
-Outcome decode(const std::string& text) {
-  Outcome outcome;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    const std::string rest = line.substr(1);
-    if (line[0] == 'V') outcome.report.violations.push_back(rest);
-    if (line[0] == 'S') outcome.report.seen[rest.substr(rest.find(' ') + 1)] = std::stoull(rest);
-    if (line[0] == 'D') outcome.digest = rest;
-  }
-  if (text.empty()) outcome.report.violations.emplace_back("the run crashed or hung");
-  return outcome;
+RunResult run_planned(uint64_t seed, bool trace, const RunPlan& plan) {
+  return run_in_world(seed, trace, [&plan](World& world) { return run_plan(world, plan); });
 }
 
-// Each run has a process of its own. The product's process-wide state then cannot carry over from
-// one seed to the next, and a crash still names its seed.
-Outcome run_in_child(const Options& options, uint64_t seed, const Scenario* scenario) {
-  std::array<int, 2> ends{};
-  std::cout.flush();
-  SHOAL_CHECK(pipe(ends.data()) == 0, "cannot create a pipe");
-  const pid_t child = fork();
-  SHOAL_CHECK(child >= 0, "cannot fork");
-  if (child == 0) {
-    alarm(kRunTimeout);
-    if (options.trace) std::cout << std::unitbuf;
-    const std::string text = run_and_encode(options, seed, scenario);
-    _exit(write(ends[1], text.data(), text.size()) < 0 ? EXIT_FAILURE : EXIT_SUCCESS);
-  }
-  close(ends[1]);
-  std::string text;
-  std::array<char, 4096> chunk{};
-  for (ssize_t size = 0; (size = read(ends[0], chunk.data(), chunk.size())) > 0;) {
-    text.append(chunk.data(), static_cast<size_t>(size));
-  }
-  close(ends[0]);
-  waitpid(child, nullptr, 0);
-  return decode(text);
+RunResult run_seed(const Options& options, uint64_t seed, const Scenario* scenario) {
+  if (scenario == nullptr) return run_planned(seed, options.trace, plan_of(options, seed));
+  return run_in_world(seed, options.trace, [&](World& world) {
+    if (scenario->run != nullptr) return scenario->run(world);
+    return scenario->run_on(world, options.hosts != 0 ? options.hosts : kDefaultHosts);
+  });
 }
 
-// Returns whether the runs met every fault, and every situation that a rule is about.
+void print_replay(const Options& options, uint64_t seed) {
+  std::cout << "  replay: cluster_sim ";
+  if (options.scenario.empty()) {
+    std::cout << "--max-hosts " << options.max_hosts;
+  } else {
+    std::cout << "--scenario " << options.scenario;
+  }
+  if (options.hosts != 0) std::cout << " --hosts " << options.hosts;
+  std::cout << " --seed " << seed;
+  for (size_t i = 0; i < options.steps.size(); ++i) {
+    std::cout << (i == 0 ? " --steps " : ",") << options.steps[i];
+  }
+  std::cout << " --trace\n";
+}
+
+void print_shrunk(Options options, uint64_t seed, Violation violation) {
+  const RunPlan shrunk = shrink(plan_of(options, seed), [&](const RunPlan& plan) {
+    const std::vector<Violation> found = run_planned(seed, false, plan).report.violations;
+    const auto same = std::ranges::find(found, violation.kind, &Violation::kind);
+    if (same != found.end()) violation = *same;
+    return same != found.end();
+  });
+  std::cout << "seed " << seed << " shrunk for " << violation.kind << ": " << violation.text
+            << "\n  " << describe(shrunk);
+  options.steps.clear();
+  for (const Step& step : shrunk.steps) options.steps.push_back(step.number);
+  if (options.steps.empty()) options.steps.push_back(0);
+  print_replay(options, seed);
+}
+
+// `tally` holds the earlier seeds, so that only the first seed of each kind is shrunk.
+void print_failures(const Options& options, uint64_t seed, std::vector<Violation> violations,
+                    const Tally& tally) {
+  std::erase_if(violations, [&](const Violation& each) {
+    return options.find.empty() ? tally.expects(each.kind) : each.kind != options.find;
+  });
+  if (violations.empty()) return;
+  std::cout << "seed " << seed << " FAILED\n";
+  for (const auto& [kind, text] : violations) std::cout << "  " << kind << ": " << text << '\n';
+  print_replay(options, seed);
+  for (const Violation& each : violations) {
+    if (options.shrink && !tally.has_found(each.kind)) print_shrunk(options, seed, each);
+  }
+}
+
+// Returns whether the runs met every action, and every situation that a rule is about.
 bool check_coverage(const std::map<std::string, uint64_t>& seen) {
-  std::vector<std::string> needed = fault_names();
-  needed.insert(needed.end(), Checker::kSituations.begin(), Checker::kSituations.end());
+  std::vector<std::string> needed(Checker::kSituations.begin(), Checker::kSituations.end());
+  for (const ActionInfo& info : all_actions()) needed.emplace_back(info.name);
   for (const auto& [name, count] : seen) std::cout << count << '\t' << name << '\n';
   std::erase_if(needed, [&seen](const std::string& name) { return seen.contains(name); });
   for (const std::string& name : needed) std::cout << "FAILED: no run reached: " << name << '\n';
@@ -112,28 +133,28 @@ bool check_coverage(const std::map<std::string, uint64_t>& seen) {
 }
 
 bool run_seeds(const Options& options, const Scenario* scenario) {
-  std::string command = scenario != nullptr
-                            ? "cluster_sim --scenario " + options.scenario
-                            : "cluster_sim --max-hosts " + std::to_string(options.max_hosts);
-  if (options.hosts != 0) command += " --hosts " + std::to_string(options.hosts);
-  std::map<std::string, uint64_t> seen;
-  uint64_t failed = 0;
+  std::ifstream expected(options.expect);
+  Tally tally(read_kinds(expected));
   for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
-    Outcome outcome = run_in_child(options, seed, scenario);
+    RunResult result = run_seed(options, seed, scenario);
     const bool repeats = options.coverage && seed % 10 == 1;
-    if (repeats && run_in_child(options, seed, scenario).digest != outcome.digest) {
-      outcome.report.violations.emplace_back("a second run of this seed differs");
+    if (repeats && run_seed(options, seed, scenario).digest != result.digest) {
+      result.report.violations.push_back({"run/differs", "a second run of this seed differs"});
     }
-    for (const auto& [name, count] : outcome.report.seen) seen[name] += count;
-    if (outcome.report.violations.empty()) continue;
-    ++failed;
-    std::cout << "seed " << seed << " FAILED\n";
-    for (const std::string& each : outcome.report.violations) std::cout << "  " << each << '\n';
-    std::cout << "  replay: " << command << " --seed " << seed << " --trace\n";
+    print_failures(options, seed, result.report.violations, tally);
+    tally.add(seed, result.report);
+    if (tally.has_found(options.find)) break;
   }
-  const bool covered = !options.coverage || check_coverage(seen);
-  std::cout << options.seeds << " seeds, " << failed << " failed\n";
-  return failed == 0 && covered;
+  const bool covered = !options.coverage || check_coverage(tally.seen());
+  std::cout << tally.summary();
+  return tally.passed() && covered;
+}
+
+void print_plans(const Options& options) {
+  for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
+    const RunPlan plan = plan_of(options, seed);
+    std::cout << "seed " << seed << ", " << describe(plan);
+  }
 }
 
 int run(int argc, char** argv) {
@@ -145,7 +166,7 @@ int run(int argc, char** argv) {
   app.add_option("--seeds", options.seeds, "Number of seeds (default 1)")
       ->check(CLI::PositiveNumber);
   auto* const hosts =
-      app.add_option("--max-hosts", options.max_hosts, "Largest cluster (default 8)")
+      app.add_option("--max-hosts", options.max_hosts, "Largest cluster (default 10)")
           ->check(CLI::Range(3, 200));
   auto* const coverage = app.add_flag(
       "--coverage", options.coverage,
@@ -153,16 +174,32 @@ int run(int argc, char** argv) {
   auto* const script = app.add_option("--scenario", options.scenario, "Run a scripted scenario")
                            ->check(CLI::IsMember(names))
                            ->excludes(hosts, coverage);
+  app.add_option("--expect", options.expect, "File that lists the expected kinds of failure")
+      ->check(CLI::ExistingFile);
+  app.add_option("--find", options.find, "Stop at the first failure of this kind")
+      ->excludes(coverage);
+  app.add_flag("--shrink", options.shrink, "Shrink the first seed of each kind of failure")
+      ->excludes(script);
+  app.add_option("--steps", options.steps, "Run only these steps, such as 1,4,7 (0 for none)")
+      ->delimiter(',')
+      ->excludes(script, "--seeds");
+  app.add_flag("--plan", options.plan, "Print the seeds' steps without running them")
+      ->excludes(script, coverage, "--expect", "--find", "--shrink");
   app.add_option("--hosts", options.hosts, "Size of the scenario large-cluster (default 40)")
       ->check(CLI::Range(10, 2000))
       ->needs(script);
   app.add_option("--calibrate", options.calibrate,
                  "Print the work of a cluster with this many hosts")
       ->check(CLI::Range(4, 200))
-      ->excludes(hosts, coverage, script, "--seeds");
+      ->excludes(hosts, coverage, script, "--seeds", "--expect", "--find", "--shrink", "--steps",
+                 "--plan");
   app.add_flag("--trace", options.trace, "Print the daemons' logs and the run's events");
   CLI11_PARSE(app, argc, argv);
 
+  if (options.plan) {
+    print_plans(options);
+    return EXIT_SUCCESS;
+  }
   if (options.calibrate != 0) {
     World world(options.seed, options.trace);
     print_calibration(world, options.calibrate);

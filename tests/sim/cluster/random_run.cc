@@ -1,119 +1,116 @@
 #include "tests/sim/cluster/random_run.h"
 
-#include <deque>
+#include <algorithm>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/faults.h"
+#include "tests/sim/cluster/workload.h"
 
 namespace shoal::cluster_sim {
 namespace {
 
-using manager::Availability;
-
-constexpr int kRounds = 3;
-constexpr uint16_t kFirstPort = 8080;
-constexpr uint64_t kServices = 3;
-constexpr uint64_t kMaxReplicas = 8;
 // TCP's backoff, an update and the restarts after it all fit into this time.
 constexpr Duration kRestTimeout = 180s;
+constexpr uint64_t kEntriesPerFrequentSnapshot = 10;
 
-std::string service_name(uint64_t number) { return "s" + std::to_string(number); }
-
-Operator::Outcome deploy(Run& run, uint64_t number) {
-  Rng& rng = run.world.rng();
-  manager::ServiceSpec spec =
-      run.user.web_service(service_name(number), static_cast<uint16_t>(kFirstPort + number),
-                           static_cast<uint32_t>(1 + rng.below(kMaxReplicas)));
-  if (rng.below(4) == 0) {
-    spec.mode = manager::ServiceMode::kGlobal;
-    spec.replicas = 1;
-  }
-  if (rng.below(3) == 0) spec.update.order = manager::UpdateOrder::kStartFirst;
-  // A large global service must still be updated within kRestTimeout.
-  spec.update.parallelism = static_cast<uint32_t>(1 + rng.below(3) + run.cluster.size() / 8);
-  spec.task.restart.delay = 1s * (1 + rng.below(5));
-  return run.user.create(spec);
+ClusterShape shape_of(const RunPlan& plan) {
+  return {.hosts = size_t{plan.hosts} + plan.spare_hosts,
+          .managers = plan.managers,
+          .path_checks = plan.path_checks,
+          .spare_hosts = plan.spare_hosts,
+          .snapshot_interval = plan.frequent_snapshots ? kEntriesPerFrequentSnapshot : 0,
+          .encrypted = plan.encrypted};
 }
 
-// A request may be refused, or time out, as an operator's would.
-void change_something(Run& run) {
-  Rng& rng = run.world.rng();
-  const uint64_t number = rng.below(kServices);
-  const auto host = static_cast<HostIndex>(rng.below(run.cluster.size()));
-  const uint64_t choice = rng.below(12);
-  if (choice < 3) {
-    run.user.scale(service_name(number), static_cast<uint32_t>(rng.below(kMaxReplicas + 1)));
-  } else if (choice < 6) {
-    run.user.update(
-        service_name(number), "update",
-        [force = rng.next() >> 1](manager::ServiceSpec& spec) { spec.task.force = force; });
-  } else if (choice < 8) {
-    deploy(run, number);
-  } else if (choice < 9) {
-    run.user.remove(service_name(number));
-  } else {
-    run.user.set_availability(host, choice < 11 ? Availability::kDrain : Availability::kActive);
+class PlannedRun {
+ public:
+  PlannedRun(World& world, const RunPlan& plan)
+      : plan_(plan), run_(world, shape_of(plan)), faults_(run_.cluster), workload_(run_, plan) {
+    for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
+      run_.cluster.machine(host).loses_unsynced_files = plan.loses_unsynced_files;
+    }
   }
-}
 
-void activate_all(Run& run) {
-  for (HostIndex host = 0; host < run.cluster.size(); ++host) {
-    const auto activated = [&] {
-      return run.user.wait(run.user.set_availability(host, Availability::kActive)).ok();
-    };
-    if (!run.world.run_until(60s, activated)) run.checker.violation("no change is accepted");
+  Report run() {
+    run_.checker.watch_outcomes();
+    const bool heals = std::ranges::none_of(plan_.steps, &Step::forever);
+    Duration end = RunPlan::kCalmTime;
+    for (const Step& step : plan_.steps) {
+      run_.world.after(step.at, [this, &step] { perform(step); });
+      end =
+          std::max(end, step.at + std::max(step.lasts, heals ? Duration() : RunPlan::kOutcomeTime));
+    }
+    run_.world.after(RunPlan::kCalmTime - 1ms, [this] { check_calm(); });
+    run_.world.run_for(end + 1s);
+    if (heals) {
+      workload_.restore();
+      run_.checker.expect_rest(kRestTimeout);
+    }
+    Report report = run_.checker.report();
+    for (const Step& step : plan_.steps) {
+      if (is_lasting(step.action)) ++report.seen[info_of(step.action).name];
+    }
+    for (const auto& [step, outcome] : events_) {
+      if (status_of(outcome).ok()) ++report.seen[info_of(step->action).name];
+    }
+    return report;
   }
-}
+
+ private:
+  static Status status_of(const Operator::Outcome& outcome) {
+    return outcome->value_or(deadline_exceeded("the request has no answer"));
+  }
+
+  HostIndex look_up(const Target& target) {
+    if (target.by == Target::By::kLeader && run_.cluster.leader() != nullptr) {
+      return run_.cluster.leader()->process().host();
+    }
+    if (target.by != Target::By::kTask) return target.host;
+    const auto tasks = run_.cluster.running(service_name(target.service));
+    return tasks.empty() ? target.host : tasks[target.host % tasks.size()].first;
+  }
+
+  void perform(const Step& step) {
+    const HostIndex host = hosts_.try_emplace(step.host, look_up(step.host)).first->second;
+    HostIndex peer = look_up(step.peer);
+    if (peer == host) peer = (host + 1) % plan_.hosts;
+    run_.world.trace("step",
+                     describe(step) + " host=" + host_name(host) + " peer=" + host_name(peer));
+    if (is_lasting(step.action)) return faults_.begin(step, host, peer);
+    events_.emplace_back(&step, workload_.perform(step, host));
+  }
+
+  // This is the run's control: before the first fault, nothing may fail.
+  void check_calm() {
+    for (const auto& [step, outcome] : events_) {
+      if (const Status status = status_of(outcome); !status) {
+        run_.checker.violation("calm/step-fails", describe(*step) + ": " + status.error().message);
+      }
+      if (step->action != Action::kDeploy || plan_.services.at(step->service).is_job()) continue;
+      for (HostIndex host = 0; host < plan_.hosts; ++host) {
+        const std::string failure = send_request(run_.cluster, host, service_port(step->service));
+        if (!failure.empty()) run_.checker.violation("calm/request-fails", failure);
+      }
+    }
+  }
+
+  const RunPlan& plan_;
+  Run run_;
+  ActiveFaults faults_;
+  Workload workload_;
+  std::map<Target, HostIndex> hosts_;
+  std::vector<std::pair<const Step*, Operator::Outcome>> events_;
+};
 
 }  // namespace
 
-Report run_random(World& world, size_t max_hosts) {
-  Rng& rng = world.rng();
-  const size_t hosts = 3 + rng.below(max_hosts - 2);
-  const size_t managers = rng.below(3) == 0 ? 1 : 3;
-  world.trace("run", std::to_string(hosts) + " hosts, " + std::to_string(managers) + " managers");
-  // Path checks are expensive to simulate.
-  Run run(world, {.hosts = hosts, .managers = managers, .path_checks = rng.below(4) == 0});
-  std::deque<Load> loads;
-  for (uint64_t number = 0; number < kServices - 1; ++number) run.user.must(deploy(run, number));
-  world.run_for(5s);
-  for (uint64_t number = 0; number < kServices - 1; ++number) {
-    loads.emplace_back(run.cluster, static_cast<HostIndex>(rng.below(hosts)), kFirstPort + number);
-  }
-  const Instant calm_from = world.now();
-  world.run_for(2s);
-  for (const Load& load : loads) {
-    if (load.failed_since(calm_from) > 0) run.checker.violation("a request fails without a fault");
-  }
-
-  Report report;
-  std::vector<InjectedFault> injected;
-  for (int round = 0; round < kRounds; ++round) {
-    const Duration length = world.between(2s, 40s);
-    const Instant until = world.now() + length;
-    for (uint64_t faults = 1 + rng.below(2); faults > 0; --faults) {
-      world.after(world.between(0s, length / 2),
-                  [&, until] { ++report.seen[inject_fault(run, until, injected)]; });
-    }
-    const Duration calm = world.between(0s, 15s);
-    for (uint64_t changes = rng.below(4); changes > 0; --changes) {
-      world.after(world.between(0s, length + calm), [&run] { change_something(run); });
-    }
-    world.run_for(length);
-    world.trace("fault", "all faults end");
-    run.cluster.repair();
-    world.run_for(calm);
-  }
-  world.run_for(Operator::kDeadline);  // The operator's last requests end.
-  activate_all(run);
-  run.checker.expect_rest(kRestTimeout);
-
-  report.violations = run.checker.violations();
-  report.seen.insert(run.checker.seen().begin(), run.checker.seen().end());
-  for (const Load& load : loads) report.seen["a client sends a request"] += load.sent();
-  return report;
+Report run_plan(World& world, const RunPlan& plan) {
+  world.trace("run", describe(plan));
+  return PlannedRun(world, plan).run();
 }
 
 }  // namespace shoal::cluster_sim

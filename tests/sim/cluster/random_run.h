@@ -1,14 +1,13 @@
-// A run in which the seed chooses the cluster, its services, the operator's changes and the faults.
+// A random run forms the cluster of a plan, carries out the plan's steps, and has them judged.
 #pragma once
-
-#include <cstddef>
 
 #include "tests/sim/cluster/engine/world.h"
 #include "tests/sim/cluster/report.h"
+#include "tests/sim/cluster/search/plan.h"
 
 namespace shoal::cluster_sim {
 
-// The cluster has between 3 and `max_hosts` hosts. Throws SetUpFailed.
-Report run_random(World& world, size_t max_hosts);
+// Report::seen also counts each action that took effect. Throws SetUpFailed.
+Report run_plan(World& world, const RunPlan& plan);
 
 }  // namespace shoal::cluster_sim

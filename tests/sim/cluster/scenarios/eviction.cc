@@ -23,7 +23,6 @@ Report manager_loses_all_workers(World& world) {
   world.run_for(4s);
   const Load load(run.cluster, 1, kAppPort);
 
-  excuse_all_hosts(run);
   const Instant cut = world.now();
   isolate(run, 0);
   world.run_for(30s);
@@ -67,7 +66,6 @@ Report most_workers_die(World& world) {
   deploy(run, run.user.web_service("web", kWebPort, 7));
   deploy(run, stateful(run, 7));
   world.run_for(5s);
-  excuse_all_hosts(run);
   const Instant died = world.now();
   for (HostIndex host = 3; host < 7; ++host) run.cluster.power_off(host);
   expect(run, runs_within(run, 25s, "web", 7), "no extra tasks cover for the dead hosts");
@@ -89,7 +87,6 @@ Report cold_start(World& world) {
   Run run(world, {5, 1});
   deploy(run, stateful(run, 5));
   world.run_for(5s);
-  excuse_all_hosts(run);
   for (HostIndex host = 0; host < 5; ++host) run.cluster.power_off(host);
   run.cluster.start_daemon(0);
   world.run_for(120s);
@@ -125,7 +122,6 @@ Report returning_node_keeps_unreplaced_tasks(World& world) {
   const Tasks free = deploy(run, run.user.web_service("free", kWebPort + 3, 1));
   run.user.must(run.user.set_availability(1, Availability::kActive));
 
-  run.checker.note_fault(kAway, Instant::max());
   isolate(run, kAway);
   require(runs_within(run, 45s, "free", 2), "the task that can move is not replaced");
   world.run_for(5s);

@@ -71,7 +71,6 @@ Report silent_daemon_is_no_broken_path(World& world) {
   deploy_on_all_hosts(run);
   const Load load(run.cluster, 0, kWebPort);
   world.run_for(4s);
-  excuse_all_hosts(run);
   // These pauses are too short for gossip to mark the node failed.
   for (const HostIndex host : {kFarHost, HostIndex{0}}) {
     for (int pauses = 0; pauses < 5; ++pauses) {

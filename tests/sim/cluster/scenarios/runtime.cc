@@ -111,7 +111,6 @@ Report starved_daemon_reports_no_hang(World& world) {
   // The node may start a task after the managers have declared it down and moved that task.
   web.update.order = manager::UpdateOrder::kStartFirst;
   deploy(run, web);
-  excuse_all_hosts(run);
   Cpu& cpu = run.cluster.machine(kHungHost).cpu;
   cpu.quota = std::make_shared<Quota>(3ms, 1s);
   run.user.must(run.user.scale("web", 30));

@@ -74,7 +74,7 @@ class LargeCluster {
     expect_seen("a node returns", 0);
     expect_seen("a task starts", size_t{2} * run_.cluster.size());
     expect_seen("a task is stopped for an update", run_.cluster.size());
-    // The checker reports every other stop, because no host has been excused.
+    // The checker reports every other stop.
     return report_of(run_);
   }
 
@@ -131,7 +131,9 @@ class LargeCluster {
     const Instant end = run_.world.now() + timeout;
     for (std::string why; !(why = unmet()).empty(); run_.world.run_for(1s)) {
       if (run_.world.now() < end) continue;
-      for (const std::string& each : run_.checker.violations()) why.append("; ").append(each);
+      for (const Violation& each : run_.checker.report().violations) {
+        why.append("; ").append(each.text);
+      }
       throw SetUpFailed(why.insert(0, "the step \"" + step + "\" does not end: "));
     }
     end_step(step);
@@ -158,8 +160,8 @@ class LargeCluster {
   }
 
   void expect_seen(const std::string& situation, size_t times) {
-    const auto seen = run_.checker.seen().find(situation);
-    const uint64_t count = seen == run_.checker.seen().end() ? 0 : seen->second;
+    const auto seen = run_.checker.report().seen.find(situation);
+    const uint64_t count = seen == run_.checker.report().seen.end() ? 0 : seen->second;
     expect(run_, count == times,
            situation + " " + std::to_string(count) + " times, not " + std::to_string(times));
   }

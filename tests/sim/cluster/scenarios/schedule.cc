@@ -64,7 +64,6 @@ void change_image(manager::ServiceSpec& spec) { spec.task.image += "0"; }
 // In each minute, the leader dies at about the moment at which it starts the run.
 Report each_time_runs_once(World& world) {
   Run run(world, {5, 3});
-  excuse_all_hosts(run);
   run_to_second(world, 30s);
   WatchedJob job(run, "* * * * *");
   run.user.must(run.user.update(kJob, "redeploy", change_image));
@@ -85,7 +84,6 @@ Report each_time_runs_once(World& world) {
 
 Report missed_times_run_once(World& world) {
   Run run(world, {3, 1});
-  excuse_all_hosts(run);
   run_to_second(world, 30s);
   WatchedJob job(run, "* * * * *");
   job.length = 190s;
@@ -106,7 +104,6 @@ Report missed_times_run_once(World& world) {
 
 Report clock_steps_repeat_no_run(World& world) {
   Run run(world, {2, 1});
-  excuse_all_hosts(run);
   WatchedJob job(run, "0 * * * *");
   run_to_second(world, 10s);
   world.step_clocks(5h);

@@ -58,7 +58,6 @@ Report equally_slow_disks(World& world) {
   const Tasks before = deploy(run, web);
   const raft::Term term = leaders_term(run);
   for (HostIndex host = 0; host < kManagers; ++host) {
-    run.checker.note_fault(host, Instant::max());
     run.cluster.machine(host).disk.set_slowdown(6000);
   }
   for (int i = 0; i < 6; ++i) {

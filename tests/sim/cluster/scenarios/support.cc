@@ -44,15 +44,10 @@ void isolate(Run& run, HostIndex host) {
   }
 }
 
-void excuse_all_hosts(Run& run) {
-  for (HostIndex host = 0; host < run.cluster.size(); ++host)
-    run.checker.note_fault(host, Instant::max());
-}
-
 void expect(Run& run, bool holds, const std::string& otherwise) {
-  if (!holds) run.checker.violation(otherwise);
+  if (!holds) run.checker.violation("scenario/expectation", otherwise);
 }
 
-Report report_of(const Run& run) { return {run.checker.violations(), run.checker.seen()}; }
+Report report_of(const Run& run) { return run.checker.report(); }
 
 }  // namespace shoal::cluster_sim

@@ -28,8 +28,6 @@ bool serves_within(Run& run, Duration timeout, HostIndex host, uint16_t port);
 void kill_only_task(Run& run, const std::string& service);
 // Blocks all traffic to and from the host.
 void isolate(Run& run, HostIndex host);
-// The scenario itself then judges what happens to the tasks of the hosts.
-void excuse_all_hosts(Run& run);
 void expect(Run& run, bool holds, const std::string& otherwise);
 Report report_of(const Run& run);
 

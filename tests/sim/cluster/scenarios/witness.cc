@@ -18,7 +18,6 @@ Report starve_workers(World& world, Duration budget) {
   world.run_for(2s);
   const Load load(run.cluster, 1, kWebPort);
 
-  excuse_all_hosts(run);
   const auto quota = std::make_shared<Quota>(budget, 1s);
   for (HostIndex host = 1; host < run.cluster.size(); ++host)
     run.cluster.machine(host).cpu.quota = quota;
@@ -53,7 +52,6 @@ class WitnessRun {
     agent_ = deploy(run_, agent);
     // The faults begin at any point between two of the leader's rounds.
     world.run_for(world.between(10s, 15s));
-    excuse_all_hosts(run_);
   }
 
   Cluster& cluster() { return run_.cluster; }

@@ -1,0 +1,213 @@
+#include "tests/sim/cluster/search/generator.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace shoal::cluster_sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+// It separates the plan's random numbers from those of the world, which has the same seed.
+constexpr uint64_t kPlanSalt = 0x706c616e6e696e67;
+constexpr uint32_t kMinHosts = 3;
+constexpr uint32_t kMaxHostsForAnHour = 4;
+constexpr uint32_t kPlannedServices = 3;
+// A round's steps happen within this time, so some come before a node is declared down and some
+// after.
+constexpr Duration kRoundTime = 40s;
+
+bool breaks_paths(Action action) {
+  return (action >= Action::kPartition && action <= Action::kCutLink) ||
+         action == Action::kBlockedDataPort || action == Action::kBlockedTunnelPort;
+}
+
+class PlanGenerator {
+ public:
+  explicit PlanGenerator(uint64_t seed) : rng_(seed ^ kPlanSalt) {}
+
+  RunPlan generate(uint32_t max_hosts) {
+    const bool single_fault = one_in(5);
+    faults_ = choose_actions(true, number(2, 5));
+    events_ = choose_actions(false, number(2, 7));
+    choose_shape(max_hosts);
+    add_workload();
+    Duration start = RunPlan::kCalmTime + time(0s, 5s);
+    for (uint32_t rounds = single_fault ? 1 : number(1, 3); rounds > 0; --rounds) {
+      const uint32_t faults = single_fault ? 1 : number(1, 3);
+      add_round(start, faults, single_fault && one_in(2) ? 0 : number(1, 4));
+      start += time(20s, 60s);
+    }
+    // Path checks are expensive to simulate.
+    plan_.path_checks = one_in(8) || std::ranges::any_of(plan_.steps, breaks_paths, &Step::action);
+    std::ranges::stable_sort(plan_.steps, {}, &Step::at);
+    uint32_t position = 0;
+    for (Step& step : plan_.steps) step.number = ++position;
+    return plan_;
+  }
+
+ private:
+  bool one_in(uint32_t cases) { return rng_.below(cases) == 0; }
+  uint32_t number(uint32_t min, uint32_t max) {
+    return min + static_cast<uint32_t>(rng_.below(max - min + 1));
+  }
+  Duration time(Duration min, Duration max) {
+    return min + 100ms * number(0, static_cast<uint32_t>((max - min) / 100ms));
+  }
+  template <typename T>
+  T pick(const std::vector<T>& choices) {
+    return choices.at(rng_.below(choices.size()));
+  }
+  bool uses(Action action) const {
+    return std::ranges::count(is_lasting(action) ? faults_ : events_, action) > 0;
+  }
+
+  std::vector<Action> choose_actions(bool lasting, uint32_t count) {
+    std::vector<Action> weighted;
+    for (const ActionInfo& info : all_actions()) {
+      if (is_lasting(info.action) == lasting)
+        weighted.insert(weighted.end(), info.weight, info.action);
+    }
+    std::vector<Action> chosen(count);
+    for (Action& action : chosen) {
+      action = pick(weighted);
+      std::erase(weighted, action);
+    }
+    return chosen;
+  }
+
+  void choose_shape(uint32_t max_hosts) {
+    const uint32_t hosts = number(kMinHosts, max_hosts);
+    plan_.spare_hosts = uses(Action::kJoin) ? std::min(number(1, 2), hosts - 2) : 0;
+    plan_.hosts = hosts - plan_.spare_hosts;
+    plan_.managers = plan_.hosts < 3 || number(1, 5) <= 2 ? 1 : 3;
+    plan_.encrypted = one_in(2) || uses(Action::kBlockedTunnelPort);
+    plan_.loses_unsynced_files = one_in(2);
+    plan_.frequent_snapshots = one_in(3);
+    allows_minutes_ = !one_in(3);
+    allows_forever_ = allows_minutes_ && one_in(2);
+    needs_an_hour_ = hosts <= kMaxHostsForAnHour && one_in(20);
+  }
+
+  PlannedService choose_service(bool may_store, bool may_be_job) {
+    using Mode = PlannedService::Mode;
+    using Storage = PlannedService::Storage;
+    PlannedService service;
+    if (one_in(5)) service.mode = Mode::kGlobal;
+    if (may_be_job && one_in(2))
+      service.mode = pick<Mode>({Mode::kJob, Mode::kGlobalJob, Mode::kScheduledJob});
+    const bool global = service.mode == Mode::kGlobal || service.mode == Mode::kGlobalJob;
+    service.replicas = global || one_in(2) ? 1 : number(2, 8);
+    if (one_in(3) && plan_.hosts > plan_.managers) service.nodes = PlannedService::Nodes::kWorkers;
+    if (one_in(10)) service.nodes = PlannedService::Nodes::kLastHost;
+    service.restart_delay = 1s * number(1, 5);
+    if (service.is_job()) return service;
+    if (may_store && !one_in(3)) {
+      service.storage = pick<Storage>({Storage::kReadOnly, Storage::kAnonymous, Storage::kVolume,
+                                       Storage::kBind, Storage::kDevice});
+      if (!global && one_in(3)) service.storage = Storage::kStable;
+    }
+    service.start_first = service.storage != Storage::kStable && one_in(3);
+    // A large global service must still be updated before the cluster has to be at rest.
+    service.parallelism = number(1, 3) + plan_.hosts / 8;
+    service.rolls_back = one_in(2);
+    service.health_check = uses(Action::kUnhealthyTask) && !one_in(4);
+    service.restarts = !one_in(12);
+    return service;
+  }
+
+  void add_workload() {
+    const bool storage = one_in(3);
+    const bool jobs = one_in(4);
+    deployed_ = uses(Action::kDeploy) ? kPlannedServices - 1 : number(2, kPlannedServices);
+    for (uint32_t service = 0; service < kPlannedServices; ++service) {
+      plan_.services.push_back(choose_service(storage, jobs && service > 0));
+      if (service < deployed_)
+        plan_.steps.push_back({.action = Action::kDeploy, .service = service});
+    }
+    if (!uses(Action::kAttach) && !uses(Action::kDetach)) return;
+    for (uint32_t endpoints = number(1, 3); endpoints > 0; --endpoints) {
+      attached_.push_back({.host = number(0, plan_.hosts - 1)});
+      plan_.steps.push_back({.action = Action::kAttach, .at = 1s, .host = attached_.back()});
+    }
+  }
+
+  Target new_target(Target::By by) {
+    return {by, number(0, plan_.hosts + plan_.spare_hosts - 1), number(0, deployed_ - 1),
+            ++labels_};
+  }
+
+  Target choose_target(Action action) {
+    using By = Target::By;
+    if (action == Action::kJoin) return {.host = plan_.hosts + number(0, plan_.spare_hosts - 1)};
+    if (action == Action::kDetach) return pick(attached_);
+    const bool needs_manager = action == Action::kRebootWithoutKey || action == Action::kDemote;
+    if (needs_manager && !one_in(4)) return {.host = number(0, plan_.managers - 1)};
+    if (!concerned_.empty() && one_in(is_lasting(action) ? 3 : 2)) return pick(concerned_);
+    if (action == Action::kTaskExit || action == Action::kUnhealthyTask)
+      return new_target(By::kTask);
+    return new_target(pick<By>({By::kIndex, By::kLeader, By::kTask, By::kTask}));
+  }
+
+  Step& add_step(Action action, Duration at) {
+    const ActionInfo& info = info_of(action);
+    Step step{.action = action, .at = at, .host = choose_target(action)};
+    const bool to_leader = step.host.by != Target::By::kLeader && !one_in(3);
+    step.peer = new_target(to_leader ? Target::By::kLeader : Target::By::kTask);
+    step.service =
+        step.host.by == Target::By::kTask ? step.host.service : number(0, kPlannedServices - 1);
+    if (action == Action::kDeploy && !one_in(3)) step.service = kPlannedServices - 1;
+    step.amount = number(info.min_amount, info.max_amount);
+    step.variant = rng_.next();
+    concerned_.push_back(step.host);
+    if (action == Action::kAttach) attached_.push_back(step.host);
+    return plan_.steps.emplace_back(step);
+  }
+
+  void choose_duration(Step& fault) {
+    if (std::exchange(needs_an_hour_, false)) {
+      fault.lasts = 1h;
+    } else if (!allows_minutes_ || one_in(3)) {
+      fault.lasts = time(2s, kRoundTime);
+    } else {
+      // The longer ones outlast the eviction hold, and the outcomes that are due after it.
+      fault.lasts = RunPlan::kOutcomeTime + (one_in(15) ? time(6min, 7min) : time(0s, kRoundTime));
+      fault.forever = allows_forever_ && !one_in(3);
+    }
+  }
+
+  void add_round(Duration start, uint32_t faults, uint32_t events) {
+    Duration longest{};
+    for (uint32_t fault = 0; fault < faults; ++fault) {
+      const Duration at = fault == 0 ? start : start + time(0s, kRoundTime / 2);
+      Step& step = add_step(pick(faults_), at);
+      choose_duration(step);
+      longest = std::max(longest, step.lasts);
+    }
+    for (uint32_t event = 0; event < events; ++event) {
+      const Duration within = one_in(6) ? longest : std::min<Duration>(longest + 10s, kRoundTime);
+      const Duration at = start + time(0s, within);
+      add_step(pick(events_), at);
+    }
+  }
+
+  SeededRng rng_;
+  RunPlan plan_;
+  std::vector<Action> faults_;
+  std::vector<Action> events_;
+  std::vector<Target> concerned_;  // the targets of the steps so far
+  std::vector<Target> attached_;
+  uint32_t deployed_ = 0;  // This many services run from the start.
+  uint32_t labels_ = 0;
+  bool allows_minutes_ = false;
+  bool allows_forever_ = false;
+  bool needs_an_hour_ = false;
+};
+
+}  // namespace
+
+RunPlan generate_plan(uint64_t seed, uint32_t max_hosts) {
+  return PlanGenerator(seed).generate(max_hosts);
+}
+
+}  // namespace shoal::cluster_sim

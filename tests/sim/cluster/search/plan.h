@@ -1,0 +1,150 @@
+// A plan is everything that a random run does to its cluster, as plain data. It stays valid when
+// any of its steps is removed, because a step that finds nothing to act on does nothing.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/ports/ports.h"
+
+namespace shoal::cluster_sim {
+
+enum class Action : uint8_t {
+  // These faults last for a time.
+  kDaemonCrash,
+  kPowerFailure,
+  kBlackout,  // All hosts lose power, and only the step's host boots before the fault ends.
+  kRebootWithoutContainerd,
+  kRebootWithoutPort,
+  kRebootWithoutKey,
+  kPause,
+  kLeaderPauses,
+  kSlowCpu,
+  kCpuQuota,
+  kSlowDisk,
+  kHungDisk,
+  kFailingWrites,
+  kSlowContainerd,
+  kHungContainerd,
+  kStoppedContainerd,
+  kFailingKernel,
+  kPacketLoss,
+  kPartition,
+  kIsolation,
+  kCutOutbound,
+  kCutInbound,
+  kCutLink,
+  kBlockedClusterPort,
+  kBlockedGossipPort,
+  kBlockedDataPort,
+  kBlockedTunnelPort,
+  // These are single events.
+  kTaskExit,
+  kUnhealthyTask,
+  kDataPlaneCrash,
+  kDeploy,
+  kScale,
+  kUpdate,
+  kFailingUpdate,
+  kRemoveService,
+  kDrain,
+  kActivate,
+  kAttach,
+  kDetach,
+  kJoin,
+  kPromote,
+  kDemote,
+  kRemoveNode,
+};
+
+struct ActionInfo {
+  Action action;
+  const char* name;
+  // It follows the name in a description. HOST, PEER, SERVICE and AMOUNT stand for a step's fields.
+  const char* details;
+  uint32_t weight = 1;  // The generator prefers common events.
+  uint32_t min_amount = 0;
+  uint32_t max_amount = 0;
+};
+
+// They are in the order of Action.
+std::span<const ActionInfo> all_actions();
+inline const ActionInfo& info_of(Action action) {
+  return all_actions()[static_cast<size_t>(action)];
+}
+inline bool is_lasting(Action action) { return action < Action::kTaskExit; }
+
+// A target names a host. The run looks it up when a step first uses it, and later steps with the
+// same target get the same host, even if the leader or the task has moved since.
+struct Target {
+  enum class By : uint8_t { kIndex, kLeader, kTask };
+
+  By by = By::kIndex;
+  uint32_t host = 0;     // It also stands in for a leader or a task that does not exist.
+  uint32_t service = 0;  // with kTask
+  uint32_t label = 0;    // It tells targets apart that are otherwise equal.
+
+  friend auto operator<=>(const Target&, const Target&) = default;
+};
+
+struct Step {
+  uint32_t number = 0;  // its position in the seed's whole plan, from 1
+  Action action = Action::kDeploy;
+  Duration at{};  // since the cluster was formed
+  Duration lasts{};
+  bool forever = false;  // The fault never ends, and the run watches it for at least `lasts`.
+  Target host;
+  Target peer;
+  uint32_t service = 0;
+  uint32_t amount = 0;
+  uint64_t variant = 0;  // It decides the remaining details, such as the sides of a partition.
+
+  friend bool operator==(const Step&, const Step&) = default;
+};
+
+struct PlannedService {
+  enum class Mode : uint8_t { kReplicated, kGlobal, kJob, kGlobalJob, kScheduledJob };
+  enum class Storage : uint8_t { kNone, kReadOnly, kAnonymous, kVolume, kBind, kDevice, kStable };
+  enum class Nodes : uint8_t { kAny, kWorkers, kLastHost };
+
+  Mode mode = Mode::kReplicated;
+  Storage storage = Storage::kNone;
+  Nodes nodes = Nodes::kAny;
+  uint32_t replicas = 1;
+  uint32_t parallelism = 1;
+  bool start_first = false;
+  bool rolls_back = false;
+  bool health_check = false;
+  bool restarts = true;
+  Duration restart_delay{};
+
+  bool is_job() const { return mode >= Mode::kJob; }
+};
+
+struct RunPlan {
+  // Only the first deployments and attachments happen before this time.
+  static constexpr Duration kCalmTime = std::chrono::seconds(10);
+  // The slowest outcome of a step is due after 75 s and the configured delays.
+  static constexpr Duration kOutcomeTime = std::chrono::seconds(100);
+
+  uint32_t hosts = 0;        // These form the cluster.
+  uint32_t spare_hosts = 0;  // These may join later.
+  uint32_t managers = 1;
+  bool path_checks = false;
+  bool encrypted = false;
+  bool loses_unsynced_files = false;
+  bool frequent_snapshots = false;
+  std::vector<PlannedService> services;  // A service exists once a step has deployed it.
+  std::vector<Step> steps;               // in the order of time
+};
+
+inline std::string service_name(uint32_t service) { return "s" + std::to_string(service); }
+inline uint16_t service_port(uint32_t service) { return static_cast<uint16_t>(8080 + service); }
+
+std::string describe(const Step& step);
+// Returns one line for the cluster, and one for each step.
+std::string describe(const RunPlan& plan);
+
+}  // namespace shoal::cluster_sim
