@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "tests/sim/cluster/worker_daemon.h"
 #include "vxlan/crypt/noise.h"
 
 namespace shoal::cluster_sim {
 namespace {
+
+// This is RestartSec of the systemd unit.
+constexpr Duration kDaemonRestartDelay = 2s;
 
 manager::Node describe_host(HostIndex host, bool is_manager, Rng& rng) {
   manager::Node node;
@@ -45,7 +47,6 @@ Cluster::Cluster(World& world, const ClusterShape& shape)
   const auto cluster = random_id<ClusterId>(world.rng());
   for (HostIndex host = 0; host < shape.hosts; ++host) {
     Machine& machine = hosts_.emplace_back(network_, host).machine;
-    machine.index = host;
     machine.cluster = cluster;
     machine.checks_paths = shape.path_checks;
     machine.node = describe_host(host, host < shape.managers, world.rng());
@@ -57,6 +58,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape)
     }
     network_.certify(host, {true, machine.node.id, cluster, machine.node.spec.role});
   }
+  hosts_.front().joined = true;
 }
 
 Cluster::~Cluster() {
@@ -65,41 +67,79 @@ Cluster::~Cluster() {
 
 void Cluster::start_daemon(HostIndex host) {
   Host& own = hosts_.at(host);
-  if (own.process) return;
+  power_on(host);
+  own.enabled = true;
+  if (own.daemon && own.daemon->locked()) own.process->post([this, host] { unlock(host); });
+  launch(host);
+}
+
+void Cluster::launch(HostIndex host) {
+  Host& own = hosts_.at(host);
+  if (own.process || !own.enabled || !own.joined) return;
   world_.trace(host_name(host), "the daemon starts");
   own.process = std::make_shared<Process>(world_, host, own.machine.cpu);
-  network_.host(host).powered = true;
   network_.host(host).process = own.process;
-  own.process->post([this, &own] {
-    own.worker = start_worker_daemon(own.machine, network_, *own.process, own.data_plane);
-    own.machine.daemon_ran_since_boot = true;
-    if (!own.machine.is_manager()) return;
-    own.manager = std::make_unique<ManagerDaemon>(own.machine, network_, *own.process, *own.worker,
-                                                  on_applied_);
-  });
+  own.process->post([this, host] { run_daemon(host); });
   work_in_background(own.process, own.machine.kernel);
+}
+
+void Cluster::run_daemon(HostIndex host) {
+  Host& own = hosts_.at(host);
+  own.manager = std::make_unique<ManagerSteps>(
+      own.machine, network_, *own.process, [this] { return leader(); },
+      std::bind_front(&Cluster::applied, this));
+  own.daemon = std::make_unique<Daemon>(own.machine, network_, *own.process, own.data_plane,
+                                        own.manager->control());
+  const Status started = own.daemon->start();
+  if (started) return;
+  world_.trace(host_name(host), "the daemon exits: " + started.error().message);
+  // A process cannot be ended inside one of its jobs.
+  world_.after(0s, [this, host, process = own.process] {
+    if (process->alive()) end_daemon(host, false);
+  });
+  world_.after(kDaemonRestartDelay, [this, host] { launch(host); });
+}
+
+void Cluster::unlock(HostIndex host) {
+  Host& own = hosts_.at(host);
+  if (!own.daemon->locked() || own.machine.autolock) return;
+  const Status unlocked = own.daemon->unlock();
+  if (!unlocked) world_.trace(host_name(host), "cannot unlock: " + unlocked.error().message);
+}
+
+// A host becomes a node when its join is committed, even if the operator never gets the answer.
+void Cluster::applied(raft::Index index, const std::vector<manager::Change>& changes) {
+  for (const manager::Change& change : changes) {
+    const auto* const node = std::get_if<manager::Node>(&change.object);
+    const auto host = node != nullptr ? network_.host_of(node->id) : std::nullopt;
+    if (!host || std::exchange(hosts_.at(*host).joined, true)) continue;
+    world_.after(0s, [this, joined = *host] { launch(joined); });
+  }
+  if (on_applied_) on_applied_(index, changes);
+}
+
+void Cluster::kill_daemon(HostIndex host) {
+  hosts_.at(host).enabled = false;
+  end_daemon(host, false);
 }
 
 void Cluster::end_daemon(HostIndex host, bool power_failure) {
   Host& own = hosts_.at(host);
   if (!own.process) return;
   own.process->exit(power_failure);
+  // The manager and the worker refer to each other until both have stopped.
+  if (own.manager) own.manager->control().close();
+  own.daemon.reset();
   own.manager.reset();
-  own.worker.reset();
   own.process.reset();
 }
 
 void Cluster::power_off(HostIndex host) {
+  hosts_.at(host).enabled = false;
   end_daemon(host, true);
   kill_data_plane(host);
   network_.host(host).powered = false;
-  Machine& off = machine(host);
-  ++off.boots;
-  off.daemon_ran_since_boot = false;
-  off.kernel = {};
-  for (auto& [id, container] : off.containerd.containers) {
-    if (container.runs()) off.containerd.exit(container, 255);
-  }
+  machine(host).lose_power();
 }
 
 void Cluster::repair() {
@@ -109,6 +149,11 @@ void Cluster::repair() {
     each.cpu.slowdown = 1;
     each.cpu.quota.reset();
     each.cpu.paused = false;
+    each.autolock = false;
+    each.containerd.absent = false;
+    each.kernel.calls_fail = false;
+    each.kernel.taken_ports.clear();
+    each.disk.set_full(false);
     for (Device* device : {&each.disk, &each.containerd.device}) {
       device->set_slowdown(1);
       device->set_hung(false);
@@ -117,10 +162,25 @@ void Cluster::repair() {
   }
 }
 
+ManagerDaemon* Cluster::manager(HostIndex host) {
+  const Host& own = hosts_.at(host);
+  return own.manager && own.machine.manager_files.raft_id != 0 ? own.manager->current() : nullptr;
+}
+
+WorkerDaemon* Cluster::worker(HostIndex host) {
+  const Host& own = hosts_.at(host);
+  return own.daemon ? own.daemon->worker() : nullptr;
+}
+
+const worker::Catalogue* Cluster::catalogue(HostIndex host) {
+  const WorkerDaemon* const running = worker(host);
+  return running != nullptr ? &running->catalogue() : nullptr;
+}
+
 ManagerDaemon* Cluster::leader() {
   ManagerDaemon* found = nullptr;
-  for (const Host& host : hosts_) {
-    ManagerDaemon* const candidate = host.manager.get();
+  for (HostIndex host = 0; host < size(); ++host) {
+    ManagerDaemon* const candidate = manager(host);
     if (candidate == nullptr || !candidate->is_leader()) continue;
     if (found == nullptr || candidate->raft_status().term > found->raft_status().term) {
       found = candidate;
@@ -132,6 +192,7 @@ ManagerDaemon* Cluster::leader() {
 bool Cluster::all_ready() {
   const ManagerDaemon* const lead = leader();
   return lead != nullptr && std::ranges::all_of(hosts_, [lead](const Host& host) {
+           if (!host.joined || lead->store().was_removed(host.machine.node.id)) return true;
            const manager::Node* const node = lead->store().node(host.machine.node.id);
            return node != nullptr && lead->state_of(*node) == manager::NodeState::kReady;
          });

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "tests/sim/cluster/data_plane.h"
-#include "tests/sim/cluster/manager_daemon.h"
+#include "tests/sim/cluster/manager_steps.h"
 
 namespace shoal::cluster_sim {
 
@@ -19,7 +19,10 @@ struct ClusterShape {
   size_t managers = 1;  // These are the first hosts.
   Duration warm_up{};   // See Containerd::warm_up.
   bool path_checks = false;
-  size_t join_batch = 1;  // This many workers join concurrently.
+  size_t join_batch = 1;           // This many workers join concurrently.
+  size_t spare_hosts = 0;          // The last of `hosts` wait for Operator::join().
+  uint64_t snapshot_interval = 0;  // in Raft entries; 0: the default
+  bool encrypted = false;          // It applies to the network "net".
 };
 
 class Cluster {
@@ -35,23 +38,31 @@ class Cluster {
   HostIndex size() const { return static_cast<HostIndex>(hosts_.size()); }
   const ClusterShape& shape() const { return shape_; }
   Machine& machine(HostIndex host) { return hosts_.at(host).machine; }
+  const DataPlane& data_plane(HostIndex host) const { return hosts_.at(host).data_plane; }
   // Every manager reports each entry that it applies.
   void watch_store(ManagerDaemon::OnApplied on_applied) { on_applied_ = std::move(on_applied); }
 
-  // Powers the host on if it is off. Does nothing if its daemon runs.
+  // Powers the host on if it is off. A locked manager gets its key once Machine::autolock is
+  // cleared. A daemon that cannot start is started again, as by systemd. On a spare host, the
+  // daemon runs once the host has joined.
   void start_daemon(HostIndex host);
+  void power_on(HostIndex host) { network_.host(host).powered = true; }
   // The host's containers, kernel tables and data plane process stay.
-  void kill_daemon(HostIndex host) { end_daemon(host, false); }
+  void kill_daemon(HostIndex host);
   void kill_data_plane(HostIndex host) { hosts_.at(host).data_plane.kill(); }
   void power_off(HostIndex host);
   // Ends every fault, and starts every daemon.
   void repair();
 
-  // Returns null if that host runs no manager.
-  ManagerDaemon* manager(HostIndex host) { return hosts_.at(host).manager.get(); }
+  // It stays true after the node's removal, which does not stop the daemon.
+  bool has_joined(HostIndex host) const { return hosts_.at(host).joined; }
+  // These return null unless that part runs on the host. A manager must have been admitted to Raft.
+  ManagerDaemon* manager(HostIndex host);
+  WorkerDaemon* worker(HostIndex host);
+  const worker::Catalogue* catalogue(HostIndex host);
   // Returns the manager that leads in the highest term, or null.
   ManagerDaemon* leader();
-  // Whether there is a leader, and it takes every node for ready.
+  // Whether there is a leader, and it takes every node that was not removed for ready.
   bool all_ready();
   // Returns the running containers of a service, with their hosts.
   std::vector<std::pair<HostIndex, Container*>> running(const std::string& service);
@@ -59,15 +70,23 @@ class Cluster {
  private:
   struct Host {
     Host(Network& network, HostIndex index)
-        : machine(network.world()), data_plane(network, index) {}
+        : machine(network.world()), data_plane(network, machine) {
+      machine.index = index;
+    }
 
     Machine machine;
     DataPlane data_plane;
     std::shared_ptr<Process> process;
-    std::unique_ptr<manager::LifeSigns> worker;
-    std::unique_ptr<ManagerDaemon> manager;
+    std::unique_ptr<Daemon> daemon;
+    std::unique_ptr<ManagerSteps> manager;
+    bool joined = false;
+    bool enabled = true;  // The daemon should run.
   };
 
+  void launch(HostIndex host);
+  void run_daemon(HostIndex host);
+  void unlock(HostIndex host);
+  void applied(raft::Index index, const std::vector<manager::Change>& changes);
   void end_daemon(HostIndex host, bool power_failure);
 
   World& world_;

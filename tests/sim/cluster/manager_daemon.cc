@@ -1,80 +1,59 @@
 #include "tests/sim/cluster/manager_daemon.h"
 
-#include <algorithm>
-#include <string>
 #include <utility>
 
 namespace shoal::cluster_sim {
 
 ManagerDaemon::ManagerDaemon(Machine& machine, Network& network, Process& process,
-                             manager::LifeSigns& life_signs, OnApplied on_applied)
+                             manager::LifeSigns& life_signs, OnApplied on_applied, Job on_removed)
     : machine_(machine),
       network_(network),
       process_(process),
       state_(machine.manager_files,
              {[this, on_applied = std::move(on_applied)](const auto& changes) {
                 on_applied(state_.applied_index(), changes);
-                dispatcher_.applied(changes);
-                orchestrator_.applied(changes);
+                assembly_.applied(changes);
               },
-              [this] {
-                dispatcher_.store_replaced();
-                orchestrator_.store_replaced();
-              }}),
-      log_(machine.manager_files, machine.disk, process),
+              [this] { assembly_.store_replaced(); }}),
+      log_(std::make_unique<DiskLogStore>(machine.manager_files, machine.disk, process)),
       transport_(network, process),
-      raft_timer_(process.make_timer()),
-      driver_(
-          manager::driver_config(machine.manager_files.raft_id, machine.manager_files.first_peers),
-          log_, transport_, state_, process.world(), *raft_timer_, process.world().rng(), *this),
-      proposer_(process.strand(), *this, driver_, [this] { return state_.last_answer(); }),
-      members_(*this),
-      dispatcher_(process.strand(), process.world(), *this, &life_signs),
-      orchestrator_(process.strand(), process.world(), *this) {
-  const ManagerFiles& files = machine.manager_files;
-  members_.attach(&driver_);
-  transport_.listen(driver_);
-  network_.host(machine.index).dispatcher = &dispatcher_;
-  const HostPort address{address_of(machine.index), kClusterPort};
-  const Status started = files.first_peers.empty() && files.log.state.empty()
-                             ? driver_.bootstrap({files.raft_id, address.str(), false})
-                             : driver_.start();
-  SHOAL_CHECK(started.ok(), started.error().message.c_str());
+      assembly_(machine.node.id, ports(life_signs), {.removed = std::move(on_removed)}) {
+  network_.host(machine.index).dispatcher = &assembly_.dispatcher();
 }
 
-// The process has exited, so nothing of this reaches another host.
-ManagerDaemon::~ManagerDaemon() {
+// The operator calls the leader directly, so no call is forwarded and `connect` stays empty.
+manager::Assembly::Ports ManagerDaemon::ports(manager::LifeSigns& life_signs) {
+  return {.strand = process_.strand(),
+          .clock = process_.world(),
+          .rng = process_.world().rng(),
+          .log = *log_,
+          .machine = state_,
+          .store = state_.store(),
+          .last_answer = [this] { return state_.last_answer(); },
+          .tables_wait = [] { return Duration::zero(); },
+          .life_signs = &life_signs};
+}
+
+Status ManagerDaemon::start_raft() {
+  const ManagerFiles& files = machine_.manager_files;
+  raft::Driver& driver = assembly_.make_driver(files.raft_id, files.first_peers, transport_);
+  transport_.listen({std::bind_front(&manager::Assembly::receive, &assembly_),
+                     std::bind_front(&raft::Driver::report_snapshot, &driver)});
+  if (!files.first_peers.empty() || !files.log.state.empty()) return driver.start();
+  const HostPort address{address_of(machine_.index), kClusterPort};
+  return driver.bootstrap({files.raft_id, address.str(), false});
+}
+
+void ManagerDaemon::close() {
+  if (!is_open()) return;
   network_.host(machine_.index).dispatcher = nullptr;
-  orchestrator_.stop();
-  dispatcher_.stop();
-  driver_.stop();
+  assembly_.stop();
+  transport_.close();
+  log_.reset();  // A stopped driver no longer uses it.
 }
 
-std::optional<HostPort> ManagerDaemon::leader_address() const {
-  const std::vector<raft::Member> members = driver_.members();
-  const auto leader = std::ranges::find(members, driver_.leader(), &raft::Member::id);
-  if (leader == members.end() || is_leader()) return std::nullopt;
-  return *HostPort::parse(leader->address);
-}
-
-void ManagerDaemon::propose(manager::Command command, manager::AnswerDone done) {
-  proposer_.propose(std::move(command), std::move(done));
-}
-
-bool ManagerDaemon::reachable(uint64_t raft_id) const {
-  return std::ranges::any_of(driver_.status().members, [raft_id](const auto& each) {
-    return each.member.id == raft_id && each.reachable;
-  });
-}
-
-void ManagerDaemon::on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) {
-  const char* const role = is_self ? "leads" : leader == 0 ? "has no leader" : "follows";
-  process_.world().trace(process_.name(),
-                         "raft " + std::string(role) + " term=" + std::to_string(term));
-  process_.post([this] {
-    dispatcher_.leader_changed();
-    orchestrator_.leader_changed();
-  });
+raft::RaftStatus ManagerDaemon::raft_status() const {
+  return assembly_.driver() != nullptr ? assembly_.driver()->status() : raft::RaftStatus{};
 }
 
 }  // namespace shoal::cluster_sim

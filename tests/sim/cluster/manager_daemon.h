@@ -1,70 +1,57 @@
-// ManagerDaemon wires the production parts of a manager to a simulated host, as ManagerImpl does to
-// a real one. It decides nothing.
+// ManagerDaemon gives the production manager (manager/assembly.h) the fake ports of a simulated
+// host.
+//
+// Jobs of its process refer to it, so it must exist until that process exits, even after close().
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <vector>
 
-#include "manager/api/raft_members.h"
-#include "manager/dispatcher/server.h"
-#include "manager/orchestrator_loop.h"
-#include "manager/proposer.h"
+#include "manager/assembly.h"
 #include "tests/sim/cluster/fakes/raft_transport.h"
 #include "tests/sim/cluster/machine.h"
 
 namespace shoal::cluster_sim {
 
-class ManagerDaemon final : public manager::Replica, private raft::Observer {
+class ManagerDaemon {
  public:
   using OnApplied = std::function<void(raft::Index, const std::vector<manager::Change>&)>;
 
-  // The machine must have its Raft ID. Without peers and a log, it founds a new group.
   ManagerDaemon(Machine& machine, Network& network, Process& process,
-                manager::LifeSigns& life_signs, OnApplied on_applied);
-  ~ManagerDaemon() override;
+                manager::LifeSigns& life_signs, OnApplied on_applied, Job on_removed);
+  ~ManagerDaemon() { close(); }
   ManagerDaemon(const ManagerDaemon&) = delete;
   ManagerDaemon& operator=(const ManagerDaemon&) = delete;
 
+  // The machine must have its Raft ID. Without peers and a log, the manager founds a new group.
+  Status start_raft();
+  // Stops the manager, and closes its port and its files.
+  void close();
+  bool is_open() const { return log_ != nullptr; }
+
   Process& process() const { return process_; }
-  manager::RaftMembers& members() { return members_; }
-  raft::RaftStatus raft_status() const { return driver_.status(); }
-
-  const manager::Store& store() const override { return state_.store(); }
-  const NodeId& self() const override { return machine_.node.id; }
-  bool is_leader() const override { return driver_.is_leader(); }
-  std::optional<HostPort> leader_address() const override;
-  void propose(manager::Command command, manager::AnswerDone done) override;
-  void read(manager::StatusDone done) override { driver_.read_index(std::move(done)); }
-  WallTime wall() const override { return process_.world().wall(); }
-  Rng& rng() override { return process_.world().rng(); }
-  manager::NodeState state_of(const manager::Node& node) const override {
-    return dispatcher_.core().state_of(node);
+  manager::Assembly& assembly() { return assembly_; }
+  const manager::Store& store() const { return state_.store(); }
+  bool is_leader() const { return assembly_.is_leader(); }
+  raft::RaftStatus raft_status() const;
+  manager::NodeState state_of(const manager::Node& node) const { return assembly_.state_of(node); }
+  std::vector<HealthWarning> health_of(const manager::Node& node) const {
+    return assembly_.dispatcher().core().health_of(node);
   }
-  bool reachable(uint64_t raft_id) const override;
-  uint64_t leader_raft_id() const override { return driver_.leader(); }
-
-  // Only the operators' API needs these three, and it is not simulated.
-  std::optional<Error> quorum_lost() const override { return std::nullopt; }
-  std::vector<Peer> peers() const override { return {}; }
-  void describe_raft(control::GetRaftStatusResponse& /*out*/) const override {}
+  // The daemon reports these among the warnings of its node.
+  std::vector<HealthWarning> warnings() const { return assembly_.raft_warnings(raft_status()); }
 
  private:
-  void on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) override;
-  void on_members(const std::vector<raft::Member>& /*members*/) override {}
+  manager::Assembly::Ports ports(manager::LifeSigns& life_signs);
 
   Machine& machine_;
   Network& network_;
   Process& process_;
   StoreMachine state_;
-  DiskLogStore log_;
+  std::unique_ptr<DiskLogStore> log_;
   FakeRaftTransport transport_;
-  std::unique_ptr<Timer> raft_timer_;
-  raft::Driver driver_;
-  manager::Proposer proposer_;
-  manager::RaftMembers members_;
-  manager::DispatcherServer dispatcher_;
-  manager::OrchestratorLoop orchestrator_;
+  manager::Assembly assembly_;
 };
 
 }  // namespace shoal::cluster_sim

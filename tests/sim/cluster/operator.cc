@@ -4,6 +4,9 @@
 #include <utility>
 
 #include "manager/control/services.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_wire.h"
+#include "proto/containers.pb.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -11,6 +14,8 @@ namespace {
 namespace commands = manager::control;
 using commands::Draw;
 using commands::Request;
+using manager::Assembly;
+using manager::StatusDone;
 using manager::Store;
 
 constexpr Duration kRetryInterval = 200ms;
@@ -20,40 +25,107 @@ bool is_transient(const Error& error) {
   return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
 }
 
+// Returns an attempt that arrives as if another manager had forwarded it. The leader then neither
+// forwards nor repeats the call, both of which would take real time.
+template <typename In, typename Out>
+auto api_call(const rpc::Method<In, Out>& method, const In& message) {
+  return
+      [id = method.id, message](Assembly& leader, const Request& request, const StatusDone& done) {
+        const auto messages = std::make_shared<std::pair<In, Out>>(message, Out());
+        auto call = std::make_shared<rpc::Call>();
+        call->method = id;
+        call->request = &messages->first;
+        call->response = &messages->second;
+        call->request_id = request.id;
+        call->retried_since = request.since;
+        call->forwarded = true;
+        call->done = [messages, done](const Status& status) { done(status); };
+        leader.api().handle(std::move(call));
+      };
+}
+
+// Returns an attempt at a change that control.Cluster does not offer.
+auto plain_command(const std::function<Result<manager::Command>(const Store&, Draw)>& build) {
+  return [build](Assembly& leader, const Request& /*request*/, const StatusDone& done) {
+    manager::change(
+        leader,
+        [&leader, build] {
+          return build(leader.store(), {leader.wall(), leader.rng()});
+        },
+        [done](const Result<manager::Answer>& answer) {
+          done(answer ? ok_status() : Status(answer.error()));
+        });
+  };
+}
+
+auto node_update(HostIndex host, const std::string& field, const manager::NodeSpec& spec) {
+  control::UpdateNodeRequest message;
+  message.set_node(host_name(host));
+  message.add_fields(field);
+  *message.mutable_spec() = manager::wire::to_wire(spec);
+  return api_call(rpc::kUpdateNode, message);
+}
+
 }  // namespace
 
-Operator::Outcome Operator::submit(const std::string& what, const Build& build) {
+void add_mount(manager::ServiceSpec& spec, const std::string& type, const std::string& source) {
+  containers::ContainerSpec container;
+  SHOAL_CHECK(container.ParseFromString(spec.task.container), "a malformed container");
+  containers::Mount& mount = *container.add_mounts();
+  mount.set_type(type);
+  mount.set_source(source);
+  mount.set_target("/data" + std::to_string(container.mounts_size()));
+  spec.task.container = container.SerializeAsString();
+}
+
+Operator::Done Operator::begin(const std::string& what) {
   World& world = cluster_.world();
   world.trace("operator", what);
-  auto outcome = std::make_shared<std::optional<Status>>();
-  world.after(kDeadline, [outcome, what] {
-    if (!*outcome) *outcome = deadline_exceeded("no answer to: " + what);
-  });
-  attempt(outcome, {random_id<NetworkId>(world.rng()).str()}, build);
+  records_.push_back({what, world.now(), std::nullopt, std::make_shared<std::optional<Status>>()});
+  Done done = [&world, &record = records_.back(), alive = lifetime_.watch()](const Status& status) {
+    if (alive.ended() || record.ended) return;
+    record.ended = world.now();
+    *record.outcome = status;
+    if (!status) world.trace("operator", record.what + " failed: " + status.error().message);
+  };
+  world.after(kDeadline, [done, what] { done(deadline_exceeded("no answer to: " + what)); });
+  return done;
+}
+
+Operator::Outcome Operator::ask_leader(const std::string& what, const Attempt& attempt) {
+  const Done done = begin(what);
+  Outcome outcome = records_.back().outcome;
+  try_leader(outcome, {random_id<NetworkId>(cluster_.world().rng()).str()}, attempt, done);
   return outcome;
 }
 
-void Operator::attempt(const Outcome& outcome, const Request& request, const Build& build) {
+void Operator::try_leader(const Outcome& outcome, const Request& request, const Attempt& attempt,
+                          const Done& done) {
   if (*outcome) return;
-  const auto again = [this, outcome, build](const Request& repeated) {
-    cluster_.world().after(kRetryInterval, [=, this] { attempt(outcome, repeated, build); });
-  };
   ManagerDaemon* const leader = cluster_.leader();
-  if (leader == nullptr) return again(request);
   Request repeated = request;
-  if (repeated.since == 0) repeated.since = leader->store().applied_index();
+  if (leader != nullptr && repeated.since == 0) repeated.since = leader->store().applied_index();
+  const Done tried = [=, this, &world = cluster_.world()](const Status& status) {
+    if (status || !is_transient(status.error())) return done(status);
+    world.after(kRetryInterval, [=, this] { try_leader(outcome, repeated, attempt, done); });
+  };
+  if (leader == nullptr) return tried(unavailable("there is no leader"));
   leader->process().post([=] {
+    if (*outcome) return;  // The leader was paused until after the deadline.
     Process::charge(Work::kMessage, 2);
-    manager::change(
-        *leader,
-        [=] {
-          return build(leader->store(), request, {leader->wall(), leader->rng()});
-        },
-        [=](const Result<manager::Answer>& answer) {
-          if (!answer && is_transient(answer.error())) return again(repeated);
-          if (!*outcome) *outcome = answer ? ok_status() : Status(answer.error());
-        });
+    attempt(leader->assembly(), request, tried);
   });
+}
+
+Operator::Outcome Operator::ask_worker(HostIndex host, const std::string& what,
+                                       const std::function<void(WorkerDaemon&, const Done&)>& ask) {
+  const Done done = begin(what + " on " + host_name(host));
+  if (WorkerDaemon* const daemon = cluster_.worker(host)) {
+    cluster_.network().host(host).process->post([=] { ask(*daemon, done); });
+  } else {
+    done(unavailable("no worker runs"));
+  }
+  return records_.back().outcome;
 }
 
 Status Operator::wait(const Outcome& outcome) {
@@ -67,71 +139,69 @@ void Operator::must(const Outcome& outcome) {
 }
 
 void Operator::form_cluster() {
-  Machine& first = cluster_.machine(0);
-  first.manager_files.raft_id = cluster_.world().rng().next() | 1;
-  cluster_.start_daemon(0);
-  must(submit("init", [&first](const Store& store, const Request&, Draw draw) {
-    manager::Node node = first.node;
-    node.raft_id = first.manager_files.raft_id;
-    return commands::init_cluster(
-        store, {.id = first.cluster, .root_certificate = "unused", .root_key = "unused"}, node,
-        draw);
-  }));
-  for (HostIndex host = 1; host < cluster_.size();) {
-    const size_t batch = cluster_.machine(host).is_manager() ? 1 : cluster_.shape().join_batch;
-    const auto end = static_cast<HostIndex>(std::min<size_t>(host + batch, cluster_.size()));
-    join(std::exchange(host, end), end);
+  const ClusterShape& shape = cluster_.shape();
+  init();
+  const size_t nodes = shape.hosts - shape.spare_hosts;
+  for (HostIndex host = 1; host < nodes;) {
+    const size_t batch = host < shape.managers ? 1 : shape.join_batch;
+    const auto end = static_cast<HostIndex>(std::min(host + batch, nodes));
+    join_all(std::exchange(host, end), end);
   }
   require(cluster_.world().run_until(30s, [this] { return cluster_.all_ready(); }),
           "the nodes do not become ready");
   const bool large = cluster_.size() > kMaxHostsOfDefaultSubnet;
-  must(
-      create_network("net", large ? std::optional(*Prefix::parse("10.200.0.0/16")) : std::nullopt));
+  const auto subnet = large ? std::optional(*Prefix::parse("10.200.0.0/16")) : std::nullopt;
+  must(create_network("net", subnet, shape.encrypted));
   network_ = (*cluster_.leader()->store().find_network("net"))->id;
-  must(submit("create the ingress network", [](const Store& store, const Request&, Draw draw) {
-    return commands::create_ingress(store, draw);
-  }));
+  must(ask_leader("create the ingress network", plain_command(commands::create_ingress)));
 }
 
-void Operator::join(HostIndex first, HostIndex end) {
+void Operator::init() {
+  Machine& first = cluster_.machine(0);
+  manager::Node node = first.node;
+  node.raft_id = first.manager_files.raft_id = cluster_.world().rng().next() | 1;
+  manager::Cluster cluster{.id = first.cluster, .root_certificate = "unused", .root_key = "unused"};
+  if (const uint64_t interval = cluster_.shape().snapshot_interval; interval != 0) {
+    cluster.settings.snapshot_interval = interval;
+    cluster.settings.kept_log_entries = interval / 2;
+  }
+  cluster_.start_daemon(0);
+  must(ask_leader("init", plain_command([cluster, node](const Store& store, Draw draw) {
+                    return commands::init_cluster(store, cluster, node, draw);
+                  })));
+}
+
+void Operator::join_all(HostIndex first, HostIndex end) {
   std::vector<Outcome> outcomes;
-  for (HostIndex host = first; host < end; ++host) {
-    outcomes.push_back(
-        submit("join " + host_name(host),
-               [&machine = cluster_.machine(host)](const Store& store, const Request&, Draw draw) {
-                 return commands::create_node(store, machine.node, draw);
-               }));
-  }
-  for (HostIndex host = first; host < end; ++host) {
-    must(outcomes.at(host - first));
-    if (cluster_.machine(host).is_manager()) join_manager(host);
-    cluster_.start_daemon(host);
-  }
-}
-
-void Operator::join_manager(HostIndex host) {
-  Machine& machine = cluster_.machine(host);
-  ManagerFiles& files = machine.manager_files;
-  ManagerDaemon* const leader = cluster_.leader();
-  require(leader != nullptr, "there is no leader to join");
-  leader->process().post([leader, &machine, &files] {
-    leader->members().join(machine.node.id, {address_of(machine.index), kClusterPort},
-                           [&files](const Result<manager::RaftMembers::Joined>& joined) {
-                             if (!joined) return;
-                             files.raft_id = joined->raft_id;
-                             files.first_peers = joined->members;
-                           });
-  });
-  require(cluster_.world().run_until(kDeadline, [&files] { return files.raft_id != 0; }),
-          "a manager is not admitted");
-  cluster_.start_daemon(host);
-  const auto votes = [leader] {
-    leader->process().post([leader] { leader->members().tick(); });
-    return std::ranges::none_of(leader->raft_status().members,
-                                [](const auto& each) { return each.member.learner; });
+  for (HostIndex host = first; host < end; ++host) outcomes.push_back(join(host));
+  for (const Outcome& outcome : outcomes) must(outcome);
+  if (first >= cluster_.shape().managers) return;
+  const auto votes = [this, first] {
+    ManagerDaemon* const joiner = cluster_.manager(first);
+    return joiner != nullptr && joiner->assembly().has_joined();
   };
   require(cluster_.world().run_until(kDeadline, votes), "a manager does not become a voter");
   cluster_.world().run_for(200ms);
+}
+
+Operator::Outcome Operator::join(HostIndex host) {
+  const auto attempt = [this, host](Assembly& leader, const Request& request, const Done& done) {
+    if (cluster_.has_joined(host)) {
+      return done(request.since != 0 ? ok_status() : Status(conflict("the host is a node")));
+    }
+    const Network& network = cluster_.network();
+    const HostIndex at = Process::running()->host();
+    if (!network.passes(host, at, kClusterPort) || !network.passes(at, host, kClusterPort)) {
+      return done(unavailable("the host cannot reach the leader"));
+    }
+    Machine& machine = cluster_.machine(host);
+    const HostPort address{address_of(at), kClusterPort};
+    if (std::ranges::count(machine.managers, address) == 0) machine.managers.push_back(address);
+    plain_command([&machine](const Store& store, Draw draw) {
+      return commands::create_node(store, machine.node, draw);
+    })(leader, request, done);
+  };
+  return ask_leader("join " + host_name(host), attempt);
 }
 
 manager::ServiceSpec Operator::web_service(const std::string& name, uint16_t port,
@@ -146,21 +216,27 @@ manager::ServiceSpec Operator::web_service(const std::string& name, uint16_t por
 }
 
 Operator::Outcome Operator::create(const manager::ServiceSpec& spec) {
-  return submit("create " + spec.name,
-                [spec](const Store& store, const Request& request, Draw draw) {
-                  return commands::create_service_once(store, request, spec, draw);
-                });
+  control::CreateServiceRequest message;
+  *message.mutable_spec() = manager::wire::to_wire(spec);
+  return ask_leader("create " + spec.name, api_call(rpc::kCreateService, message));
 }
 
 Operator::Outcome Operator::update(const std::string& service, const std::string& what,
                                    const Edit& edit) {
-  return submit(what + " " + service,
-                [service, edit](const Store& store, const Request& request,
-                                Draw draw) -> Result<manager::Command> {
-                  manager::ServiceSpec spec = SHOAL_TRY(store.find_service(service))->spec;
-                  edit(spec);
-                  return commands::update_service_once(store, request, {service, 0, spec}, draw);
-                });
+  const auto attempt = [service, edit](Assembly& leader, const Request& request, const Done& done) {
+    leader.read([=, &leader](const Status& current) {
+      if (!current) return done(current);
+      const auto stored = leader.store().find_service(service);
+      if (!stored) return done(stored.error());
+      manager::ServiceSpec spec = (*stored)->spec;
+      edit(spec);
+      control::UpdateServiceRequest message;
+      message.set_service(service);
+      *message.mutable_spec() = manager::wire::to_wire(spec);
+      api_call(rpc::kUpdateService, message)(leader, request, done);
+    });
+  };
+  return ask_leader(what + " " + service, attempt);
 }
 
 Operator::Outcome Operator::scale(const std::string& service, uint32_t replicas) {
@@ -168,29 +244,72 @@ Operator::Outcome Operator::scale(const std::string& service, uint32_t replicas)
                 [replicas](manager::ServiceSpec& spec) { spec.replicas = replicas; });
 }
 
+Operator::Outcome Operator::roll_back(const std::string& service) {
+  control::UpdateServiceRequest message;
+  message.set_service(service);
+  message.set_rollback(true);
+  return ask_leader("roll back " + service, api_call(rpc::kUpdateService, message));
+}
+
 Operator::Outcome Operator::remove(const std::string& service) {
-  return submit("remove " + service,
-                [service](const Store& store, const Request& request, Draw draw) {
-                  return commands::remove_service_once(store, request, service, draw);
-                });
+  control::RemoveServiceRequest message;
+  message.set_service(service);
+  return ask_leader("remove " + service, api_call(rpc::kRemoveService, message));
 }
 
 Operator::Outcome Operator::set_availability(HostIndex host, manager::Availability availability) {
   constexpr std::array kVerbs = {"activate ", "pause ", "drain "};
-  return submit(kVerbs.at(static_cast<size_t>(availability)) + host_name(host),
-                [host, availability](const Store& store, const Request&, Draw draw) {
-                  return commands::update_node(store, host_name(host), {},
-                                               {.availability = availability}, draw);
-                });
+  return ask_leader(kVerbs.at(static_cast<size_t>(availability)) + host_name(host),
+                    node_update(host, "availability", {.availability = availability}));
 }
 
-Operator::Outcome Operator::create_network(const std::string& name, std::optional<Prefix> subnet) {
-  manager::NetworkSpec spec{.name = name};
+Operator::Outcome Operator::set_role(HostIndex host, manager::Role role) {
+  return ask_leader((role == manager::Role::kManager ? "promote " : "demote ") + host_name(host),
+                    node_update(host, "role", {.role = role}));
+}
+
+Operator::Outcome Operator::remove_node(HostIndex host, bool force) {
+  control::RemoveNodeRequest message;
+  message.set_node(host_name(host));
+  message.set_force(force);
+  return ask_leader("remove the node " + host_name(host), api_call(rpc::kRemoveNode, message));
+}
+
+Operator::Outcome Operator::create_network(const std::string& name, std::optional<Prefix> subnet,
+                                           bool encrypted) {
+  manager::NetworkSpec spec{.name = name, .attachable = true};
   if (subnet) spec.subnets = {{.subnet = subnet}};
-  return submit("create the network " + name,
-                [spec](const Store& store, const Request& request, Draw draw) {
-                  return commands::create_network_once(store, request, spec, draw);
-                });
+  if (encrypted) spec.options[manager::kEncryptedOption] = "";
+  control::CreateNetworkRequest message;
+  *message.mutable_spec() = manager::wire::to_wire(spec);
+  return ask_leader("create the network " + name, api_call(rpc::kCreateNetwork, message));
+}
+
+Operator::Outcome Operator::attach(HostIndex host, const std::string& network) {
+  const std::string name = "c" + std::to_string(++namespaces_);
+  const auto ask = [=, this](WorkerDaemon& daemon, const Done& done) {
+    standalone_[host].push_back({network, name});
+    daemon.attach(network, name, [done](const Result<worker::Attached>& attached) {
+      done(attached ? ok_status() : Status(attached.error()));
+    });
+  };
+  return ask_worker(host, "attach " + name + " to " + network, ask);
+}
+
+Operator::Outcome Operator::detach(HostIndex host, bool force) {
+  const auto ask = [this, host, force](WorkerDaemon& daemon, const Done& done) {
+    std::deque<Standalone>& all = standalone_[host];
+    if (all.empty()) return done(not_found("no namespace is attached"));
+    const Standalone oldest = all.front();
+    const auto detached = [&all, oldest, done, alive = lifetime_.watch()](const Status& status) {
+      if (!alive.ended() && (status || status.error().code == ErrorClass::kNotFound)) {
+        std::erase_if(all, [&oldest](const Standalone& each) { return each.name == oldest.name; });
+      }
+      done(status);
+    };
+    daemon.detach(oldest.network, oldest.name, force, detached);
+  };
+  return ask_worker(host, "detach the oldest namespace", ask);
 }
 
 }  // namespace shoal::cluster_sim

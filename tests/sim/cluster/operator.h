@@ -1,8 +1,10 @@
-// Operator is the user of a simulated cluster. It builds its commands with the functions behind the
-// managers' API, and gives them to the leader directly.
+// Operator is the user of a simulated cluster. It calls the production API of the leader, or of a
+// worker, directly. Requests return immediately, and may be made in any state of the cluster.
 #pragma once
 
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -22,17 +24,28 @@ inline void require(bool holds, const std::string& what) {
   if (!holds) throw SetUpFailed(what);
 }
 
+// Adds a writable mount. `type` is "bind" or "volume", and a volume without a source is anonymous.
+void add_mount(manager::ServiceSpec& spec, const std::string& type, const std::string& source);
+
 class Operator {
  public:
   // It holds the answer once there is one. An unanswered request is repeated until its deadline.
   using Outcome = std::shared_ptr<std::optional<Status>>;
   using Edit = std::function<void(manager::ServiceSpec&)>;
 
+  struct Record {
+    std::string what;
+    Instant asked;
+    std::optional<Instant> ended;
+    Outcome outcome;  // After kDeadlineExceeded, the request may still take effect.
+  };
+
   static constexpr Duration kDeadline = 12s;
 
   explicit Operator(Cluster& cluster) : cluster_(cluster) {}
 
-  // Runs `init` and `join` on the hosts, and creates the network "net" and the ingress network.
+  // Runs `init` and `join` on all but the spare hosts, and creates the attachable network "net" and
+  // the ingress network. It runs the world, and throws SetUpFailed.
   void form_cluster();
   // Returns a service on "net" with a published port.
   manager::ServiceSpec web_service(const std::string& name, uint16_t port, uint32_t replicas) const;
@@ -40,10 +53,23 @@ class Operator {
   Outcome create(const manager::ServiceSpec& spec);
   Outcome update(const std::string& service, const std::string& what, const Edit& edit);
   Outcome scale(const std::string& service, uint32_t replicas);
+  Outcome roll_back(const std::string& service);
   Outcome remove(const std::string& service);
   Outcome set_availability(HostIndex host, manager::Availability availability);
-  // The default subnet is too small for a task on each host of a large cluster.
-  Outcome create_network(const std::string& name, std::optional<Prefix> subnet = {});
+  // A spare host joins as a worker, if it can reach the leader.
+  Outcome join(HostIndex host);
+  Outcome set_role(HostIndex host, manager::Role role);
+  Outcome remove_node(HostIndex host, bool force = true);
+  // It is attachable. The default subnet is too small for a task on each host of a large cluster.
+  Outcome create_network(const std::string& name, std::optional<Prefix> subnet = {},
+                         bool encrypted = false);
+  // Attaches a new standalone namespace. They are named c1, c2 and so on.
+  Outcome attach(HostIndex host, const std::string& network = "net");
+  // Detaches the host's oldest standalone namespace.
+  Outcome detach(HostIndex host, bool force = false);
+
+  // Returns every request so far, the oldest first.
+  const std::deque<Record>& records() const { return records_; }
 
   // Runs the world until the request has ended.
   Status wait(const Outcome& outcome);
@@ -51,17 +77,31 @@ class Operator {
   void must(const Outcome& outcome);
 
  private:
-  using Build = std::function<Result<manager::Command>(
-      const manager::Store&, const manager::control::Request&, manager::control::Draw)>;
+  using Done = manager::StatusDone;
+  // It is one attempt at a request, and runs on the leader's strand.
+  using Attempt =
+      std::function<void(manager::Assembly&, const manager::control::Request&, const Done&)>;
+  struct Standalone {
+    std::string network;
+    std::string name;
+  };
 
-  Outcome submit(const std::string& what, const Build& build);
-  void attempt(const Outcome& outcome, const manager::control::Request& request,
-               const Build& build);
-  void join(HostIndex first, HostIndex end);
-  void join_manager(HostIndex host);
+  // Records a request, and returns the function that ends it. Only its first call counts.
+  Done begin(const std::string& what);
+  Outcome ask_leader(const std::string& what, const Attempt& attempt);
+  void try_leader(const Outcome& outcome, const manager::control::Request& request,
+                  const Attempt& attempt, const Done& done);
+  Outcome ask_worker(HostIndex host, const std::string& what,
+                     const std::function<void(WorkerDaemon&, const Done&)>& ask);
+  void init();
+  void join_all(HostIndex first, HostIndex end);
 
   Cluster& cluster_;
   NetworkId network_;
+  std::deque<Record> records_;
+  std::map<HostIndex, std::deque<Standalone>> standalone_;  // These may be attached.
+  uint64_t namespaces_ = 0;
+  Lifetime lifetime_;  // The daemons answer their last requests when the cluster is destroyed.
 };
 
 }  // namespace shoal::cluster_sim

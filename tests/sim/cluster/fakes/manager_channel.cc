@@ -35,6 +35,7 @@ struct UnaryCall : std::enable_shared_from_this<UnaryCall> {
 template <typename Request, typename Response>
 void serve_call(const Network::Sockets& server, const manager::Caller& caller,
                 const std::shared_ptr<UnaryCall>& call, const std::string& bytes) {
+  if (server.dispatcher == nullptr) return call->connection->abort(Connection::Side::kServer);
   const auto messages = std::make_shared<std::pair<Request, Response>>();
   charge_message(bytes.size());
   SHOAL_CHECK(messages->first.ParseFromString(bytes), "a malformed request");

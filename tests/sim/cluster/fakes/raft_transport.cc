@@ -25,10 +25,8 @@ void charge_packet(size_t bytes) {
 
 }  // namespace
 
-FakeRaftTransport::~FakeRaftTransport() { network_.host(process_.host()).raft = nullptr; }
-
-void FakeRaftTransport::listen(raft::Driver& driver) {
-  driver_ = &driver;
+void FakeRaftTransport::listen(Handlers handlers) {
+  handlers_ = std::move(handlers);
   network_.host(process_.host()).raft = this;
 }
 
@@ -52,7 +50,7 @@ void FakeRaftTransport::send(raft::RaftId to, raft::Message message) {
   }
   if (message.type == raft::MessageType::kSnapshot) {
     process_.post([this, to, delivered = link->accepted() && link->stalled_for(kSide) == 0s] {
-      driver_->report_snapshot(to, delivered);
+      handlers_.snapshot_sent(to, delivered);
     });
   }
   const size_t bytes = size_of(message);
@@ -65,7 +63,7 @@ void FakeRaftTransport::send(raft::RaftId to, raft::Message message) {
                peer->hosts_.try_emplace(message.from, from);
                peer->process_.post([peer, bytes, message] {
                  charge_packet(bytes);
-                 peer->driver_->receive(message);
+                 peer->handlers_.receive(message);
                });
              });
 }

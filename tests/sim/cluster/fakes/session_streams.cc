@@ -190,10 +190,13 @@ void WorkerEnd::accept() {
     sockets.process->post(Process::Thread::kRpc, std::move(job));
   };
   connection_->on_closed(Connection::Side::kServer, [end = self(), on_manager] {
-    on_manager([end] { end->manager_->broken(); });
+    on_manager([end] {
+      if (end->manager_) end->manager_->broken();
+    });
   });
   on_manager([this, end = self()] {
     const Network::Sockets& sockets = network_.host(manager_host_);
+    if (sockets.dispatcher == nullptr) return connection_->abort(Connection::Side::kServer);
     Process::charge(Work::kConnection);
     sockets.dispatcher->accept(network_.host(process_->host()).certificate,
                                address_of(process_->host()), [&](ManagerEnd::Events events) {
@@ -209,7 +212,7 @@ void WorkerEnd::transmit(const std::string& message) {
   charge_message(message.size());
   connection_->send(Connection::Side::kClient, message.size(), [this, end = self(), message] {
     network_.host(manager_host_).process->post(Process::Thread::kRpc, [end, message] {
-      end->manager_->receive(message);
+      if (end->manager_) end->manager_->receive(message);
     });
   });
   on_written(true);
