@@ -80,7 +80,6 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
     part->dns_ =
         std::make_unique<worker::dataplane::ResolverClient>(*part->process_, strand, clock);
     part->interim_timer_ = strand.make_timer();
-    part->inherited_timer_ = strand.make_timer();
   });
   part->name_files_ = std::make_unique<worker::NameFileStore>(
       worker::NameFileStore::Places{.run_dir = paths.run_dir, .resolv_conf = paths.resolv_conf});
@@ -168,18 +167,12 @@ void HostPart::configure(const Config& config) {
   networks_->configure(std::move(settings));
 }
 
-void HostPart::finish_restoring(std::function<bool()> knows_peers) {
+void HostPart::finish_restoring(worker::InheritedNamesExpiry::WorkerView worker) {
   dns_->finish_restoring();
   interim_timer_->wake_at(clock_.now() + worker::dataplane::BeaconSender::kAfterRestart,
                           [this] { interim_beacons_.reset(); });
-  drop_inherited_names(worker::PeerTracker::kAdoptGrace, std::move(knows_peers));
-}
-
-void HostPart::drop_inherited_names(Duration delay, std::function<bool()> knows_peers) {
-  inherited_timer_->wake_at(clock_.now() + delay, [this, knows_peers = std::move(knows_peers)] {
-    if (knows_peers()) return dns_->drop_inherited_names();
-    drop_inherited_names(std::chrono::seconds(1), knows_peers);
-  });
+  inherited_names_ = std::make_unique<worker::InheritedNamesExpiry>(
+      strand_, clock_, std::move(worker), [this] { dns_->drop_inherited_names(); });
 }
 
 void HostPart::close_gwbridge() {
@@ -207,7 +200,7 @@ HostPart::~HostPart() {
   strand_.call([this] {
     sandboxes_.reset();
     resolvers_.reset();
-    inherited_timer_.reset();
+    inherited_names_.reset();
     dns_.reset();
   });
   // What the plane and the disk posted until their end refers to this object.

@@ -11,6 +11,7 @@
 #include "node/config/config.h"
 #include "node/host/interim_beacons.h"
 #include "node/paths.h"
+#include "worker/assembly/inherited_names_expiry.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/host/local/adapters.h"
 #include "worker/host/local/local_networks.h"
@@ -50,9 +51,8 @@ class HostPart final : public diagnose::ObservedHost {
     name_files_->keep();
     dns_->freeze();
   }
-  // The daemon has restored all its endpoints. The names that an earlier daemon left in the data
-  // plane process are removed after a grace period, and not before `knows_peers` returns true.
-  void finish_restoring(std::function<bool()> knows_peers);
+  // The daemon has restored all its endpoints. The names of an earlier daemon then expire.
+  void finish_restoring(worker::InheritedNamesExpiry::WorkerView worker);
   worker::dns::DnsCounters dns_counters() const override { return dns_->counters(); }
   const std::vector<ZonedIp>& configured_upstreams() const override {
     return configured_upstreams_;
@@ -69,8 +69,6 @@ class HostPart final : public diagnose::ObservedHost {
   HostPart(Strand& strand, const Clock& clock, std::string resolv_conf)
       : strand_(strand), clock_(clock), resolv_conf_(std::move(resolv_conf)) {}
 
-  void drop_inherited_names(Duration delay, std::function<bool()> knows_peers);
-
   Strand& strand_;
   const Clock& clock_;
   const std::string resolv_conf_;
@@ -83,7 +81,7 @@ class HostPart final : public diagnose::ObservedHost {
   std::unique_ptr<Timer> interim_timer_;
   std::unique_ptr<worker::NameFileStore> name_files_;
   std::unique_ptr<worker::dataplane::ResolverClient> dns_;
-  std::unique_ptr<Timer> inherited_timer_;
+  std::unique_ptr<worker::InheritedNamesExpiry> inherited_names_;
   std::unique_ptr<worker::ResolversAdapter> resolvers_;
   std::unique_ptr<worker::Sandboxes> sandboxes_;
   std::unique_ptr<worker::LocalDirectory> disk_;

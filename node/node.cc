@@ -62,15 +62,6 @@ AddressSettings address_settings(const Config& config) {
           config.public_addr.value_or("")};
 }
 
-// Returns whether some node's names are known only from an earlier daemon, because that node's own
-// daemon is down.
-bool awaits_kept_node(const worker::Worker& worker) {
-  return std::ranges::any_of(worker.catalogue().nodes(), [&worker](const auto& node) {
-    return worker.kept_until(node.first) &&
-           !worker.remote_endpoints().hides_endpoints_of(node.first);
-  });
-}
-
 template <typename Response>
 Result<Response> empty_response(const Status& status) {
   if (!status) return status.error();
@@ -119,7 +110,7 @@ Status Node::start() {
   SHOAL_TRY(started->get_future().get());
   c.containers->start();
   c.on_strand([&] {
-    c.host->finish_restoring([&c] { return !c.worker || !awaits_kept_node(c.worker->worker()); });
+    c.host->finish_restoring([&c] { return c.worker ? &c.worker->worker() : nullptr; });
     schedule_tick();
   });
   return ok_status();

@@ -24,6 +24,7 @@
 #include "node/status/status.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/service_volumes.h"
+#include "worker/tasks/task_runner.h"
 
 namespace shoal::node {
 namespace {
@@ -125,9 +126,10 @@ class RealWorker final : public membership::WorkerSteps {
     Context& c = context_;
     c.description.hostname = diagnose::read_hostname();
     const Underlay underlay = underlay_of(identity, c.host_watch->network(identity));
+    const WorkerPart::Environment environment{c.paths, c.config, c.strand,      c.clock,
+                                              c.rng,   *c.host,  *c.containers, *c.image_supply};
     std::unique_ptr<WorkerPart> started =
-        SHOAL_TRY(WorkerPart::start(identity, underlay, c.paths, c.config, c.description, c.strand,
-                                    c.clock, c.rng, *c.host, *c.containers, hooks()));
+        SHOAL_TRY(WorkerPart::start(environment, identity, underlay, c.description, hooks()));
     c.on_strand([&] {
       c.worker = std::move(started);
       client().serve_calls(*c.backend);
@@ -157,13 +159,7 @@ class RealWorker final : public membership::WorkerSteps {
 
   membership::SessionView session() override {
     membership::SessionView out;
-    context_.on_strand([&] {
-      out = {client().reachable(), part().session_error(), client().managers(),
-             known_managers(part()), client().fence().confirmed()};
-      const worker::IdentityGuard& guard = client().identity_guard();
-      const std::optional<HealthWarning> warning = guard.warning();
-      if (guard.refused() && warning) out.refused_as_clone = conflict(warning->text());
-    });
+    context_.on_strand([&] { out = session_view(part().assembly()); });
     return out;
   }
   bool knows_other_managers() override {
@@ -184,7 +180,7 @@ class RealWorker final : public membership::WorkerSteps {
     });
   }
   void remove_tasks() override {
-    part().end_tasks();
+    context_.strand.call([this] { part().assembly().end_tasks(); });
     worker::remove_tasks(*context_.containers);
   }
   void detach() override {
@@ -195,7 +191,7 @@ class RealWorker final : public membership::WorkerSteps {
       std::call_once(*once, [&] { answer->set_value(std::move(status)); });
     };
     const std::stop_callback end(context_.stopping.get_token(), [settle] { settle(ok_status()); });
-    context_.strand.post([this, settle] { part().leave(settle); });
+    context_.strand.post([this, settle] { part().assembly().leave(settle); });
     if (left.wait_for(kLeaveTimeout) != std::future_status::ready) {
       log::warn("node", "timed out detaching endpoints; removing the remaining kernel state");
     } else if (const Status status = left.get(); !status) {
@@ -207,7 +203,7 @@ class RealWorker final : public membership::WorkerSteps {
     const Underlay underlay = underlay_of(identity, context_.host_watch->network(identity));
     const bool lost_sibling = context_.host_watch->take_lost_sibling(underlay.source);
     context_.on_strand([&] {
-      part().relocate(identity, underlay, context_.description.hostname);
+      part().assembly().relocate(location_of(identity, underlay), context_.description.hostname);
       if (lost_sibling) client().reconnect();
     });
   }
@@ -234,16 +230,16 @@ class RealWorker final : public membership::WorkerSteps {
  private:
   WorkerPart& part() { return *context_.worker; }
   worker::SessionClient& client() { return part().session(); }
-  WorkerPart::Hooks hooks() {
+  worker::AssemblyHooks hooks() {
     Context& c = context_;
-    return {[&c](const worker::ClusterInfo& cluster) {
-              c.member.roles().want(cluster.node.spec.role);
-              renew_if_roots_changed(c, cluster.root_certificates);
-            },
-            [&c](const worker::Standing& now) {
-              c.queue([&c, now] { c.member.on_standing(now.accepted, now.may_manage); });
-            },
-            [&c] { return health_warnings(c); }, [&c] { return own_manager(c); }, *c.image_supply};
+    worker::AssemblyHooks out = hooks_for(c.member);
+    out.on_cluster = [&c, inner = out.on_cluster](const worker::ClusterInfo& cluster) {
+      inner(cluster);
+      renew_if_roots_changed(c, cluster.root_certificates);
+    };
+    out.health = [&c] { return health_warnings(c); };
+    out.own_manager = [&c] { return own_manager(c); };
+    return out;
   }
 
   Context& context_;

@@ -3,7 +3,8 @@ shoal_library(worker_dns_server SHELL HOT FOLDERS dns EXCEPT dns/server/test_net
   DEPS base_runtime worker_dns)
 
 shoal_library(worker_network_core PURE
-  SOURCES assignments/change.cc assignments/feed.cc assignments/round_tracker.cc
+  SOURCES assembly/node_location.cc assembly/session_status.cc
+          assignments/change.cc assignments/feed.cc assignments/round_tracker.cc
           host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
           overlay/groups/group_wire.cc overlay/groups/listeners.cc
           policy/identity_index.cc policy/inbound_rules.cc policy/policy_resolver.cc
@@ -33,7 +34,8 @@ if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
     -Wl,--wrap=arc4random)
 endif()
 
-shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime supply tasks
+shoal_library(worker_network SHELL FOLDERS .
+  EXCEPT assembly dataplane/process dns runtime supply tasks
   DEPS base_http gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
        worker_dataplane_wire worker_dns_server worker_network_core)
 # At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
@@ -57,7 +59,8 @@ shoal_library(worker_log_files SHELL
   SOURCES runtime/logs/log_clients.cc runtime/logs/log_files.cc runtime/logs/log_pipes.cc
           runtime/logs/log_collector.cc runtime/logs/log_forwarder.cc
   DEPS base_process worker_log_line Threads::Threads z)
-shoal_library(worker_runtime SHELL FOLDERS runtime supply tasks EXCEPT runtime/logs/log_main.cc
+shoal_library(worker_runtime SHELL FOLDERS assembly runtime supply tasks
+  EXCEPT runtime/logs/log_main.cc
   DEPS base_tar model_spec shoal_re2 worker_log_files worker_network worker_runtime_core)
 
 # What every container has beside it: small, and soon there.

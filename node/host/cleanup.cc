@@ -25,6 +25,7 @@
 #include "worker/runtime/containerd/container_shutdown.h"
 #include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/service/balance/engine.h"
+#include "worker/service/ingress/ingress_plane.h"
 
 namespace shoal::node {
 namespace {

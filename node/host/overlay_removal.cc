@@ -7,8 +7,27 @@
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/adapters.h"
 #include "worker/service/balance/engine.h"
+#include "worker/service/ingress/ingress_plane.h"
 
 namespace shoal::node {
+namespace {
+
+void clear_ingress(const Paths& paths) {
+  worker::IngressPlaneOptions options;
+  options.run_dir = paths.run_dir;
+  const auto plane = worker::IngressPlane::start(std::move(options));
+  if (!plane.ok()) {
+    return log::error("ingress", "cannot remove the routing mesh error={}", plane.error().message);
+  }
+  std::promise<worker::IngressPass> passed;
+  (*plane)->set_state({},
+                      [&passed](worker::IngressPass pass) { passed.set_value(std::move(pass)); });
+  for (const std::string& failure : passed.get_future().get().failures()) {
+    log::error("ingress", "cannot remove the routing mesh error={}", failure);
+  }
+}
+
+}  // namespace
 
 std::vector<Error> remove_overlays(
     const Paths& paths, std::function<bool(const worker::NamespaceRef&)> dns_needed_elsewhere,

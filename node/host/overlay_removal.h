@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "node/host_part.h"
-#include "node/ingress_part.h"
 #include "node/paths.h"
 
 namespace shoal::node {

@@ -13,7 +13,7 @@ std::optional<CertificateKeeper::View> keeper_view(const Context& c) {
   if (!self) return std::nullopt;
   CertificateKeeper::View out{.identity = *self, .runs_manager = c.manager != nullptr};
   if (!c.worker) return out;
-  out.managers = known_managers(*c.worker);
+  out.managers = known_managers(c.worker->assembly());
   const auto& cluster = c.worker->worker().cluster();
   if (!c.worker->session().reachable()) {
     out.unreachable = out.managers;
@@ -59,20 +59,6 @@ std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c) {
 void renew_if_roots_changed(const Context& c, const std::string& roots) {
   const std::optional<Identity>& self = c.member.identity();
   if (self && !roots.empty() && roots != self->root_certificate) c.keeper->wake();
-}
-
-std::vector<HostPort> known_managers(WorkerPart& part) {
-  std::vector<HostPort> out;
-  const auto add = [&](std::optional<HostPort> address) {
-    if (address) address = part.session().addresses().likeliest(*address);
-    if (address && std::ranges::count(out, *address) == 0) out.push_back(*address);
-  };
-  add(part.session().manager());
-  for (const HostPort& address : part.session().managers()) add(address);
-  if (const auto& cluster = part.worker().cluster()) {
-    for (const manager::Node& node : cluster->managers) add(node.addresses.control);
-  }
-  return out;
 }
 
 void describe_certificate(const Identity& identity, manager::NodeDescription& description) {

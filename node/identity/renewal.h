@@ -7,9 +7,7 @@ namespace shoal::node {
 
 std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c);
 
-// These two run on the strand.
+// It runs on the strand.
 void renew_if_roots_changed(const Context& c, const std::string& roots);
-// Returns the managers' addresses, the leader's first.
-std::vector<HostPort> known_managers(WorkerPart& part);
 
 }  // namespace shoal::node

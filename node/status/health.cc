@@ -9,8 +9,7 @@
 namespace shoal::node {
 namespace {
 
-// Most of these causes name their own remedy, so this one only says what happens next.
-constexpr char kAutomaticRetry[] = "shoald keeps retrying, so no restart is needed";
+using worker::kAutomaticRetry;
 
 void add_each(std::vector<HealthWarning>& out, const char* code,
               const std::vector<std::string>& causes, const char* remedy) {
@@ -42,16 +41,8 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
   const std::optional<Identity>& self = c.member.identity();
   const membership::RoleTracker& roles = c.member.roles();
   const worker::Worker& worker = c.worker->worker();
-  add_each(out, "overlay-network", worker.warnings(), kAutomaticRetry);
-  for (HealthWarning& warning : worker.site_warnings()) out.push_back(std::move(warning));
-  add_each(out, "routing-mesh", c.worker->ingress_problems(), kAutomaticRetry);
-  // With a session, a release is pending only for the moment that its call takes.
-  if (worker.pending_releases() > 0 && !c.worker->session_error().message.empty()) {
-    out.push_back(
-        {"release-pending",
-         "the addresses of detached endpoints will be released when a manager is reachable",
-         "check the connection to the managers if this lasts"});
-  }
+  for (HealthWarning& each : c.worker->assembly().network_warnings())
+    out.push_back(std::move(each));
   if (c.member.locked()) out.push_back(manager::locked_warning());
   const std::optional<manager::ManagerStatus> status =
       c.manager ? std::optional(c.manager->manager().status()) : std::nullopt;
@@ -74,17 +65,18 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
                                       "`shoal restore FILE` on this node"
                                     : "")});
   }
-  const Error& error = c.worker->session_error();
+  const worker::SessionStatus& session = c.worker->assembly().session_status();
+  const Error& error = session.error();
   const worker::IdentityGuard& guard = c.worker->session().identity_guard();
   if (const auto warning = guard.warning()) out.push_back(*warning);
-  if (c.worker->refused()) {
+  if (session.refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
-                   c.worker->removed() ? "it stops its tasks and keeps their volumes; use "
-                                         "`shoal leave --force`, then join again"
-                                       : "it was probably removed, but its tasks keep running; "
-                                         "use `shoal leave --force`, then join again"});
-  } else if (!error.message.empty() && !c.worker->is_reconnecting() && !guard.refused() &&
-             (!status || !status->cut_off)) {
+                   session.removed() ? "it stops its tasks and keeps their volumes; use "
+                                       "`shoal leave --force`, then join again"
+                                     : "it was probably removed, but its tasks keep running; "
+                                       "use `shoal leave --force`, then join again"});
+  } else if (!error.message.empty() && !session.is_reconnecting(c.clock.now()) &&
+             !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working"});

@@ -5,20 +5,27 @@
 // Thread rule: the strand owns it. The task runner outlives it.
 #pragma once
 
+#include <functional>
 #include <memory>
-#include <string>
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
-#include "worker/runtime/containerd/host_shutdown.h"
-#include "worker/tasks/task_runner.h"
+#include "base/types/result.h"
 
-namespace shoal::node {
+namespace shoal::worker {
+
+class TaskRunner;
+
+// See HostShutdown.
+struct ShutdownRecord {
+  std::function<bool()> is_under_way;
+  std::function<bool()> is_drained;
+  std::function<Status()> set_drained;
+};
 
 class ShutdownWatch {
  public:
-  ShutdownWatch(const std::string& run_dir, worker::TaskRunner& tasks, Strand& strand,
-                Clock& clock);
+  ShutdownWatch(ShutdownRecord shutdown, TaskRunner& tasks, Strand& strand, Clock& clock);
   ~ShutdownWatch() { timer_->cancel(); }
   ShutdownWatch(const ShutdownWatch&) = delete;
   ShutdownWatch& operator=(const ShutdownWatch&) = delete;
@@ -26,11 +33,11 @@ class ShutdownWatch {
  private:
   void check();
 
-  const worker::HostShutdown shutdown_;
-  worker::TaskRunner& tasks_;
+  const ShutdownRecord shutdown_;
+  TaskRunner& tasks_;
   Clock& clock_;
   std::unique_ptr<Timer> timer_;
   health::Source health_;
 };
 
-}  // namespace shoal::node
+}  // namespace shoal::worker

@@ -1,10 +1,11 @@
-#include "node/host/shutdown_watch.h"
+#include "worker/assembly/shutdown_watch.h"
 
 #include <chrono>
 
 #include "model/node_conditions.h"
+#include "worker/tasks/task_runner.h"
 
-namespace shoal::node {
+namespace shoal::worker {
 namespace {
 
 constexpr Duration kShutdownCheckInterval = std::chrono::seconds(1);
@@ -12,9 +13,9 @@ constexpr Duration kDrainCheckInterval = std::chrono::milliseconds(100);
 
 }  // namespace
 
-ShutdownWatch::ShutdownWatch(const std::string& run_dir, worker::TaskRunner& tasks, Strand& strand,
+ShutdownWatch::ShutdownWatch(ShutdownRecord shutdown, TaskRunner& tasks, Strand& strand,
                              Clock& clock)
-    : shutdown_(run_dir), tasks_(tasks), clock_(clock), timer_(strand.make_timer()) {
+    : shutdown_(std::move(shutdown)), tasks_(tasks), clock_(clock), timer_(strand.make_timer()) {
   check();
 }
 
@@ -36,4 +37,4 @@ void ShutdownWatch::check() {
                   [this] { check(); });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::worker

@@ -1,0 +1,321 @@
+#include "worker/assembly/assembly.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/runtime/log.h"
+#include "base/types/check.h"
+#include "gossip/driver/relays.h"
+#include "gossip/swim/pace.h"
+#include "model/ingress.h"
+#include "vxlan/crypt/noise.h"
+#include "worker/dataplane/client/floating_ip_client.h"
+#include "worker/overlay/paths/path_monitor.h"
+#include "worker/tasks/task_logs.h"
+#include "worker/tasks/task_runner.h"
+
+namespace shoal::worker {
+namespace {
+
+gossip::Location gossip_location_of(const NodeLocation& location) {
+  return {.bind = {location.listen.ip, location.gossip_port},
+          .advertise = {location.advertise.ip, location.gossip_port},
+          .link_mtu = location.mtu};
+}
+
+}  // namespace
+
+Assembly::Assembly(Strand& strand, Clock& clock, Rng& rng)
+    : strand_(strand), clock_(clock), rng_(rng), mesh_(strand) {}
+
+Assembly::~Assembly() { SHOAL_CHECK(!running(), "the worker was not stopped"); }
+
+Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks hooks) {
+  ports_ = std::make_unique<AssemblyPorts>(std::move(ports));
+  hooks_ = std::move(hooks);
+  location_ = config.location;
+  SessionObserver& observer = *this;
+  session_ =
+      std::make_unique<SessionClient>(session_config(config), strand_, clock_, rng_, observer);
+  worker_ = std::make_unique<Worker>(
+      WorkerConfig{config.self, location_.data_path, location_.vtep, config.claims_dir},
+      worker_ports(config));
+  session_->set_health_source(hooks_.health);
+  worker_->membership().allow(session_->identity_guard().standing().may_gossip);
+  // The start may create gateway endpoints, which need their policies.
+  follow_policies();
+  if (config.cache) {
+    worker_->start(std::move(config.records), std::move(config.cache->cluster),
+                   std::move(config.cache->assignments));
+  } else {
+    worker_->start(std::move(config.records), std::nullopt, {});
+  }
+  follow_policies();
+  if (ports_->path_probes) {
+    paths_ = std::make_unique<PathMonitor>(config.self, std::move(ports_->path_probes), *worker_,
+                                           strand_, clock_, rng_);
+  }
+  if (ports_->floating_ips != nullptr) start_floating_ips(config);
+  start_beacons(config);
+  start_tasks(config);
+  mesh_.start(config.self, *worker_, clock_, ports_->set_ingress);
+  subscribe_to_assignments();
+  SHOAL_TRY(ports_->start_watches());
+  session_->start();
+  return ok_status();
+}
+
+void Assembly::stop() {
+  if (!running()) return;
+  // The host may have begun to shut down.
+  beacons_->review(false);
+  beacons_.reset();
+  if (floating_ips_) floating_ips_->review();
+  floating_ips_.reset();
+  ports_->stop_watches();
+  paths_.reset();
+  logs_.reset();
+  end_tasks();
+  mesh_.stop();
+  session_->stop();
+  worker_->stop();
+  ports_->follow_policies(nullptr, nullptr);
+  worker_.reset();
+  session_.reset();
+  ports_.reset();
+}
+
+SessionClientConfig Assembly::session_config(const AssemblyConfig& config) const {
+  FirstManagers managers =
+      first_managers(config.self, location_,
+                     config.cache ? config.cache->cluster.managers : std::vector<manager::Node>(),
+                     config.managers, config.origin.kind == StateOrigin::Kind::kOtherHost);
+  SessionClientConfig session{.connect = ports_->connect,
+                              .description = config.description,
+                              .addresses = location_.addresses(),
+                              .managers = std::move(managers.addresses),
+                              .self = config.self,
+                              .origin = config.origin,
+                              .original_manager = managers.original,
+                              .generation = config.generation,
+                              .own_manager = hooks_.own_manager,
+                              .source_towards = ports_->source_towards};
+  const vxlan::PublicKey tunnel_key = vxlan::KeyPair::from_secret(config.tunnel_secret).public_key;
+  session.description.tunnel_key = as_text(tunnel_key);
+  return session;
+}
+
+Ports Assembly::worker_ports(const AssemblyConfig& config) {
+  Ports ports{*session_,
+              ports_->kernel,
+              ports_->sandboxes,
+              ports_->ways_out,
+              ports_->balance,
+              ports_->disk,
+              clock_,
+              rng_};
+  ports.post = [&strand = strand_](std::function<void()> work) { strand.post(std::move(work)); };
+  ports.make_timer = [&strand = strand_] { return strand.make_timer(); };
+  ports.start_gossip = [this, self = config.self, cluster = config.cluster,
+                        detection = config.detection_time](gossip::KeyRing keys, uint64_t epoch,
+                                                           gossip::Observer& observer) {
+    const gossip::Location at = gossip_location_of(location_);
+    gossip::Config settings{self, cluster, at.bind, at.advertise, epoch, at.link_mtu};
+    if (detection) settings.swim = gossip::detecting_within(*detection);
+    return gossip::Gossip::start(settings, std::move(keys), strand_, clock_, rng_, observer,
+                                 ports_->open_gossip);
+  };
+  ports.on_change = [this] {
+    mesh_.review_soon();
+    if (paths_) paths_->review_soon();
+    if (beacons_) beacons_->review(false);
+  };
+  ports.on_note = [this](const NodeId& from, const Bytes& body) {
+    if (paths_) paths_->on_note(from, body);
+  };
+  ports.on_beacon = [this](ByteView datagram) {
+    if (beacons_) beacons_->receive(datagram);
+  };
+  return ports;
+}
+
+void Assembly::start_floating_ips(const AssemblyConfig& config) {
+  const auto describe = [this, self = config.self] {
+    const auto gates = worker_->endpoint_table().named(manager::ingress_endpoint_name(self));
+    return FloatingIpNode{.self = self,
+                          .will = participation().floating_ip_will(),
+                          .has_session = session_->reachable(),
+                          .has_mesh = std::ranges::any_of(gates, &SandboxEndpoint::attached),
+                          .nodes = worker_->catalogue().nodes().size()};
+  };
+  floating_ips_ = std::make_unique<dataplane::FloatingIpClient>(
+      dataplane::FloatingIpClient::Options{config.cluster, config.self, describe,
+                                           [this] { return mesh_.condition(); }},
+      worker_->catalogue(), worker_->liveness(), worker_->reach(), *ports_->floating_ips, strand_,
+      clock_);
+  floating_ips_->review();
+}
+
+void Assembly::start_beacons(const AssemblyConfig& config) {
+  dataplane::BeaconExchange::Options options{config.self, config.tunnel_secret};
+  options.timeout = std::max(options.timeout, config.detection_time.value_or(Duration()));
+  options.wants_keeping = [this] { return participation().wants_keeping(has_workloads()); };
+  options.on_kept = [this](const auto& change) { worker_->set_kept(change.node, change.until); };
+  options.on_beacon = [this](const NodeId& node, WallTime until) {
+    gossip::Relays* const relays = gossip::relays_of(worker_->membership().running());
+    if (relays != nullptr) relays->beacon_received(node, until);
+  };
+  beacons_ = std::make_unique<dataplane::BeaconExchange>(
+      std::move(options), worker_->catalogue().nodes(), ports_->connect_presence, strand_, clock_);
+  beacons_->review(true);
+}
+
+void Assembly::start_tasks(const AssemblyConfig& config) {
+  const manager::NodeDescription& host = config.description;
+  tasks_ = std::make_unique<TaskRunner>(
+      TaskPlace{config.self, host.hostname, host.os, host.architecture}, ports_->make_runtime(),
+      ports_->make_host_probes(), worker_->catalogue(), strand_, clock_,
+      [this](const auto& reports) { session_->tell_tasks(reports); });
+  shutdown_ = std::make_unique<ShutdownWatch>(ports_->shutdown, *tasks_, strand_, clock_);
+  if (ports_->task_logs == nullptr) return;
+  logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_,
+                                     std::bind_front(&SessionClient::send_logs, session_.get()));
+}
+
+void Assembly::subscribe_to_assignments() {
+  using Change = AssignmentChange;
+  using Stage = AssignmentStage;
+  AssignmentFeed& feed = worker_->assignments();
+  feed.subscribe(Stage::kLocalPolicies, "local-policies", [this](const Change& change) {
+    if (!change.services.empty() || change.nodes) follow_policies();
+  });
+  feed.subscribe(Stage::kFloatingIps, "floating-ips", [this](const Change& change) {
+    if (change.shared_objects && floating_ips_) floating_ips_->review();
+  });
+  feed.subscribe(Stage::kBeacons, "beacons",
+                 [this](const Change& change) { beacons_->review(change.nodes); });
+  feed.subscribe(Stage::kTasks, "tasks", [this](const Change& change) {
+    if (!tasks_) return;
+    const bool stops = std::ranges::any_of(change.update.tasks, &AssignedTask::stop);
+    tasks_->on_assignments(change.update, stops && paths_ ? paths_->distance() : Duration());
+  });
+}
+
+void Assembly::follow_policies() {
+  ports_->follow_policies(&worker_->catalogue(), &worker_->policies());
+}
+
+Participation Assembly::participation() const {
+  const std::optional<ClusterInfo>& cluster = worker_->cluster();
+  return {.standing = session_->identity_guard().standing(),
+          .refused = status_.refused(),
+          .leaving = leaving_,
+          .availability = cluster ? std::optional(cluster->node.spec.availability) : std::nullopt,
+          .is_shutting_down = std::cref(ports_->shutdown.is_under_way)};
+}
+
+// The holder of a floating IP needs the other nodes to keep its ingress endpoint.
+bool Assembly::has_workloads() const {
+  const auto is_workload = [](const auto& item) { return !item.second.record.is_gate(); };
+  return !worker_->catalogue().tasks().empty() || !floating_ips().empty() ||
+         std::ranges::any_of(worker_->endpoint_table().all(Scope::kOverlay), is_workload);
+}
+
+std::vector<FloatingIpReport> Assembly::floating_ips() const {
+  return floating_ips_ ? floating_ips_->reports() : std::vector<FloatingIpReport>();
+}
+
+std::vector<HealthWarning> Assembly::network_warnings() const {
+  std::vector<HealthWarning> out;
+  for (const std::string& cause : worker_->warnings()) {
+    out.push_back({"overlay-network", cause, kAutomaticRetry});
+  }
+  for (HealthWarning& warning : worker_->site_warnings()) out.push_back(std::move(warning));
+  for (const std::string& cause : mesh_.problems()) {
+    out.push_back({"routing-mesh", cause, kAutomaticRetry});
+  }
+  // With a session, a release is pending only for the moment that its call takes.
+  if (worker_->pending_releases() > 0 && !status_.error().message.empty()) {
+    out.push_back(
+        {"release-pending",
+         "the addresses of detached endpoints will be released when a manager is reachable",
+         "check the connection to the managers if this lasts"});
+  }
+  return out;
+}
+
+void Assembly::relocate(const NodeLocation& location, const std::string& hostname) {
+  session_->set_hostname(hostname);
+  if (tasks_) tasks_->set_hostname(hostname);
+  const NodeLocation before = std::exchange(location_, location);
+  const gossip::Location gossip_before = gossip_location_of(before);
+  const gossip::Location gossip_now = gossip_location_of(location);
+  if (gossip_now != gossip_before) worker_->membership().relocate(gossip_now);
+  const bool moved = worker_->sites().set_data_path(location.data_path, location.vtep);
+  // A promotion registers the control address by itself, when the cluster port is open.
+  if (moved || location.alternates != before.alternates ||
+      gossip_now.advertise != gossip_before.advertise) {
+    session_->set_addresses(location.addresses());
+  }
+  if (location.source != before.source) session_->reconnect();
+  if (session_->reachable()) return;
+  std::vector<HostPort> managers = worker_->membership().moved_managers();
+  if (location.is_manager) managers.push_back(location.own_manager());
+  session_->add_managers(managers);
+}
+
+void Assembly::end_tasks() {
+  shutdown_.reset();
+  tasks_.reset();
+}
+
+void Assembly::leave(std::function<void(Status)> done) {
+  leaving_ = true;
+  if (floating_ips_) floating_ips_->review();
+  mesh_.stop();
+  worker_->leave(std::move(done));
+}
+
+void Assembly::on_session(bool active, const HostPort& manager, const Error& error) {
+  if (active) {
+    status_.on_active();
+    worker_->on_session(true);
+    return hooks_.on_registered();
+  }
+  const auto change = status_.on_lost(manager, error, session_->fence(), clock_.now());
+  if (change == SessionStatus::Change::kRemoved) {
+    log::warn("session", "this node was removed from the cluster; stopping its tasks manager={}",
+              manager.str());
+    if (tasks_) tasks_->evict();
+  } else if (change == SessionStatus::Change::kRefused) {
+    log::error("session",
+               "the managers reject this node; containers and networks keep working error={}",
+               error.message);
+  }
+  worker_->on_session(false);
+}
+
+void Assembly::on_standing(const Standing& standing) {
+  worker_->membership().allow(standing.may_gossip);
+  if (tasks_ && !participation().owns_tasks()) tasks_->on_assignments({.complete = true});
+  hooks_.on_standing(standing);
+}
+
+void Assembly::on_generation(const GenerationFence::Record& record) {
+  const Status saved = ports_->save_generation(record);
+  if (saved) return;
+  log::warn("session", "cannot record the cluster's generation error={}", saved.error().message);
+}
+
+void Assembly::on_cluster(ClusterInfo cluster) {
+  worker_->on_cluster(cluster);
+  ports_->review_watches();
+  if (tasks_) tasks_->on_node_status(cluster.node.status);
+  hooks_.on_cluster(cluster);
+}
+
+void Assembly::on_read_logs(ReadLogs read) {
+  if (logs_) logs_->read(std::move(read));
+}
+
+}  // namespace shoal::worker

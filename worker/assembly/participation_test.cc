@@ -1,0 +1,56 @@
+#include "worker/assembly/participation.h"
+
+#include <gtest/gtest.h>
+
+namespace shoal::worker {
+namespace {
+
+struct ParticipationTest : testing::Test {
+  using Will = FloatingIpCandidacy::Will;
+
+  Participation node{.availability = manager::Availability::kActive,
+                     .is_shutting_down = [] { return false; }};
+};
+
+TEST_F(ParticipationTest, TheAvailabilityDecidesAboutFloatingIps) {
+  EXPECT_EQ(node.floating_ip_will(), Will::kTake);
+  node.availability = manager::Availability::kPause;
+  EXPECT_EQ(node.floating_ip_will(), Will::kKeep);
+  node.availability = manager::Availability::kDrain;
+  EXPECT_EQ(node.floating_ip_will(), Will::kListen);
+  node.availability.reset();
+  EXPECT_EQ(node.floating_ip_will(), Will::kListen);
+}
+
+TEST_F(ParticipationTest, ARefusedOrLeavingNodeGivesUpOnlyItsFloatingIps) {
+  for (const bool refused : {false, true}) {
+    node.refused = refused;
+    node.leaving = !refused;
+    EXPECT_EQ(node.floating_ip_will(), Will::kListen);
+    EXPECT_TRUE(node.wants_keeping(true));
+    EXPECT_TRUE(node.owns_tasks());
+  }
+}
+
+TEST_F(ParticipationTest, AHostThatShutsDownOffersNothing) {
+  node.is_shutting_down = [] { return true; };
+  EXPECT_EQ(node.floating_ip_will(), Will::kListen);
+  EXPECT_FALSE(node.wants_keeping(true));
+}
+
+TEST_F(ParticipationTest, APossibleCloneIsSilentAndACertainOneHasNoTasks) {
+  node.standing.may_gossip = false;
+  EXPECT_EQ(node.floating_ip_will(), Will::kListen);
+  EXPECT_FALSE(node.wants_keeping(true));
+  EXPECT_TRUE(node.owns_tasks());
+  node.standing.clone = true;
+  EXPECT_FALSE(node.owns_tasks());
+}
+
+TEST_F(ParticipationTest, AnEmptyNodeIsNotKeptAndReadsNoFile) {
+  node.is_shutting_down = nullptr;
+  EXPECT_FALSE(node.wants_keeping(false));
+}
+
+}  // namespace
+}  // namespace shoal::worker
