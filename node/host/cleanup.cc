@@ -20,6 +20,7 @@
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
+#include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
 #include "worker/runtime/containerd/container_shutdown.h"
