@@ -1,18 +1,14 @@
 #include "tests/sim/cluster/clients.h"
 
 #include <algorithm>
-#include <optional>
+#include <array>
+#include <map>
 
 namespace shoal::cluster_sim {
 namespace {
 
 constexpr uint64_t kPacketsPerRequest = 5;
-
-// Returns the host that the kernel of `from` sends a remote address to.
-std::optional<HostIndex> next_hop(Cluster& cluster, HostIndex from, const Ip& address) {
-  const std::optional<NodeId> node = cluster.machine(from).kernel.node_of(address);
-  return node ? cluster.network().host_of(*node) : std::nullopt;
-}
+constexpr uint64_t kPacketsOfRetries = 50;
 
 bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
   return std::ranges::any_of(cluster.machine(host).containerd.containers, [&](const auto& each) {
@@ -23,6 +19,95 @@ bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
 
 }  // namespace
 
+std::string describe(Way way) {
+  constexpr std::array kTexts = {"the mesh", "a virtual IP", "round-robin DNS", "DNS"};
+  return kTexts.at(static_cast<size_t>(way));
+}
+
+std::string describe(Delivery delivery) {
+  constexpr std::array kTexts = {"the task answers",        "the port or name leads nowhere",
+                                 "there is no route",       "the tunnel lacks a key",
+                                 "the host is unreachable", "no task of the service listens",
+                                 "the reply has no route"};
+  return kTexts.at(static_cast<size_t>(delivery));
+}
+
+Client client_outside(Cluster& cluster, HostIndex host) {
+  const KernelTables& kernel = cluster.machine(host).kernel;
+  return {host, kernel.ingress_network, kernel.ingress_address};
+}
+
+std::vector<Client> clients_inside(Cluster& cluster, HostIndex host) {
+  const KernelTables& kernel = cluster.machine(host).kernel;
+  std::map<NetworkId, std::vector<const worker::LocalEndpoint*>> attached;
+  const auto& networks = cluster.catalogue(host)->networks();
+  for (const auto& [id, endpoint] : kernel.local) {
+    const auto network = networks.find(endpoint.network);
+    if (network != networks.end() && !network->second->spec.ingress)
+      attached[endpoint.network].push_back(&endpoint);
+  }
+  const auto turn = static_cast<size_t>((cluster.world().now() - Instant()) / 1min);
+  std::vector<Client> clients;
+  clients.reserve(attached.size());
+  for (const auto& [network, endpoints] : attached) {
+    const worker::LocalEndpoint& chosen = *endpoints[turn % endpoints.size()];
+    clients.push_back({host, network, chosen.addresses.front().ip, &chosen.space});
+  }
+  return clients;
+}
+
+std::vector<Way> ways_to(const manager::Service& service, const Client& client) {
+  if (client.space == nullptr)
+    return service.has_ingress() ? std::vector{Way::kMesh} : std::vector<Way>();
+  if (std::ranges::count(service.spec.task.networks, client.network,
+                         &manager::NetworkUse::network) == 0)
+    return {};
+  const bool vip = service.spec.endpoint_mode == manager::EndpointMode::kVip;
+  return {vip ? Way::kVirtualIp : Way::kRoundRobin, Way::kTaskList};
+}
+
+std::vector<Ip> destinations(Cluster& cluster, const Client& client,
+                             const manager::Service& service, Way way) {
+  const Machine& machine = cluster.machine(client.host);
+  if (way == Way::kMesh) return machine.kernel.backends(service.ports.front().published);
+  const std::string name = (way == Way::kTaskList ? "tasks." : "") + service.spec.name;
+  std::vector<Ip> answer = machine.data_plane.resolve(*client.space, name);
+  if (way != Way::kVirtualIp || answer.empty()) return answer;
+  const std::vector<Ip>* const backends = machine.kernel.backends(*client.space, answer.front());
+  return backends == nullptr ? std::vector<Ip>() : *backends;
+}
+
+bool has_key(const Machine& own, const Machine& peer) {
+  const auto found = own.data_plane.tunnel_peers.find(peer.node.id);
+  return found != own.data_plane.tunnel_peers.end() &&
+         as_text(found->second) == peer.node.description.tunnel_key;
+}
+
+Delivery deliver(Cluster& cluster, const Client& client, const Ip& address) {
+  if (!client.address) return Delivery::kNoAddress;
+  if (serves(cluster, client.host, address)) return Delivery::kAnswered;
+  const Machine& own = cluster.machine(client.host);
+  const Network& network = cluster.network();
+  const std::optional<NodeId> node = own.kernel.node_of(client.network, address);
+  const std::optional<HostIndex> target = node ? network.host_of(*node) : std::nullopt;
+  if (!target) return Delivery::kNoRoute;
+  const bool encrypted = own.kernel.is_encrypted(client.network);
+  const uint16_t port = encrypted ? kTunnelPort : kDataPort;
+  if (!network.passes(client.host, *target, port) || !network.passes(*target, client.host, port))
+    return Delivery::kUnreachable;
+  if (!serves(cluster, *target, address)) return Delivery::kRefused;
+  const Machine& peer = cluster.machine(*target);
+  if (encrypted && (!has_key(own, peer) || !has_key(peer, own))) return Delivery::kNoKey;
+  return peer.kernel.node_of(client.network, *client.address) == own.node.id
+             ? Delivery::kAnswered
+             : Delivery::kNoReturnRoute;
+}
+
+void retry(Cluster& cluster, const Client& client, Delivery delivery) {
+  if (delivery == Delivery::kUnreachable)
+    cluster.machine(client.host).kernel.sent_packets += kPacketsOfRetries;
+}
+
 std::string send_request(Cluster& cluster, HostIndex host, uint16_t port) {
   const KernelTables& kernel = cluster.machine(host).kernel;
   if (!kernel.ports.contains(port) || !kernel.ingress_address) return "the port is closed";
@@ -32,21 +117,10 @@ std::string send_request(Cluster& cluster, HostIndex host, uint16_t port) {
 }
 
 std::string send_request_to(Cluster& cluster, HostIndex host, const Ip& backend) {
-  KernelTables& kernel = cluster.machine(host).kernel;
-  if (!kernel.ingress_address) return "the port is closed";
-  if (serves(cluster, host, backend)) return "";
-  const std::optional<HostIndex> target = next_hop(cluster, host, backend);
-  if (!target) return "no route to " + backend.str();
-  kernel.sent_packets += kPacketsPerRequest;
-  const Network& network = cluster.network();
-  if (!network.passes(host, *target, kDataPort) || !network.passes(*target, host, kDataPort)) {
-    return host_name(*target) + " is unreachable";
-  }
-  if (!serves(cluster, *target, backend)) return "nothing listens on " + backend.str();
-  if (next_hop(cluster, *target, *kernel.ingress_address) != host) {
-    return host_name(*target) + " has no route for the reply";
-  }
-  return "";
+  if (!serves(cluster, host, backend))
+    cluster.machine(host).kernel.sent_packets += kPacketsPerRequest;
+  const Delivery delivery = deliver(cluster, client_outside(cluster, host), backend);
+  return delivery == Delivery::kAnswered ? "" : describe(delivery) + " (" + backend.str() + ")";
 }
 
 Load::Load(Cluster& cluster, HostIndex host, uint16_t port) {

@@ -1,0 +1,59 @@
+// The only cases in which the judge accepts that a property does not hold.
+#pragma once
+
+#include <array>
+#include <cstdint>
+
+namespace shoal::cluster_sim {
+
+// The order is that of kExceptions.
+enum class Exception : uint8_t {
+  kUnobservedExit,
+  kFrozenPeer,
+  kUncheckedPath,
+  kListOfAllTasks,
+  kUnknownPeer,
+  kBrokenImage,
+  kHeavyLoss,
+  kSlotOnLostNode,
+  kSlotOnStuckNode,
+  kLateStart,
+  kRemovedOwner,
+};
+
+struct ExceptionRow {
+  const char* name;
+  const char* condition;
+  const char* reason;
+};
+
+inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
+    {"unobserved-exit",
+     "A task has ended on a live host whose daemon does not work, or cannot ask containerd.",
+     "Nothing can tell that task from one that still serves."},
+    {"frozen-peer",
+     "A task runs, but a route or key for it is missing, and its host cannot change its tables.",
+     "Only a working daemon can announce an endpoint, or add the return path to a new client."},
+    {"unchecked-path",
+     "The overlay to a live host is broken, and path checks are off or it cannot answer them.",
+     "Silence is no evidence of a broken path, or each restart of a daemon would drop its tasks."},
+    {"list-of-all-tasks", "tasks.SERVICE names a task on a live host behind a broken path.",
+     "Programs find their peers by this name, so it must be the same on all nodes."},
+    {"unknown-peer", "One of two nodes has never heard of the other, and reaches no quorum.",
+     "Only the managers can vouch for a node and its key."},
+    {"broken-image", "A service is down, and its image is missing or its program exits by itself.",
+     "No node can run it. A start-first update to a missing image is not excused."},
+    {"heavy-loss", "The network loses more than a tenth of all packets.",
+     "No failure detector is both quick and right on such a network."},
+    {"slot-on-lost-node", "A slot that is not stable also runs on a node that was down or removed.",
+     "The managers cannot stop that task, and waiting for it would keep the service down."},
+    {"slot-on-stuck-node",
+     "A slot without lasting storage also runs on an unhealthy host, a minute after its stop.",
+     "A longer wait would keep the service down, and protect no data."},
+    {"late-start", "A node that was down starts a task that has moved meanwhile.",
+     "The start was under way before the node could learn of the move."},
+    {"removed-owner", "One of the two owners of an address is on a removed node.",
+     "A removal frees the node's addresses without waiting for it, and its peers refuse it."},
+});
+
+}  // namespace shoal::cluster_sim

@@ -1,0 +1,109 @@
+#include "tests/sim/cluster/judge/history.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "tests/sim/cluster/judge/specs.h"
+
+namespace shoal::cluster_sim::judge {
+
+bool History::apply(uint64_t index, const std::vector<manager::Change>& changes) {
+  if (index <= index_) return false;
+  index_ = index;
+  for (const manager::Change& change : changes) {
+    std::visit([&](const auto& object) { this->note(object, change.removed); }, change.object);
+  }
+  return true;
+}
+
+const TaskFacts* History::successor_of(const TaskFacts& task) const {
+  const auto slot = started_.find(task.slot);
+  return slot == started_.end() || slot->second.back() == &task ? nullptr : slot->second.back();
+}
+
+void History::note(const manager::Task& task, bool removed) {
+  using manager::TaskState;
+  const Instant now = world_.now();
+  const auto [entry, is_new] = tasks_.try_emplace(task.id);
+  TaskFacts& facts = entry->second;
+  if (is_new) facts.created = now;
+  facts.stored = task;
+  facts.slot = {task.service_id, task.slot, task.slot == 0 ? task.node_id : NodeId()};
+  ServiceFacts& service = services_[task.service_id];
+  if (world_.tracing() && !removed) {
+    world_.trace("store", name_of(service.stored, task) + " on " +
+                              nodes_[task.node_id].stored.description.hostname + " is " +
+                              std::string(name_of(task.status.state)) + ", desired " +
+                              std::string(name_of(task.desired)) + " " + task.status.message);
+  }
+  const bool placed = !task.node_id.empty() && task.status.state != TaskState::kPending;
+  if (placed && !removed && !task.is_over()) {
+    service.open[task.id] = &facts;
+  } else {
+    service.open.erase(task.id);
+  }
+  if (removed || task.desired > TaskState::kRunning) {
+    facts.told_to_stop = std::min(facts.told_to_stop, now);
+    return;
+  }
+  if (!facts.wanted()) verdicts_.saw("an eviction is undone");
+  facts.told_to_stop = Instant::max();
+  facts.reported = task.status.state == TaskState::kRunning;
+  const bool starts = placed && task.desired == TaskState::kRunning;
+  if (!starts || facts.told_to_start != Instant::max()) return;
+  facts.told_to_start = now;
+  facts.extra = std::ranges::any_of(started_[facts.slot], [this](const TaskFacts* other) {
+    return other->wanted() && nodes_[other->stored.node_id].down.holds();
+  });
+  if (facts.extra) verdicts_.saw("an extra task is created");
+  started_[facts.slot].push_back(&facts);
+}
+
+void History::note(const manager::Service& service, bool removed) {
+  constexpr auto kStartFirst = manager::UpdateOrder::kStartFirst;
+  ServiceFacts& facts = services_[service.id];
+  const manager::ServiceSpec& spec = service.spec;
+  if (spec != facts.stored.spec) facts.changed = world_.now();
+  if (service.revision != facts.stored.revision) facts.revised = world_.now();
+  if (spec.replicas < facts.stored.spec.replicas) facts.shrunk = world_.now();
+  facts.removed = removed;
+  facts.lasting_storage = has_lasting_storage(spec);
+  facts.ever_start_first |= spec.update.order == kStartFirst || spec.rollback.order == kStartFirst;
+  facts.stored = service;
+}
+
+void History::note(const manager::Node& node, bool removed) {
+  const Instant now = world_.now();
+  NodeFacts& facts = nodes_[node.id];
+  const bool down = node.status.state == manager::NodeState::kDown;
+  if (node.status != facts.stored.status) {
+    world_.trace("store", node.description.hostname + (down ? " is down " : " is ready ") +
+                              node.status.message);
+  }
+  if (down != facts.down.holds())
+    verdicts_.saw(down ? "a node is declared down" : "a node returns");
+  if (removed || (facts.member.holds() && node.spec != facts.stored.spec)) facts.changed = now;
+  facts.member.set(!removed, now);
+  facts.down.set(down, now);
+  facts.drained.set(node.spec.availability == manager::Availability::kDrain, now);
+  facts.stored = node;
+}
+
+void History::note(const manager::Endpoint& endpoint, bool removed) {
+  if (removed) {
+    endpoints_.erase(endpoint.id);
+  } else {
+    endpoints_[endpoint.id] = endpoint;
+  }
+}
+
+void History::note(const manager::Network& network, bool /*removed*/) {
+  if (network.spec.options.contains("encrypted")) encrypted_.insert(network.id);
+}
+
+void History::note(const manager::Cluster& cluster, bool /*removed*/) {
+  eviction_hold_ = cluster.settings.eviction_hold.value_or(manager::kDefaultEvictionHold);
+}
+
+}  // namespace shoal::cluster_sim::judge

@@ -1,0 +1,108 @@
+// History follows the entries that the managers commit: what the operator has asked for, and what
+// the managers have decided and believe. It forgets no object, and needs no running manager.
+#pragma once
+
+#include <map>
+#include <set>
+#include <tuple>
+#include <vector>
+
+#include "model/command.h"
+#include "tests/sim/cluster/judge/verdicts.h"
+
+namespace shoal::cluster_sim::judge {
+
+inline constexpr Instant kLongAgo{INT64_MIN / 2};
+
+// The latest period in which a condition held.
+struct Period {
+  Instant began = kLongAgo;
+  Instant ended = kLongAgo;  // It is Instant::max() while the condition holds.
+
+  bool holds() const { return ended == Instant::max(); }
+  Duration age(Instant now) const { return holds() ? now - began : Duration::zero(); }
+  void set(bool value, Instant now) {
+    if (value == holds()) return;
+    if (value) began = now;
+    ended = value ? Instant::max() : now;
+  }
+};
+
+using SlotId = std::tuple<manager::ServiceId, uint32_t, NodeId>;
+
+struct TaskFacts {
+  manager::Task stored;
+  SlotId slot;
+  Instant created;
+  Instant told_to_start = Instant::max();
+  Instant told_to_stop = Instant::max();
+  bool reported = false;  // The managers knew that it ran when they told it to stop.
+  bool extra = false;     // It was told to start beside a wanted task on a down node.
+
+  bool wanted() const { return told_to_stop == Instant::max(); }
+};
+
+struct ServiceFacts {
+  manager::Service stored;
+  std::map<manager::TaskId, const TaskFacts*> open;  // These have a node, and no reported end.
+  Instant changed = kLongAgo;                        // its spec
+  Instant revised = kLongAgo;                        // its tasks' spec
+  Instant shrunk = kLongAgo;
+  bool removed = false;
+  bool lasting_storage = false;
+  bool ever_start_first = false;
+};
+
+struct NodeFacts {
+  manager::Node stored;
+  Instant changed = kLongAgo;  // its spec
+  Period member;
+  Period down;
+  Period drained;
+
+  bool removed() const { return member.began != kLongAgo && !member.holds(); }
+};
+
+class History {
+ public:
+  History(World& world, Verdicts& verdicts) : world_(world), verdicts_(verdicts) {}
+
+  // Returns false if another manager has applied the entry before.
+  bool apply(uint64_t index, const std::vector<manager::Change>& changes);
+
+  uint64_t index() const { return index_; }
+  const std::map<manager::ServiceId, ServiceFacts>& services() const { return services_; }
+  const TaskFacts& task(const manager::TaskId& id) const { return tasks_.at(id); }
+  const ServiceFacts& service_of(const TaskFacts& task) const {
+    return services_.at(task.stored.service_id);
+  }
+  // The reference stays valid, and follows a node that has yet to join.
+  const NodeFacts& node(const NodeId& id) { return nodes_[id]; }
+  // Returns the last other task of the slot that was told to start after this one, or null.
+  const TaskFacts* successor_of(const TaskFacts& task) const;
+  const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
+  bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
+  Duration eviction_hold() const { return eviction_hold_; }
+
+ private:
+  void note(const manager::Task& task, bool removed);
+  void note(const manager::Service& service, bool removed);
+  void note(const manager::Node& node, bool removed);
+  void note(const manager::Endpoint& endpoint, bool removed);
+  void note(const manager::Network& network, bool removed);
+  void note(const manager::Cluster& cluster, bool removed);
+  void note(const auto& /*other*/, bool /*removed*/) {}
+
+  World& world_;
+  Verdicts& verdicts_;
+  uint64_t index_ = 0;
+  std::map<manager::TaskId, TaskFacts> tasks_;
+  std::map<SlotId, std::vector<const TaskFacts*>> started_;
+  std::map<manager::ServiceId, ServiceFacts> services_;
+  std::map<NodeId, NodeFacts> nodes_;
+  std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist
+  std::set<NetworkId> encrypted_;
+  Duration eviction_hold_{};
+};
+
+}  // namespace shoal::cluster_sim::judge

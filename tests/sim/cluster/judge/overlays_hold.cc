@@ -1,0 +1,119 @@
+#include "tests/sim/cluster/judge/overlays_hold.h"
+
+#include <algorithm>
+#include <string>
+
+namespace shoal::cluster_sim::judge {
+namespace {
+
+constexpr Duration kOverlayLimit = 30s;
+
+}  // namespace
+
+const char* OverlaysHold::lack_of(const Client& client, HostIndex host,
+                                  const worker::LocalEndpoint& endpoint) const {
+  Cluster& cluster = truth_.cluster();
+  const Machine& own = cluster.machine(client.host);
+  const Ip& address = endpoint.addresses.front().ip;
+  if (host != client.host) {
+    if (own.kernel.node_of(endpoint.network, address) != cluster.machine(host).node.id)
+      return "address";
+    if (truth_.history().is_encrypted(endpoint.network) &&
+        (!own.kernel.is_encrypted(endpoint.network) || !has_key(own, cluster.machine(host))))
+      return "key";
+  }
+  return std::ranges::count(own.data_plane.resolve(*client.space, endpoint.name), address) == 0
+             ? "name"
+             : nullptr;
+}
+
+void OverlaysHold::compare(const Client& client, HostIndex host) {
+  for (const auto& [id, endpoint] : truth_.cluster().machine(host).kernel.local) {
+    if (endpoint.network != client.network) continue;
+    ++compared_;
+    const char* const lack = lack_of(client, host, endpoint);
+    if (lack == nullptr) continue;
+    // The endpoint may be on its way out.
+    const auto stored = truth_.history().endpoints().find(id);
+    if (stored == truth_.history().endpoints().end()) continue;
+    if (const manager::TaskId& task = stored->second.task_id; !task.empty()) {
+      const Life* const life = truth_.life_of(task);
+      if (life == nullptr || !life->serves || !life->task->wanted()) continue;
+    }
+    std::optional<Exception> exception;
+    if (truth_.are_strangers(client.host, host)) exception = Exception::kUnknownPeer;
+    if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
+    const Instant event = std::max(truth_.host(client.host).changed, truth_.host(host).changed);
+    if (!pairs_.overdue({client.host, id}, event, kOverlayLimit, exception)) continue;
+    verdicts_.violation(std::string("overlay/no-") + lack,
+                        "an endpoint on " + host_name(client.host) + " lacks the " + lack + " of " +
+                            endpoint.name + " on " + host_name(host));
+  }
+}
+
+// The peer's daemon has had the time to ask the leader since the removal.
+bool OverlaysHold::knows_of_removal(HostIndex peer, HostIndex removed) const {
+  const HostTruth& own = truth_.host(peer);
+  const NodeFacts& node = *truth_.host(removed).node;
+  if (own.managed.ended < node.member.ended) return false;
+  return !truth_.cluster().catalogue(peer)->nodes().contains(node.stored.id) ||
+         (own.contact == Contact::kLeader && own.managed.age(truth_.now()) >= kOverlayLimit &&
+          truth_.trouble_of_managers().empty());
+}
+
+void OverlaysHold::check_removal(HostIndex peer, HostIndex removed) {
+  if (!knows_of_removal(peer, removed)) return;
+  verdicts_.saw("a peer knows of a removal");
+  const Machine& own = truth_.cluster().machine(peer);
+  const NodeId& node = truth_.host(removed).node->stored.id;
+  const bool key = own.data_plane.tunnel_peers.contains(node);
+  bool route = false;
+  for (const worker::RemoteEndpoint& remote : own.kernel.remote) route |= remote.node == node;
+  if (!key && !route) return;
+  const auto exception =
+      truth_.heavy_loss().holds() ? std::optional(Exception::kHeavyLoss) : std::nullopt;
+  if (!removals_.overdue({peer, removed}, truth_.host(peer).changed, kOverlayLimit, exception))
+    return;
+  const std::string kept = key ? "key" : "route";
+  verdicts_.violation(
+      "overlay/removed-node-keeps-" + kept,
+      host_name(peer) + " still has a " + kept + " for the removed node " + host_name(removed));
+}
+
+void OverlaysHold::check_addresses() {
+  std::map<std::pair<NetworkId, Ip>, HostIndex> owners;
+  for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
+    for (const auto& [id, endpoint] : truth_.cluster().machine(host).kernel.local) {
+      const auto [owner, is_first] =
+          owners.try_emplace({endpoint.network, endpoint.addresses.front().ip}, host);
+      if (is_first) continue;
+      const bool removed =
+          truth_.host(host).node->removed() || truth_.host(owner->second).node->removed();
+      if (!addresses_.overdue(owner->first, kLongAgo, kOverlayLimit,
+                              removed ? std::optional(Exception::kRemovedOwner) : std::nullopt))
+        continue;
+      verdicts_.violation("address/two-endpoints",
+                          "endpoints on " + host_name(owner->second) + " and " + host_name(host) +
+                              " have the address " + owner->first.second.str());
+    }
+  }
+}
+
+void OverlaysHold::check() {
+  for (HostIndex own = 0; own < truth_.hosts().size(); ++own) {
+    if (!truth_.host(own).healthy()) continue;
+    const std::vector<Client> clients = clients_inside(truth_.cluster(), own);
+    for (HostIndex other = 0; other < truth_.hosts().size(); ++other) {
+      if (truth_.host(other).node->removed()) check_removal(own, other);
+      if (!truth_.host(other).healthy() || !truth_.reaches(own, other)) continue;
+      for (const Client& client : clients) compare(client, other);
+    }
+  }
+  check_addresses();
+  if (compared_ > 0) verdicts_.saw("two endpoints are compared", std::exchange(compared_, 0));
+  pairs_.end_round();
+  removals_.end_round();
+  addresses_.end_round();
+}
+
+}  // namespace shoal::cluster_sim::judge

@@ -1,0 +1,65 @@
+#include "tests/sim/cluster/judge/sole_owners.h"
+
+#include <algorithm>
+
+#include "tests/sim/cluster/judge/specs.h"
+
+namespace shoal::cluster_sim::judge {
+
+void SoleOwners::applied(const std::vector<manager::Change>& changes) {
+  for (const manager::Change& change : changes) {
+    const auto* const endpoint = std::get_if<manager::Endpoint>(&change.object);
+    if (endpoint == nullptr) continue;
+    for (const Prefix& address : endpoint->addresses) {
+      const auto owner =
+          owners_.try_emplace({endpoint->network_id, address.ip}, endpoint->id).first;
+      if (owner->second != endpoint->id) {
+        verdicts_.violation("address/in-the-store",
+                            "the store gives " + address.ip.str() + " to two endpoints");
+      }
+      if (change.removed) owners_.erase(owner);
+    }
+  }
+}
+
+void SoleOwners::starting(const Life& life) {
+  for (const Life* rival : truth_.running()) {
+    if (rival == &life) continue;
+    const bool address =
+        std::ranges::find_first_of(rival->addresses, life.addresses) != rival->addresses.end();
+    if (address && truth_.runs_now(*rival)) share_address(*rival, life);
+    if (rival->task->slot == life.task->slot && truth_.runs_now(*rival)) share_slot(*rival, life);
+  }
+}
+
+void SoleOwners::share_address(const Life& old, const Life& young) {
+  if (truth_.host(old.host).node->removed() != truth_.host(young.host).node->removed()) {
+    return verdicts_.excuse(Exception::kRemovedOwner);
+  }
+  verdicts_.violation("address/two-containers", "two running containers have one address: " +
+                                                    old.name + " and " + young.name);
+}
+
+void SoleOwners::share_slot(const Life& old, const Life& young) {
+  const ServiceFacts& service = truth_.history().service_of(*young.task);
+  if (service.ever_start_first) return;
+  const std::string text = "a stop-first slot runs twice: " + old.name + " and " + young.name;
+  if (has_stable_slots(service.stored.spec)) return verdicts_.violation("slot/stable", text);
+  const auto was_lost = [this](const Life& life) {
+    const NodeFacts& node = *truth_.host(life.host).node;
+    return node.removed() || node.down.ended >= life.task->created;
+  };
+  if (old.host != young.host) {
+    if (was_lost(old)) return verdicts_.excuse(Exception::kSlotOnLostNode);
+    if (!young.task->wanted() && was_lost(young)) return verdicts_.excuse(Exception::kLateStart);
+  }
+  const HostTruth& host = truth_.host(old.host);
+  const bool stuck = (!host.healthy() || host.changed > old.task->told_to_stop) &&
+                     old.task->told_to_stop + 1min <= truth_.now();
+  if (stuck && !service.lasting_storage) return verdicts_.excuse(Exception::kSlotOnStuckNode);
+  if (service.stored.is_job()) return verdicts_.violation("slot/job", text);
+  verdicts_.violation(young.task->wanted() ? "slot/early-successor" : "slot/canceled-task-starts",
+                      text);
+}
+
+}  // namespace shoal::cluster_sim::judge

@@ -1,0 +1,30 @@
+// An address has one owner, in the store and among the running containers. A slot of a stop-first
+// service never runs twice.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/cluster/judge/truth.h"
+
+namespace shoal::cluster_sim::judge {
+
+class SoleOwners {
+ public:
+  SoleOwners(const Truth& truth, Verdicts& verdicts) : truth_(truth), verdicts_(verdicts) {}
+
+  void applied(const std::vector<manager::Change>& changes);
+  void starting(const Life& life);
+
+ private:
+  void share_address(const Life& old, const Life& young);
+  void share_slot(const Life& old, const Life& young);
+
+  const Truth& truth_;
+  Verdicts& verdicts_;
+  std::map<std::pair<NetworkId, Ip>, EndpointId> owners_;
+};
+
+}  // namespace shoal::cluster_sim::judge

@@ -1,0 +1,110 @@
+#include "tests/sim/cluster/judge/stops_have_reasons.h"
+
+#include <algorithm>
+
+#include "tests/sim/cluster/judge/specs.h"
+
+namespace shoal::cluster_sim::judge {
+namespace {
+
+// A fault's effects may appear this long after its end: a deadline expires, or TCP still backs off.
+constexpr Duration kAftermath = 30s;
+// Two silent nodes may well both be dead.
+constexpr size_t kFewestOfMost = 3;
+
+}  // namespace
+
+StopsHaveReasons::Standing StopsHaveReasons::standing_of(const HostTruth& host) const {
+  const Instant now = truth_.now();
+  const Duration hold = truth_.history().eviction_hold();
+  if (host.cut_off.ended >= now - kAftermath && now - host.cut_off.began >= hold)
+    return Standing::kLost;
+  if (host.unheard.ended < now - kAftermath) {
+    return truth_.heavy_loss().ended >= now - kAftermath ? Standing::kHeardThroughLoss
+                                                         : Standing::kHeard;
+  }
+  size_t members = 0;
+  size_t together = 0;
+  for (const HostTruth& other : truth_.hosts()) {
+    if (!other.node->member.holds()) continue;
+    ++members;
+    const Period& down = other.node->down;
+    const bool was_up = other.unheard.began == other.silent.began &&
+                        (!down.holds() || down.began > other.silent.began);
+    if (other.silent.holds() && other.silent.began == host.unheard.began && was_up) ++together;
+  }
+  const bool most = together >= kFewestOfMost && 2 * together > members;
+  return most && host.silent.holds() ? Standing::kSilentWithMost : Standing::kLost;
+}
+
+void StopsHaveReasons::applied(const std::vector<manager::Change>& changes) {
+  for (const manager::Change& change : changes) {
+    const auto* const task = std::get_if<manager::Task>(&change.object);
+    const Life* const life = task == nullptr ? nullptr : truth_.life_of(task->id);
+    if (life == nullptr) continue;
+    if (life->task->wanted()) {
+      decided_.erase(task->id);
+    } else if (!decided_.contains(task->id)) {
+      decided_[task->id] = standing_of(truth_.host(life->host));
+    }
+  }
+}
+
+const char* StopsHaveReasons::plain_reason(const Life& life) const {
+  const TaskFacts& task = *life.task;
+  const ServiceFacts& service = truth_.history().service_of(task);
+  const NodeFacts& node = *truth_.host(life.host).node;
+  if (task.wanted()) return nullptr;
+  if (task.stored.revision != service.stored.revision || service.revised > task.created)
+    return "an update";
+  if (service.removed || service.shrunk >= task.created) return "fewer replicas";
+  if (node.drained.ended >= task.created) return "a drain";
+  if (node.removed()) return "its node's removal";
+  if (!meets_constraints(service.stored.spec, node.stored) ||
+      (node.changed >= task.told_to_stop &&
+       !service.stored.spec.task.placement.constraints.empty())) {
+    return "a constraint";
+  }
+  if (task.extra) return "being extra";
+  if (!task.reported && node.down.ended >= task.created) return "a start that was never reported";
+  return nullptr;
+}
+
+void StopsHaveReasons::stopping(const Life& life, const Container& container) {
+  const TaskFacts& task = *life.task;
+  // A task may still start after the managers have canceled it.
+  if (!container.serves(std::min(task.told_to_stop, truth_.now()))) return;
+  const auto accept = [this](const std::string& reason) {
+    verdicts_.saw("a task is stopped for " + reason);
+  };
+  const auto refuse = [&](const std::string& circumstance) {
+    verdicts_.violation("stop/" + circumstance,
+                        "a serving task is stopped without a reason: " + life.name);
+  };
+  if (const char* const reason = plain_reason(life)) return accept(reason);
+  const auto decided = decided_.find(task.stored.id);
+  if (decided == decided_.end()) {
+    const HostTruth& host = truth_.host(life.host);
+    const bool troubled = !host.healthy() || host.changed + kAftermath >= truth_.now();
+    // A node may give up a start that it cannot complete. No client has been sent to that task.
+    if (troubled && !task.reported) return accept("a start that was never reported");
+    const bool checked = health_check_delay(truth_.history().service_of(task).stored.spec) > 0s;
+    return refuse(troubled && checked ? "health-check-on-unhealthy-host" : "still-wanted");
+  }
+  const TaskFacts* const successor = truth_.history().successor_of(task);
+  if (successor == nullptr) return refuse("no-successor");
+  if (successor->extra && truth_.history().service_of(task).stored.spec.replicas == 1)
+    return accept("its extra task");
+  switch (decided->second) {
+    case Standing::kHeard:
+      return refuse("node-was-heard");
+    case Standing::kHeardThroughLoss:
+      return verdicts_.excuse(Exception::kHeavyLoss);
+    case Standing::kSilentWithMost:
+      return refuse("most-nodes-silent");
+    case Standing::kLost:
+      return accept("a fault of its node");
+  }
+}
+
+}  // namespace shoal::cluster_sim::judge

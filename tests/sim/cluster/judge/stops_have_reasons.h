@@ -1,0 +1,34 @@
+// A serving task is stopped only after an operator's change, as an extra task, or for a successor
+// while its node was lost. A node is lost if nobody can hear it. If it only reaches no manager, or
+// fell silent together with most others, it is lost after the eviction hold.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/judge/truth.h"
+
+namespace shoal::cluster_sim::judge {
+
+class StopsHaveReasons {
+ public:
+  StopsHaveReasons(const Truth& truth, Verdicts& verdicts) : truth_(truth), verdicts_(verdicts) {}
+
+  void applied(const std::vector<manager::Change>& changes);
+  void stopping(const Life& life, const Container& container);
+
+ private:
+  enum class Standing : uint8_t { kHeard, kHeardThroughLoss, kSilentWithMost, kLost };
+
+  Standing standing_of(const HostTruth& host) const;
+  // Returns null if only the loss of its node could justify the stop.
+  const char* plain_reason(const Life& life) const;
+
+  const Truth& truth_;
+  Verdicts& verdicts_;
+  // The standing of each task's node when the managers decided to stop the task.
+  std::map<manager::TaskId, Standing> decided_;
+};
+
+}  // namespace shoal::cluster_sim::judge

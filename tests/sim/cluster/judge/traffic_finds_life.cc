@@ -1,0 +1,137 @@
+#include "tests/sim/cluster/judge/traffic_finds_life.h"
+
+#include <algorithm>
+#include <map>
+
+#include "tests/sim/cluster/judge/specs.h"
+
+namespace shoal::cluster_sim::judge {
+namespace {
+
+constexpr Duration kTrafficLimit = 15s;
+constexpr Duration kTimeToLearn = 75s;
+
+}  // namespace
+
+bool TrafficFindsLife::knows_of(HostIndex host, const Life& life) const {
+  const manager::Task& task = life.task->stored;
+  if (truth_.cluster().catalogue(host)->backend(task.service_id, task.id) != nullptr) return true;
+  return life.task->wanted() && life.task->reported &&
+         life.started + kTimeToLearn <= truth_.now() &&
+         truth_.host(host).managed.age(truth_.now()) >= kTimeToLearn;
+}
+
+const Life* TrafficFindsLife::usable_task(HostIndex host,
+                                          const std::vector<const Life*>& serving) const {
+  const Life* found = nullptr;
+  for (const Life* life : serving) {
+    if (!truth_.reaches(host, life->host) || !knows_of(host, *life)) continue;
+    if (truth_.host(life->host).programs) return life;
+    // The data plane speaks for a daemon that is down.
+    if (truth_.cluster().data_plane(life->host).runs()) found = life;
+  }
+  return found;
+}
+
+std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt, const Life& target,
+                                                         Delivery delivery) const {
+  const HostIndex own = attempt.client.host;
+  const HostTruth& host = truth_.host(target.host);
+  if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
+  if (truth_.are_strangers(own, target.host) || truth_.are_strangers(own, attempt.alive.host)) {
+    return Exception::kUnknownPeer;
+  }
+  if (!host.powered) return std::nullopt;
+  if (!truth_.reaches(own, target.host)) {
+    if (!truth_.hears_of(own, target.host)) return std::nullopt;
+    if (attempt.way == Way::kTaskList && target.serves) return Exception::kListOfAllTasks;
+    const bool checked = truth_.cluster().machine(own).checks_paths && host.programs;
+    if (!checked) return Exception::kUncheckedPath;
+  }
+  if (truth_.ended_unobserved(target)) return Exception::kUnobservedExit;
+  if (target.serves && !host.programs && delivery != Delivery::kNoAddress)
+    return Exception::kFrozenPeer;
+  return std::nullopt;
+}
+
+std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& target,
+                                           Delivery delivery) const {
+  const HostIndex own = attempt.client.host;
+  const std::string managers = truth_.trouble_of_managers();
+  if (delivery == Delivery::kNoAddress)
+    return "no-backend/" + first_of({managers, truth_.trouble_of(own)});
+  if (!truth_.host(target.host).powered) return "dead-host";
+  if (!truth_.reaches(own, target.host)) return "broken-path";
+  if (target.serves) return delivery == Delivery::kNoKey ? "no-key" : "no-route";
+  // Once the managers know of the end, only the client's node can be behind.
+  const bool listed = target.task->wanted() && target.task->reported;
+  return "ended-task/" +
+         first_of({truth_.quorum().holds() ? "" : managers, listed ? truth_.trouble_of(target) : "",
+                   truth_.trouble_of(own), managers});
+}
+
+void TrafficFindsLife::failed(const Attempt& attempt, const Ip& address, Delivery delivery) {
+  const Life* const owner = truth_.life_at(address);
+  const Life& target = owner != nullptr ? *owner : attempt.alive;
+  const HostIndex own = attempt.client.host;
+  const manager::Service& service = attempt.service.stored;
+  const Instant event = std::max(truth_.host(own).changed, truth_.host(target.host).changed);
+  const Duration delay = target.runs() && !target.serves
+                             ? truth_.cluster().shape().warm_up + health_check_delay(service.spec)
+                             : 0s;
+  if (!clocks_.overdue({own, service.id, attempt.way, address, truth_.reaches(own, target.host)},
+                       event, kTrafficLimit + delay, exception_for(attempt, target, delivery))) {
+    return;
+  }
+  verdicts_.violation(
+      "traffic/" + circumstance(attempt, target, delivery),
+      "requests from " + host_name(own) + " to " + service.spec.name + " through " +
+          describe(attempt.way) + " still fail although " + attempt.alive.name +
+          " serves: " + describe(delivery) +
+          (owner != nullptr ? " (" + address.str() + " of " + owner->name + ")" : ""));
+}
+
+void TrafficFindsLife::send(const Attempt& attempt) {
+  Cluster& cluster = truth_.cluster();
+  const std::vector<Ip> addresses =
+      destinations(cluster, attempt.client, attempt.service.stored, attempt.way);
+  if (addresses.empty()) failed(attempt, Ip(), Delivery::kNoAddress);
+  for (const Ip& address : addresses) {
+    Delivery delivery = deliver(cluster, attempt.client, address);
+    if (delivery == Delivery::kAnswered) {
+      if (truth_.life_at(address)->task->stored.service_id == attempt.service.stored.id) continue;
+      delivery = Delivery::kRefused;
+    }
+    retry(cluster, attempt.client, delivery);
+    failed(attempt, address, delivery);
+  }
+}
+
+void TrafficFindsLife::check() {
+  std::map<manager::ServiceId, std::vector<const Life*>> serving;
+  for (const Life* life : truth_.running()) {
+    if (life->serves && !truth_.host(life->host).node->removed())
+      serving[life->task->stored.service_id].push_back(life);
+  }
+  std::map<Way, uint64_t> sent;
+  for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
+    if (!truth_.host(host).healthy()) continue;
+    std::vector<Client> clients = clients_inside(truth_.cluster(), host);
+    clients.push_back(client_outside(truth_.cluster(), host));
+    for (const auto& [id, tasks] : serving) {
+      const ServiceFacts& service = truth_.history().services().at(id);
+      const Life* const alive = service.removed ? nullptr : usable_task(host, tasks);
+      if (alive == nullptr) continue;
+      for (const Client& client : clients) {
+        for (const Way way : ways_to(service.stored, client)) {
+          ++sent[way];
+          send({client, service, *alive, way});
+        }
+      }
+    }
+  }
+  for (const auto& [way, count] : sent) verdicts_.saw("a client uses " + describe(way), count);
+  clocks_.end_round();
+}
+
+}  // namespace shoal::cluster_sim::judge

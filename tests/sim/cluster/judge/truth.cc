@@ -1,0 +1,357 @@
+#include "tests/sim/cluster/judge/truth.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tests/sim/cluster/judge/specs.h"
+
+namespace shoal::cluster_sim::judge {
+namespace {
+
+// A host that is slower than these factors is not healthy.
+constexpr int kMaxCpuSlowdown = 10;
+constexpr int kMaxDiskSlowdown = 50;
+constexpr int kMaxContainerdSlowdown = 5;
+// A busy virtual machine stalls for this long, so such a pause restarts no clock.
+constexpr Duration kMaxHiccup = 3s;
+constexpr double kMaxLightLoss = 0.1001;
+// This many changes of the leader within this time are "repeated elections".
+constexpr size_t kRepeatedElections = 3;
+constexpr Duration kElectionWindow = 90s;
+constexpr Duration kLongElection = 30s;
+
+std::string_view daemon_ailment(const Machine& machine, bool runs, bool paused) {
+  if (!runs) return "daemon-down";
+  if (paused) return "daemon-paused";
+  return machine.cpu.quota || machine.cpu.slowdown > kMaxCpuSlowdown ? "daemon-starved" : "";
+}
+
+std::string_view disk_ailment(const Device& disk) {
+  if (disk.hung()) return "disk-hung";
+  if (disk.full()) return "disk-full";
+  return disk.slowdown() > kMaxDiskSlowdown ? "disk-slow" : "";
+}
+
+std::string_view containerd_ailment(const Containerd& containerd) {
+  if (containerd.absent) return "containerd-down";
+  if (containerd.device.hung()) return "containerd-hung";
+  if (containerd.processes_fail) return "processes-fail";
+  return containerd.device.slowdown() > kMaxContainerdSlowdown ? "containerd-slow" : "";
+}
+
+std::string_view kernel_ailment(const KernelTables& kernel) {
+  if (kernel.calls_fail) return "kernel-fails";
+  return kernel.taken_ports.empty() ? "" : "port-taken";
+}
+
+bool can_gossip(const HostTruth& host, const Machine& machine) {
+  return host.daemon_works && host.node->member.holds() &&
+         !machine.kernel.taken_ports.contains(kGossipPort);
+}
+
+}  // namespace
+
+std::string first_of(std::initializer_list<std::string> circumstances) {
+  const auto* const found =
+      std::ranges::find_if(circumstances, [](const std::string& each) { return !each.empty(); });
+  return found == circumstances.end() ? "no-fault" : *found;
+}
+
+Truth::Truth(Cluster& cluster, History& history)
+    : cluster_(cluster), history_(history), hosts_(cluster.size()) {
+  for (HostIndex index = 0; index < cluster.size(); ++index) {
+    const NodeId& node = cluster.machine(index).node.id;
+    hosts_[index].node = &history.node(node);
+    indexes_[node] = index;
+  }
+}
+
+void Truth::refresh() {
+  heavy_loss_.set(cluster_.network().loss() > kMaxLightLoss, now());
+  for (HostIndex index = 0; index < hosts_.size(); ++index) examine(index);
+  find_quorum();
+  for (HostIndex index = 0; index < hosts_.size(); ++index) {
+    if (hub_) locate(index, *hub_);
+    HostTruth& each = hosts_[index];
+    each.managed.set(
+        quorum_.holds() && each.daemon_works && each.node->member.holds() && !each.cut_off.holds(),
+        now());
+  }
+  follow_tasks();
+}
+
+void Truth::examine(HostIndex index) {
+  HostTruth& own = hosts_[index];
+  const Machine& machine = cluster_.machine(index);
+  own.powered = cluster_.network().host(index).powered;
+  own.paused.set(machine.cpu.paused, now());
+  const std::string_view daemon =
+      !own.powered ? "host-dead"
+                   : daemon_ailment(machine, cluster_.catalogue(index) != nullptr,
+                                    own.paused.age(now()) >= kMaxHiccup);
+  const std::string_view disk = disk_ailment(machine.disk);
+  const std::string_view kernel = kernel_ailment(machine.kernel);
+  own.daemon_works = daemon.empty();
+  own.disk_works = disk.empty();
+  own.containerd_works = !machine.containerd.absent && !machine.containerd.device.hung();
+  own.programs = own.daemon_works && kernel.empty();
+  std::string ailments;
+  own.ailment = {};
+  for (const std::string_view each :
+       {daemon, containerd_ailment(machine.containerd), disk, kernel}) {
+    if (own.ailment.empty()) own.ailment = each;
+    ailments += each;
+  }
+  if (ailments != own.ailments || machine.boots != own.boots) own.changed = now();
+  own.ailments = std::move(ailments);
+  own.boots = machine.boots;
+}
+
+bool Truth::can_vote(HostIndex index) const {
+  return host(index).daemon_works && host(index).disk_works && cluster_.manager(index) != nullptr;
+}
+
+void Truth::find_quorum() {
+  std::optional<HostIndex> leader;
+  if (const ManagerDaemon* const lead = cluster_.leader()) {
+    const raft::RaftStatus status = lead->raft_status();
+    if (status.term > term_) elections_.push_back(now());
+    if (status.term >= term_) {
+      term_ = status.term;
+      leader = lead->process().host();
+      voters_.clear();
+      for (const raft::MemberStatus& each : status.members) {
+        const auto voter = cluster_.network().host_at(HostPort::parse(each.member.address)->ip);
+        if (voter && !each.member.learner) voters_.push_back(*voter);
+      }
+    }
+  }
+  const auto has_majority = [this](HostIndex candidate) {
+    const auto follows = [&](HostIndex voter) {
+      return can_vote(voter) && passes(candidate, voter, kClusterPort);
+    };
+    return 2 * std::ranges::count_if(voters_, follows) > std::ssize(voters_);
+  };
+  const auto electable = std::ranges::find_if(
+      voters_, [&](HostIndex each) { return can_vote(each) && has_majority(each); });
+  quorum_.set(electable != voters_.end(), now());
+  hub_ = quorum_.holds() && !(leader && has_majority(*leader)) ? *electable : leader;
+  leaderless_.set(quorum_.holds() && hub_ != leader, now());
+}
+
+Contact Truth::contact_of(HostIndex index, HostIndex hub) const {
+  if (!host(index).powered) return Contact::kNone;
+  if (passes(index, hub, kClusterPort)) return Contact::kLeader;
+  Contact best = Contact::kNone;
+  const Network& network = cluster_.network();
+  for (HostIndex other = 0; other < hosts_.size(); ++other) {
+    if (other == index || !host(other).node->member.holds()) continue;
+    const bool linked = passes(other, hub, kClusterPort);
+    if (linked && can_vote(other) && passes(index, other, kClusterPort)) return Contact::kFollowers;
+    if (!linked && !passes(other, hub, kGossipPort)) continue;
+    if (network.passes(index, other, kGossipPort)) best = Contact::kFaint;
+  }
+  return best == Contact::kFaint && has_witness(index, hub) ? Contact::kGossip : best;
+}
+
+bool Truth::has_witness(HostIndex index, HostIndex hub) const {
+  const auto gossips = [this](HostIndex each) {
+    return can_gossip(host(each), cluster_.machine(each));
+  };
+  if (cluster_.machine(hub).kernel.taken_ports.contains(kGossipPort)) return false;
+  if (passes(index, hub, kGossipPort)) return true;
+  for (HostIndex other = 0; other < hosts_.size(); ++other) {
+    if (other != index && gossips(other) && passes(index, other, kGossipPort) &&
+        passes(other, hub, kGossipPort)) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void Truth::locate(HostIndex index, HostIndex hub) {
+  HostTruth& own = hosts_[index];
+  const Contact contact = contact_of(index, hub);
+  // An election changes only which of the managers is the leader.
+  if (std::max(contact, Contact::kFollowers) != std::max(own.contact, Contact::kFollowers))
+    own.changed = now();
+  own.contact = contact;
+  const bool sends = own.daemon_works ? can_gossip(own, cluster_.machine(index))
+                                      : cluster_.data_plane(index).runs();
+  const bool heard = (own.daemon_works && contact == Contact::kLeader) ||
+                     (own.powered && sends && has_witness(index, hub));
+  own.unheard.set(!heard, now());
+  own.silent.set(contact == Contact::kNone, now());
+  own.cut_off.set(contact > Contact::kFollowers, now());
+}
+
+bool Truth::passes(HostIndex a, HostIndex b, uint16_t port) const {
+  return cluster_.network().passes(a, b, port) && cluster_.network().passes(b, a, port);
+}
+
+bool Truth::reaches(HostIndex a, HostIndex b) const {
+  return passes(a, b, kGossipPort) && passes(a, b, kDataPort) && passes(a, b, kTunnelPort);
+}
+
+bool Truth::hears_of(HostIndex a, HostIndex b) const {
+  const Network& network = cluster_.network();
+  for (HostIndex relay = 0; relay < hosts_.size(); ++relay) {
+    if (network.passes(b, relay, kGossipPort) && network.passes(relay, a, kGossipPort)) return true;
+  }
+  return false;
+}
+
+bool Truth::are_strangers(HostIndex a, HostIndex b) const {
+  const auto lacks = [this](HostIndex own, HostIndex other) {
+    const worker::Catalogue* const known = cluster_.catalogue(own);
+    return known != nullptr && !host(own).managed.holds() &&
+           !known->nodes().contains(host(other).node->stored.id);
+  };
+  return lacks(a, b) || lacks(b, a);
+}
+
+const Life& Truth::starting(HostIndex host, const Container& container) {
+  Life& life = lives_.emplace_back(
+      Life{.task = &history_.task(container.task),
+           .host = host,
+           .boot = cluster_.machine(host).boots,
+           .container = container.record.container.id(),
+           .name = container.record.container.spec().name() + " on " + host_name(host),
+           .addresses = container.addresses,
+           .started = container.started_at});
+  running_.push_back(&life);
+  by_task_[container.task] = &life;
+  for (const Ip& address : life.addresses) by_address_[address] = &life;
+  return life;
+}
+
+const Life& Truth::stopping(const Container& container) {
+  Life& life = *by_task_.at(container.task);
+  life.stopped = true;
+  return life;
+}
+
+const Container* Truth::container_of(const Life& life) const {
+  const Container* const found = cluster_.machine(life.host).containerd.find(life.container);
+  return found != nullptr && found->started_at == life.started ? found : nullptr;
+}
+
+bool Truth::runs_now(const Life& life) const {
+  const Container* const container = container_of(life);
+  return container != nullptr && container->runs();
+}
+
+void Truth::follow_tasks() {
+  for (Life* life : running_) {
+    const Container* const container = container_of(*life);
+    const bool runs = container != nullptr && container->runs();
+    life->serves = runs && container->serves(now());
+    if (!runs) life->ended = now();
+    if (life->died || life->stopped || (runs && now() < container->unhealthy_from)) continue;
+    life->died = true;
+    const manager::ServiceId& service = life->task->stored.service_id;
+    deaths_[service] = now();
+    const bool exited = !runs && container != nullptr && !rebooted_since(*life);
+    if (exited && container->record.container.status().exit_code() == 0 &&
+        container->process.exit_code == 0)
+      completed_.insert(service);
+  }
+  std::erase_if(running_, [](const Life* life) { return !life->runs(); });
+}
+
+const Life* Truth::life_of(const manager::TaskId& task) const {
+  const auto found = by_task_.find(task);
+  return found == by_task_.end() ? nullptr : found->second;
+}
+
+const Life* Truth::life_at(const Ip& address) const {
+  const auto found = by_address_.find(address);
+  return found == by_address_.end() ? nullptr : found->second;
+}
+
+Instant Truth::last_death(const ServiceFacts& service) const {
+  const auto found = deaths_.find(service.stored.id);
+  return found == deaths_.end() ? kLongAgo : found->second;
+}
+
+bool Truth::ended_unobserved(const Life& life) const {
+  const HostTruth& own = host(life.host);
+  if ((life.runs() && !life.died) || !own.powered) return false;
+  if (!own.daemon_works)
+    return own.ailment == "daemon-starved" || cluster_.data_plane(life.host).runs();
+  // A health check also needs the disk.
+  return !rebooted_since(life) && (!own.containerd_works || (life.runs() && !own.disk_works));
+}
+
+bool Truth::may_restart(const ServiceFacts& service) const {
+  const manager::Restart& restart = service.stored.spec.task.restart;
+  if (restart.condition == manager::RestartCondition::kNone || restart.most_attempts != 0)
+    return false;
+  return restart.condition == manager::RestartCondition::kAny ||
+         !completed_.contains(service.stored.id);
+}
+
+bool Truth::lacks_image(const ServiceFacts& service) const {
+  for (HostIndex index = 0; index < hosts_.size(); ++index) {
+    if (!cluster_.machine(index).containerd.missing_images.contains(service.stored.spec.task.image))
+      return false;
+  }
+  return true;
+}
+
+bool Truth::exits_by_itself(const ServiceFacts& service) const {
+  const auto& programs = cluster_.machine(0).containerd.programs;
+  const auto found = programs.find(service.stored.spec.task.image);
+  if (found == programs.end()) return false;
+  const Program& program = found->second;
+  return program.unhealthy_after ||
+         (program.exits_after && (program.exit_code != 0 || !service.stored.is_job()));
+}
+
+bool Truth::fits(const ServiceFacts& service, HostIndex index) const {
+  const NodeFacts& node = *host(index).node;
+  const manager::ServiceSpec& spec = service.stored.spec;
+  if (!node.member.holds() || node.stored.spec.availability != manager::Availability::kActive ||
+      !meets_constraints(spec, node.stored)) {
+    return false;
+  }
+  manager::Resources needed = spec.task.reserved;
+  if (needed == manager::Resources()) return true;
+  for (const Life* life : running_) {
+    const ServiceFacts& other = history_.service_of(*life->task);
+    if (life->host != index || &other == &service) continue;
+    needed.nano_cpus += other.stored.spec.task.reserved.nano_cpus;
+    needed.memory += other.stored.spec.task.reserved.memory;
+  }
+  return needed.nano_cpus <= node.stored.description.nano_cpus &&
+         needed.memory <= node.stored.description.memory;
+}
+
+std::string Truth::trouble_of_managers() const {
+  if (!quorum_.holds()) return "no-quorum";
+  if (hub_ && !can_vote(*hub_)) return "leader-unhealthy";
+  if (leaderless_.age(now()) >= kLongElection) return "no-leader";
+  // The first election formed the cluster.
+  const bool repeated =
+      elections_.size() > kRepeatedElections &&
+      elections_[elections_.size() - kRepeatedElections] + kElectionWindow >= now();
+  return repeated ? "repeated-elections" : "";
+}
+
+std::string Truth::trouble_of(HostIndex index) const {
+  const HostTruth& own = host(index);
+  if (own.node->removed()) return "node-removed";
+  if (own.daemon_works && quorum_.holds()) {
+    if (own.contact == Contact::kFollowers) return "node-reaches-only-followers";
+    if (own.cut_off.holds()) return "node-reaches-no-manager";
+  }
+  return std::string(own.ailment);
+}
+
+std::string Truth::trouble_of(const Life& life) const {
+  const HostTruth& own = host(life.host);
+  const bool bare = rebooted_since(life) && own.daemon_works && !own.containerd_works;
+  return bare ? "rebooted-without-containerd" : trouble_of(life.host);
+}
+
+}  // namespace shoal::cluster_sim::judge
