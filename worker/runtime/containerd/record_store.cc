@@ -28,21 +28,6 @@ Enum enumerator_of(const Table& table, const Value& value) {
   return static_cast<Enum>(found == table.end() ? 0 : found - table.begin());
 }
 
-void write_state(const lifecycle::State& state, containers::ContainerStatus& status) {
-  status.set_state(kStoredPhases.at(static_cast<size_t>(state.phase)));
-  status.set_paused(state.paused);
-  status.set_pid(state.pid);
-  status.set_exit_code(state.exit_code);
-  status.set_started_at(state.started_at.nanoseconds);
-  status.set_finished_at(state.finished_at.nanoseconds);
-  status.set_restarts(state.restarts);
-  status.set_error(state.error);
-  status.set_stopped(state.stopped);
-  status.set_oom_killed(state.oom_killed);
-  status.set_health(kStoredHealths.at(static_cast<size_t>(state.health)));
-  status.set_failing_streak(state.failing_streak);
-}
-
 void emit_lifecycle_event(const containers::Container& record, lifecycle::Event event,
                           uint32_t signal) {
   using enum lifecycle::Event;
@@ -103,10 +88,25 @@ lifecycle::State lifecycle_state_of(const containers::ContainerStatus& status) {
           .failing_streak = status.failing_streak()};
 }
 
+void write_lifecycle_state(const lifecycle::State& state, containers::ContainerStatus& status) {
+  status.set_state(kStoredPhases.at(static_cast<size_t>(state.phase)));
+  status.set_paused(state.paused);
+  status.set_pid(state.pid);
+  status.set_exit_code(state.exit_code);
+  status.set_started_at(state.started_at.nanoseconds);
+  status.set_finished_at(state.finished_at.nanoseconds);
+  status.set_restarts(state.restarts);
+  status.set_error(state.error);
+  status.set_stopped(state.stopped);
+  status.set_oom_killed(state.oom_killed);
+  status.set_health(kStoredHealths.at(static_cast<size_t>(state.health)));
+  status.set_failing_streak(state.failing_streak);
+}
+
 void RecordStore::publish(const ContainerPtr& of, const lifecycle::Publish& change) {
   {
     const std::lock_guard lock(table_.mutex());
-    write_state(change.state, *of->record.mutable_status());
+    write_lifecycle_state(change.state, *of->record.mutable_status());
     of->run = change.state.run;
     of->settled = change.state.settled;
     if (change.probe) {

@@ -17,6 +17,7 @@ namespace shoal::worker {
 // The core's view of a record. The caller holds the table's lock, or is the record's only user.
 lifecycle::Settings lifecycle_settings_of(const Container& container);
 lifecycle::State lifecycle_state_of(const containers::ContainerStatus& status);
+void write_lifecycle_state(const lifecycle::State& state, containers::ContainerStatus& status);
 
 class RecordStore {
  public:
