@@ -43,11 +43,24 @@ class DataPlane::Link final : public dataplane::PresenceLink {
   dataplane::Sync news_;
 };
 
+DataPlane::DataPlane(Network& network, Machine& machine) : network_(network), machine_(machine) {
+  network_.world().every(5s, [this] { check_hold(); });
+}
+
+// The daemon's supervisor has a thread of its own, which only a pause stops.
+void DataPlane::check_hold() {
+  const Instant now = network_.world().now();
+  if (link_ != nullptr && !machine_.cpu.paused) held_until_ = now + dataplane::kDefaultHold;
+  if (now >= held_until_ && runs()) machine_.data_plane.lose();
+}
+
 std::unique_ptr<dataplane::PresenceLink> DataPlane::connect(Job on_lost) {
+  held_until_ = network_.world().now() + dataplane::kDefaultHold;
   return std::make_unique<Link>(*this, std::move(on_lost));
 }
 
 void DataPlane::kill() {
+  machine_.data_plane.lose();
   if (!process_) return;
   process_->exit(false);
   timer_.reset();
@@ -59,7 +72,7 @@ void DataPlane::kill() {
 void DataPlane::handle(dataplane::PresenceRequest request) {
   World& world = network_.world();
   if (!process_) {
-    process_ = std::make_shared<Process>(world, host_, cpu_);
+    process_ = std::make_shared<Process>(world, machine_.index, cpu_);
     timer_ = process_->make_timer();
     sender_.emplace(world.rng());
   }
@@ -81,7 +94,7 @@ void DataPlane::release() {
 void DataPlane::send_beacons() {
   const World& world = network_.world();
   for (auto& datagram : sender_->tick(world.now(), world.wall())) {
-    FakeGossipTransport::send(network_, host_, datagram.to, std::move(datagram.bytes));
+    FakeGossipTransport::send(network_, machine_.index, datagram.to, std::move(datagram.bytes));
   }
   timer_->wake_at(sender_->next_deadline(), [this] { send_beacons(); });
 }

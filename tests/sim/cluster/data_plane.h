@@ -1,11 +1,13 @@
-// DataPlane is the shoal-dataplane of a simulated host, with the production BeaconSender as its
-// only part. It is a process of its own, so the daemon's CPU faults and crashes do not affect it.
+// DataPlane is the shoal-dataplane of a simulated host. It runs the production BeaconSender, and
+// bounds the life of Machine::data_plane. It is a process of its own, so the daemon's CPU faults
+// and crashes affect it only after the hold time.
 #pragma once
 
 #include <memory>
 #include <optional>
 
 #include "tests/sim/cluster/fakes/network.h"
+#include "tests/sim/cluster/machine.h"
 #include "worker/dataplane/client/beacon_exchange.h"
 #include "worker/dataplane/process/beacon_sender.h"
 
@@ -16,7 +18,7 @@ crypto::SecretKey tunnel_secret_of(const NodeId& node);
 
 class DataPlane {
  public:
-  DataPlane(Network& network, HostIndex host) : network_(network), host_(host) {}
+  DataPlane(Network& network, Machine& machine);
   ~DataPlane() { kill(); }
   DataPlane(const DataPlane&) = delete;
   DataPlane& operator=(const DataPlane&) = delete;
@@ -25,16 +27,20 @@ class DataPlane {
   std::unique_ptr<worker::dataplane::PresenceLink> connect(Job on_lost);
   // A daemon that is connected starts a new process.
   void kill();
+  // It is false from a kill or the end of the hold time until a daemon has noticed.
+  bool runs() const { return !machine_.data_plane.lost; }
 
  private:
   class Link;
 
   void handle(worker::dataplane::PresenceRequest request);
+  void check_hold();
   void release();
   void send_beacons();
 
   Network& network_;
-  const HostIndex host_;
+  Machine& machine_;
+  Instant held_until_;
   Cpu cpu_;
   Link* link_ = nullptr;
   // These three exist while the process runs.

@@ -6,10 +6,15 @@
 //   - Health warnings belong to the simulated process that raises them.
 //   - Each list that the Store returns costs CPU time for each of its objects.
 //   - X25519 is an exclusive or. The beacons of 1,000 hosts need a million key agreements.
+//   - A sealed text stays readable. Its tag is a checksum, which still refuses a wrong key.
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <functional>
 #include <vector>
 
+#include "base/codec/crc32c.h"
+#include "base/crypto/crypto.h"
 #include "base/runtime/health.h"
 #include "base/runtime/log.h"
 #include "manager/store/store.h"
@@ -61,6 +66,43 @@ int public_key(uint8_t* out, const uint8_t* secret) {
 int shared_key(uint8_t*, const uint8_t*, const uint8_t*) asm("__wrap_crypto_scalarmult_curve25519");
 int shared_key(uint8_t* out, const uint8_t* secret, const uint8_t* peer) {
   std::transform(secret, secret + kKeyBytes, peer, out, std::bit_xor<uint8_t>());
+  return 0;
+}
+
+using Length = unsigned long long;  // libsodium's
+using SealTag = std::array<uint32_t, 4>;
+static_assert(sizeof(SealTag) == crypto::kTagSize);
+
+SealTag seal_tag(ByteView text, ByteView associated, const uint8_t* nonce, const uint8_t* key) {
+  return {crc32c(text), crc32c(associated), crc32c(ByteView(nonce, sizeof(crypto::Nonce))),
+          crc32c(ByteView(key, kKeyBytes))};
+}
+
+int seal_text(uint8_t*, Length*, const uint8_t*, Length, const uint8_t*, Length, const uint8_t*,
+              const uint8_t*,
+              const uint8_t*) asm("__wrap_crypto_aead_xchacha20poly1305_ietf_encrypt");
+int seal_text(uint8_t* out, Length* out_size, const uint8_t* text, Length size,
+              const uint8_t* associated, Length associated_size, const uint8_t* /*unused*/,
+              const uint8_t* nonce, const uint8_t* key) {
+  const SealTag tag = seal_tag({text, size}, {associated, associated_size}, nonce, key);
+  if (size > 0) std::memmove(out, text, size);
+  std::memcpy(out + size, tag.data(), sizeof tag);
+  if (out_size != nullptr) *out_size = size + sizeof tag;
+  return 0;
+}
+
+int open_text(uint8_t*, Length*, uint8_t*, const uint8_t*, Length, const uint8_t*, Length,
+              const uint8_t*,
+              const uint8_t*) asm("__wrap_crypto_aead_xchacha20poly1305_ietf_decrypt");
+int open_text(uint8_t* out, Length* out_size, uint8_t* /*unused*/, const uint8_t* sealed,
+              Length sealed_size, const uint8_t* associated, Length associated_size,
+              const uint8_t* nonce, const uint8_t* key) {
+  if (sealed_size < sizeof(SealTag)) return -1;
+  const size_t size = sealed_size - sizeof(SealTag);
+  const SealTag tag = seal_tag({sealed, size}, {associated, associated_size}, nonce, key);
+  if (std::memcmp(sealed + size, tag.data(), sizeof tag) != 0) return -1;
+  if (size > 0) std::memmove(out, sealed, size);
+  if (out_size != nullptr) *out_size = size;
   return 0;
 }
 

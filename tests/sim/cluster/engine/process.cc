@@ -9,7 +9,7 @@ namespace {
 
 constexpr Duration kTimeSlice = 1ms;
 // A paused process notices after at most this time that it may continue.
-constexpr Duration kPausePoll = 20ms;
+constexpr Duration kPausePoll = 100ms;
 
 // The hooks that replace the strand's methods have no other way to their process.
 struct Registry {
@@ -22,25 +22,49 @@ Registry& registry() {
   return instance;
 }
 
+// Most timers are set again before they fire. An event that is on the calendar therefore also
+// serves every later deadline, by adding another event when its own time has come.
 class ProcessTimer final : public Timer {
  public:
-  explicit ProcessTimer(std::shared_ptr<Process> process) : process_(std::move(process)) {}
+  explicit ProcessTimer(std::shared_ptr<Process> process) { alarm_->process = std::move(process); }
+  ~ProcessTimer() override { alarm_->set(Instant::max(), nullptr); }
+  ProcessTimer(const ProcessTimer&) = delete;
+  ProcessTimer& operator=(const ProcessTimer&) = delete;
 
-  void wake_at(Instant when, Job callback) override {
-    pending_ = std::make_shared<Job>(std::move(callback));
-    if (when == Instant::max()) return;
-    process_->world().at(when, [process = process_, pending = std::weak_ptr(pending_)] {
-      if (pending.expired()) return;
-      process->post([pending] {
-        if (const auto due = pending.lock()) std::exchange(*due, nullptr)();
-      });
-    });
-  }
-  void cancel() override { pending_.reset(); }
+  void wake_at(Instant when, Job callback) override { alarm_->set(when, std::move(callback)); }
+  void cancel() override { alarm_->set(Instant::max(), nullptr); }
 
  private:
-  std::shared_ptr<Process> process_;
-  std::shared_ptr<Job> pending_;
+  struct Alarm : std::enable_shared_from_this<Alarm> {
+    void set(Instant when, Job job) {
+      callback.swap(job);
+      due = when;
+      ++setting;
+      arm();
+    }
+    void arm() {
+      if (due >= armed) return;
+      armed = due;
+      process->world().at(
+          due, [this, at = due] { ring(at); }, shared_from_this());
+    }
+    void ring(Instant at) {
+      if (at != armed) return;
+      armed = Instant::max();
+      if (due > process->world().now()) return arm();
+      process->deliver([self = shared_from_this(), rung = setting] {
+        if (self->setting == rung) std::exchange(self->callback, nullptr)();
+      });
+    }
+
+    std::shared_ptr<Process> process;
+    Job callback;
+    Instant due = Instant::max();
+    Instant armed = Instant::max();  // the time of the event that counts
+    uint64_t setting = 0;
+  };
+
+  const std::shared_ptr<Alarm> alarm_ = std::make_shared<Alarm>();
 };
 
 }  // namespace
@@ -86,6 +110,16 @@ void Process::post(Thread thread, Job job) {
   });
 }
 
+void Process::deliver(Job job) {
+  Queue& queue = queue_of(Thread::kStrand);
+  if (!alive_ || running() != nullptr || queue.scheduled || queue.free_at >= world_.now()) {
+    return post(std::move(job));
+  }
+  queue.jobs.push_back(std::move(job));
+  queue.scheduled = queue.asleep = true;
+  run_next(Thread::kStrand);
+}
+
 void Process::enqueue(Thread thread, Job job) {
   Queue& queue = queue_of(thread);
   queue.jobs.push_back(std::move(job));
@@ -95,13 +129,18 @@ void Process::enqueue(Thread thread, Job job) {
 }
 
 void Process::schedule(Thread thread, Instant when) {
-  world_.at(when, [self = shared_from_this(), thread] { self->run_next(thread); });
+  world_.at(
+      when, [this, thread] { run_next(thread); }, shared_from_this());
 }
 
 void Process::run_next(Thread thread) {
   if (!alive_) return;
   const Instant now = world_.now();
-  if (cpu_.paused) return schedule(thread, now + kPausePoll);
+  if (cpu_.paused) {
+    // All threads continue together, in no fixed order.
+    const Instant poll = now - Duration(now.nanoseconds) % kPausePoll + kPausePoll;
+    return schedule(thread, poll + world_.between(0us, 100us));
+  }
   if (const Instant chance = cpu_.quota ? cpu_.quota->next_chance(now) : now; chance > now) {
     // The kernel wakes the throttled threads in no fixed order.
     return schedule(thread, chance + world_.between(0us, 100us));
@@ -129,7 +168,8 @@ std::unique_ptr<Timer> Process::make_timer() {
 void Process::work(Work work, Job done) {
   ++cpu_.work.at(static_cast<size_t>(work));
   Duration left = price_of(work);
-  for (; left > kTimeSlice; left -= kTimeSlice) {
+  // Only a quota can stop the pool between two slices.
+  for (; cpu_.quota && left > kTimeSlice; left -= kTimeSlice) {
     post(Thread::kPool, [this] {
       // The number of slices follows from the price, so they must not count as jobs.
       --cpu_.work.at(static_cast<size_t>(Work::kJob));

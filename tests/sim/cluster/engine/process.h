@@ -73,6 +73,8 @@ class Process : public std::enable_shared_from_this<Process> {
   // A process that has exited drops its jobs.
   void post(Thread thread, Job job);
   void post(Job job) { post(Thread::kStrand, std::move(job)); }
+  // Does the same from an event of the world, but runs the job at once if the strand is idle.
+  void deliver(Job job);
   std::unique_ptr<Timer> make_timer();
   // Spends the price of `work` on the pool, in short slices, and then calls `done` there.
   void work(Work work, Job done);

@@ -7,9 +7,16 @@
 
 namespace shoal::cluster_sim {
 
-void World::at(Instant when, Job event) {
-  calendar_.push(std::max(when, now()).nanoseconds, gossip::sim::Kind::kAct, 0,
-                 events_.add(std::move(event), 1));
+void World::at(Instant when, Job event, std::shared_ptr<void> owner) {
+  if (free_slots_.empty()) {
+    free_slots_.push_back(static_cast<uint32_t>(events_.size()));
+    events_.emplace_back();
+  }
+  const uint32_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  events_[slot].job.swap(event);
+  events_[slot].owner.swap(owner);
+  calendar_.push(std::max(when, now()).nanoseconds, gossip::sim::Kind::kAct, 0, slot);
 }
 
 void World::every(Duration interval, const Job& event) {
@@ -24,9 +31,9 @@ void World::run_for(Duration time) {
   for (gossip::sim::Event next; calendar_.pop(end.nanoseconds, next);) {
     time_ = {next.at};
     digest_ = gossip::sim::mix(digest_, static_cast<uint64_t>(next.at), next.number);
-    const Job event = std::move(events_[next.slot]);
-    events_.release(next.slot);
-    event();
+    const Event event = std::move(events_[next.slot]);
+    free_slots_.push_back(next.slot);
+    event.job();
     spent_ = {};
   }
   time_ = end;

@@ -4,8 +4,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/ports/ports.h"
 #include "tests/sim/gossip/engine.h"
@@ -27,7 +29,9 @@ class World final : public Clock {
   void step_clocks(Duration step) { stepped_ += step; }
   void spend(Duration time) { spent_ += time; }
 
-  void at(Instant when, Job event);
+  // `owner` lives until the event has run. An event that captures only plain pointers and numbers
+  // needs no allocation.
+  void at(Instant when, Job event, std::shared_ptr<void> owner = nullptr);
   void after(Duration delay, Job event) { at(now() + delay, std::move(event)); }
   // Calls `event` at this interval for the rest of the run.
   void every(Duration interval, const Job& event);
@@ -45,8 +49,14 @@ class World final : public Clock {
  private:
   static constexpr int64_t kWallAtStart = 1'800'000'000'000'000'000;
 
+  struct Event {
+    Job job;
+    std::shared_ptr<void> owner;
+  };
+
   gossip::sim::Calendar calendar_;
-  gossip::sim::Slab<Job> events_;
+  std::vector<Event> events_;
+  std::vector<uint32_t> free_slots_;  // of events_
   Instant time_{1'000'000'000};
   Duration spent_{};
   Duration stepped_{};

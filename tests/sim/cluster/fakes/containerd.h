@@ -1,58 +1,91 @@
-// The containers of one host, which outlive its daemon, and the daemon's access to them.
+// The containerd of one host, and its containers. Both outlive the daemon, and the containers'
+// processes also outlive containerd.
 #pragma once
 
 #include <functional>
 #include <map>
-#include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "model/objects.h"
 #include "tests/sim/cluster/fakes/device.h"
-#include "worker/sandbox/sandboxes.h"
-#include "worker/tasks/host_probes.h"
-#include "worker/tasks/task_runtime.h"
+#include "tests/sim/cluster/fakes/kernel_tables.h"
+#include "worker/runtime/container_table.h"
+#include "worker/runtime/lifecycle/state.h"
 
 namespace shoal::cluster_sim {
 
 struct Container {
-  worker::ContainerNews record;
+  worker::ContainerNews record;  // A daemon saved it, so its status may be outdated.
   manager::TaskId task;
   std::string service;
-  std::vector<Ip> addresses;  // while it runs
-  Instant serves_from;
 
-  bool runs() const;
-  bool serves(Instant now) const { return runs() && serves_from <= now; }
+  // The remaining members are the truth, whatever a daemon knows.
+  worker::lifecycle::Task process;
+  worker::NamespaceRef space;
+  std::vector<Ip> addresses;  // while it runs
+  Instant started_at = Instant::max();
+  Instant ended_at = Instant::max();
+  Instant serves_from;
+  Instant unhealthy_from = Instant::max();  // It then fails its requests and its health checks.
+
+  bool runs() const { return process.is_live(); }
+  bool serves(Instant now) const { return runs() && serves_from <= now && now < unhealthy_from; }
+};
+
+// What the program of an image does by itself. The times count from its start.
+struct Program {
+  std::optional<Duration> exits_after{};
+  int exit_code = 0;
+  std::optional<Duration> unhealthy_after{};
 };
 
 struct Containerd {
   // It sees what a daemon does to the containers.
   struct Observer {
-    std::function<void(const Container&)> starting;
-    std::function<void(const Container&)> stopping;
+    std::function<void(const Container&)> starting;  // The program is about to run.
+    std::function<void(const Container&)> stopping;  // A daemon asks for a stop, which may fail.
   };
+  using Done = std::function<void(Status)>;
 
-  explicit Containerd(World& world) : device(world, false) {}
-  // The container's process ends by itself, or with its host.
+  Containerd(World& time, KernelTables& tables)
+      : world(time), kernel(tables), device(time, false) {}
+
+  // Runs `operation` when containerd gets to it, unless the caller has exited or given up by then.
+  // Calls `done` on the caller's strand.
+  void call(Process& caller, Duration latency, Duration timeout, std::function<Status()> operation,
+            Done done);
+
+  Container* find(const std::string& id);
+  // These are containerd's operations on a container's process.
+  Status create_process(Container& container);
+  Status start_process(Container& container);
+  Status signal_process(Container& container, uint32_t signal);
+  Status delete_process(Container& container);
+
+  // The container's process ends, and its network namespace with it.
   void exit(Container& container, int code);
+  // Only the records are left afterwards.
+  void lose_power();
 
+  World& world;
+  KernelTables& kernel;
   Device device;
+  bool absent = false;                   // containerd does not run, so every call is refused.
   Duration warm_up{};                    // A container's process listens this long after its start.
   std::set<std::string> missing_images;  // The host can get every other image.
-  bool processes_fail = false;           // A container's process exits right after its start.
+  std::map<std::string, Program> programs;  // by image; any other image serves until it is stopped
+  bool processes_fail = false;              // A container's process exits right after its start.
   Observer observer;
   std::map<std::string, Container> containers;  // by ID
   uint64_t changes = 0;
   // The daemon that runs now sets it.
   std::function<void(const std::string& id)> on_exit;
-};
 
-// The tasks' endpoints are attached through `sandboxes`. A new container's files need `disk`.
-std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Device& disk,
-                                                       Process& process,
-                                                       worker::Sandboxes& sandboxes);
-std::unique_ptr<worker::HostProbes> make_fake_probes(Containerd& containerd, Device& disk,
-                                                     Process& process);
+ private:
+  void exit_after(Duration delay, const Container& container, int code);
+};
 
 }  // namespace shoal::cluster_sim

@@ -39,7 +39,7 @@ void FakeGossipTransport::wait(std::function<void()> ready) {
 }
 
 void FakeGossipTransport::wake() {
-  if (ready_ && !queued_.empty()) process_.post(lifetime_.guard(std::exchange(ready_, nullptr)));
+  if (ready_ && !queued_.empty()) process_.deliver(lifetime_.guard(std::exchange(ready_, nullptr)));
 }
 
 void FakeGossipTransport::arrive(Datagram datagram) {

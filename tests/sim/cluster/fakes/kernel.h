@@ -1,54 +1,39 @@
-// The tables that a daemon has put into its host's kernel. They outlive the daemon, and the
-// simulated clients' requests follow them.
+// FakeKernel stands for worker::DataPlane: it puts a daemon's overlays, endpoints and tunnel keys
+// into its host's tables.
 #pragma once
 
+#include <functional>
 #include <map>
-#include <optional>
+#include <memory>
+#include <string>
 #include <vector>
 
-#include "tests/sim/cluster/engine/process.h"
+#include "tests/sim/cluster/fakes/data_plane_tables.h"
+#include "tests/sim/cluster/fakes/kernel_tables.h"
+#include "tests/sim/cluster/fakes/pass_loop.h"
 #include "worker/overlay/ports.h"
-#include "worker/service/ingress/ingress_state.h"
+#include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::cluster_sim {
 
-struct KernelTables {
-  // Returns the node that an address of the ingress network is sent to.
-  std::optional<NodeId> node_of(const Ip& address) const;
-  // Returns only the IPv4 addresses.
-  std::vector<Ip> backends(uint16_t port) const;
-
-  SharedList<worker::RemoteEndpoint> remote;  // sorted
-  std::map<Ip, NodeId> leftovers;  // An incomplete state lacks these, but does not remove them.
-  NetworkId ingress_network;
-  std::optional<Ip> ingress_address;         // this node's own on the ingress network
-  std::map<uint16_t, SharedList<Ip>> ports;  // the backends of each published port
-  uint64_t sent_packets = 0;                 // The clients have sent these to other hosts.
-};
-
-class FakeKernel final : public worker::Kernel, public worker::Balance, public worker::WaysOut {
+class FakeKernel final : public worker::Kernel, public worker::WaysOut {
  public:
   using NamespaceRef = worker::NamespaceRef;
   using Done = std::function<void(Status)>;
 
-  FakeKernel(KernelTables& tables, Process& process) : tables_(tables), process_(process) {}
+  // It calls on_endpoint_gone, on_problems and on_probe_targets, on the strand. The last may be
+  // empty, which saves a large cluster much memory.
+  FakeKernel(KernelTables& tables, DataPlaneTables& data_plane, Process& process,
+             worker::DataPlaneOptions options);
+  ~FakeKernel() override;
+  FakeKernel(const FakeKernel&) = delete;
+  FakeKernel& operator=(const FakeKernel&) = delete;
 
-  // `applied` sees each state after its pass.
-  void watch(std::function<void(const worker::WorkerState&)> applied) {
-    applied_ = std::move(applied);
-  }
-  void set_ingress(worker::IngressState state, std::function<void(worker::IngressPass)> done);
-
-  // Kernel. States that arrive during a pass share the next one.
+  // Kernel
   void set_state(worker::WorkerState state, std::function<void(worker::PassResult)> done) override;
   void check_namespace(NamespaceRef ref, std::string ifname,
                        std::function<void(Result<NamespaceRef>)> done) override;
   void remove_all(Done done) override;
-
-  // Balance. No client uses a VIP, so these only take their time.
-  void lead(const NamespaceRef& space, std::vector<NetworkId> networks, Done done) override;
-  void change(std::vector<worker::VipChange> changes, Job done) override;
-  void reset_flows(worker::LostBackends /*lost*/) override {}
 
   // WaysOut. The simulated tasks have no external connectivity and no host ports.
   void lead(const NamespaceRef&, bool, const std::vector<Prefix>&, int32_t) override {}
@@ -64,16 +49,26 @@ class FakeKernel final : public worker::Kernel, public worker::Balance, public w
   void withdraw(const EndpointId& /*id*/) override {}
 
  private:
-  void pass(Job then);
-  worker::PassResult apply(const worker::WorkerState& state);
+  worker::PassResult pass();
+  Status check_kernel() const;
+  void find_gone(worker::PassResult& result);
+  void apply_locals(worker::PassResult& result);
+  void apply_overlays();
+  void apply_remotes();
+  void apply_tunnel();
+  void choose_probes();
 
   KernelTables& tables_;
+  DataPlaneTables& data_plane_;
   Process& process_;
-  std::function<void(const worker::WorkerState&)> applied_;
+  const worker::DataPlaneOptions options_;
+  PassLoop<worker::PassResult> loop_;
   worker::WorkerState state_;
-  std::vector<std::function<void(worker::PassResult)>> awaiting_state_;
-  worker::IngressState ingress_;
-  std::vector<std::function<void(worker::IngressPass)>> awaiting_ingress_;
+  bool has_state_ = false;
+  bool complete_ = false;  // A state of this daemon has been complete.
+  std::map<EndpointId, NamespaceRef> gone_;
+  worker::OverlayModels models_;  // only for the choice of probes
+  worker::ProbeTargets probes_;
 };
 
 }  // namespace shoal::cluster_sim

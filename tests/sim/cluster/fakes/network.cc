@@ -23,8 +23,8 @@ std::optional<HostIndex> Network::host_at(const Ip& address) const {
 
 void Network::certify(HostIndex host, const manager::Caller& certificate) {
   hosts_.at(host).certificate = certificate;
-  const bool added = by_probe_mac_.emplace(worker::probe_mac(certificate.node), host).second;
-  SHOAL_CHECK(added, "two hosts have the same probe MAC");
+  const auto owner = by_probe_mac_.emplace(worker::probe_mac(certificate.node), host).first;
+  SHOAL_CHECK(owner->second == host, "two hosts have the same probe MAC");
 }
 
 std::optional<HostIndex> Network::host_probed_at(const Mac& probe_mac) const {
@@ -35,7 +35,7 @@ std::optional<HostIndex> Network::host_probed_at(const Mac& probe_mac) const {
 bool Network::passes(HostIndex from, HostIndex to, uint16_t port) const {
   if (!hosts_.at(from).powered || !hosts_.at(to).powered) return false;
   return from == to ||
-         (net_.open(from, to, world_.now()) && !blocked_ports_.contains({from, port}) &&
+         (!blocked_links_.contains({from, to}) && !blocked_ports_.contains({from, port}) &&
           !blocked_ports_.contains({to, port}));
 }
 
@@ -54,7 +54,7 @@ void Network::set_loss(double share) {
 }
 
 void Network::heal() {
-  net_.heal(world_.now());
+  blocked_links_.clear();
   blocked_ports_.clear();
   set_loss(0);
 }

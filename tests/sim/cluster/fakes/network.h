@@ -1,5 +1,5 @@
 // Network carries packets between the simulated hosts, and knows which sockets are open on each.
-// Delays, loss and partitions come from the gossip simulator's Net.
+// Delays and loss come from the gossip simulator's Net.
 #pragma once
 
 #include <map>
@@ -28,6 +28,7 @@ class FakeRaftTransport;
 inline constexpr uint16_t kClusterPort = 2377;
 inline constexpr uint16_t kGossipPort = 7946;
 inline constexpr uint16_t kDataPort = 4789;
+inline constexpr uint16_t kTunnelPort = 7947;
 
 Ip address_of(HostIndex host);
 
@@ -49,6 +50,7 @@ class Network {
   World& world() const { return world_; }
   size_t size() const { return hosts_.size(); }
   Sockets& host(HostIndex index) { return hosts_.at(index); }
+  const Sockets& host(HostIndex index) const { return hosts_.at(index); }
   void certify(HostIndex host, const manager::Caller& certificate);
   std::optional<HostIndex> host_at(const Ip& address) const;
   std::optional<HostIndex> host_of(const NodeId& node) const {
@@ -61,10 +63,11 @@ class Network {
   // Returns the delay of one packet, or nothing if it is dropped or lost.
   std::optional<Duration> transit(HostIndex from, HostIndex to, uint16_t port, size_t bytes);
 
-  void block(HostIndex from, HostIndex to) { net_.block(from, to, world_.now()); }
+  void block(HostIndex from, HostIndex to) { blocked_links_.emplace(from, to); }
   // Drops the packets of one port in both directions.
   void block_port(HostIndex host, uint16_t port) { blocked_ports_.emplace(host, port); }
   void set_loss(double share);
+  double loss() const { return net_.model().loss; }
   void heal();
 
  private:
@@ -72,6 +75,7 @@ class Network {
   gossip::sim::Net net_;
   std::vector<Sockets> hosts_;
   std::map<Mac, HostIndex> by_probe_mac_;
+  std::set<std::pair<HostIndex, HostIndex>> blocked_links_;
   std::set<std::pair<HostIndex, uint16_t>> blocked_ports_;
 };
 

@@ -1,36 +1,18 @@
 #include "tests/sim/cluster/fakes/probe_transport.h"
 
-#include <algorithm>
-#include <map>
 #include <set>
 
 #include "base/types/lifetime.h"
 
 namespace shoal::cluster_sim {
 
-std::vector<worker::ProbeTarget> probe_targets(const worker::WorkerState& state) {
-  std::set<NetworkId> joined;
-  for (const worker::LocalEndpoint& local : state.local) joined.insert(local.network);
-  // Both ends choose the shared network with the lowest ID.
-  std::map<NodeId, NetworkId> chosen;
-  for (const worker::RemoteEndpoint& remote : state.remote) {
-    if (!joined.contains(remote.network)) continue;
-    NetworkId& network = chosen.try_emplace(remote.node, remote.network).first->second;
-    network = std::min(network, remote.network);
-  }
-  std::vector<worker::ProbeTarget> out;
-  out.reserve(chosen.size());
-  for (const auto& [node, network] : chosen) {
-    out.push_back({.peer = node, .network = network, .port = kDataPort, .mtu = 1450});
-  }
-  return out;
-}
-
 FakeProbeTransport::FakeProbeTransport(Network& network, Process& process,
-                                       const KernelTables& kernel)
+                                       const KernelTables& kernel,
+                                       const DataPlaneTables& data_plane)
     : network_(network),
       process_(process),
       kernel_(kernel),
+      data_plane_(data_plane),
       token_(process.world().rng().next() | 1) {
   network_.host(process_.host()).probes = this;
 }
@@ -51,16 +33,25 @@ void FakeProbeTransport::send(const NetworkId& network, ByteView frame, bool /*t
   Process::charge(Work::kPacket);
   const worker::ProbeFrame probe = worker::decode_probe(frame, true).value_or(worker::ProbeFrame());
   const std::optional<HostIndex> host = network_.host_probed_at(probe.to);
-  if (!host) return;
-  const auto delay = network_.transit(process_.host(), *host, kDataPort, frame.size());
+  if (!host || !carries(network, *host)) return;
+  const HostIndex from = process_.host();
+  const uint16_t port = kernel_.is_encrypted(network) ? kTunnelPort : kDataPort;
+  const auto delay = network_.transit(from, *host, port, frame.size());
   if (!delay) return;
-  process_.world().after(*delay, [&sockets = network_.host(*host), network, probe] {
-    if (sockets.probes != nullptr) sockets.probes->arrive(network, probe);
+  process_.world().after(*delay, [&sockets = network_.host(*host), from, network, probe] {
+    if (sockets.probes != nullptr) sockets.probes->arrive(from, network, probe);
   });
 }
 
-void FakeProbeTransport::arrive(const NetworkId& network, const worker::ProbeFrame& frame) {
+bool FakeProbeTransport::carries(const NetworkId& network, HostIndex peer) const {
+  if (!kernel_.is_encrypted(network)) return kernel_.overlays.contains(network);
+  return data_plane_.tunnel_peers.contains(network_.host(peer).certificate.node);
+}
+
+void FakeProbeTransport::arrive(HostIndex from, const NetworkId& network,
+                                const worker::ProbeFrame& frame) {
   constexpr size_t kSocketFrames = 512;
+  if (!carries(network, from)) return;
   if (queued_.empty() && readable_) process_.post(readable_);
   if (queued_.size() < kSocketFrames) queued_.emplace_back(network, frame);
 }

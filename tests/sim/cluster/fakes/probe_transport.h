@@ -1,21 +1,20 @@
-// Carries the frames of the path checks between simulated hosts, on the VXLAN port.
+// Carries the frames of the path checks between simulated hosts, by VXLAN or the tunnel.
 #pragma once
 
 #include <utility>
 #include <vector>
 
-#include "tests/sim/cluster/fakes/kernel.h"
+#include "tests/sim/cluster/fakes/data_plane_tables.h"
+#include "tests/sim/cluster/fakes/kernel_tables.h"
 #include "tests/sim/cluster/fakes/network.h"
 #include "worker/overlay/paths/probe_transport.h"
 
 namespace shoal::cluster_sim {
 
-// Returns one path to each node with which the state shares a network.
-std::vector<worker::ProbeTarget> probe_targets(const worker::WorkerState& state);
-
 class FakeProbeTransport final : public worker::ProbeTransport {
  public:
-  FakeProbeTransport(Network& network, Process& process, const KernelTables& kernel);
+  FakeProbeTransport(Network& network, Process& process, const KernelTables& kernel,
+                     const DataPlaneTables& data_plane);
   ~FakeProbeTransport() override;
   FakeProbeTransport(const FakeProbeTransport&) = delete;
   FakeProbeTransport& operator=(const FakeProbeTransport&) = delete;
@@ -32,11 +31,13 @@ class FakeProbeTransport final : public worker::ProbeTransport {
   std::set<NetworkId> busy_overlays() const override;
 
  private:
-  void arrive(const NetworkId& network, const worker::ProbeFrame& frame);
+  bool carries(const NetworkId& network, HostIndex peer) const;
+  void arrive(HostIndex from, const NetworkId& network, const worker::ProbeFrame& frame);
 
   Network& network_;
   Process& process_;
   const KernelTables& kernel_;
+  const DataPlaneTables& data_plane_;
   const uint64_t token_;
   std::function<void()> readable_;
   std::vector<std::pair<NetworkId, worker::ProbeFrame>> queued_;

@@ -49,8 +49,13 @@ void DiskLogStore::save(Batch batch, std::function<void(Status)> done) {
 }
 
 void DiskLogStore::complete_one() {
-  process_.work(Work::kSync,
-                [this] { disk_.submit(process_, kSyncLatency, [this] { queue_.step(); }); });
+  const Job step = lifetime_.guard([this] {
+    log_.full = disk_.full();
+    queue_.step();
+  });
+  process_.work(Work::kSync, [&disk = disk_, &process = process_, step] {
+    disk.submit(process, kSyncLatency, step);
+  });
 }
 
 StoreMachine::StoreMachine(ManagerFiles& files, Listener listener)
@@ -102,40 +107,76 @@ std::optional<worker::CachedCluster> WorkerFiles::load_cache() const {
   return std::move(*loaded);
 }
 
-void WorkerDisk::write(bool synced, Job change, Done done) {
-  const Job complete = [change = std::move(change), done = std::move(done)] {
-    change();
-    done(ok_status());
-  };
-  process_.work(Work::kFileWrite, [this, synced, complete] {
-    if (synced) return disk_.submit(process_, kSyncLatency, complete);
-    process_.post(complete);
+void WorkerDisk::write(Job change, Done done) {
+  process_.work(Work::kFileWrite, [this, change = std::move(change), done = std::move(done)] {
+    const Status written = disk_.check_room();
+    if (written) change();
+    process_.post(std::bind_front(done, written));
   });
 }
 
-void WorkerDisk::save_endpoint(worker::Attachment attachment, Done done) {
-  write(
-      false,
-      [this, attachment] { files_.records.attachments[attachment.endpoint.id] = attachment; },
-      std::move(done));
+void WorkerDisk::write_cache(bool appends, Job change, Done done) {
+  const Job complete = [this, appends, change = std::move(change), done = std::move(done)] {
+    if (appends && !log_is_whole_) return done(conflict("cannot continue after a failed write"));
+    log_is_whole_ = !disk_.full();
+    if (log_is_whole_) change();
+    done(disk_.check_room());
+  };
+  process_.work(Work::kFileWrite,
+                [this, complete] { disk_.submit(process_, kSyncLatency, complete); });
 }
 
+// Call it before the endpoint's record changes. A daemon removes a record that is empty.
+void WorkerDisk::remember_endpoint(const EndpointId& id) {
+  auto& records = files_.records.attachments;
+  const auto before = records.contains(id) ? std::optional(records.at(id)) : std::nullopt;
+  files_.unsynced.add(process_.world().now(), [&records, id, before](bool emptied) {
+    records.erase(id);
+    if (before && !emptied) records.emplace(id, *before);
+  });
+}
+
+template <typename Content>
+void WorkerDisk::replace(Content& file, Content content) {
+  files_.unsynced.add(process_.world().now(), [&file, before = file](bool emptied) {
+    file = emptied ? Content() : before;
+  });
+  file = std::move(content);
+}
+
+void WorkerDisk::save_endpoint(worker::Attachment attachment, Done done) {
+  const Job change = [this, attachment = std::move(attachment)] {
+    remember_endpoint(attachment.endpoint.id);
+    files_.records.attachments[attachment.endpoint.id] = attachment;
+  };
+  write(change, std::move(done));
+}
+
+// A removal needs no room on the disk.
 void WorkerDisk::forget_endpoint(const EndpointId& id, Done done) {
-  write(
-      false, [this, id] { files_.records.attachments.erase(id); }, std::move(done));
+  process_.work(Work::kFileWrite, [this, id, done = std::move(done)] {
+    remember_endpoint(id);
+    files_.records.attachments.erase(id);
+    process_.post(std::bind_front(done, ok_status()));
+  });
 }
 
 void WorkerDisk::save_epoch(uint64_t epoch, Done done) {
-  write(
-      false, [this, epoch] { files_.records.epoch = epoch; }, std::move(done));
+  write([this, epoch] { replace(files_.records.epoch, epoch); }, std::move(done));
+}
+
+Status WorkerDisk::save_generation(const worker::GenerationFence::Record& record) {
+  SHOAL_TRY(disk_.check_room());
+  replace(files_.generation, record);
+  return ok_status();
 }
 
 void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
                               Done done) {
   Process::charge(Work::kObject, content.networks.size() + content.services.size() +
                                      content.endpoints.size() + content.nodes.size());
-  write(
-      true,
+  write_cache(
+      false,
       [this, cache = worker::encode_cache(cluster, content, [] {})] {
         files_.cache = cache;
         files_.cache_log = worker::begin_cache_log(cache);
@@ -146,7 +187,7 @@ void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Co
 void WorkerDisk::log_cluster_changes(std::vector<worker::Assignments> changes, Done done) {
   const Bytes records = worker::encode_cache_changes(changes);
   Process::charge(Work::kByte, records.size());
-  write(
+  write_cache(
       true,
       [&log = files_.cache_log, records] { log.insert(log.end(), records.begin(), records.end()); },
       std::move(done));

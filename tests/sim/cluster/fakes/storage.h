@@ -7,10 +7,13 @@
 #include <optional>
 #include <vector>
 
+#include "base/types/lifetime.h"
 #include "manager/store/store.h"
 #include "tests/fakes/raft_fakes.h"
 #include "tests/sim/cluster/fakes/device.h"
+#include "tests/sim/cluster/fakes/page_cache.h"
 #include "worker/overlay/ports.h"
+#include "worker/session/generation_fence.h"
 #include "worker/session/wire.h"
 
 namespace shoal::cluster_sim {
@@ -29,6 +32,8 @@ struct WorkerFiles {
   std::optional<worker::CachedCluster> load_cache() const;
 
   worker::OverlayRecords records;
+  worker::GenerationFence::Record generation;
+  PageCache unsynced;  // for the two above
   // These are encoded as on a real disk, which also keeps a large cluster small.
   Bytes cache;
   Bytes cache_log;
@@ -38,9 +43,15 @@ struct WorkerFiles {
 class DiskLogStore final : public raft::LogStore {
  public:
   DiskLogStore(ManagerFiles& files, Device& disk, Process& process)
-      : disk_(disk), process_(process), store_(files.log, queue_, process.world().rng()) {}
+      : log_(files.log),
+        disk_(disk),
+        process_(process),
+        store_(files.log, queue_, process.world().rng()) {}
 
-  Result<Loaded> load() override { return store_.load(); }
+  Result<Loaded> load() override {
+    log_.full = disk_.full();
+    return store_.load();
+  }
   Result<std::shared_ptr<const raft::SnapshotData>> load_snapshot() override {
     return store_.load_snapshot();
   }
@@ -51,10 +62,12 @@ class DiskLogStore final : public raft::LogStore {
  private:
   void complete_one();
 
+  fakes::FakeDisk& log_;
   Device& disk_;
   Process& process_;
   fakes::VirtualTime queue_;  // It has one event for each operation in progress.
   fakes::FakeLogStore store_;
+  Lifetime lifetime_;  // A demotion closes the store while its process lives.
 };
 
 // The production Store on ManagerFiles::tables.
@@ -98,13 +111,19 @@ class WorkerDisk final : public worker::Disk {
   void save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
                     Done done) override;
   void log_cluster_changes(std::vector<worker::Assignments> changes, Done done) override;
+  Status save_generation(const worker::GenerationFence::Record& record);
 
  private:
-  void write(bool synced, Job change, Done done);
+  void write(Job change, Done done);
+  void write_cache(bool appends, Job change, Done done);
+  void remember_endpoint(const EndpointId& id);
+  template <typename Content>
+  void replace(Content& file, Content content);
 
   WorkerFiles& files_;
   Device& disk_;
   Process& process_;
+  bool log_is_whole_ = false;  // The cache's log can be continued.
 };
 
 }  // namespace shoal::cluster_sim

@@ -1,0 +1,58 @@
+#include "tests/sim/cluster/fakes/kernel_tables.h"
+
+#include <algorithm>
+#include <iterator>
+#include <tuple>
+
+namespace shoal::cluster_sim {
+
+worker::NamespaceRef KernelTables::add_namespace(const std::string& name) {
+  const std::string path = "/run/netns/" + name;
+  for (const auto& [inode, each] : namespaces) {
+    if (each.ref.path == path) return each.ref;
+  }
+  ++last_inode;
+  return namespaces[last_inode].ref = {.path = path, .device = 1, .inode = last_inode};
+}
+
+void KernelTables::remove_namespace(const worker::NamespaceRef& space) {
+  const uint64_t inode = space.inode;
+  if (namespaces.erase(inode) == 0) return;
+  std::erase_if(local, [inode](const auto& each) { return each.second.space.inode == inode; });
+  if (on_namespace_gone) on_namespace_gone();
+}
+
+void KernelTables::reboot() {
+  *this = {.calls_fail = calls_fail, .taken_ports = taken_ports, .last_inode = last_inode};
+}
+
+std::optional<NodeId> KernelTables::node_of(const NetworkId& network, const Ip& address) const {
+  if (!overlays.contains(network)) return std::nullopt;
+  const auto key_of = [](const worker::RemoteEndpoint& each) {
+    return std::tie(each.network, each.ips.front());
+  };
+  const auto key = std::tie(network, address);
+  const auto found = remote.lower_bound(key, key_of);
+  if (found != remote.end() && key_of(*found) == key) return found->node;
+  const auto left = leftovers.find({network, address});
+  return left == leftovers.end() ? std::nullopt : std::optional(left->second);
+}
+
+std::vector<Ip> KernelTables::backends(uint16_t port) const {
+  std::vector<Ip> out;
+  const auto found = ports.find(port);
+  if (found == ports.end()) return out;
+  out.reserve(found->second.size());
+  std::ranges::copy_if(found->second, std::back_inserter(out), &Ip::is_v4);
+  return out;
+}
+
+const std::vector<Ip>* KernelTables::backends(const worker::NamespaceRef& space,
+                                              const Ip& vip) const {
+  const auto owner = namespaces.find(space.inode);
+  if (owner == namespaces.end()) return nullptr;
+  const auto found = owner->second.vips.find(vip);
+  return found == owner->second.vips.end() ? nullptr : &found->second;
+}
+
+}  // namespace shoal::cluster_sim
