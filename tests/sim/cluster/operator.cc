@@ -286,7 +286,8 @@ Operator::Outcome Operator::create_network(const std::string& name, std::optiona
 }
 
 Operator::Outcome Operator::attach(HostIndex host, const std::string& network) {
-  const std::string name = "c" + std::to_string(++namespaces_);
+  // The name must not be a prefix of another endpoint's ID, which a detach would also accept.
+  const std::string name = "guest-" + std::to_string(++namespaces_);
   const auto ask = [=, this](WorkerDaemon& daemon, const Done& done) {
     standalone_[host].push_back({network, name});
     daemon.attach(network, name, [done](const Result<worker::Attached>& attached) {
