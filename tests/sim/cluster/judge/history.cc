@@ -84,6 +84,7 @@ void History::note(const manager::Node& node, bool removed) {
   if (down != facts.down.holds())
     verdicts_.saw(down ? "a node is declared down" : "a node returns");
   if (removed || (facts.member.holds() && node.spec != facts.stored.spec)) facts.changed = now;
+  if (removed) last_removal_ = now;
   facts.member.set(!removed, now);
   facts.down.set(down, now);
   facts.drained.set(node.spec.availability == manager::Availability::kDrain, now);

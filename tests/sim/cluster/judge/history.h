@@ -82,6 +82,7 @@ class History {
   const TaskFacts* successor_of(const TaskFacts& task) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
+  Instant last_removal() const { return last_removal_; }  // of a node
   Duration eviction_hold() const { return eviction_hold_; }
 
  private:
@@ -102,6 +103,7 @@ class History {
   std::map<NodeId, NodeFacts> nodes_;
   std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist
   std::set<NetworkId> encrypted_;
+  Instant last_removal_ = kLongAgo;
   Duration eviction_hold_{};
 };
 

@@ -93,27 +93,27 @@ std::vector<Outage> Outages::find() {
 
 Instant Outages::last_event(const Outage& outage) const {
   const ServiceFacts& service = *outage.service;
-  Instant last = std::max({service.changed, truth_.last_death(service), truth_.quorum().began});
+  Instant last = std::max({service.changed, truth_.last_death(service), truth_.quorum().began,
+                           truth_.host(outage.last->host).changed});
   for (const auto& [id, task] : service.open) {
     const HostTruth& host = truth_.host(truth_.host_of(*task));
     last = std::max({last, host.changed, host.node->changed});
+    // Such a task is not known to have died, and may serve clients that the managers cannot see.
+    const Life* const life = truth_.life_of(id);
+    const bool in_doubt = life != nullptr && (host.contact == Contact::kFaint ||
+                                              (host.contact == Contact::kGossip && life->serves));
+    if (!in_doubt || !task->wanted()) continue;
+    last = std::max(last,
+                    std::min(truth_.now(), host.cut_off.began + truth_.history().eviction_hold()));
   }
   return last;
 }
 
 Duration Outages::configured_delay(const Outage& outage) const {
   const manager::ServiceSpec& spec = outage.service->stored.spec;
-  // Such a task has not died, and may serve clients that the managers cannot see.
-  const bool in_doubt = std::ranges::any_of(outage.service->open, [this](const auto& each) {
-    const Contact contact = truth_.host(truth_.host_of(*each.second)).contact;
-    const Life* const life = truth_.life_of(each.first);
-    return each.second->reported && each.second->told_to_stop > truth_.now() - kOutageLimit &&
-           (contact == Contact::kFaint ||
-            (contact == Contact::kGossip && life != nullptr && life->runs()));
-  });
+
   return spec.task.restart.delay + truth_.cluster().shape().warm_up + health_check_delay(spec) +
-         (outage.last->task->wanted() ? 0s : stop_grace_period(spec)) +
-         (in_doubt ? truth_.history().eviction_hold() : 0s);
+         (outage.last->task->wanted() ? 0s : stop_grace_period(spec));
 }
 
 std::optional<Exception> Outages::exception_for(const Outage& outage) const {

@@ -35,6 +35,7 @@ class Outages {
   std::vector<Outage> find();
 
   // Returns the time of the latest fault or change that gave the managers something new to do.
+  // The end of an eviction hold is such an event too.
   Instant last_event(const Outage& outage) const;
   Duration configured_delay(const Outage& outage) const;
   std::optional<Exception> exception_for(const Outage& outage) const;

@@ -41,13 +41,14 @@ void OverlaysHold::compare(const Client& client, HostIndex host) {
       if (life == nullptr || !life->serves || !life->task->wanted()) continue;
     }
     std::optional<Exception> exception;
-    if (truth_.are_strangers(client.host, host)) exception = Exception::kUnknownPeer;
+    if (truth_.are_strangers(client.host, host)) exception = Exception::kOutdatedKeys;
     if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
     const Instant event = std::max(truth_.host(client.host).changed, truth_.host(host).changed);
     if (!pairs_.overdue({client.host, id}, event, kOverlayLimit, exception)) continue;
-    verdicts_.violation(std::string("overlay/no-") + lack,
-                        "an endpoint on " + host_name(client.host) + " lacks the " + lack + " of " +
-                            endpoint.name + " on " + host_name(host));
+    verdicts_.violation(
+        std::string("overlay/no-") + lack + "/" + truth_.trouble_between(client.host, host),
+        "an endpoint on " + host_name(client.host) + " lacks the " + lack + " of " + endpoint.name +
+            " on " + host_name(host));
   }
 }
 

@@ -1,7 +1,5 @@
 #include "tests/sim/cluster/judge/stops_have_reasons.h"
 
-#include <algorithm>
-
 #include "tests/sim/cluster/judge/specs.h"
 
 namespace shoal::cluster_sim::judge {
@@ -14,14 +12,17 @@ constexpr size_t kFewestOfMost = 3;
 
 }  // namespace
 
-StopsHaveReasons::Standing StopsHaveReasons::standing_of(const HostTruth& host) const {
+StopsHaveReasons::Standing StopsHaveReasons::standing_of(HostIndex index) const {
+  const HostTruth& host = truth_.host(index);
   const Instant now = truth_.now();
   const Duration hold = truth_.history().eviction_hold();
   if (host.cut_off.ended >= now - kAftermath && now - host.cut_off.began >= hold)
     return Standing::kLost;
   if (host.unheard.ended < now - kAftermath) {
-    return truth_.heavy_loss().ended >= now - kAftermath ? Standing::kHeardThroughLoss
-                                                         : Standing::kHeard;
+    if (truth_.heavy_loss().ended >= now - kAftermath) return Standing::kHeardThroughLoss;
+    if (host.daemon_works && truth_.missed_removal(index)) return Standing::kLockedOut;
+    return truth_.history().last_removal() + 2 * kAftermath >= now ? Standing::kHeardAfterRemoval
+                                                                   : Standing::kHeard;
   }
   size_t members = 0;
   size_t together = 0;
@@ -45,7 +46,7 @@ void StopsHaveReasons::applied(const std::vector<manager::Change>& changes) {
     if (life->task->wanted()) {
       decided_.erase(task->id);
     } else if (!decided_.contains(task->id)) {
-      decided_[task->id] = standing_of(truth_.host(life->host));
+      decided_[task->id] = standing_of(life->host);
     }
   }
 }
@@ -73,7 +74,7 @@ const char* StopsHaveReasons::plain_reason(const Life& life) const {
 void StopsHaveReasons::stopping(const Life& life, const Container& container) {
   const TaskFacts& task = *life.task;
   // A task may still start after the managers have canceled it.
-  if (!container.serves(std::min(task.told_to_stop, truth_.now()))) return;
+  if (!container.serves(truth_.now()) || task.told_to_stop < container.serves_from) return;
   const auto accept = [this](const std::string& reason) {
     verdicts_.saw("a task is stopped for " + reason);
   };
@@ -82,24 +83,29 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
                         "a serving task is stopped without a reason: " + life.name);
   };
   if (const char* const reason = plain_reason(life)) return accept(reason);
-  const auto decided = decided_.find(task.stored.id);
-  if (decided == decided_.end()) {
-    const HostTruth& host = truth_.host(life.host);
-    const bool troubled = !host.healthy() || host.changed + kAftermath >= truth_.now();
-    // A node may give up a start that it cannot complete. No client has been sent to that task.
-    if (troubled && !task.reported) return accept("a start that was never reported");
-    const bool checked = health_check_delay(truth_.history().service_of(task).stored.spec) > 0s;
+
+  const HostTruth& host = truth_.host(life.host);
+  const bool troubled = !host.healthy() || host.changed + kAftermath >= truth_.now();
+  // A node may give up a start that it cannot complete. No client has been sent to that task.
+  if (troubled && !task.reported) return accept("a start that was never reported");
+  const bool checked = health_check_delay(truth_.history().service_of(task).stored.spec) > 0s;
+  // A node that reaches no manager acts on its own.
+  if (task.wanted() || (checked && !host.disk_works && host.contact != Contact::kLeader)) {
     return refuse(troubled && checked ? "health-check-on-unhealthy-host" : "still-wanted");
   }
   const TaskFacts* const successor = truth_.history().successor_of(task);
   if (successor == nullptr) return refuse("no-successor");
   if (successor->extra && truth_.history().service_of(task).stored.spec.replicas == 1)
     return accept("its extra task");
-  switch (decided->second) {
+  switch (decided_.at(task.stored.id)) {
     case Standing::kHeard:
       return refuse("node-was-heard");
     case Standing::kHeardThroughLoss:
       return verdicts_.excuse(Exception::kHeavyLoss);
+    case Standing::kHeardAfterRemoval:
+      return refuse("after-a-removal");
+    case Standing::kLockedOut:
+      return verdicts_.excuse(Exception::kOutdatedKeys);
     case Standing::kSilentWithMost:
       return refuse("most-nodes-silent");
     case Standing::kLost:

@@ -19,9 +19,16 @@ class StopsHaveReasons {
   void stopping(const Life& life, const Container& container);
 
  private:
-  enum class Standing : uint8_t { kHeard, kHeardThroughLoss, kSilentWithMost, kLost };
+  enum class Standing : uint8_t {
+    kHeard,
+    kHeardThroughLoss,
+    kHeardAfterRemoval,
+    kLockedOut,
+    kSilentWithMost,
+    kLost
+  };
 
-  Standing standing_of(const HostTruth& host) const;
+  Standing standing_of(HostIndex index) const;
   // Returns null if only the loss of its node could justify the stop.
   const char* plain_reason(const Life& life) const;
 

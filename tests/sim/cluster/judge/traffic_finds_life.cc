@@ -39,7 +39,7 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
   const HostTruth& host = truth_.host(target.host);
   if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
   if (truth_.are_strangers(own, target.host) || truth_.are_strangers(own, attempt.alive.host)) {
-    return Exception::kUnknownPeer;
+    return Exception::kOutdatedKeys;
   }
   if (!host.powered) return std::nullopt;
   if (!truth_.reaches(own, target.host)) {
@@ -61,8 +61,11 @@ std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& t
   if (delivery == Delivery::kNoAddress)
     return "no-backend/" + first_of({managers, truth_.trouble_of(own)});
   if (!truth_.host(target.host).powered) return "dead-host";
-  if (!truth_.reaches(own, target.host)) return "broken-path";
-  if (target.serves) return delivery == Delivery::kNoKey ? "no-key" : "no-route";
+  if (!truth_.hears_of(own, target.host)) return "partition";
+  if (target.serves && !truth_.reaches(own, target.host)) return "broken-path";
+  if (target.serves)
+    return (delivery == Delivery::kNoKey ? "no-key/" : "no-route/") +
+           truth_.trouble_between(own, target.host);
   // Once the managers know of the end, only the client's node can be behind.
   const bool listed = target.task->wanted() && target.task->reported;
   return "ended-task/" +
@@ -120,7 +123,8 @@ void TrafficFindsLife::check() {
     clients.push_back(client_outside(truth_.cluster(), host));
     for (const auto& [id, tasks] : serving) {
       const ServiceFacts& service = truth_.history().services().at(id);
-      const Life* const alive = service.removed ? nullptr : usable_task(host, tasks);
+      if (service.removed || service.stored.is_job()) continue;
+      const Life* const alive = usable_task(host, tasks);
       if (alive == nullptr) continue;
       for (const Client& client : clients) {
         for (const Way way : ways_to(service.stored, client)) {

@@ -84,6 +84,7 @@ void Truth::examine(HostIndex index) {
   HostTruth& own = hosts_[index];
   const Machine& machine = cluster_.machine(index);
   own.powered = cluster_.network().host(index).powered;
+  own.port_taken.set(!machine.kernel.taken_ports.empty(), now());
   own.paused.set(machine.cpu.paused, now());
   const std::string_view daemon =
       !own.powered ? "host-dead"
@@ -201,13 +202,18 @@ bool Truth::hears_of(HostIndex a, HostIndex b) const {
   return false;
 }
 
+bool Truth::missed_removal(HostIndex index) const {
+  return host(index).node->member.holds() &&
+         host(index).managed.ended <= history_.last_removal() + kMaxHiccup;
+}
+
 bool Truth::are_strangers(HostIndex a, HostIndex b) const {
   const auto lacks = [this](HostIndex own, HostIndex other) {
     const worker::Catalogue* const known = cluster_.catalogue(own);
     return known != nullptr && !host(own).managed.holds() &&
            !known->nodes().contains(host(other).node->stored.id);
   };
-  return lacks(a, b) || lacks(b, a);
+  return lacks(a, b) || lacks(b, a) || missed_removal(a) != missed_removal(b);
 }
 
 const Life& Truth::starting(HostIndex host, const Container& container) {
@@ -346,6 +352,12 @@ std::string Truth::trouble_of(HostIndex index) const {
     if (own.cut_off.holds()) return "node-reaches-no-manager";
   }
   return std::string(own.ailment);
+}
+
+std::string Truth::trouble_between(HostIndex a, HostIndex b) const {
+  const bool freed = std::max(host(a).port_taken.ended, host(b).port_taken.ended) + 1min >= now();
+  return first_of(
+      {freed ? "port-was-taken" : "", trouble_of(a), trouble_of(b), trouble_of_managers()});
 }
 
 std::string Truth::trouble_of(const Life& life) const {

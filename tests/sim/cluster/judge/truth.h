@@ -35,6 +35,7 @@ struct HostTruth {
   uint64_t boots = 0;
   Instant changed = kLongAgo;  // A fault of the host or its links last began or ended then.
   Period paused;
+  Period port_taken;
 
   // The next four keep their values while no manager leads or could lead.
   Contact contact = Contact::kLeader;
@@ -90,7 +91,9 @@ class Truth {
   // A working manager reaches a majority of working voters. It need not have been elected.
   const Period& quorum() const { return quorum_; }
   const Period& heavy_loss() const { return heavy_loss_; }
-  // Whether one of the two lacks the other in its list of nodes, and cannot ask a manager.
+  // Whether a node was removed while this one could not ask a manager, as it still cannot.
+  bool missed_removal(HostIndex index) const;
+  // Whether one of the two has missed a removal or the other's join, and cannot ask a manager.
   bool are_strangers(HostIndex a, HostIndex b) const;
 
   const std::vector<Life*>& running() const { return running_; }
@@ -116,6 +119,8 @@ class Truth {
   std::string trouble_of_managers() const;
   std::string trouble_of(HostIndex index) const;
   std::string trouble_of(const Life& life) const;
+  // This one returns "no-fault" instead, and also looks back a minute for a port that was taken.
+  std::string trouble_between(HostIndex a, HostIndex b) const;
 
  private:
   void examine(HostIndex index);
