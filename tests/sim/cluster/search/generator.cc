@@ -35,7 +35,7 @@ class PlanGenerator {
     Duration start = RunPlan::kCalmTime + time(0s, 5s);
     for (uint32_t rounds = single_fault ? 1 : number(1, 3); rounds > 0; --rounds) {
       const uint32_t faults = single_fault ? 1 : number(1, 3);
-      add_round(start, faults, single_fault && one_in(2) ? 0 : number(1, 4));
+      add_round(start, faults, single_fault && one_in(2) ? 0 : number(1, 5));
       start += time(20s, 60s);
     }
     // Path checks are expensive to simulate.
@@ -84,20 +84,20 @@ class PlanGenerator {
     plan_.encrypted = one_in(2) || uses(Action::kBlockedTunnelPort);
     plan_.loses_unsynced_files = one_in(2);
     plan_.frequent_snapshots = one_in(3);
-    allows_minutes_ = !one_in(3);
+    allows_minutes_ = !one_in(4);
     allows_forever_ = allows_minutes_ && one_in(2);
     needs_an_hour_ = hosts <= kMaxHostsForAnHour && one_in(20);
   }
 
-  PlannedService choose_service(bool may_store, bool may_be_job) {
+  PlannedService choose_service(bool sole, bool may_store, bool may_be_job) {
     using Mode = PlannedService::Mode;
     using Storage = PlannedService::Storage;
     PlannedService service;
-    if (one_in(5)) service.mode = Mode::kGlobal;
+    if (!sole && one_in(4)) service.mode = Mode::kGlobal;
     if (may_be_job && one_in(2))
       service.mode = pick<Mode>({Mode::kJob, Mode::kGlobalJob, Mode::kScheduledJob});
     const bool global = service.mode == Mode::kGlobal || service.mode == Mode::kGlobalJob;
-    service.replicas = global || one_in(2) ? 1 : number(2, 8);
+    service.replicas = global || sole || one_in(3) ? 1 : number(2, 8);
     if (one_in(3) && plan_.hosts > plan_.managers) service.nodes = PlannedService::Nodes::kWorkers;
     if (one_in(10)) service.nodes = PlannedService::Nodes::kLastHost;
     service.restart_delay = 1s * number(1, 5);
@@ -121,7 +121,9 @@ class PlanGenerator {
     const bool jobs = one_in(4);
     deployed_ = uses(Action::kDeploy) ? kPlannedServices - 1 : number(2, kPlannedServices);
     for (uint32_t service = 0; service < kPlannedServices; ++service) {
-      plan_.services.push_back(choose_service(storage, jobs && service > 0));
+      // Only the loss of a service's last task is an outage.
+      const bool sole = service == 0 && !one_in(4);
+      plan_.services.push_back(choose_service(sole, storage, jobs && service > 0));
       if (service < deployed_)
         plan_.steps.push_back({.action = Action::kDeploy, .service = service});
     }
@@ -133,8 +135,8 @@ class PlanGenerator {
   }
 
   Target new_target(Target::By by) {
-    return {by, number(0, plan_.hosts + plan_.spare_hosts - 1), number(0, deployed_ - 1),
-            ++labels_};
+    return {by, number(0, plan_.hosts + plan_.spare_hosts - 1),
+            one_in(3) ? 0 : number(0, deployed_ - 1), ++labels_};
   }
 
   Target choose_target(Action action) {
@@ -143,7 +145,9 @@ class PlanGenerator {
     if (action == Action::kDetach) return pick(attached_);
     const bool needs_manager = action == Action::kRebootWithoutKey || action == Action::kDemote;
     if (needs_manager && !one_in(4)) return {.host = number(0, plan_.managers - 1)};
-    if (!concerned_.empty() && one_in(is_lasting(action) ? 3 : 2)) return pick(concerned_);
+    // An event matters most on a host that has a fault.
+    if (!is_lasting(action) && one_in(2)) return pick(faulty_);
+    if (!concerned_.empty() && one_in(3)) return pick(concerned_);
     if (action == Action::kTaskExit || action == Action::kUnhealthyTask)
       return new_target(By::kTask);
     return new_target(pick<By>({By::kIndex, By::kLeader, By::kTask, By::kTask}));
@@ -158,6 +162,7 @@ class PlanGenerator {
         step.host.by == Target::By::kTask ? step.host.service : number(0, kPlannedServices - 1);
     if (action == Action::kDeploy && !one_in(3)) step.service = kPlannedServices - 1;
     step.amount = number(info.min_amount, info.max_amount);
+    if (one_in(2)) step.amount = number(info.min_amount, step.amount);
     step.variant = rng_.next();
     concerned_.push_back(step.host);
     if (action == Action::kAttach) attached_.push_back(step.host);
@@ -167,21 +172,23 @@ class PlanGenerator {
   void choose_duration(Step& fault) {
     if (std::exchange(needs_an_hour_, false)) {
       fault.lasts = 1h;
-    } else if (!allows_minutes_ || one_in(3)) {
+    } else if (!allows_minutes_ || one_in(4)) {
       fault.lasts = time(2s, kRoundTime);
     } else {
       // The longer ones outlast the eviction hold, and the outcomes that are due after it.
-      fault.lasts = RunPlan::kOutcomeTime + (one_in(15) ? time(6min, 7min) : time(0s, kRoundTime));
+      fault.lasts = RunPlan::kOutcomeTime + (one_in(15) ? time(6min, 7min) : time(0s, 1min));
       fault.forever = allows_forever_ && !one_in(3);
     }
   }
 
   void add_round(Duration start, uint32_t faults, uint32_t events) {
     Duration longest{};
+    faulty_.clear();
     for (uint32_t fault = 0; fault < faults; ++fault) {
       const Duration at = fault == 0 ? start : start + time(0s, kRoundTime / 2);
       Step& step = add_step(pick(faults_), at);
       choose_duration(step);
+      faulty_.push_back(step.host);
       longest = std::max(longest, step.lasts);
     }
     for (uint32_t event = 0; event < events; ++event) {
@@ -196,6 +203,7 @@ class PlanGenerator {
   std::vector<Action> faults_;
   std::vector<Action> events_;
   std::vector<Target> concerned_;  // the targets of the steps so far
+  std::vector<Target> faulty_;     // those of this round's faults
   std::vector<Target> attached_;
   uint32_t deployed_ = 0;  // This many services run from the start.
   uint32_t labels_ = 0;
