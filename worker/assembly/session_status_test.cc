@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/types/error_reason.h"
+
 namespace shoal::worker {
 namespace {
 
