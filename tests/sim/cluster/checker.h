@@ -43,6 +43,7 @@ class Checker {
   // Runs the world until the cluster has been at rest for a while, or reports a violation.
   void expect_rest(Duration timeout);
 
+  // The report keeps the first violation of each kind.
   void violation(const std::string& kind, const std::string& text);
   const Report& report() const;
 

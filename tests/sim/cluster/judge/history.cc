@@ -19,7 +19,12 @@ bool History::apply(uint64_t index, const std::vector<manager::Change>& changes)
 
 const TaskFacts* History::successor_of(const TaskFacts& task) const {
   const auto slot = started_.find(task.slot);
-  return slot == started_.end() || slot->second.back() == &task ? nullptr : slot->second.back();
+  if (slot == started_.end() || slot->second.back() == &task) return nullptr;
+  const auto is_later_extra = [&task](const TaskFacts* other) {
+    return other->extra && other->told_to_start > task.told_to_start;
+  };
+  const auto extra = std::ranges::find_if(slot->second, is_later_extra);
+  return extra != slot->second.end() ? *extra : slot->second.back();
 }
 
 void History::note(const manager::Task& task, bool removed) {

@@ -78,7 +78,7 @@ class History {
   }
   // The reference stays valid, and follows a node that has yet to join.
   const NodeFacts& node(const NodeId& id) { return nodes_[id]; }
-  // Returns the last other task of the slot that was told to start after this one, or null.
+  // Returns a task of the slot that was told to start later, preferably an extra one, or null.
   const TaskFacts* successor_of(const TaskFacts& task) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }

@@ -11,6 +11,13 @@ namespace {
 constexpr Duration kTrafficLimit = 15s;
 constexpr Duration kTimeToLearn = 75s;
 
+bool has_ingress_lease(const Truth& truth, HostIndex host) {
+  const NodeId& node = truth.host(host).node->stored.id;
+  return std::ranges::any_of(truth.history().endpoints(), [&node](const auto& each) {
+    return each.second.node_id == node && each.second.spec.name.starts_with("ingress-");
+  });
+}
+
 }  // namespace
 
 bool TrafficFindsLife::knows_of(HostIndex host, const Life& life) const {
@@ -41,6 +48,10 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
   if (truth_.are_strangers(own, target.host) || truth_.are_strangers(own, attempt.alive.host)) {
     return Exception::kOutdatedKeys;
   }
+  if (!attempt.client.address) {
+    const bool helpless = !truth_.host(own).managed.holds() && !has_ingress_lease(truth_, own);
+    return helpless ? std::optional(Exception::kNoLease) : std::nullopt;
+  }
   if (!host.powered) return std::nullopt;
   if (!truth_.reaches(own, target.host)) {
     if (!truth_.hears_of(own, target.host)) return std::nullopt;
@@ -57,7 +68,11 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
 std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& target,
                                            Delivery delivery) const {
   const HostIndex own = attempt.client.host;
-  const std::string managers = truth_.trouble_of_managers();
+  if (!attempt.client.address)
+    return truth_.host(own).boots > 0 ? "mesh-closed-after-reboot" : "mesh-closed";
+  // The circumstance may have ended while the clock ran.
+  const bool no_quorum = truth_.quorum().age(truth_.now()) <= kTrafficLimit;
+  const std::string managers = no_quorum ? "no-quorum" : truth_.trouble_of_managers();
   if (delivery == Delivery::kNoAddress)
     return "no-backend/" + first_of({managers, truth_.trouble_of(own)});
   if (!truth_.host(target.host).powered) return "dead-host";
@@ -69,7 +84,7 @@ std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& t
   // Once the managers know of the end, only the client's node can be behind.
   const bool listed = target.task->wanted() && target.task->reported;
   return "ended-task/" +
-         first_of({truth_.quorum().holds() ? "" : managers, listed ? truth_.trouble_of(target) : "",
+         first_of({no_quorum ? managers : "", listed ? truth_.trouble_of(target) : "",
                    truth_.trouble_of(own), managers});
 }
 
