@@ -84,7 +84,10 @@ void ContainerDriver::carry_out(const lifecycle::Step& step) {
     case kDetach:
       return detach(0);
     case kSave:
-      return call(kContainerdLatency, kCallTime, [this](Container&) { return store(); });
+      // containerd's database is on the host's disk.
+      return host_.disk.submit(host_.process, kFileLatency, [this] {
+        call(kContainerdLatency, kCallTime, [this](Container&) { return store(); });
+      });
     case kDeleteRecord:
       return call(kRuncLatency, kCallTime, [this](Container&) {
         host_.containerd.containers.erase(record_.id());
