@@ -67,7 +67,8 @@ const char* StopsHaveReasons::plain_reason(const Life& life) const {
     return "a constraint";
   }
   if (task.extra) return "being extra";
-  if (!task.reported && node.down.ended >= task.created) return "a start that was never reported";
+  // Such a task has had no clients. The end of a drain cancels its successors, for example.
+  if (!task.reported) return "a start that was never reported";
   return nullptr;
 }
 
