@@ -12,7 +12,7 @@ from facts import facts_of
 from scenarios import WRITTEN
 from sequences import sequence
 
-REFERENCE = Path(__file__).resolve().parents[2] / "docs/reference/docker-differences.md"
+REFERENCE = Path(__file__).resolve().with_name("differences.md")
 SCENARIO = steps.Scenario("web", [steps.create(), steps.update(version=2)])
 EPOCH = 1_800_000_000
 
@@ -101,9 +101,9 @@ class Comparison(unittest.TestCase):
 class Listed(unittest.TestCase):
     maxDiff = None
 
-    def test_the_manual_has_the_same_table(self):
-        section = REFERENCE.read_text(encoding="utf-8").partition("## Compared with Swarm")[2]
-        rows = [line for line in section.splitlines() if line.startswith("| ")][1:]
+    def test_the_page_has_the_same_table(self):
+        page = REFERENCE.read_text(encoding="utf-8")
+        rows = [line for line in page.splitlines() if line.startswith("| ")][1:]
         self.assertEqual(rows, [entry.row() for entry in listed.ENTRIES])
 
     def test_a_missing_event_is_not_accepted(self):

@@ -1,4 +1,4 @@
-"""The accepted differences from Swarm. docs/reference/docker-differences.md has the same table.
+"""The accepted differences from Swarm. differences.md has the same table.
 
 A difference belongs here only if Shoal's result is better for the user. Each rule should pin what
 Shoal shows, so that it does not also accept a later fault.
