@@ -252,8 +252,8 @@ class WithPodman(TranscriptTest):
                    == PAGE, f"port {port} answers")
 
     def test_the_guide(self):
-        guide = (SOURCE / "docs/guides/podman.md").read_text(encoding="utf-8")
-        section = guide.split(f"\n## {self.GUIDE_SECTION}\n")[1].split("\n## ")[0]
+        guide = (SOURCE / "docs/guides/docker-engine.md").read_text(encoding="utf-8")
+        section = guide.split(f"\n### {self.GUIDE_SECTION}\n")[1].split("\n##")[0]
         self.follow(Step(step.host, join(self.podmans[step.host].inside(
             "bash", "-o", "pipefail", "-c", transcripts.SUDO + step.command)), step.output)
             for step in transcripts.parse(section))

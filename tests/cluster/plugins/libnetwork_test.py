@@ -9,7 +9,7 @@ import containers
 import dockerd
 import lab
 import transcripts
-from lab import slow, wait_until
+from lab import SOURCE, slow, wait_until
 from transcripts import TranscriptTest
 
 PLUGIN = "/run/docker/plugins/shoal.sock"
@@ -94,7 +94,8 @@ class Plugin(PluginTest, TranscriptTest):
             docker("tag", "box", "busybox")
             self.exports[docker.host] = (f"export PATH={dockerd.PACKAGE}/bin:$PATH "
                                          f"DOCKER_CONFIG={docker.directory}/client\n")
-        self.follow(transcripts.read("docs/guides/docker-engine.md"))
+        guide = (SOURCE / "docs/guides/docker-engine.md").read_text(encoding="utf-8")
+        self.follow(transcripts.parse(guide.split("\n## Podman\n")[0]))
         self.has_endpoints("shop", "web")
         self.assertEqual(self.lab.on("h1", "stat", "-c", "%a %U", PLUGIN).stdout, "600 root\n")
 
