@@ -1,8 +1,9 @@
 """MkDocs hooks that build a site from Markdown which is written to be read on GitHub.
 
-They add the pages at the top of the source tree, adapt the links that leave docs/, and make the
-search work without a server. MkDocs calls the functions whose names begin with on_.
+They add the pages at the top of the source tree, adapt the links that leave docs/, rank the
+search and make it work without a server. MkDocs calls the functions whose names begin with on_.
 """
+import itertools
 import json
 import logging
 import os
@@ -23,6 +24,10 @@ LINK = re.compile(r"```.*?```|`[^`]*`"
                   r"|\[(?P<text>[^\[\]]*)\]\((?P<path>[^\s():#]+)(?P<anchor>#[^\s()]*)?\)", re.S)
 SEARCH_SCRIPT = "search/offline.js"
 THEME_CONFIG = '<script id="__config"'
+# The first pattern that matches a page gives its weight in the search.
+SEARCH_BOOSTS = {r"adr/|internals/|protocol/|ARCHITECTURE|TESTING|contributing|changelog": 1,
+                 r"guides/|troubleshooting|operations": 100, r"": 30}
+REMEDY_COLUMNS = ("Action", "Remedy", "What to do")
 
 log = logging.getLogger("mkdocs.hooks")
 
@@ -72,9 +77,21 @@ def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
     return LINK.sub(lambda link: site_link(link, page), markdown)
 
 
+def label_remedies(table: re.Match[str]) -> str:
+    """Gives each cell of a table of remedies its column's heading, for site.css."""
+    headings = [re.sub(r'<.*?>|"', "", text) for text in re.findall(r"<th>(.*?)</th>", table[0])]
+    if not headings or headings[-1] not in REMEDY_COLUMNS:
+        return table[0]
+    labels = itertools.cycle(headings)
+    cells = re.sub("<td>", lambda _: f'<td data-label="{next(labels)}">', table[0])
+    return f'<div class="remedies">{cells}</div>'
+
+
 def on_page_content(html: str, **_: Any) -> str:
-    """Removes the backslash that GitHub needs before a | in a table's code."""
-    return re.sub(r"<td>.*?</td>", lambda cell: cell[0].replace(r"\|", "|"), html)
+    # Only GitHub needs the backslash before a | in a table's code.
+    html = re.sub(r"<td>.*?</td>", lambda cell: cell[0].replace(r"\|", "|"), html)
+    html = re.sub(r"<pre>(?=(?:(?!</pre>).)*Remedy:)", '<pre class="remedy">', html, flags=re.S)
+    return re.sub(r"<table>.*?</table>", label_remedies, html, flags=re.S)
 
 
 def on_post_page(html: str, page: Page, **_: Any) -> str:
@@ -90,9 +107,12 @@ def on_post_build(config: Any) -> None:
     A page at a file:// address may load a script, but neither fetch a file nor run one as a worker.
     """
     site = Path(config.site_dir)
-    index = (site / "search/search_index.json").read_text(encoding="utf-8")
+    index = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))
+    for section in index["docs"]:
+        section["boost"] = next(boost for pattern, boost in SEARCH_BOOSTS.items()
+                                if re.match(pattern, section["location"]))
     worker, = site.glob("assets/javascripts/workers/search.*.js")
     code = json.dumps(worker.read_text(encoding="utf-8"))
     script = (ROOT / "deploy/manual_search.js").read_text(encoding="utf-8")
-    (site / SEARCH_SCRIPT).write_text(f"{script}configureSearch({index}, {code});\n",
+    (site / SEARCH_SCRIPT).write_text(f"{script}configureSearch({json.dumps(index)}, {code});\n",
                                       encoding="utf-8")

@@ -17,9 +17,14 @@ function configureSearch(index, workerCode) {  // eslint-disable-line no-unused-
     input.dispatchEvent(new Event('keyup'));
   }).observe(status, {childList: true});
 
+  // The theme's worker does not pass a section's boost on to Lunr.
+  const applyBoosts = `
+    const add = lunr.Builder.prototype.add;
+    lunr.Builder.prototype.add = function(doc) { add.call(this, doc, {boost: doc.boost}); };`;
+
   Object.assign(window, {__search: {
     index: Promise.resolve(index),
-    worker: URL.createObjectURL(new Blob([workerCode], {type: 'text/javascript'})),
+    worker: URL.createObjectURL(new Blob([workerCode, applyBoosts], {type: 'text/javascript'})),
     // Lunr would read the punctuation of a flag or a pasted error message as operators.
     transform: (/** @type {string} */ query) =>
       ready ? (query.match(/\w+(?:[.-]\w+)*/g) || []).join(' ').replace(/-/g, '\\-') : '',

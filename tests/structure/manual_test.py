@@ -1,4 +1,5 @@
 """Builds the manual's site with deploy/manual, in a copy of the tree, and checks the result."""
+import json
 import re
 import shutil
 import subprocess
@@ -80,6 +81,18 @@ class Site(unittest.TestCase):
         for path, page in self.pages.items():
             self.assertTrue(any(url.endswith("search/offline.js") for url in page.loads), path)
             self.assertTrue(f'"{path.relative_to(self.site)}"' in script, path)
+
+    def test_the_search_weighs_guides_above_internals(self) -> None:
+        script = (self.site / "search/offline.js").read_text(encoding="utf-8")
+        index, _ = json.JSONDecoder().raw_decode(script.split("\nconfigureSearch(")[1])
+        boosts = {section["location"]: section["boost"] for section in index["docs"]}
+        self.assertGreater(boosts["guides/services.html"], boosts["reference/cli.html"])
+        self.assertGreater(boosts["reference/cli.html"], boosts["protocol/raft.html"])
+
+    def test_the_remedies_of_the_codes_are_labelled_for_a_phone(self) -> None:
+        codes = self.pages[self.site / "troubleshooting.html"].html.split('id="codes"')[1]
+        self.assertTrue('<td data-label="Action">' in codes)
+        self.assertFalse("<td>" in codes)
 
 
 class Strictness(unittest.TestCase):
