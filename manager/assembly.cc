@@ -16,7 +16,7 @@ constexpr Duration kHousekeepingOfLearners = std::chrono::milliseconds(200);
 }  // namespace
 
 Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
-    : self_(std::move(self)),
+    : self_(self),
       ports_(std::move(ports)),
       hooks_(std::move(hooks)),
       raft_timer_(ports_.strand.make_timer()),
