@@ -145,19 +145,7 @@ void Cluster::power_off(HostIndex host) {
 void Cluster::repair() {
   network_.heal();
   for (HostIndex host = 0; host < size(); ++host) {
-    Machine& each = machine(host);
-    each.cpu.slowdown = 1;
-    each.cpu.quota.reset();
-    each.cpu.paused = false;
-    each.autolock = false;
-    each.containerd.absent = false;
-    each.kernel.calls_fail = false;
-    each.kernel.taken_ports.clear();
-    each.disk.set_full(false);
-    for (Device* device : {&each.disk, &each.containerd.device}) {
-      device->set_slowdown(1);
-      device->set_hung(false);
-    }
+    machine(host).clear_faults();
     start_daemon(host);
   }
 }

@@ -14,21 +14,6 @@ bool reboots(Action action) {
   return action >= Action::kBlackout && action <= Action::kRebootWithoutKey;
 }
 
-void clear_faults(Machine& machine) {
-  machine.cpu.slowdown = 1;
-  machine.cpu.quota.reset();
-  machine.cpu.paused = false;
-  for (Device* device : {&machine.disk, &machine.containerd.device}) {
-    device->set_slowdown(1);
-    device->set_hung(false);
-  }
-  machine.disk.set_full(false);
-  machine.containerd.absent = false;
-  machine.kernel.calls_fail = false;
-  machine.kernel.taken_ports.clear();
-  machine.autolock = false;
-}
-
 void cut_off(Network& network, HostIndex host, bool outbound, bool inbound) {
   for (HostIndex other = 0; other < network.size(); ++other) {
     if (outbound) network.block(host, other);
@@ -85,7 +70,7 @@ void ActiveFaults::pause_leader(Duration interval, Instant until) {
 
 void ActiveFaults::reconcile() {
   cluster_.network().heal();
-  for (HostIndex host = 0; host < cluster_.size(); ++host) clear_faults(cluster_.machine(host));
+  for (HostIndex host = 0; host < cluster_.size(); ++host) cluster_.machine(host).clear_faults();
   for (const Fault& fault : active_) {
     apply_to_host(fault);
     apply_to_network(fault);

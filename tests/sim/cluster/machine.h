@@ -23,6 +23,21 @@ struct Machine {
     worker_files.unsynced.sync();
   }
 
+  void clear_faults() {
+    cpu.slowdown = 1;
+    cpu.quota.reset();
+    cpu.paused = false;
+    for (Device* device : {&disk, &containerd.device}) {
+      device->set_slowdown(1);
+      device->set_hung(false);
+    }
+    disk.set_full(false);
+    containerd.absent = false;
+    kernel.calls_fail = false;
+    kernel.taken_ports.clear();
+    autolock = false;
+  }
+
   HostIndex index = 0;
   manager::Node node;              // as the host describes itself
   std::vector<HostPort> managers;  // The host was told of these when it joined.

@@ -63,7 +63,7 @@ class Operator {
   // It is attachable. The default subnet is too small for a task on each host of a large cluster.
   Outcome create_network(const std::string& name, std::optional<Prefix> subnet = {},
                          bool encrypted = false);
-  // Attaches a new standalone namespace. They are named c1, c2 and so on.
+  // Attaches a new standalone namespace. They are named guest-1, guest-2 and so on.
   Outcome attach(HostIndex host, const std::string& network = "net");
   // Detaches the host's oldest standalone namespace.
   Outcome detach(HostIndex host, bool force = false);

@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/search/generator.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace shoal::cluster_sim {
@@ -27,16 +28,25 @@ class PlanGenerator {
   explicit PlanGenerator(uint64_t seed) : rng_(seed ^ kPlanSalt) {}
 
   RunPlan generate(uint32_t max_hosts) {
-    const bool single_fault = one_in(5);
-    faults_ = choose_actions(true, number(2, 5));
-    events_ = choose_actions(false, number(2, 7));
+    // In a long plan, a later step often ends an outage before it is due. A focused plan has one or
+    // two long faults and few events, all on one host.
+    const bool focused = number(1, 5) <= 2;
+    faults_ = choose_actions(true, focused ? 2 : number(2, 5));
+    events_ = choose_actions(false, focused ? 2 : number(2, 7));
     choose_shape(max_hosts);
     add_workload();
     Duration start = RunPlan::kCalmTime + time(0s, 5s);
-    for (uint32_t rounds = single_fault ? 1 : number(1, 3); rounds > 0; --rounds) {
-      const uint32_t faults = single_fault ? 1 : number(1, 3);
-      add_round(start, faults, single_fault && one_in(2) ? 0 : number(1, 5));
-      start += time(20s, 60s);
+    if (focused) {
+      focus_ = new_target(one_in(4) ? Target::By::kLeader : Target::By::kTask);
+      focus_->service = 0;
+      const uint32_t faults = number(1, 2);
+      add_round(start, faults, faults == 1 && !one_in(6) ? number(1, 2) : number(0, 1));
+    } else {
+      for (uint32_t rounds = number(1, 3); rounds > 0; --rounds) {
+        const uint32_t faults = number(1, 3);
+        add_round(start, faults, number(1, 5));
+        start += time(20s, 60s);
+      }
     }
     // Path checks are expensive to simulate.
     plan_.path_checks = one_in(8) || std::ranges::any_of(plan_.steps, breaks_paths, &Step::action);
@@ -145,6 +155,9 @@ class PlanGenerator {
     if (action == Action::kDetach) return pick(attached_);
     const bool needs_manager = action == Action::kRebootWithoutKey || action == Action::kDemote;
     if (needs_manager && !one_in(4)) return {.host = number(0, plan_.managers - 1)};
+    if (breaks_paths(action) && action != Action::kCutLink && one_in(4))
+      return new_target(By::kLeader);
+    if (focus_) return *focus_;
     // An event matters most on a host that has a fault.
     if (!is_lasting(action) && one_in(2)) return pick(faulty_);
     if (!concerned_.empty() && one_in(3)) return pick(concerned_);
@@ -172,11 +185,12 @@ class PlanGenerator {
   void choose_duration(Step& fault) {
     if (std::exchange(needs_an_hour_, false)) {
       fault.lasts = 1h;
-    } else if (!allows_minutes_ || one_in(4)) {
+    } else if (!focus_ && (!allows_minutes_ || one_in(3))) {
       fault.lasts = time(2s, kRoundTime);
     } else {
       // The longer ones outlast the eviction hold, and the outcomes that are due after it.
-      fault.lasts = RunPlan::kOutcomeTime + (one_in(15) ? time(6min, 7min) : time(0s, 1min));
+      fault.lasts = RunPlan::kOutcomeTime + (one_in(15) ? time(6min, 7min) : time(0s, kRoundTime));
+      if (focus_) fault.lasts += kRoundTime;
       fault.forever = allows_forever_ && !one_in(3);
     }
   }
@@ -186,7 +200,7 @@ class PlanGenerator {
     faulty_.clear();
     for (uint32_t fault = 0; fault < faults; ++fault) {
       const Duration at = fault == 0 ? start : start + time(0s, kRoundTime / 2);
-      Step& step = add_step(pick(faults_), at);
+      Step& step = add_step(focus_ ? faults_.at(fault) : pick(faults_), at);
       choose_duration(step);
       faulty_.push_back(step.host);
       longest = std::max(longest, step.lasts);
@@ -205,6 +219,7 @@ class PlanGenerator {
   std::vector<Target> concerned_;  // the targets of the steps so far
   std::vector<Target> faulty_;     // those of this round's faults
   std::vector<Target> attached_;
+  std::optional<Target> focus_;
   uint32_t deployed_ = 0;  // This many services run from the start.
   uint32_t labels_ = 0;
   bool allows_minutes_ = false;
