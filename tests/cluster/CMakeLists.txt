@@ -43,7 +43,8 @@ set(suites control_socket demotion dns_upstreams
     evictions ipv6_sysctl name_precedence policy_guide policy_pairs
     image_supply oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules
-    docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project)
+    docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project
+    guestbook)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
@@ -144,7 +145,7 @@ foreach(suite IN ITEMS containers health adoption runtime tasks logs volumes lin
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 # The Docker API again, with current clients and with streams of 1 GiB.
-foreach(suite IN LISTS docker_suites ITEMS docker_compose readme schedules stacks updates)
+foreach(suite IN LISTS docker_suites ITEMS docker_compose guestbook schedules stacks updates)
   add_test(NAME clients_${suite}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
             ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)

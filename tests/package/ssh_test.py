@@ -2,6 +2,7 @@
 """deploy/cluster over real SSH, on machines that have only systemd, sshd and sudo."""
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -13,6 +14,7 @@ from pathlib import Path
 
 from booted import MachinesTest, in_parallel, main
 from debian_root import SLOW_SECONDS, SOURCE, TO_BOOT, DebianRoot, run
+from guestbook import SESSION, save_images
 from installed import ADDRESSES, HOSTS, SETTLE_SECONDS, make_package, report
 from transcripts import readme_commands_over_ssh
 
@@ -166,22 +168,30 @@ class Readme(OverSsh):
     suite = "trixie"
     offered = ("docker-cli", "docker-compose")
 
+    def add_packages(self, root: Path, old: Path) -> None:
+        super().add_packages(root, old)
+        self.images = save_images(self.files)
+        for archive in self.images:
+            shutil.copy(archive, root / "srv")
+
     def fetch(self, *arguments):
         return self.wait_until(lambda: run(*self.fabric.inside(
             "curl", "--noproxy", "*", "-fsS", *arguments)).stdout, f"{arguments[-1]} answers")
 
     def step_commands(self):
-        up, copy, deploy, forward = readme_commands_over_ssh()
+        up, copy, deploy, psql = readme_commands_over_ssh()
         self.finish(self.start(f"{up} --package {self.current} --timeout {SETTLE_SECONDS}"))
         self.assertFalse(self.on("h1", "which", "dockerd", check=False).stdout)
-        # There is no registry from which the build could pull its base image.
-        self.shoal("h1", "import", "/srv/busybox.tar", "busybox")
+        # There is no registry from which h1 could pull the public images.
+        for archive in self.images:
+            self.finish(self.start(f"ssh root@h1 shoal load -i /srv/{archive.name}"))
         self.finish(self.start(copy))
-        self.assertIn("Deployed shop", self.finish(self.start(deploy)))
-        self.assertIn("The shop", self.fetch(f"{ADDRESSES['h2']}:8080"))
-        self.start(forward)
-        key = (SOURCE / "deploy/shop/example-key").read_text().strip()
-        self.assertEqual(self.fetch("-H", f"Key: {key}", "127.0.0.1:5432/"), "0\n")
+        self.assertIn("Deployed guestbook", self.finish(self.start(deploy)))
+        self.assertIn("<li>Ada</li>", self.fetch("-d", "name=Ada", f"{ADDRESSES['h2']}:8080"))
+        # script provides the user's terminal.
+        (self.files / "typed").write_text(SESSION + "\n")
+        self.assertIn("Ada", self.finish(self.start(
+            f"script -qec {shlex.quote(psql)} /dev/null <{self.files}/typed")))
 
     def test_from_empty_servers_to_the_database(self):
         self.run_steps(self.step_boot, self.step_commands)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import search_path  # noqa: F401
 from lab import COMMAND_SECONDS, SOURCE, Lab, has_exited, main, run, slow, wait_until
-from transcripts import readme_command
+from transcripts import read, readme_command
 
 STEP = re.compile(r"^== (.+)\n((?:.*\n)*?)   done in \d+\.\d{3} s$", re.MULTILINE)
 SECONDS = 1500  # it builds when SHOAL_BIN_DIR is not set
@@ -41,6 +41,16 @@ class Quickstart(unittest.TestCase):
             self.assertTrue(result.strip(), f"no result of {title}")
         return steps
 
+    def check_first_screen(self, steps: dict[str, str]) -> None:
+        for step in read("README.md"):
+            if step.host:
+                command = step.command.removeprefix("sudo ").partition(" --token")[0]
+                self.assertIn(f"{step.host}: {command}", steps)
+        self.assertRegex(steps["Search a capture of that request for cleartext"],
+                         r"port 7947 .*: [1-9]\d*\n.* in all packets: 0,")
+        control = steps["As a control, repeat the request and the search without encryption"]
+        self.assertRegex(control, r"port 4789 .*: [1-9]\d*\n.* in all packets: [1-9]")
+
     def check_tasks_moved(self, output, tasks):
         before, after = output.split("all tasks afterwards:")
         self.assertRegex(before, r"frontend\.\d+ .* h2 +Running +Running")
@@ -62,6 +72,7 @@ class Quickstart(unittest.TestCase):
     def check_run(self, number):
         """No request fails, except those that a lost node was serving."""
         steps = self.quickstart()
+        self.check_first_screen(steps)
         page = steps["Place an order through h2, and request the page through h3"]
         self.assertIn(f"Orders so far: {number}", page)
         self.assertRegex(page, r"You are [\d.]+\.250")

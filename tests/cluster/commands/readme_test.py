@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """Every command in README.md is run: in a lab here, or by the test that RUN_ELSEWHERE names."""
-import json
 import unittest
 
 import search_path  # noqa: F401
 import transcripts
 from containers import ContainerdTest, main, root_file_system
-from docker_api import DOCKER, NEW_CLIENTS
-from lab import SOURCE, run
+from lab import SOURCE
 from transcripts import Step, TranscriptTest
 
 # These commands change the host or need all of its CPUs. Each test takes its command from the
@@ -18,16 +16,6 @@ RUN_ELSEWHERE = {
     "./deploy/quickstart": "tests/cluster/commands/quickstart_test.py",
 }
 OVER_SSH = 4  # the commands from empty servers to the database
-RECORDED_MODEL = SOURCE / "tests/cluster/deploy/readme_model.json"
-# It is no valid plugin of the Docker client, so `shoal deploy` runs it as docker-compose.
-MOCK_COMPOSE = """#!/bin/sh
-case "$*" in
-  "version --short") echo 5.0.0 ;;
-  *"config --format json") cat "$(dirname "$0")/model.json" ;;
-  *"build -- api db frontend") docker build -t shop-api -t shop-db -t shop-frontend deploy/shop ;;
-  *) exit 1 ;;
-esac
-"""
 
 
 def is_run_elsewhere(command):
@@ -65,34 +53,15 @@ class Coverage(unittest.TestCase):
 
 
 class Readme(ContainerdTest, TranscriptTest):
-    COMMAND_SECONDS = 300
-
-    def install_compose(self):
-        """Installs the real Compose if the long tier has one, and otherwise its mock."""
-        program = self.files / "cli-plugins/docker-compose"
-        program.parent.mkdir()
-        model = RECORDED_MODEL.read_text().replace("/project", str(SOURCE))
-        if NEW_CLIENTS:
-            program.symlink_to(DOCKER.with_name("docker-compose"))
-            real = run(program, "-f", "deploy/shop/compose.yaml", "config", "--format=json",
-                       cwd=SOURCE)
-            self.assertEqual(json.loads(real.stdout)["services"], json.loads(model)["services"])
-        else:
-            program.with_name("model.json").write_text(model)
-            program.write_text(MOCK_COMPOSE)
-            program.chmod(0o755)
-        return program.parent
-
     def test_the_commands_on_two_hosts(self):
         root_file_system(self.files / "busybox.tar")
-        self.lab.shoal("h1", "import", self.files / "busybox.tar", "busybox")
-        self.exports["h1"] = (f"export PATH={DOCKER.parent}:{self.install_compose()}:$PATH "
-                              f"DOCKER_CONFIG={self.files}\n")
-        self.follow(step for step in transcripts.read("README.md") if step.host)
         for host in self.hosts:
-            self.follow([Step(host, "curl -sS 192.0.2.2:8080", "<h1>The shop</h1>\n...fish...")])
-        # The worker has a task and an ingress endpoint, and neither requires --force.
-        self.lab.shoal("h2", "leave")
+            self.lab.shoal(host, "import", self.files / "busybox.tar", "busybox")
+        for step in transcripts.read("README.md"):
+            if step.host:
+                self.type(step)  # Each command must work at the first attempt.
+        network, = self.lab.json("h1", "network", "inspect", "demo")
+        self.assertIn("encrypted between hosts", network["Notes"][0])
 
 
 if __name__ == "__main__":

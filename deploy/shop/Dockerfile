@@ -1,3 +1,0 @@
-FROM busybox
-COPY run ask frontend api db /shop/
-ENTRYPOINT ["/shop/run"]
