@@ -86,7 +86,7 @@ struct Target {
   uint32_t service = 0;  // with kTask
   uint32_t label = 0;    // It tells targets apart that are otherwise equal.
 
-  friend auto operator<=>(const Target&, const Target&) = default;
+  friend auto operator<=>(const Target&, const Target&) = default;  // NOLINT(modernize-use-nullptr)
 };
 
 struct Step {
