@@ -148,7 +148,9 @@ class ManagerWithoutConditions(MixedCluster):
         self.lab.on("h4", "nft", "table inet wall { chain output { type filter hook output "
                     "priority 0; tcp dport 2377 drop; }; }")
         wait_until(lambda: "it still gossips" in self.message("h4"), "h4 is cut off", PATIENCE)
-        self.upgrade_manager("h2")
+        self.replace_daemon("h2", BIN)
+        self.wait_for_new_version("h2")
+        self.assertIn("h4", self.shoal("node", "ls").stderr)
         self.assertIn("it still gossips", self.message("h4"))
         self.lab.on("h4", "nft", "delete table inet wall")
         self.setUp()

@@ -44,6 +44,9 @@ class ReleasedLab:
     def upgrade_manager(self, host):
         self.replace_daemon(host, BIN)
         wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
+        self.wait_for_new_version(host)
+
+    def wait_for_new_version(self, host):
         version = ".".join(map(str, version_of(BIN)))
         inspect = (BIN / "shoal", "node", "inspect", "-f", "{{.Description.Engine.EngineVersion}}")
         wait_until(lambda: version in self.lab.on(host, *inspect, "self").stdout,
