@@ -132,8 +132,10 @@ class PortForward(SitesTest):
             done = self.lab.shoal(host, "port-forward", *arguments, check=False)
             self.assertNotEqual(done.returncode, 0)
             self.assertIn(words, done.stderr)
-        self.assertIn("reset", self.lab.on("h2", "curl", "-sS", f"http://127.0.0.1:{taken}",
-                                           check=False).stderr)
+        # The reset may arrive before the client has seen its connection open.
+        client = f"import socket; socket.create_connection(('127.0.0.1', {taken}), 40).recv(1)"
+        self.assertIn("ConnectionResetError",
+                      self.lab.on("h2", sys.executable, "-c", client, check=False).stderr)
         self.assertIn("port 9 of the task: Connection refused", self.forwarder.stderr.readline())
 
     def test_a_container_command_points_to_the_service(self):
