@@ -1,5 +1,5 @@
 // Simulated clients send requests to services. A request follows the tables that the daemons have
-// programmed, and succeeds if it reaches a serving container and the reply finds its way back.
+// programmed, and succeeds if it reaches a serving container and the reply has a return route.
 #pragma once
 
 #include <memory>

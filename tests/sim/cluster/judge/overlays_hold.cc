@@ -33,7 +33,7 @@ void OverlaysHold::compare(const Client& client, HostIndex host) {
     ++compared_;
     const char* const lack = lack_of(client, host, endpoint);
     if (lack == nullptr) continue;
-    // The endpoint may be on its way out.
+    // Skip an endpoint that is being removed.
     const auto stored = truth_.history().endpoints().find(id);
     if (stored == truth_.history().endpoints().end()) continue;
     if (const manager::TaskId& task = stored->second.task_id; !task.empty()) {
