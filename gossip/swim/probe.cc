@@ -26,6 +26,7 @@ void Swim::tick(Instant now) {
   }
   if (probe_ && !probe_->indirect_sent && now >= probe_->indirect_at) send_indirect(now);
   if (!probe_ && now >= free_probe()) start_probe(now);
+  if (now >= roll_call_deadline()) roll_call_round(now);
   if (now >= next_reconnect_) reconnect_round(now);
   if (now >= next_seed_ || (live_.empty() && now + config_.reconnect_interval < next_seed_)) {
     seed_round(now);
@@ -58,7 +59,8 @@ Instant Swim::next_deadline() const {
   if (!rumors_.empty() && !live_.empty() && !isolated_) next = std::min(next, next_gossip_);
   if (leave_done_) next = std::min(next, *leave_done_);
   if (!isolated_) next = std::min(next, std::max(suspicions_.next(), quiet_until_));
-  return std::min({next, isolation_deadline(), relays_end_.next(), watches_.next()});
+  return std::min(
+      {next, isolation_deadline(), relays_end_.next(), watches_.next(), roll_call_deadline()});
 }
 
 Instant Swim::free_probe() const {
@@ -105,11 +107,13 @@ void Swim::receive_ack(const NodeId& from, const Ack& ack) {
     return;
   }
   if (relays_.contains(ack.number)) return finish_relay(ack.number, Reach::kAnswers);
+  roll_call_.answered(ack.number, from);
   const Member* looked_at = peek(from);
   if (looked_at != nullptr && looked_at->look == ack.number) find(from)->answered = true;
 }
 
 void Swim::receive_testimony(const NodeId& from, const Testimony& testimony) {
+  if (testimony.reach == Reach::kStalled) roll_call_.answered(testimony.number, from);
   if (!probe_ || probe_->number != testimony.number) return;
   if (std::erase(probe_->asked, from) == 0) return;
   if (testimony.reach == Reach::kRefused || testimony.reach == Reach::kSilent) {
@@ -152,6 +156,7 @@ void Swim::finish_tcp_probe(uint64_t id, Reach reach, Instant now) {
     note_unreached(connection.target, now);
   }
   if (connection.purpose == Purpose::kLook) return finish_look(connection.target, reach, now);
+  if (connection.purpose == Purpose::kRollCall) return finish_roll_call_stream(connection, reach);
   if (connection.purpose == Purpose::kRelay) {
     const auto asked = relays_.find(connection.number);
     if (asked == relays_.end()) return;
@@ -303,6 +308,9 @@ void Swim::finish_probe(Instant now) {
   if (2 * spoke < probe.helpers) adjust_awareness(1);
   if (probe.helpers > 0 && spoke == probe.helpers) adjust_awareness(-1);
   const Reach reach = probe.reach.value_or(Reach::kUnknown);
+  const bool lost = !probe.stalled && (reach == Reach::kSilent || reach == Reach::kRefused);
+  const bool decisive = may_judge(now) && probe.accusers.size() + 1 >= config_.quorum;
+  if (lost && !decisive && spoke < probe.helpers) start_roll_call();
   if (probe.helpers > 0 && spoke == 0 && reach != Reach::kRefused) return;
   Member* target = find(probe.target);
   if (target == nullptr || !is_live(probe.target)) return;

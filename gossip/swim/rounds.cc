@@ -1,4 +1,4 @@
-// Swim's rounds: rumours, those who failed, seeds.
+// Swim's rounds: rumours, those who failed, seeds, the roll call.
 #include <algorithm>
 
 #include "base/ports/sample.h"
@@ -72,6 +72,45 @@ void Swim::seed_round(Instant now) {
     const size_t pick = rng_.below(candidates.size());
     outgoing_.push_back({candidates[pick], {Ping{next_number_++, NodeId()}}});
     candidates.erase(candidates.begin() + static_cast<std::ptrdiff_t>(pick));
+  }
+}
+
+// The members that were heard last come first, because they are the likeliest relays.
+void Swim::start_roll_call() {
+  if (!roll_call_.may_start()) return;
+  std::vector<NodeId> members(live_.size());
+  for (size_t i = 0; i < live_.size(); ++i) members[i] = members_.at(live_[i])->info.id;
+  std::ranges::stable_sort(members, std::greater(),
+                           [this](const NodeId& id) { return peek(id)->heard; });
+  roll_call_.start(members);
+}
+
+Instant Swim::roll_call_deadline() const {
+  return roll_call_.running() ? std::max(next_roll_call_, quiet_until_) : Instant::max();
+}
+
+void Swim::roll_call_round(Instant now) {
+  next_roll_call_ = now + config_.probe_interval;
+  const RollCall::Round round = roll_call_.next_round(
+      [this](const NodeId& id) { return is_live(id); }, [this] { return take_ping_number(); });
+  for (const NodeId& id : round.absent) declare_failed(*find(id), {self_}, false);
+  for (const RollCall::Attempt& each : round.attempts) {
+    const HostPort address = peek(each.target)->info.address;
+    outgoing_.push_back({address, {Ping{each.number, each.target}}});
+    if (each.by_stream) start_tcp(each.target, address, each.number, Purpose::kRollCall);
+    for (const NodeId& relay : each.relays) {
+      if (!is_live(relay)) continue;
+      outgoing_.push_back(
+          {peek(relay)->info.address, {PingRequest{each.number, each.target, address}}});
+    }
+  }
+}
+
+void Swim::finish_roll_call_stream(const Connection& connection, Reach reach) {
+  if (reach == Reach::kAnswers || reach == Reach::kStalled) {
+    roll_call_.answered(connection.number, {});
+  } else if (reach != Reach::kUnknown) {
+    roll_call_.stream_failed(connection.target);
   }
 }
 

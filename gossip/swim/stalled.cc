@@ -32,6 +32,7 @@ bool Swim::note_stalled(Member& member, Instant now) {
 void Swim::hold(Member& member, Instant now) {
   member.stalled_until = now + config_.stalled_hold;
   stalled_.insert(member.info.id);
+  roll_call_.heard_of(member.info.id);
   lapse(member);
 }
 
@@ -73,6 +74,7 @@ void Swim::defend(Member& member, const HostPort& reply_to, Instant now) {
 // It runs. Who else was told that it is stalled hears it deny that.
 void Swim::note_heard(Member& member, Instant now) {
   member.heard = now;
+  roll_call_.heard_of(member.info.id);
   if (member.stalled) member.stalled = now;
   if (member.stalled_until < now) return;
   member.stalled_until = now;

@@ -141,6 +141,7 @@ void Swim::on_alive(Member& member, const Claim& claim, Instant now) {
 void Swim::renew(Member& member, const Claim& claim) {
   member.incarnation = claim.incarnation;
   move(member, claim.address);
+  roll_call_.heard_of(member.info.id);
   end_stall(member);
 }
 

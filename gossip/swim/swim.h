@@ -19,6 +19,8 @@
 //   - Who is starved itself, in bad health, or hears nobody, accuses nobody.
 //   - Who heard nobody for a while is cut off: it takes all others for failed and keeps that to
 //     itself, and asks them until it hears one again.
+//   - A node whose helpers are silent may be on the small side of a partition. It then calls all
+//     members, and keeps those verdicts to itself too (roll_call.h).
 //   - Failed members are never dropped: they are pinged for ever, until forget().
 //   - Who did not run for a while (a stall) did not listen either: its clocks stood still with it.
 //   - Incarnations start at the node's epoch, so a restarted node outranks all old claims.
@@ -33,6 +35,7 @@
 #include "base/types/deadlines.h"
 #include "gossip/swim/config.h"
 #include "gossip/swim/member.h"
+#include "gossip/swim/roll_call.h"
 #include "gossip/swim/roster.h"
 #include "gossip/swim/round_trips.h"
 #include "gossip/swim/rumors.h"
@@ -201,9 +204,9 @@ class Swim {
     NodeId target;
     std::optional<Reach> reach;
   };
-  // To a member's stream port: for this node's probe, for a relay, or only to see whether its
-  // kernel lives.
-  enum class Purpose : uint8_t { kProbe, kRelay, kLook };
+  // To a member's stream port: for this node's probe, for a relay, only to see whether its
+  // kernel lives, or for the roll call.
+  enum class Purpose : uint8_t { kProbe, kRelay, kLook, kRollCall };
   struct Connection {
     NodeId target;
     uint32_t number = 0;  // of the ping
@@ -292,6 +295,10 @@ class Swim {
   void reconnect_round(Instant now);
   void remind(const Member& member);
   void seed_round(Instant now);
+  void start_roll_call();
+  void roll_call_round(Instant now);
+  void finish_roll_call_stream(const Connection& connection, Reach reach);
+  Instant roll_call_deadline() const;
 
   SwimConfig config_;
   NodeId self_;
@@ -319,6 +326,8 @@ class Swim {
   Instant next_doubtful_{INT64_MIN / 2};
   std::optional<Probe> probe_;
   RoundTrips round_trips_;
+  RollCall roll_call_;
+  Instant next_roll_call_{INT64_MIN / 2};
   Instant next_probe_;
   Instant quiet_until_{INT64_MIN / 2};  // after a stall: accuses nobody
   Instant last_heard_;                  // of anybody, and while there is nobody

@@ -1,5 +1,4 @@
-// Partitions where nobody fails: each half hears of the other by one node that is in both. Nobody
-// returns when it heals, and nobody was declared failed meanwhile by who could reach it.
+// Partitions that are not two clean halves.
 #include <gtest/gtest.h>
 
 #include "tests/sim/gossip/world.h"
@@ -12,6 +11,7 @@ using std::chrono::seconds;
 
 constexpr uint32_t kNodes = 25;
 
+// Each half hears of the other by one node that is in both.
 void bridge(World& world) {
   for (uint32_t a = 1; a < kNodes; ++a) {
     for (uint32_t b = 1; b < kNodes; ++b) {
@@ -40,6 +40,37 @@ TEST(Partition, OfHalvesWithANodeInBothHealsAtOnceAndFailsNobody) {
     EXPECT_EQ(world.truth().counts().false_failures, 0U)
         << "seed " << seed << ": " << world.truth().first_false();
     EXPECT_EQ(world.truth().violation(), "");
+  }
+}
+
+// Cuts the packets from the first `size` nodes to the others, and if `both_ways` also those back.
+void cut_off_first(World& world, uint32_t size, bool both_ways) {
+  for (uint32_t a = 0; a < size; ++a) {
+    for (uint32_t b = size; b < kNodes; ++b) {
+      world.net().block(a, b, world.now());
+      if (both_ways) world.net().block(b, a, world.now());
+    }
+  }
+}
+
+TEST(Partition, ASideOfAnySizeFindsOutWhichMembersItHas) {
+  for (const uint32_t size : {1U, 2U, 3U, 5U, 8U, 12U}) {
+    for (const bool both_ways : {true, false}) {
+      SCOPED_TRACE(testing::Message() << "size " << size << ", both ways " << both_ways);
+      World world(size, kNodes, lan_model(), {.formed = true});
+      world.run_for(seconds(2));
+      cut_off_first(world, size, both_ways);
+      world.run_for(seconds(both_ways ? 10 : 15));
+      for (uint32_t a = 0; a < kNodes; ++a) {
+        for (uint32_t b = 0; b < kNodes; ++b) {
+          ASSERT_EQ(world.truth().holds_live(a, b), (a < size) == (b < size)) << a << " of " << b;
+        }
+      }
+      world.net().heal(world.now());
+      const auto settled = [&world] { return world.truth().settled(); };
+      EXPECT_TRUE(world.run_until(settled, seconds(3), milliseconds(10)));
+      EXPECT_EQ(world.truth().counts().false_failures, 0U) << world.truth().first_false();
+    }
   }
 }
 
