@@ -72,9 +72,8 @@ void GossipMembership::try_start() {
     if (std::exchange(error_, started.error().message) != started.error().message) {
       log::error("worker", "cannot start gossip error={}", error_);
     }
-    return context_.wake_after(*retry_timer_, backoff_.next(), [this] { try_start(); });
+    return context_.wake_after(*retry_timer_, kRetry, [this] { try_start(); });
   }
-  backoff_.reset();
   error_.clear();
   gossip_ = std::move(*started);
   if (second_network_) apply_second_network();

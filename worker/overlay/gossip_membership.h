@@ -10,15 +10,14 @@
 #include <string>
 #include <vector>
 
-#include "base/types/backoff.h"
 #include "worker/overlay/worker_context.h"
 
 namespace shoal::worker {
 
 class GossipMembership {
  public:
+  // There is no backoff, because a node without gossip has no routes to other hosts.
   static constexpr Duration kRetry = std::chrono::seconds(5);
-  static constexpr Duration kMaxRetry = std::chrono::seconds(20);
   // The addresses of live members are sampled this often, as seeds for the next process.
   static constexpr Duration kRememberInterval = std::chrono::minutes(1);
 
@@ -67,7 +66,6 @@ class GossipMembership {
   const Hooks hooks_;
   const std::unique_ptr<Timer> retry_timer_;
   const std::unique_ptr<Timer> remember_timer_;
-  Backoff backoff_{kRetry, kMaxRetry};
   std::unique_ptr<gossip::Gossip> gossip_;
   bool allowed_ = true;
   uint64_t epoch_ = 0;
