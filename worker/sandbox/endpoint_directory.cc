@@ -40,11 +40,12 @@ MirroredFile record_file(const std::string& directory, const std::string& id) {
 Status write_record(const std::string& directory, const Attachment& attachment) {
   const std::string id = attachment.endpoint.id.str();
   const Bytes content = encode_attachment(attachment);
+  const Outlives outlives = survives_reboot(attachment) ? Outlives::kPower : Outlives::kProcess;
   if (attachment.phase == Attachment::Phase::kAttached) {
-    return record_file(directory, id).write(as_text(content), Outlives::kProcess);
+    return record_file(directory, id).write(as_text(content), outlives);
   }
   SHOAL_TRY(remove_file(MirroredFile::copy_of(directory) + "/" + id));
-  return write_file_atomic(directory + "/" + id, as_text(content), 0600, Outlives::kProcess);
+  return write_file_atomic(directory + "/" + id, as_text(content), 0600, outlives);
 }
 
 Result<Attachment> decode_record(const std::string& content, const std::filesystem::path& file) {

@@ -1,6 +1,7 @@
 // EndpointStore keeps one record for each endpoint of a driver.
 //
 // A record outlives the process but need not survive a power failure, because no namespace does.
+// The exception is survives_reboot().
 // Writes happen in the order of the calls, and each costs the same however many records exist.
 // Calls and callbacks run on the strand, and a callback never runs during its call.
 #pragma once
@@ -13,6 +14,12 @@
 namespace shoal::worker {
 
 using EndpointRecords = std::map<EndpointId, Attachment>;
+
+// The ingress endpoint needs no namespace. Its record lets a rebooted node open the published ports
+// without a manager, and must not come back once the address is released.
+inline bool survives_reboot(const Attachment& record) {
+  return record.is_gate() && !record.endpoint.network_id.empty();
+}
 
 class EndpointStore {
  public:

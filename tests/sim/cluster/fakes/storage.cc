@@ -145,11 +145,16 @@ void WorkerDisk::replace(Content& file, Content content) {
 }
 
 void WorkerDisk::save_endpoint(worker::Attachment attachment, Done done) {
-  const Job change = [this, attachment = std::move(attachment)] {
+  const bool synced = worker::survives_reboot(attachment);
+  const Job change = [this, synced, attachment = std::move(attachment)] {
     remember_endpoint(attachment.endpoint.id);
     files_.records.attachments[attachment.endpoint.id] = attachment;
+    // The file system commits in order, so the earlier writes are safe too.
+    if (synced) files_.unsynced.sync();
   };
-  write(change, std::move(done));
+  if (!synced) return write(change, std::move(done));
+  disk_.submit(process_, kSyncLatency,
+               [this, change, done = std::move(done)] { write(change, done); });
 }
 
 // A removal needs no room on the disk.
