@@ -77,6 +77,7 @@ struct ManagerStatus {
   uint64_t term = 0;
   uint64_t commit_index = 0;
   uint64_t applied_index = 0;
+  uint64_t node_version = 0;  // of this node in the store; 0: unknown
   std::vector<Member> members;
   std::optional<HealthWarning> no_quorum;  // Set while this manager is not part of a quorum.
   bool cut_off = false;                    // The quorum exists without this manager.

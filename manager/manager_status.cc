@@ -37,6 +37,7 @@ ManagerStatus ManagerImpl::status() const {
   out.counters = ca_service_->counters();
   out.counters.merge(guard_.counters());
   if (const Cluster* cluster = store().cluster()) out.generation = cluster->generation;
+  if (const Node* node = store().node(config_.self)) out.node_version = node->version;
   if (driver() == nullptr) return out;
   const auto raft = driver()->status();
   out.is_leader = driver()->is_leader();

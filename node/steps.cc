@@ -284,6 +284,7 @@ class RealManager final : public membership::ManagerSteps {
     manager::ManagerStatus status;
     context_.on_strand([&] { status = raw().status(); });
     membership::ManagerView out{status.successor.has_value(), status.generation};
+    out.node_version = status.node_version;
     const auto self =
         std::ranges::find(status.members, status.raft_id, &manager::ManagerStatus::Member::raft_id);
     if (self != status.members.end()) out.raft_address = self->address;

@@ -50,6 +50,12 @@ inline membership::SessionView session_view(const worker::Assembly& assembly) {
   const worker::IdentityGuard& guard = client.identity_guard();
   const std::optional<HealthWarning> warning = guard.warning();
   if (guard.refused() && warning) out.refused_as_clone = conflict(warning->text());
+  if (const auto& cluster = assembly.worker().cluster(); cluster && out.reachable) {
+    const manager::Node& self = cluster->node;
+    if (self.spec.role == manager::Role::kManager && self.raft_id == 0) {
+      out.outside_raft_at = self.version;
+    }
+  }
   return out;
 }
 

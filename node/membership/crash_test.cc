@@ -446,6 +446,19 @@ TEST(MembershipCrash, RandomOperationsSurviveRandomFaults) {
   }
 }
 
+TEST(MembershipCrash, AManagerThatMissedItsDemotionJoinsRaftAgain) {
+  for (const Fault fault : {Fault::kCrash, Fault::kFail}) {
+    for (size_t step = 0; step < 30; ++step) {
+      Host host;
+      ASSERT_TRUE(host.run(join_manager).ok());
+      host.avoids_known_faults = false;
+      host.world.state->removed = host.world.state->unaware = true;
+      (void)host.run(restart, {{step, fault}});
+      EXPECT_FALSE(host.world.state->removed) << host.trace();
+    }
+  }
+}
+
 // The next tests record faults that are not fixed yet. A fix must turn each into a scenario.
 std::string rule_broken_by(const Host::Operation& operation, const Faults& faults) {
   Host host;

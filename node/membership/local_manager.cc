@@ -7,6 +7,8 @@ namespace {
 
 // After a move, an election and the leader's housekeeping take a few seconds.
 constexpr Duration kRaftAddressTimeout = std::chrono::seconds(20);
+// A manager that has just joined raft gets this long to receive the state or the leader's report.
+constexpr Duration kOutsideRaftTimeout = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -97,7 +99,34 @@ Status LocalManager::resign() {
     steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
   }
   if (locked_) set_locked(false);
+  resigning_ = false;
   return ok_status();
+}
+
+// Only a report that is newer than this manager's own state counts.
+bool LocalManager::is_outside_raft() const {
+  const SessionView session = steps_.worker.session();
+  if (!session.outside_raft_at || lacks_state()) return false;
+  const ManagerView view = steps_.manager.view();
+  const bool same_generation = !view.generation || view.generation == session.confirmed_generation;
+  return same_generation && !view.has_successor && *session.outside_raft_at > view.node_version;
+}
+
+void LocalManager::follow_missed_demotion() {
+  if (steps_.manager.is_open()) resigning_ = false;
+  const bool outside = steps_.manager.is_open() ? is_outside_raft() : resigning_;
+  if (!outside) return outside_raft_since_.reset();
+  if (!outside_raft_since_) outside_raft_since_ = clock_.now();
+  if (clock_.now() - *outside_raft_since_ < kOutsideRaftTimeout) return;
+  outside_raft_since_.reset();
+  resigning_ = true;
+  const Status resigned = resign();
+  steps_.error_if_failed(resigned, "cannot change this node's raft membership, retrying");
+  if (!resigned) return;
+  steps_.daemon.on_strand([this] {
+    roles_.set_incomplete();
+    roles_.check();
+  });
 }
 
 // Reopening the manager rebinds the cluster port and replaces every connection of the old address.
@@ -156,7 +185,7 @@ void LocalManager::check_raft_address(const Identity& identity) {
 void LocalManager::reset() {
   steps_.manager.close();
   set_locked(false);
-  held_ = false;
+  held_ = resigning_ = false;
   move_key_.reset();
   steps_.daemon.set_move_warning(std::nullopt);
 }

@@ -29,6 +29,9 @@ class LocalManager {
   Status release(const Identity& identity);
   // Closes the manager of a demoted node, and removes its state.
   Status resign();
+  // A manager that was demoted and promoted again while it was away never reads of its removal in
+  // the raft log. This call then resigns, so that the node joins raft as a new member.
+  void follow_missed_demotion();
   // Closes the manager, so that follow_move() reopens it at the node's new address.
   void begin_move();
   void follow_move(const Identity& identity);
@@ -38,6 +41,7 @@ class LocalManager {
  private:
   Status resume(const Identity& identity);
   Status reopen(const Identity& identity, const std::string& key);
+  bool is_outside_raft() const;
   void check_raft_address(const Identity& identity);
   void set_locked(bool locked);
 
@@ -50,6 +54,8 @@ class LocalManager {
   Instant move_retry_at_;
   Backoff move_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
   std::optional<Instant> stale_since_;  // Raft has had another address since then.
+  std::optional<Instant> outside_raft_since_;
+  bool resigning_ = false;  // follow_missed_demotion() has closed the manager, and then failed.
 };
 
 }  // namespace shoal::node::membership

@@ -261,6 +261,7 @@ void Member::tick() {
     manager_.begin_move();
   }
   manager_.follow_move(identity);
+  manager_.follow_missed_demotion();
   if (!steps_.manager.is_open()) return;
   // The session may know of a manager that raft does not dial, such as one that has moved.
   steps_.daemon.on_strand([this] {

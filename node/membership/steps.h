@@ -79,6 +79,9 @@ struct SessionView {
   std::vector<HostPort> known_managers;          // The leader comes first.
   std::optional<uint64_t> confirmed_generation;  // See worker/session/generation_fence.h.
   std::optional<Error> refused_as_clone;
+  // It is set while the leader lists this node as a manager without a raft ID, and is the version
+  // of that node object.
+  std::optional<uint64_t> outside_raft_at{};
 };
 
 class WorkerSteps {
@@ -114,6 +117,7 @@ struct ManagerView {
   bool has_successor = false;
   std::optional<uint64_t> generation;
   std::optional<HostPort> raft_address;  // The raft configuration has it for this manager.
+  uint64_t node_version = 0;             // of this node in the manager's store; 0: unknown
 };
 
 // manager/manager.h describes most of these steps.

@@ -30,6 +30,7 @@ struct FakeManagerState {
   bool locked = false;
   bool alone = false;     // This manager is the only raft member.
   bool removed = false;   // The other managers have removed this member.
+  bool unaware = false;   // Its raft log does not contain that removal.
   bool precious = false;  // Users have relied on the state.
   bool copied = false;    // A superseded copy of the state exists.
 };
@@ -87,7 +88,7 @@ class FakeDaemon final : public DiskSteps,
   // Reports to the core what raft and the session have learned.
   void report() {
     on_the_strand = true;
-    if (raft_runs && (world_.state->removed || world_.superseded())) {
+    if (raft_runs && ((world_.state->removed && !world_.state->unaware) || world_.superseded())) {
       member_.roles().on_manager_removed();
     }
     if (reachable()) member_.roles().want(world_.wanted);
@@ -213,8 +214,11 @@ class FakeDaemon final : public DiskSteps,
   }
   SessionView session() override {
     need_worker();
+    const bool outside = reachable() && world_.others && world_.wanted == Role::kManager &&
+                         (!world_.state || world_.state->removed);
     return {.reachable = reachable(),
-            .confirmed_generation = reachable() ? std::optional(world_.generation) : std::nullopt};
+            .confirmed_generation = reachable() ? std::optional(world_.generation) : std::nullopt,
+            .outside_raft_at = outside ? std::optional<uint64_t>(1) : std::nullopt};
   }
   bool knows_other_managers() override { return session().reachable; }
   bool wait_registered(Work work) override {

@@ -104,7 +104,9 @@ class SimulatedManagerSteps final : public membership::ManagerSteps {
   void close() override {
     if (std::exchange(open_, false)) manager_.close();
   }
-  membership::ManagerView view() override { return {.generation = manager_.generation()}; }
+  membership::ManagerView view() override {
+    return {.generation = manager_.generation(), .node_version = manager_.node_version()};
+  }
   Status resume() override { return manager_.resume(); }
   // A simulated thread cannot block, so the core's next attempt finds the result.
   Status join(const std::vector<HostPort>& managers, membership::Work /*work*/) override {

@@ -25,6 +25,7 @@ struct ManagerControl {
   std::function<void()> close;
   // Has the leader certify the role that this node should have. It may fail while that takes time.
   std::function<Result<manager::Role>()> renew_certificate;
+  std::function<uint64_t()> node_version;
   // These two are also called while the manager is closed, and then return nothing.
   std::function<std::vector<HealthWarning>()> warnings;
   std::function<std::optional<uint64_t>()> generation;

@@ -25,6 +25,10 @@ ManagerControl ManagerSteps::control() {
     managers_.back().close();
   };
   steps.renew_certificate = [this] { return renew_certificate(); };
+  steps.node_version = [this]() -> uint64_t {
+    const manager::Node* const node = managers_.back().store().node(machine_.node.id);
+    return node != nullptr ? node->version : 0;
+  };
   steps.warnings = [this] {
     return current() != nullptr ? current()->warnings() : std::vector<HealthWarning>();
   };

@@ -13,6 +13,7 @@ std::span<const Scenario> scenarios() {
              bounds_scenarios(),
              eviction_scenarios(),
              paths_scenarios(),
+             rejoin_scenarios(),
              runtime_scenarios(),
              scale_scenarios(),
              stalls_scenarios(),

@@ -35,6 +35,7 @@ Report report_of(const Run& run);
 std::vector<Scenario> bounds_scenarios();
 std::vector<Scenario> eviction_scenarios();
 std::vector<Scenario> paths_scenarios();
+std::vector<Scenario> rejoin_scenarios();
 std::vector<Scenario> runtime_scenarios();
 std::vector<Scenario> scale_scenarios();
 std::vector<Scenario> schedule_scenarios();
