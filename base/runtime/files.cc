@@ -124,12 +124,19 @@ Status make_directories(const std::string& path) {
 }
 
 Status remove_file(const std::string& path) {
-  if (unlink(path.c_str()) != 0 && errno != ENOENT) return system_error("cannot remove", path);
-  return ok_status();
+  if (unlink(path.c_str()) == 0 || errno == ENOENT) return ok_status();
+  const Error error = system_error("cannot remove", path);
+  // A read-only file system refuses the call before it looks for the file.
+  struct stat found {};
+  return lstat(path.c_str(), &found) != 0 && errno == ENOENT ? ok_status() : Status(error);
 }
 
 Result<FileLock> FileLock::acquire(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  if (fd < 0 && errno == EROFS) {
+    fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    errno = EROFS;
+  }
   if (fd < 0) return system_error("cannot open", path);
   FileLock lock(fd);
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
@@ -140,10 +147,8 @@ Result<FileLock> FileLock::acquire(const std::string& path) {
                     (got > 0 ? " (pid " + std::string(pid) + ")" : std::string()) +
                     ": stop that process first, or use another state directory");
   }
-  const std::string pid = std::to_string(getpid());
-  if (ftruncate(fd, 0) != 0 || pwrite(fd, pid.data(), pid.size(), 0) < 0) {
-    return system_error("cannot write", path);
-  }
+  // Only the message above needs the pid, so a full or read-only disk is no error.
+  if (ftruncate(fd, 0) == 0) (void)write_all(fd, std::to_string(getpid()), path);
   return lock;
 }
 

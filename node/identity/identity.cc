@@ -64,6 +64,15 @@ std::string lost_identity_remedy(const Paths& paths) {
          "the cluster); volumes and standalone containers are kept";
 }
 
+// Every start comes here, and must also succeed on a full or read-only disk.
+Status update_pem_file(const std::string& path, const std::string& content, unsigned mode) {
+  const Result<std::string> found = read_file(path, kMaxPem);
+  std::error_code error;
+  const auto found_mode = static_cast<unsigned>(std::filesystem::status(path, error).permissions());
+  if (found && *found == content && found_mode == mode) return ok_status();
+  return write_file_atomic(path, content, mode);
+}
+
 }  // namespace
 
 Bytes encode_identity(const Identity& identity) {
@@ -162,9 +171,9 @@ Result<Identity> load_identity(const std::string& state_dir) {
 
 Status write_identity_files(const std::string& state_dir, const Identity& identity) {
   const manager::IdentityFiles files = identity_files(state_dir);
-  SHOAL_TRY(write_file_atomic(files.root_certificate, identity.root_certificate, 0644));
-  SHOAL_TRY(write_file_atomic(files.private_key, identity.private_key, 0600));
-  return write_file_atomic(files.certificate, identity.certificate, 0644);
+  SHOAL_TRY(update_pem_file(files.root_certificate, identity.root_certificate, 0644));
+  SHOAL_TRY(update_pem_file(files.private_key, identity.private_key, 0600));
+  return update_pem_file(files.certificate, identity.certificate, 0644);
 }
 
 Status save_identity(const std::string& state_dir, const Identity& identity) {

@@ -50,6 +50,18 @@ TEST_F(IdentityFile, SavesLoadsAndRemoves) {
   EXPECT_TRUE(std::filesystem::is_empty(directory));
 }
 
+TEST_F(IdentityFile, OnlyAPemFileThatDiffersIsWritten) {
+  ASSERT_TRUE(save_identity(directory, example()).ok());
+  const std::string key = identity_files(directory).private_key;
+  ASSERT_TRUE(make_directories(key + ".new").ok());  // Each write of the key now fails.
+  EXPECT_TRUE(write_identity_files(directory, example()).ok());
+  Identity renewed = example();
+  renewed.private_key = "new";
+  EXPECT_FALSE(write_identity_files(directory, renewed).ok());
+  std::filesystem::permissions(key, std::filesystem::perms::all);
+  EXPECT_FALSE(write_identity_files(directory, example()).ok());
+}
+
 TEST_F(IdentityFile, KeepsDnsNames) {
   Identity named = example();
   named.manager_names = {"a.example.com:2377", std::string(253, 'b') + ":65535"};

@@ -1,6 +1,7 @@
 // Examines containerd, disks, limits, the clock and the sockets of other programs; see checks.h.
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/timex.h>
 #include <unistd.h>
 
@@ -100,6 +101,20 @@ std::set<std::string> own_descriptors() {
   return out;
 }
 
+// On newer kernels, ext4 refuses writes after an error without marking its mounts read-only.
+// Unlike a trial write, reading its options never waits for the disk.
+bool has_ext4_emergency(dev_t device) {
+  const std::string number = std::to_string(major(device)) + ":" + std::to_string(minor(device));
+  std::error_code error;
+  const auto name = std::filesystem::read_symlink("/sys/dev/block/" + number, error).filename();
+  if (error) return false;
+  std::ifstream options("/proc/fs/ext4/" + name.string() + "/options");
+  for (std::string option; options >> option;) {
+    if (option == "emergency_ro") return true;
+  }
+  return false;
+}
+
 std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path) {
   struct statvfs usage {};
   struct stat file {};
@@ -111,7 +126,7 @@ std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& pa
                    .free_bytes = usage.f_bavail * usage.f_frsize,
                    .inodes = usage.f_files,
                    .free_inodes = usage.f_favail,
-                   .read_only = (usage.f_flag & ST_RDONLY) != 0};
+                   .read_only = (usage.f_flag & ST_RDONLY) != 0 || has_ext4_emergency(file.st_dev)};
 }
 
 // Searching all processes for a socket is slow, so it is done only for a real conflict.

@@ -46,6 +46,7 @@ class SimulatedDiskSteps final : public membership::DiskSteps {
     return identity;
   }
   Status save_identity(const node::Identity& identity) override {
+    if (machine_.disk.full()) return unavailable("cannot write the certificate: the disk is full");
     SHOAL_TRY(write_pem_files(identity));
     machine_.node.spec.role = identity.role;
     machine_.node.certified_role = identity.role;
@@ -54,7 +55,6 @@ class SimulatedDiskSteps final : public membership::DiskSteps {
     return ok_status();
   }
   Status write_pem_files(const node::Identity& identity) override {
-    if (machine_.disk.full()) return unavailable("cannot write the certificate: the disk is full");
     network_.certify(machine_.index, {true, identity.node, identity.cluster, identity.role});
     return ok_status();
   }
@@ -66,9 +66,8 @@ class SimulatedDiskSteps final : public membership::DiskSteps {
   Status move_manager_state_aside(Aside /*cause*/) override { return remove_manager_state(); }
   void expire_manager_copies() override {}
   bool is_from_other_host() override { return false; }
-  void record_host() override {
-    if (!machine_.disk.full()) machine_.daemon_ran_since_boot = true;
-  }
+  // On a full disk, a daemon removes the earlier record, which has the same effect.
+  void record_host() override { machine_.daemon_ran_since_boot = true; }
 
   Status create(File /*file*/) override { not_simulated(); }
   void remove_identity() override { not_simulated(); }
@@ -225,6 +224,8 @@ class Daemon::Steps final : public node::membership::WorkerSteps {
     worker::AssemblyHooks out = node::hooks_for(member_);
     out.health = [this] {
       std::vector<HealthWarning> all = process_.warnings();
+      // In shoald, LimitWatch measures the disks.
+      if (machine_.disk.full()) all.push_back({"disk-full", "the disk is full", "enlarge it"});
       for (HealthWarning& each : assembly().network_warnings()) all.push_back(std::move(each));
       if (member_.locked()) all.push_back(manager::locked_warning());
       for (HealthWarning& each : manager_.warnings()) all.push_back(std::move(each));
