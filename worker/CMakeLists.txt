@@ -15,7 +15,7 @@ shoal_library(worker_network_core PURE
           service/floating_ip/stale_holders.cc service/peer_liveness.cc service/peer_reach.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
           session/identity_guard.cc session/known_addresses.cc session/manager_addresses.cc
-          session/record.cc session/session.cc
+          session/record.cc session/session.cc session/withdrawn_backends.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile
           sandbox/state
   EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc
@@ -26,7 +26,8 @@ shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire
   DEPS vxlan_tunnel worker_dns worker_floating_ip)
 shoal_library(worker_dataplane_process SHELL FOLDERS dataplane/process
   EXCEPT dataplane/process/main.cc DEPS worker_dataplane_wire worker_dns_server)
-shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc DEPS worker_dataplane_process)
+shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc
+  ALONE ../base/runtime/thread_start_hook.cc DEPS worker_dataplane_process)
 if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
   # std::random_device is discarded, but mold would still import the arc4random that it calls, which
   # Ubuntu 22.04's glibc lacks. With --wrap, a real use of that function fails to link.
@@ -50,6 +51,7 @@ shoal_library(worker_runtime_core PURE
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
           runtime/writers/mount_table.cc runtime/writers/writer_rules.cc
           tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
+          tasks/image_fetches.cc tasks/own_withdrawals.cc
           tasks/task_messages.cc supply/supply_rules.cc
   FOLDERS runtime/lifecycle
   DEPS base_crypto worker_network_core)

@@ -11,11 +11,11 @@
 #include <cerrno>
 #include <list>
 #include <map>
-#include <system_error>
 #include <thread>
 
 #include "api/http/status_codes.h"
 #include "base/runtime/socket_address.h"
+#include "base/runtime/thread_start.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal::api::http {
@@ -173,15 +173,17 @@ class Server::Impl {
   void start_handlers() {
     for (Connection& each : connections_) {
       if (each.phase != Phase::kQueued || handlers_ == kMaxHandlers) continue;
-      try {
+      const auto start = [this, &each] {
         each.handler = std::jthread([this, &each] {
           each.bytes = serialize(handler_(each.request), each.request.head.method != "HEAD");
           each.handled = true;
           eventfd_write(wake_.get(), 1);
         });
+      };
+      if (try_start_thread(start)) {
         each.phase = Phase::kHandling;
         ++handlers_;
-      } catch (const std::system_error&) {
+      } else {
         refuse(each, {.status = 503, .body = "cannot start a thread: try again later\n"});
       }
     }

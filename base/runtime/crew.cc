@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/runtime/allocation_cache.h"
+#include "base/runtime/thread_start.h"
 
 namespace shoal::worker {
 
@@ -22,9 +23,10 @@ void Crew::stop() {
     for (std::condition_variable* wake : idle_) wake->notify_one();
     changed_.notify_all();
   }
-  changed_.wait(lock, [this] { return threads_ == 0; });
   lock.unlock();
   if (clock_.joinable()) clock_.join();
+  lock.lock();
+  changed_.wait(lock, [this] { return threads_ == 0; });
 }
 
 bool Crew::post(std::function<void()> job) {
@@ -49,9 +51,16 @@ void Crew::begin(std::function<void()> job) {
     idle_.pop_back();
     return;
   }
-  if (threads_ == most_) return;
-  ++threads_;
-  std::thread([this] { work(); }).detach();
+  if (threads_ + missing_ == most_) return;
+  ++missing_;
+  start_threads();
+  if (missing_ > 0) changed_.notify_all();
+}
+
+void Crew::start_threads() {
+  const auto start = [this] { std::thread([this] { work(); }).detach(); };
+  missing_ = std::min(missing_, waiting_.size());
+  for (; missing_ > 0 && try_start_thread(start); --missing_) ++threads_;
 }
 
 // Returns false if the thread shall end.
@@ -89,18 +98,26 @@ void Crew::work() {
 void Crew::keep_time() {
   std::unique_lock lock(mutex_);
   while (!stopping_) {
-    if (later_.empty()) {
+    start_threads();
+    if (later_.empty() && missing_ == 0) {
       changed_.wait(lock);
       continue;
     }
-    const Moment next = later_.begin()->first;
-    if (std::chrono::steady_clock::now() < next) {
+    const Moment now = std::chrono::steady_clock::now();
+    Moment next = later_.empty() ? Moment::max() : later_.begin()->first;
+    if (missing_ > 0) next = std::min<Moment>(next, now + kThreadRetryInterval);
+    if (now < next) {
       changed_.wait_until(lock, next);
       continue;
     }
     begin(std::move(later_.begin()->second));
     later_.erase(later_.begin());
   }
+  if (missing_ == 0) return;
+  // This thread runs the jobs that got none of their own.
+  ++threads_;
+  lock.unlock();
+  work();
 }
 
 }  // namespace shoal::worker

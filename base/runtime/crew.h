@@ -1,4 +1,5 @@
 // Crew: blocking jobs side by side, each on a thread of its own while it lasts, and jobs for later.
+// If the host refuses a thread, the job waits until one is free or can be started.
 //
 // Thread rule: post() and after() from any thread. stop() runs what is left, also what was for
 // later, and waits for it: who blocks in a job must be woken before.
@@ -37,6 +38,7 @@ class Crew {
   void keep_time();
   void work();
   void begin(std::function<void()> job);  // with mutex_ held
+  void start_threads();                   // with mutex_ held
   bool wait_for_job(std::unique_lock<std::mutex>& lock);
 
   const size_t most_;
@@ -46,6 +48,7 @@ class Crew {
   std::deque<std::function<void()>> waiting_;
   std::multimap<Moment, std::function<void()>> later_;
   size_t threads_ = 0;
+  size_t missing_ = 0;  // threads that are still to be started
   bool stopping_ = false;
   // The thread that became idle last gets the next job. If the threads took turns, a trickle of
   // jobs would keep every thread of an earlier burst alive.

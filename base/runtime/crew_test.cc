@@ -1,6 +1,7 @@
 #include "base/runtime/crew.h"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 
 #include <algorithm>
 #include <atomic>
@@ -10,6 +11,48 @@
 
 namespace shoal::worker {
 namespace {
+
+// While it exists, no thread can start, because no address space holds its stack.
+class RefusedThreads {
+ public:
+  RefusedThreads() {
+    pthread_getattr_default_np(&attributes_);
+    pthread_attr_getstacksize(&attributes_, &usual_bytes_);
+    set_stack(size_t{1} << 60U);
+  }
+  ~RefusedThreads() {
+    set_stack(usual_bytes_);
+    pthread_attr_destroy(&attributes_);
+  }
+
+ private:
+  void set_stack(size_t bytes) {
+    pthread_attr_setstacksize(&attributes_, bytes);
+    EXPECT_EQ(pthread_setattr_default_np(&attributes_), 0);
+  }
+
+  pthread_attr_t attributes_{};
+  size_t usual_bytes_ = 0;
+};
+
+TEST(Crew, JobsWaitUntilTheHostGrantsThreads) {
+  std::latch all(3);
+  Crew crew(10);
+  {
+    const RefusedThreads refused;
+    for (int i = 0; i < 3; ++i) EXPECT_TRUE(crew.post([&] { all.arrive_and_wait(); }));
+  }
+  all.wait();
+}
+
+TEST(Crew, AStopRunsTheJobsThatGotNoThread) {
+  bool ran = false;
+  Crew crew(10);
+  const RefusedThreads refused;
+  crew.post([&] { ran = true; });
+  crew.stop();
+  EXPECT_TRUE(ran);
+}
 
 TEST(Crew, JobsRunSideBySide) {
   Crew crew(10);

@@ -7,10 +7,10 @@
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
-#include <system_error>
 #include <thread>
 
 #include "base/runtime/allocation_cache.h"
+#include "base/runtime/thread_start.h"
 
 namespace shoal::manager {
 namespace {
@@ -19,15 +19,14 @@ namespace {
 void run_on_threads(size_t threads, const std::function<void()>& work) {
   std::vector<std::jthread> others;
   for (size_t i = 1; i < threads; ++i) {
-    try {
+    const auto start = [&] {
       others.emplace_back([&work] {
         pthread_setname_np(pthread_self(), "load");
         use_allocation_cache();
         work();
       });
-    } catch (const std::system_error&) {
-      break;  // The process has reached its limit on threads. Those that run do all the work.
-    }
+    };
+    if (!try_start_thread(start)) break;  // The threads that run do all the work.
   }
   work();
 }

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <mutex>
 #include <optional>
-#include <system_error>
 #include <thread>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/observe/host.h"
 
 namespace shoal::node {
@@ -30,8 +30,7 @@ std::vector<HostPort> NameCache::get(const std::string& text, Duration max_age, 
   const std::shared_ptr<Entry>& entry = entries_.at(text);
   const std::optional<Instant> asked_at = entry->asked_at;
   if (entry.use_count() == 1 && (!asked_at || now - *asked_at >= max_age)) {
-    entry->asked_at = now;
-    try {
+    const auto start = [&] {
       std::thread([entry, text] {
         Result<std::vector<HostPort>> found = diagnose::resolve_remote(text, 0);
         if (!found) return;
@@ -39,9 +38,9 @@ std::vector<HostPort> NameCache::get(const std::string& text, Duration max_age, 
         const std::lock_guard lock(entry->mutex);
         entry->addresses = *std::move(found);
       }).detach();
-    } catch (const std::system_error&) {
-      entry->asked_at = asked_at;  // No thread is available, so the next call tries again.
-    }
+    };
+    // Without a thread, the next call tries again.
+    if (try_start_thread(start)) entry->asked_at = now;
   }
   const std::lock_guard lock(entry->mutex);
   return entry->addresses;

@@ -20,6 +20,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/shortage_log.h"
 #include "base/runtime/system_ports.h"
 #include "diagnose/observe/host/checks.h"
 #include "vxlan/netlink/errno_error.h"
@@ -148,6 +149,7 @@ void LimitWatch::run(const std::stop_token& stop) {
     }
     warnings.insert(warnings.end(), of_neighbors.begin(), of_neighbors.end());
     check_disks(check, warnings);
+    ShortageLog::of_process().add_warnings(warnings, SystemClock().now());
     health_.set(std::move(warnings));
     stopped.wait_for(lock, stop, kLimitCheckInterval, [] { return false; });
   }

@@ -6,6 +6,7 @@
 #include <future>
 #include <vector>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/verdict/host/manager_verdict.h"
 #include "worker/dns/policy/upstream_address.h"
 
@@ -16,6 +17,7 @@ using Moment = std::chrono::steady_clock::time_point;
 // Runs `work` on a new thread. If the host has no thread left, the future's get() runs it.
 template <typename Work>
 auto concurrently(Work work) {
+  const OptionalThreads optional;
   return std::async(std::launch::async | std::launch::deferred, std::move(work));
 }
 

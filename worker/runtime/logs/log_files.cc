@@ -10,6 +10,8 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "base/runtime/thread_start.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -68,7 +70,10 @@ void LogWriter::rotate() {
     for (uint32_t age = oldest; age > 0; --age) rename(path(age - 1).c_str(), path(age).c_str());
   }
   open();
-  if (bounds_.compress) compressor_ = std::jthread(compress_log, rotated_path(path_, 1));
+  if (!bounds_.compress) return;
+  const std::string rotated = rotated_path(path_, 1);
+  const auto start = [&] { compressor_ = std::jthread(compress_log, rotated); };
+  if (!try_start_thread(start)) compress_log(rotated);
 }
 
 bool LogWriter::write(std::string_view lines) {
