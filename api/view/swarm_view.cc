@@ -3,6 +3,7 @@
 #include "api/view/values.h"
 #include "base/codec/text.h"
 #include "base/types/time.h"
+#include "model/objects.h"
 
 namespace shoal::cli {
 namespace {
@@ -26,6 +27,17 @@ Value swarm_spec_document(const control::InspectClusterResponse& cluster) {
        {"CAConfig", std::move(ca)},
        {"TaskDefaults", Value::object({})},
        {"EncryptionConfig", Value::object({{"AutoLockManagers", cluster.autolock()}})}});
+}
+
+std::string setting_duration(Duration left) {
+  using namespace std::chrono_literals;
+  std::string out;
+  for (const auto& [unit, name] :
+       {std::pair<Duration, const char*>(1h, "h"), {1min, "m"}, {1s, "s"}, {1ms, "ms"}}) {
+    if (left >= unit) out += std::to_string(left / unit) + name;
+    left %= unit;
+  }
+  return out.empty() ? "0s" : out;
 }
 
 }  // namespace
@@ -64,6 +76,31 @@ Value cluster_info_document(const control::InspectClusterResponse& cluster) {
   out.set("SubnetSize", cluster.mask_length_v4());
   out.set("DataPathPort", cluster.data_path_port());
   return out;
+}
+
+Value cluster_settings_document(const control::InspectClusterResponse& cluster,
+                                const control::StatusResponse& status) {
+  using std::chrono::seconds;
+  const common::ClusterSettings& settings = cluster.settings();
+  // The managers leave this default out, because Docker's updates send the settings back, and older
+  // managers would refuse them.
+  const Duration hold = settings.has_eviction_hold() ? Duration(settings.eviction_hold())
+                                                     : manager::kDefaultEvictionHold;
+  const Duration heartbeat = std::chrono::milliseconds(cluster.dispatcher_heartbeat_ms());
+  return Value::object(
+      {{"Autolock", cluster.autolock()},
+       {"CertExpiry", setting_duration(seconds(cluster.ca().cert_expiry_seconds()))},
+       {"CertGrace", setting_duration(seconds(cluster.ca().cert_grace_seconds()))},
+       {"DataPathPort", cluster.data_path_port()},
+       {"DefaultAddrPool", list_value(cluster.address_pools())},
+       {"DefaultAddrPoolMaskLength", cluster.mask_length_v4()},
+       {"DispatcherHeartbeat", setting_duration(heartbeat)},
+       {"EncryptByDefault", status.encrypt_by_default()},
+       {"EvictionHold", setting_duration(hold)},
+       {"Labels", map_value(settings.labels())},
+       {"LogEntriesForSlowFollowers", settings.kept_log_entries()},
+       {"SnapshotInterval", settings.snapshot_interval()},
+       {"TaskHistoryLimit", settings.task_history()}});
 }
 
 Value docker_swarm_document(const control::InspectClusterResponse& cluster) {

@@ -22,6 +22,11 @@ Value cluster_info_document(const control::InspectClusterResponse& cluster);
 // Returns the TLSInfo of the swarm, and of each node that trusts only the current root CA.
 Value tls_info_document(const control::InspectClusterResponse& cluster);
 
+// Returns every setting of the cluster, for `shoal info`. Durations are written as the flags take
+// them, such as "1h30m".
+Value cluster_settings_document(const control::InspectClusterResponse& cluster,
+                                const control::StatusResponse& status);
+
 // Returns Docker's LocalNodeState, such as "active".
 std::string membership_text(const control::StatusResponse& status);
 

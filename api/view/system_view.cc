@@ -239,6 +239,13 @@ std::string info_text(const Value& info) {
       line(" Managers", swarm, "Managers");
       line(" Nodes", swarm, "Nodes");
     }
+    if (const Value* all = cluster->find("Settings")) {
+      out += "  Settings:\n";
+      for (const auto& [name, value] : *all->as_object()) {
+        out += "   " + name + ": " + (value.as_object() != nullptr ? value.json() : value.text()) +
+               "\n";
+      }
+    }
     line(" Node Address", swarm, "NodeAddr");
     out += "  Manager Addresses:\n";
     if (const Value::Array* managers = swarm.find("RemoteManagers")->as_array()) {

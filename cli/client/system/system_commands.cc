@@ -7,7 +7,9 @@
 
 #include "api/view/image_view.h"
 #include "api/view/released_shapes.h"
+#include "api/view/swarm_view.h"
 #include "api/view/system_view.h"
+#include "api/view/values.h"
 #include "cli/client/containers/copy_command.h"
 #include "cli/client/system/events_command.h"
 #include "cli/render/render.h"
@@ -28,7 +30,17 @@ class Executor {
   Status operator()(const CopyCommand& command) { return execute_copy_command(client_, command); }
 
   Status operator()(const InfoCommand&) {
-    const Value info = info_document(SHOAL_TRY(client_.call(kDescribeSystem, {})));
+    const auto system = SHOAL_TRY(client_.call(kDescribeSystem, {}));
+    Value info = info_document(system);
+    if (system.status().has_raft() && !system.status().cluster_id().empty()) {
+      // The command must work without a quorum, and while the node leaves or is demoted.
+      control::InspectClusterRequest request;
+      request.set_local(true);
+      if (const auto cluster = client_.call(kInspectCluster, request)) {
+        const Value all = cluster_settings_document(*cluster, system.status());
+        info = reshaped(std::move(info), {{"Swarm.Cluster.Settings", all}});
+      }
+    }
     return print(info, info_text(info));
   }
 

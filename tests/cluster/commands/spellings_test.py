@@ -165,6 +165,12 @@ class Swarm(Tutorial):
                          "--format '{{.Node}} {{.CurrentState}}'")
         return sorted(line.split()[0] for line in tasks.splitlines() if " Running " in line)
 
+    def test_info_shows_the_settings_of_the_cluster(self) -> None:
+        self.out("update --eviction-hold 47m")
+        self.addCleanup(self.out, "update --eviction-hold 5m")
+        self.assertIn(" EvictionHold: 47m\n", self.out("info"))
+        self.assertEqual(self.out("info -f '{{.Swarm.Cluster.Settings.CertGrace}}'"), "8760h")
+
     def test_getting_started_with_swarm_mode(self):
         self.assertIn(" Swarm: active\n", self.out("info"))
         swarm = "info -f '{{.Swarm.ControlAvailable}} {{.Swarm.Managers}} {{.Swarm.Nodes}}'"
