@@ -42,8 +42,9 @@ enum class ErrorReason : uint16_t {
   kCommandNotFound = 43,
   kCommandNotExecutable = 44,
   kCommandIsDirectory = 45,
-  kStartDenied = 46,   // runc was denied something other than the command, such as a mount.
-  kSecondWriter = 47,  // The container would be a second copy of a server with data.
+  kStartDenied = 46,     // runc was denied something other than the command, such as a mount.
+  kSecondWriter = 47,    // The container would be a second copy of a server with data.
+  kStartPostponed = 48,  // The managers may have moved the container's task.
 
   // Images and registries.
   kNoSuchImage = 60,  // The subject is the image's short name.

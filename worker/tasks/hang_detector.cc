@@ -21,7 +21,7 @@ void HangDetector::answered(ProbeAnswer answer, Instant now) {
   unanswered_ = false;
   echoes_ = 0;
   const bool absent = answer == ProbeAnswer::kAbsent;
-  missing_ = (std::exchange(task_failed_, false) || missing_) && absent;
+  missing_ = (std::exchange(task_failed_, false) || has_tasks_ || missing_) && absent;
   // Only a prompt answer ends a hang, so that a part that crawls does not flap.
   if (absent || now - probe_started_ < kEchoInterval * settings_.max_echoes / 2) hung_ = false;
 }

@@ -39,6 +39,8 @@ class HangDetector {
   void set_busy(bool busy, Instant now);
   // A task has failed. This causes a probe, and makes an absent part worth a warning.
   void task_failed();
+  // An absent part is also worth a warning while the node has tasks, whose state is then unknown.
+  void set_has_tasks(bool has_tasks) { has_tasks_ = has_tasks; }
   // The part has completed other work, so a probe that still waits is only queued.
   void progressed() { echoes_ = 0; }
   void answered(ProbeAnswer answer, Instant now);
@@ -49,7 +51,7 @@ class HangDetector {
   Instant next_deadline() const;
 
   bool is_hung() const { return hung_; }
-  // A part that is absent is not missing before a task has failed.
+  // A part that is absent is not missing before a task has needed it.
   bool is_missing() const { return missing_; }
 
  private:
@@ -65,6 +67,7 @@ class HangDetector {
   bool echoing_ = false;
   bool unanswered_ = false;  // A probe has begun since the last answer.
   bool task_failed_ = false;
+  bool has_tasks_ = false;
   bool hung_ = false;
   bool missing_ = false;
 };

@@ -108,5 +108,14 @@ TEST_F(HangDetectorTest, AnAbsentPartIsMissingOnlyAfterATaskFailedAndUntilItIsBa
   EXPECT_EQ(detector_.next_deadline(), now_ + kIdle);
 }
 
+TEST_F(HangDetectorTest, AnAbsentPartIsMissingOnANodeWithTasks) {
+  detector_.set_has_tasks(true);
+  for (const ProbeAnswer each : {ProbeAnswer::kAbsent, ProbeAnswer::kAnswered}) {
+    begin_probe();
+    answer(each);
+    EXPECT_EQ(detector_.is_missing(), each == ProbeAnswer::kAbsent);
+  }
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -84,10 +84,10 @@ void HostWatch::publish() {
                         "read `journalctl -u containerd`, then run `systemctl restart containerd`; "
                         "containers keep running"});
   } else if (runtime_.is_missing()) {
-    warnings.push_back(
-        {manager::kNoRuntimeCode,
-         "containerd does not listen on " + probes_->socket() + ", so tasks cannot start here",
-         "start containerd, or drain the node if it is not meant to run tasks"});
+    warnings.push_back({manager::kNoRuntimeCode,
+                        "containerd does not listen on " + probes_->socket() +
+                            ", so tasks cannot start here, and their state is unknown",
+                        "start containerd, or drain the node if it is not meant to run tasks"});
   }
   // The disk is the likelier cause if both hang.
   if (disk_.is_hung()) {

@@ -34,6 +34,7 @@ class HostWatch {
   // See HangDetector.
   void set_busy(bool busy);
   void task_failed();
+  void set_has_tasks(bool has_tasks) { runtime_.set_has_tasks(has_tasks); }
   void runtime_progressed() { runtime_.progressed(); }
   // Takes this node's status in the store, and returns the resulting state.
   const Hang& set_status(const manager::NodeStatus& status);

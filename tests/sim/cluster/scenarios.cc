@@ -12,13 +12,16 @@ std::span<const Scenario> scenarios() {
     for (const auto& group : {
              bounds_scenarios(),
              eviction_scenarios(),
+             host_faults_scenarios(),
              paths_scenarios(),
              rejoin_scenarios(),
              runtime_scenarios(),
              scale_scenarios(),
+             sessions_scenarios(),
              stalls_scenarios(),
              placement_scenarios(),
              schedule_scenarios(),
+             withdrawal_scenarios(),
              witness_scenarios(),
          }) {
       all.insert(all.end(), group.begin(), group.end());

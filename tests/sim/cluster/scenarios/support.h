@@ -34,13 +34,16 @@ Report report_of(const Run& run);
 // Each file of this folder defines one of these. CMake finds the scenarios' names in those files.
 std::vector<Scenario> bounds_scenarios();
 std::vector<Scenario> eviction_scenarios();
+std::vector<Scenario> host_faults_scenarios();
 std::vector<Scenario> paths_scenarios();
 std::vector<Scenario> rejoin_scenarios();
 std::vector<Scenario> runtime_scenarios();
 std::vector<Scenario> scale_scenarios();
 std::vector<Scenario> schedule_scenarios();
+std::vector<Scenario> sessions_scenarios();
 std::vector<Scenario> stalls_scenarios();
 std::vector<Scenario> placement_scenarios();
+std::vector<Scenario> withdrawal_scenarios();
 std::vector<Scenario> witness_scenarios();
 
 }  // namespace shoal::cluster_sim
