@@ -49,7 +49,7 @@ list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
-    broken_paths hangs lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
+    broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune)
 list(REMOVE_ITEM suites ${suites_slow})

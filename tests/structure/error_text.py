@@ -15,6 +15,8 @@ EDGES = {
     "connection_error": "gRPC",
     "error_of": "gRPC",
     "start_error": "runc",
+    "blames_command": "runc",
+    "host_shortage": "containerd and runc",
     "Registries::skopeo": "skopeo",
     "says_that_volume_is_missing": "volume plugins",
     "name_docker_login": "none: the reason chooses the error, and only a remedy is reworded",

@@ -2,12 +2,18 @@
 
 #include <atomic>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 
+#include "base/runtime/health.h"
+#include "base/runtime/shortage_log.h"
+#include "base/runtime/system_ports.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/exec/health_output.h"
+#include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/runtime/lifecycle/rules.h"
 
 namespace shoal::worker {
@@ -37,6 +43,26 @@ struct HealthCheck {
     return result;
   }
 };
+
+std::set<Shortage> own_limits_of(const containers::ContainerSpec& spec) {
+  std::set<Shortage> own;
+  if (spec.resources().pids() > 0) own.insert(Shortage::kProcesses);
+  for (const containers::Ulimit& limit : spec.ulimits()) {
+    if (limit.name() == "nproc") own.insert(Shortage::kProcesses);
+    if (limit.name() == "nofile") own.insert(Shortage::kFiles);
+  }
+  return own;
+}
+
+lifecycle::CheckLimits current_check_limits(const std::set<Shortage>& own) {
+  lifecycle::CheckLimits limits{.own = own};
+  for (const HealthWarning& warning : health::current()) {
+    for (const Shortage each : {Shortage::kFiles, Shortage::kProcesses}) {
+      if (warning.code == warning_code_of(each)) limits.host.insert(each);
+    }
+  }
+  return limits;
+}
 
 // In Docker's words.
 std::string timeout_message(Duration timeout) {
@@ -71,6 +97,7 @@ void kill_until_exited(ExecProcesses& processes, Crew& crew, const ContainerPtr&
 void HealthProbes::run(const ContainerPtr& of, const Done& done) {
   containers::ExecRequest request;
   Duration timeout{};
+  std::set<Shortage> own;
   {
     const std::lock_guard lock(table_.mutex());
     const containers::Health& health = of->spec().health();
@@ -79,11 +106,18 @@ void HealthProbes::run(const ContainerPtr& of, const Done& done) {
     }
     request.mutable_command()->MergeFrom(health.test());
     timeout = Duration(health.timeout());
+    own = own_limits_of(of->spec());
   }
   request.set_container(of->id());
   const auto check = std::make_shared<HealthCheck>();
-  const auto not_run = [done, check](const Error& error) {
-    if (lifecycle::is_transient(error)) return done(std::nullopt);
+  // The container's own limits apply only from the start of the process.
+  const auto not_run = [done, check](const Error& error, const std::set<Shortage>& applying = {}) {
+    const lifecycle::CheckLimits limits = current_check_limits(applying);
+    if (const auto shortage = lifecycle::host_shortage(error, limits)) {
+      ShortageLog::of_process().note(*shortage, "a health check cannot run (" + error.message + ")",
+                                     SystemClock().now());
+    }
+    if (!lifecycle::is_failed_check(error, limits)) return done(std::nullopt);
     done(check->finish(kNoExitCode, error.message));
   };
   containers::ExecResponse response;
@@ -98,14 +132,21 @@ void HealthProbes::run(const ContainerPtr& of, const Done& done) {
   }
   if (const auto runs = table_.running(of->id()); !runs) return abandon(runs.error());
   keep_draining(crew_, check);
-  processes_.detach(of, *exec, [done, check, timeout, not_run](const Result<int32_t>& code) {
+  processes_.detach(of, *exec, [done, check, timeout, not_run, own](const Result<int32_t>& code) {
     if (!code) return not_run(code.error());
-    if (!check->timed_out) return done(check->finish(*code, ""));
+    if (!check->timed_out) {
+      containers::HealthCheckResult result = check->finish(*code, "");
+      const bool starved =
+          *code != 0 && lifecycle::was_starved_by_host(result.output(), current_check_limits(own));
+      return starved ? done(std::nullopt) : done(std::move(result));
+    }
     // A command that exited by itself may have done so in time, while containerd did not answer.
     if (*code != kKilledExitCode) return done(std::nullopt);
     done(check->finish(*code, timeout_message(timeout)));
   });
-  if (const Status started = processes_.start(of, *exec); !started) return not_run(started.error());
+  if (const Status started = processes_.start(of, *exec); !started) {
+    return not_run(started.error(), own);
+  }
   // A check that takes too long is killed, and fails when its exit is reported.
   crew_.after(timeout, [this, of, exec = *exec, weak = std::weak_ptr(check)] {
     if (processes_.has_exited(of, exec)) return;

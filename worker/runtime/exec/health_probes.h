@@ -13,7 +13,7 @@ namespace shoal::worker {
 
 class HealthProbes {
  public:
-  // There is no result if containerd did not answer, which says nothing about the container.
+  // There is no result if the host or containerd failed (lifecycle/check_fault.h).
   using Done = std::function<void(std::optional<containers::HealthCheckResult>)>;
 
   HealthProbes(ContainerTable& table, ExecProcesses& processes, Crew& crew)

@@ -5,6 +5,7 @@
 
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/record_store.h"
+#include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/runtime/lifecycle/rules.h"
 #include "worker/tasks/task_container.h"
 
@@ -145,7 +146,7 @@ void ContainerDriver::carry_out(const lifecycle::Probe& probe) {
   };
   const auto checked = [this, probe, began = world_.wall()](const Status& passed) {
     lifecycle::Probed probed{probe.probe};
-    if (!lifecycle::is_transient(passed))
+    if (passed || lifecycle::is_failed_check(passed.error(), {}))
       probed.result = {began, world_.wall(), passed ? 0 : 1, ""};
     feed(std::move(probed));
   };
