@@ -44,6 +44,14 @@ class WorkerAssigned : public testing::Test {
   std::optional<Result<Attached>> answer_;
 };
 
+TEST_F(WorkerAssigned, IsNotDetachedByAVanishedNameThatBeginsItsId) {
+  const EndpointId id = make("e1");
+  tell();
+  attach(id, "/ns/a");
+  EXPECT_FALSE(host_.detach(id.str().substr(0, 2)).ok());
+  EXPECT_TRUE(host_.detach(id.str().substr(0, 12)).ok());
+}
+
 TEST_F(WorkerAssigned, TakesItsLeaseFromTheAssignments) {
   const EndpointId id = make("e1");
   tell();
