@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "manager/dispatcher/withdrawn_tasks.h"
 #include "manager/voter_health.h"
+#include "model/spec/task_spec.h"
 
 namespace shoal::manager {
 namespace {
@@ -23,8 +25,9 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
       housekeeping_timer_(ports_.strand.make_timer()),
       calls_(ports_.strand, *this, ports_.connect),
       members_(*this),
-      dispatcher_(ports_.strand, ports_.clock, *this, ports_.life_signs),
+      dispatcher_(ports_.strand, ports_.clock, *this, ports_.life_signs, ports_.leader_link),
       gossip_keys_(ports_.clock, *this, dispatcher_.core(), ports_.life_signs),
+      inviter_(ports_.store, dispatcher_.core(), self_, ports_.life_signs),
       orchestrator_(ports_.strand, ports_.clock, *this),
       log_calls_(ports_.strand, *this, calls_, dispatcher_.logs()),
       api_(ports_.strand, *this, calls_, members_, log_calls_) {
@@ -147,9 +150,22 @@ void Assembly::housekeeping() {
   if (stopped_ || !is_leader()) return housekeeping_timer_->cancel();
   const bool learners = members_.tick();
   gossip_keys_.tick();
+  report_withdrawals();
+  inviter_.tick(ports_.clock.now());
   housekeeping_timer_->wake_at(
       ports_.clock.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
       lifetime_.guard([this] { housekeeping(); }));
+}
+
+void Assembly::report_withdrawals() {
+  const Withdrawals* const all =
+      ports_.life_signs != nullptr ? ports_.life_signs->withdrawals() : nullptr;
+  if (all == nullptr || withdrawal_proposals_ != 0 || !dispatcher_.core().leading()) return;
+  for (ReportTasks& reports : report_withdrawn_tasks(store(), *all, summarize_container, wall())) {
+    ++withdrawal_proposals_;
+    propose({wall(), rng().next(), std::move(reports)},
+            lifetime_.guard([this](const Result<Answer>&) { --withdrawal_proposals_; }));
+  }
 }
 
 bool Assembly::has_joined() const {

@@ -13,6 +13,7 @@
 
 #include "base/types/lifetime.h"
 #include "manager/api/cluster_api.h"
+#include "manager/dispatcher/inviter.h"
 #include "manager/dispatcher/server.h"
 #include "manager/gossip_key_rotation.h"
 #include "manager/orchestrator_loop.h"
@@ -35,6 +36,7 @@ class Assembly final : public Replica, private raft::Observer {
     std::function<Duration()> tables_wait;  // See raft::DriverConfig.
     LeaderCalls::Connect connect;
     LifeSigns* life_signs = nullptr;  // It may be null.
+    LeaderLink leader_link;
   };
 
   // The owner supplies what takes calls to other managers: the survey of the quorum, and the search
@@ -111,6 +113,7 @@ class Assembly final : public Replica, private raft::Observer {
 
   void follow_raft_settings();
   void housekeeping();
+  void report_withdrawals();
 
   const NodeId self_;
   const Ports ports_;
@@ -118,6 +121,7 @@ class Assembly final : public Replica, private raft::Observer {
   raft::RaftId raft_id_ = 0;
   bool was_member_ = false;
   bool stopped_ = false;
+  size_t withdrawal_proposals_ = 0;  // These are not answered yet.
   // Each part is destroyed before those that it uses. The driver holds callbacks of the proposer.
   std::unique_ptr<Timer> raft_timer_;
   std::unique_ptr<Timer> housekeeping_timer_;
@@ -127,6 +131,7 @@ class Assembly final : public Replica, private raft::Observer {
   RaftMembers members_;
   DispatcherServer dispatcher_;
   GossipKeyRotation gossip_keys_;
+  Inviter inviter_;
   OrchestratorLoop orchestrator_;
   LogCalls log_calls_;
   ClusterApi api_;

@@ -14,9 +14,13 @@
 
 namespace shoal::manager {
 
+// With this metadata, a node asks a follower to forward its session to the leader at that address.
+inline constexpr char kUnreachableMetadata[] = "shoal-unreachable";
+
 struct Registered {
   std::string session_id;
   Duration heartbeat_period{};
+  bool forwarded = false;  // The manager at the other end is a follower.
 };
 
 // Whole, on every change.
@@ -72,6 +76,8 @@ struct ServiceView {
     NodeId node;
     std::map<NetworkId, std::vector<Ip>> addresses;
     uint32_t weight = 1;  // its node's (model/weight.h)
+    // Only a worker sets this (model/withdrawal.h), and the backend then has no addresses.
+    bool withdrawn = false;
     friend bool operator==(const Backend&, const Backend&) = default;
   };
   struct ByTask {

@@ -18,8 +18,15 @@ class GossipSigns : public manager::LifeSigns {
   std::optional<WallTime> kept_until(const NodeId& node) const override {
     return worker_ != nullptr ? worker_->kept_until(node) : std::nullopt;
   }
+  const manager::Withdrawals* withdrawals() const override {
+    return worker_ != nullptr ? &worker_->catalogue().withdrawn().all() : nullptr;
+  }
   void ask(const std::vector<NodeId>& nodes) override {
     if (worker_ != nullptr) worker_->ping(nodes);
+  }
+  void invite(const NodeId& node, const manager::Invitation& invitation,
+              bool every_route) override {
+    if (worker_ != nullptr) worker_->send_note(node, encode_invitation(invitation), every_route);
   }
   void inquire(const manager::Inquiry& inquiry) override {
     if (gossip::Relays* const all = relays()) {

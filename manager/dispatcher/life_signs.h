@@ -12,6 +12,8 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 #include "manager/liveness/inquiry.h"
+#include "model/invitation.h"
+#include "model/withdrawal.h"
 
 namespace shoal::manager {
 
@@ -22,8 +24,13 @@ class LifeSigns {
   virtual std::optional<Instant> heard(const NodeId& node) const = 0;
   // Returns the end of the hold time while the node's data plane sends beacons.
   virtual std::optional<WallTime> kept_until(const NodeId& /*node*/) const { return std::nullopt; }
+  // Returns the tasks that their nodes have withdrawn, or null. It is valid during this turn.
+  virtual const Withdrawals* withdrawals() const { return nullptr; }
   // Makes those who live be heard, soon.
   virtual void ask(const std::vector<NodeId>& nodes) = 0;
+  // The node may be this one. With `every_route`, copies also go through other nodes.
+  virtual void invite(const NodeId& /*node*/, const Invitation& /*invitation*/,
+                      bool /*every_route*/) {}
   // Asks other nodes about silent ones. The second method returns the latest positive answer.
   virtual void inquire(const Inquiry& inquiry) = 0;
   virtual std::optional<WitnessReport> witnessed(const NodeId& node) const = 0;

@@ -9,6 +9,8 @@ void Absences::note(const Node& node, WallTime now) {
   if (node.status.state == NodeState::kDown) {
     Absence& absence = nodes_[node.id];
     if (returned_.erase(node.id) != 0) absence = {};
+    if (absence.lost && is_cut_off(node)) absence.withdraws_by = now + kWithdrawalTime;
+    absence.lost = !is_cut_off(node);
     if (is_held(node)) {
       held_.insert(node.id);
       doubted_.insert(node.id);
@@ -34,19 +36,24 @@ void Absences::expire(WallTime now) {
   }
 }
 
-std::optional<WallTime> Absences::orphaned_at(const NodeId& node, WallTime now) {
+std::optional<WallTime> Absences::down_since(const NodeId& node, WallTime now) {
   const auto found = nodes_.find(node);
   if (found == nodes_.end() || found->second.returned_at) return std::nullopt;
   std::optional<WallTime>& since = found->second.since;
   if (!since) since = now;
-  return *since + kOrphanedAfter;
+  return since;
+}
+
+std::optional<WallTime> Absences::orphaned_at(const NodeId& node, WallTime now) {
+  const std::optional<WallTime> since = down_since(node, now);
+  return since ? std::optional(*since + kOrphanedAfter) : std::nullopt;
 }
 
 WallTime Absences::reports_by(const NodeId& node) const {
   const auto found = nodes_.find(node);
   if (found == nodes_.end()) return {};
   const std::optional<WallTime>& returned_at = found->second.returned_at;
-  return returned_at ? *returned_at + kReturnReportTime : WallTime();
+  return returned_at ? *returned_at + kReturnReportTime : found->second.withdraws_by;
 }
 
 std::map<NodeId, WallTime> Absences::doubted(WallTime now) const {

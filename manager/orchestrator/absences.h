@@ -16,6 +16,8 @@ namespace shoal::manager {
 inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
 // A node that returns has this long to report that tasks have ended, before they are kept.
 inline constexpr Duration kReturnReportTime = std::chrono::seconds(1);
+// A lost node that is heard again without a session has this long to withdraw tasks by gossip.
+inline constexpr Duration kWithdrawalTime = std::chrono::seconds(3);
 // Extra tasks stay this long after a held node's return. Its tasks may turn out to have ended, and
 // the other nodes must hear it again before they send it requests.
 inline constexpr Duration kExtraTaskOverlap = std::chrono::seconds(5);
@@ -28,7 +30,8 @@ class Absences {
   bool empty() const { return nodes_.empty(); }
   // Forgets the returns that no longer matter.
   void expire(WallTime now);
-  // Returns nothing unless the node is down. The time counts from the first call.
+  // These two return nothing unless the node is down. The time counts from the first call.
+  std::optional<WallTime> down_since(const NodeId& node, WallTime now);
   std::optional<WallTime> orphaned_at(const NodeId& node, WallTime now);
   // These three are Surroundings::held, reports_by and doubted.
   const std::set<NodeId>& held() const { return held_; }
@@ -41,6 +44,8 @@ class Absences {
   struct Absence {
     std::optional<WallTime> since;
     std::optional<WallTime> returned_at;
+    bool lost = false;
+    WallTime withdraws_by;
   };
 
   std::map<NodeId, Absence> nodes_;

@@ -76,7 +76,7 @@ bool plan_returns(const Service& service, std::span<const Task* const> tasks,
   for (const Task* task : revocable) {
     if (!only_lacks_its_node(service, around, *task) || is_replaced(*task, successors[task])) {
       plan.stop.push_back(task->id);
-    } else if (!around.may_stay(*task)) {
+    } else if (!around.may_stay(*task) || task->status.reason == TaskReason::kUnseen) {
       continue;
     } else if (is_ahead(plan, around.reports_by(task->node_id), now)) {
       // The host may have rebooted. A task that has ended then needs its successor after all.

@@ -3,7 +3,8 @@
 // A serving task whose only fault is that its node is down gets a revocable stop. If the node
 // returns before a successor has been told to start, the task is kept and the successor is
 // canceled. The stop becomes final as soon as a successor is told to start, or another reason to
-// stop the task arises. These functions are pure.
+// stop the task arises. A task is not kept while its node cannot confirm that it runs. These
+// functions are pure.
 #pragma once
 
 #include <span>

@@ -126,14 +126,17 @@ worker::StateOrigin read_state_origin(const std::string& state_dir, WallTime now
 
 void record_host(const std::string& state_dir, WallTime now) {
   HostRecord host = describe_this_host();
+  using Kind = worker::StateOrigin::Kind;
+  Kind origin = Kind::kThisBoot;
   if (const std::optional<HostRecord> recorded = load_host_record(state_dir)) {
-    const bool copied =
-        origin_of(*recorded, host, now).kind == worker::StateOrigin::Kind::kOtherHost;
-    host.copied_at = copied ? now : recorded->copied_at;
+    origin = origin_of(*recorded, host, now).kind;
+    host.copied_at = origin == Kind::kOtherHost ? now : recorded->copied_at;
     if (host == *recorded) return;
   }
   const Status written = write_file_atomic(host_record_file(state_dir), encode_host_record(host));
   if (written) return;
+  // The next daemon must not take the tasks of this boot for ended. A removal needs no free space.
+  if (origin == Kind::kEarlierBoot) (void)remove_file(host_record_file(state_dir));
   log::warn("node", "cannot record this host in the state directory error={}",
             written.error().message);
 }

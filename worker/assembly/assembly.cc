@@ -9,6 +9,7 @@
 #include "gossip/swim/pace.h"
 #include "model/ingress.h"
 #include "vxlan/crypt/noise.h"
+#include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/paths/path_monitor.h"
 #include "worker/tasks/task_logs.h"
@@ -21,6 +22,12 @@ gossip::Location gossip_location_of(const NodeLocation& location) {
   return {.bind = {location.listen.ip, location.gossip_port},
           .advertise = {location.advertise.ip, location.gossip_port},
           .link_mtu = location.mtu};
+}
+
+Authority first_authority(const AssemblyConfig& config) {
+  return authority_of(config.origin.kind,
+                      config.cache && config.cache->cluster.node.addresses.gossip ==
+                                          config.location.addresses().gossip);
 }
 
 }  // namespace
@@ -40,6 +47,8 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
   worker_ = std::make_unique<Worker>(
       WorkerConfig{config.self, location_.data_path, location_.vtep, config.claims_dir},
       worker_ports(config));
+  withdrawals_ =
+      std::make_unique<WithdrawalExchange>(config.self, first_authority(config), *worker_, strand_);
   session_->set_health_source(hooks_.health);
   worker_->membership().allow(session_->identity_guard().standing().may_gossip);
   // The start may create gateway endpoints, which need their policies.
@@ -80,6 +89,7 @@ void Assembly::stop() {
   session_->stop();
   worker_->stop();
   ports_->follow_policies(nullptr, nullptr);
+  withdrawals_.reset();
   worker_.reset();
   session_.reset();
   ports_.reset();
@@ -127,14 +137,23 @@ Ports Assembly::worker_ports(const AssemblyConfig& config) {
   };
   ports.on_change = [this] {
     mesh_.review_soon();
+    if (withdrawals_) withdrawals_->review_soon();
     if (paths_) paths_->review_soon();
     if (beacons_) beacons_->review(false);
   };
   ports.on_note = [this](const NodeId& from, const Bytes& body) {
+    if (const auto invitation = manager::decode_invitation(body)) session_->invite(*invitation);
     if (paths_) paths_->on_note(from, body);
   };
   ports.on_beacon = [this](ByteView datagram) {
     if (beacons_) beacons_->receive(datagram);
+  };
+  ports.on_withdrawal = [this](const NodeId& owner, const std::string& key, ByteView value) {
+    withdrawals_->receive(owner, key, value);
+  };
+  ports.on_gossip_started = [this] { withdrawals_->on_gossip_started(); };
+  ports.on_task_gone = [this](const TaskId& task) {
+    if (tasks_) tasks_->on_namespace_gone(task);
   };
   return ports;
 }
@@ -175,7 +194,11 @@ void Assembly::start_tasks(const AssemblyConfig& config) {
   tasks_ = std::make_unique<TaskRunner>(
       TaskPlace{config.self, host.hostname, host.os, host.architecture}, ports_->make_runtime(),
       ports_->make_host_probes(), worker_->catalogue(), strand_, clock_,
+      [this] { session_->reconnect(); },
       [this](const auto& reports) { session_->tell_tasks(reports); });
+  // A task starts only after a leader has accepted the host, which then records its boot.
+  tasks_->watch(config.origin.kind == StateOrigin::Kind::kEarlierBoot,
+                std::bind_front(&WithdrawalExchange::withdraw, withdrawals_.get()));
   shutdown_ = std::make_unique<ShutdownWatch>(ports_->shutdown, *tasks_, strand_, clock_);
   if (ports_->task_logs == nullptr) return;
   logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_,
@@ -195,7 +218,7 @@ void Assembly::subscribe_to_assignments() {
   feed.subscribe(Stage::kBeacons, "beacons",
                  [this](const Change& change) { beacons_->review(change.nodes); });
   feed.subscribe(Stage::kTasks, "tasks", [this](const Change& change) {
-    if (!tasks_) return;
+    if (!tasks_ || change.from_gossip) return;
     const bool stops = std::ranges::any_of(change.update.tasks, &AssignedTask::stop);
     tasks_->on_assignments(change.update, stops && paths_ ? paths_->distance() : Duration());
   });
@@ -297,6 +320,7 @@ void Assembly::on_session(bool active, const HostPort& manager, const Error& err
 
 void Assembly::on_standing(const Standing& standing) {
   worker_->membership().allow(standing.may_gossip);
+  if (standing.accepted) withdrawals_->confirm();
   if (tasks_ && !participation().owns_tasks()) tasks_->on_assignments({.complete = true});
   hooks_.on_standing(standing);
 }
@@ -312,6 +336,12 @@ void Assembly::on_cluster(ClusterInfo cluster) {
   ports_->review_watches();
   if (tasks_) tasks_->on_node_status(cluster.node.status);
   hooks_.on_cluster(cluster);
+}
+
+void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
+  worker_->on_assignments(assignments, opened);
+  if (!tasks_ || !assignments.complete) return;
+  tasks_->on_session_assigned(opened, session_->heartbeat_period());
 }
 
 void Assembly::on_read_logs(ReadLogs read) {

@@ -23,6 +23,7 @@ namespace shoal::worker {
 class PathMonitor;
 class TaskLogs;
 class TaskRunner;
+class WithdrawalExchange;
 namespace dataplane {
 class FloatingIpClient;
 }
@@ -78,9 +79,7 @@ class Assembly final : private SessionObserver {
   void on_standing(const Standing& standing) override;
   void on_generation(const GenerationFence::Record& record) override;
   void on_cluster(ClusterInfo cluster) override;
-  void on_assignments(const Assignments& assignments, Instant opened) override {
-    worker_->on_assignments(assignments, opened);
-  }
+  void on_assignments(const Assignments& assignments, Instant opened) override;
   void on_read_logs(ReadLogs read) override;
   std::optional<Instant> heard(const HostPort& manager) const override {
     return worker_->heard(manager);
@@ -97,6 +96,7 @@ class Assembly final : private SessionObserver {
   RoutingMesh mesh_;
   std::unique_ptr<SessionClient> session_;
   std::unique_ptr<Worker> worker_;
+  std::unique_ptr<WithdrawalExchange> withdrawals_;
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<dataplane::FloatingIpClient> floating_ips_;
   std::unique_ptr<dataplane::BeaconExchange> beacons_;

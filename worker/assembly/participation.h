@@ -32,4 +32,15 @@ struct Participation {
   }
 };
 
+// Says whether a host may withdraw the tasks of its node (model/withdrawal.h).
+enum class Authority : uint8_t { kNone, kUnconfirmed, kConfirmed };
+
+// A clone with the original's hardware addresses looks like a reboot, and its tasks look ended. But
+// while the original runs, the clone cannot have the address that the node last registered.
+inline Authority authority_of(StateOrigin::Kind origin, bool has_registered_address) {
+  if (origin == StateOrigin::Kind::kThisBoot) return Authority::kConfirmed;
+  const bool rebooted = origin == StateOrigin::Kind::kEarlierBoot && has_registered_address;
+  return rebooted ? Authority::kUnconfirmed : Authority::kNone;
+}
+
 }  // namespace shoal::worker

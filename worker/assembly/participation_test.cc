@@ -12,6 +12,14 @@ struct ParticipationTest : testing::Test {
                      .is_shutting_down = [] { return false; }};
 };
 
+TEST(AuthorityTest, ACloneWithdrawsNothing) {
+  using enum StateOrigin::Kind;
+  EXPECT_EQ(authority_of(kOtherHost, true), Authority::kNone);
+  EXPECT_EQ(authority_of(kEarlierBoot, false), Authority::kNone);
+  EXPECT_EQ(authority_of(kEarlierBoot, true), Authority::kUnconfirmed);
+  EXPECT_EQ(authority_of(kThisBoot, false), Authority::kConfirmed);
+}
+
 TEST_F(ParticipationTest, TheAvailabilityDecidesAboutFloatingIps) {
   EXPECT_EQ(node.floating_ip_will(), Will::kTake);
   node.availability = manager::Availability::kPause;

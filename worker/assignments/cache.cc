@@ -19,6 +19,7 @@ AssignmentCache::AssignmentCache(WorkerContext& context, const PolicyResolver& p
 
 void AssignmentCache::on_change(const AssignmentChange& change,
                                 const AssignmentFeed::Acknowledge& acknowledge) {
+  if (change.from_gossip) return;
   for (const manager::Network& network : change.update.networks) mark_unsaved(network.id);
   if (change.shared_objects || !change.update.reset_identities.empty() || failed_) {
     save_soon();
@@ -36,6 +37,9 @@ void AssignmentCache::log(const AssignmentChange& change) {
                     .identities = change.update.identities};
   for (const BackendChange& each : change.backends) {
     entry.backend_edits.push_back({each.service, each.either().task, each.after});
+    if (each.after && each.after->withdrawn) {
+      entry.backend_edits.back().backend = context_.catalogue().withdrawn().listed(*each.after);
+    }
   }
   if (change.task_endpoints) {
     entry.removed_endpoints = change.update.removed_endpoints;

@@ -23,6 +23,8 @@ struct AssignmentChange : ServiceDelta {
 
   // The update adds, changes or removes the endpoint of a task.
   bool task_endpoints = false;
+  // Nodes have withdrawn or restored these backends, and `update` is empty.
+  bool from_gossip = false;
 };
 
 AssignmentChange apply_update(Catalogue& catalogue, const Assignments& update, Instant opened);

@@ -54,4 +54,14 @@ void AssignmentFeed::publish(const Assignments& update, Instant opened) {
   }
 }
 
+void AssignmentFeed::publish_withdrawals(
+    const std::map<WithdrawalKey, std::optional<Withdrawal>>& withdrawals) {
+  const Assignments nothing;
+  AssignmentChange change{{}, nothing, Instant()};
+  change.from_gossip = true;
+  for (const auto& [key, each] : withdrawals) catalogue_.set_withdrawal(key, each, change);
+  if (change.backends.empty()) return;
+  for (const auto& [key, subscriber] : subscribers_) subscriber.handler(change, {});
+}
+
 }  // namespace shoal::worker

@@ -63,6 +63,8 @@ class AssignmentFeed {
                  AcknowledgingHandler handler);
 
   void publish(const Assignments& update, Instant opened);
+  // See WithdrawnBackends::set(). The subscribers are called only if a backend changes.
+  void publish_withdrawals(const std::map<WithdrawalKey, std::optional<Withdrawal>>& withdrawals);
   // Applies objects that come from the cache or from a lease. No subscriber is called.
   void preload(const Assignments& objects) { catalogue_.apply(objects); }
   const Catalogue& catalogue() const { return catalogue_; }

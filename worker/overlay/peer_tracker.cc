@@ -108,6 +108,7 @@ void PeerTracker::update_kept_backends(const NodeId& node) {
 void PeerTracker::on_entry(const NetworkId& network, const std::string& key, const NodeId& owner,
                            const Bytes& value) {
   if (owner == context_.self) return;  // The driver has added these DNS records already.
+  if (network == withdrawal_table()) return context_.ports.on_withdrawal(owner, key, value);
   if (LanChannel::is_report(key)) {
     if (!lan_.on_entry(network, key, owner, value)) ++bad_records_;
     return;
@@ -126,6 +127,7 @@ void PeerTracker::on_entry(const NetworkId& network, const std::string& key, con
 void PeerTracker::on_entry_removed(const NetworkId& network, const std::string& key,
                                    const NodeId& owner) {
   if (owner == context_.self) return;
+  if (network == withdrawal_table()) return context_.ports.on_withdrawal(owner, key, {});
   if (LanChannel::is_report(key)) return lan_.on_entry_removed(network, key, owner);
   if (peers_.remove(network, key, owner)) kernel_.mark_dirty();
 }

@@ -137,6 +137,12 @@ struct Ports {
   std::function<void(const NodeId& from, const Bytes& body)> on_note = nullptr;
   // Receives what may be a beacon of another node's data plane. May be empty.
   std::function<void(ByteView datagram)> on_beacon = nullptr;
+  // Receives the other nodes' entries in withdrawal_table(). A removed entry has an empty value.
+  std::function<void(const NodeId& owner, const std::string& key, ByteView value)> on_withdrawal =
+      [](const NodeId&, const std::string&, ByteView) {};
+  std::function<void()> on_gossip_started = [] {};
+  // The network namespace of one of this node's tasks is gone.
+  std::function<void(const TaskId&)> on_task_gone = [](const TaskId&) {};
 };
 
 }  // namespace shoal::worker

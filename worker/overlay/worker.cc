@@ -32,6 +32,7 @@ Worker::Worker(const WorkerConfig& config, Ports ports)
                        [this](gossip::Gossip& gossip) {
                          driver_.advertise_all();
                          lan_.set_gossip(&gossip);
+                         context_.ports.on_gossip_started();
                        },
                    .stopping = [this] { lan_.set_gossip(nullptr); },
                    .allowed_changed = [this] { kernel_.mark_dirty(); },
@@ -81,6 +82,14 @@ void Worker::on_cluster(ClusterInfo cluster) {
   cache_.save_soon();
 }
 
+void Worker::on_endpoint_gone(const EndpointId& id, const std::string& reason) {
+  const SandboxEndpoint* const own = endpoint_table().find(id);
+  if (own != nullptr && !own->record.endpoint.task_id.empty()) {
+    context_.ports.on_task_gone(own->record.endpoint.task_id);
+  }
+  context_.ports.sandboxes.on_namespace_gone(id, reason);
+}
+
 std::vector<manager::Endpoint> Worker::endpoints() const {
   std::vector<manager::Endpoint> out;
   for (const auto& [id, local] : context_.locals()) {
@@ -101,6 +110,13 @@ std::optional<Instant> Worker::heard(const HostPort& control) const {
     if (manager.addresses.control == control) return heard(manager.id);
   }
   return std::nullopt;
+}
+
+void Worker::send_note(const NodeId& to, Bytes body, bool every_route) {
+  gossip::Observer& observer = tracker_;
+  if (to == context_.self) return observer.on_note(to, body);
+  gossip::Gossip* const gossip = membership_.running();
+  if (gossip != nullptr) gossip->send_note(to, std::move(body), every_route);
 }
 
 void Worker::ping(const std::vector<NodeId>& nodes) {

@@ -81,9 +81,7 @@ class Worker final {
               std::function<void(Status)> done) {
     context_.ports.sandboxes.detach(Scope::kOverlay, network, endpoint, force, std::move(done));
   }
-  void on_endpoint_gone(const EndpointId& id, const std::string& reason) {
-    context_.ports.sandboxes.on_namespace_gone(id, reason);
-  }
+  void on_endpoint_gone(const EndpointId& id, const std::string& reason);
   const EndpointTable& endpoint_table() const { return context_.ports.sandboxes.table(); }
   // These two return the attached overlay endpoints of this node.
   std::vector<manager::Endpoint> endpoints() const;
@@ -97,6 +95,8 @@ class Worker final {
   void check_address(const NodeId& node, const HostPort& address);
   std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const;
   uint64_t probes_received() const;
+  // Unlike gossip, it also delivers a note to this node itself.
+  void send_note(const NodeId& to, Bytes body, bool every_route);
   // See PeerLiveness for these three.
   void set_kept(const NodeId& node, std::optional<WallTime> until) {
     tracker_.on_beacons(node, until);

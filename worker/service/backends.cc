@@ -19,7 +19,7 @@ Reachability rank_of(const ServiceView& service, const NodeId& node, const Netwo
 
 bool has_reachable_backend(const ServiceView& service, const std::set<NodeId>& missing) {
   return std::ranges::any_of(service.backends, [&missing](const ServiceView::Backend& backend) {
-    return !missing.contains(backend.node);
+    return !backend.withdrawn && !missing.contains(backend.node);
   });
 }
 

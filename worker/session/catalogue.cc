@@ -93,18 +93,30 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
   return delta;
 }
 
+void Catalogue::set_withdrawal(const WithdrawalKey& key,
+                               const std::optional<Withdrawal>& withdrawal, ServiceDelta& delta) {
+  withdrawn_.set(key, withdrawal);
+  for (const auto& [service, task] : backends_on(key.first)) {
+    if (task != key.second) continue;
+    const ServiceView::Backend listed = withdrawn_.listed(*backend(service, task));
+    return set_backend(editable(services_.at(service)), listed.task, &listed, delta);
+  }
+}
+
 void Catalogue::put_service(const ServiceView& view, ServiceDelta& delta) {
   ServicePtr& known = services_[view.id];
   if (known) set_backends(editable(known), view.backends, delta);
   if (known && *known == view) return;
-  delta.services.insert(view.id);
   const auto replacement = std::make_shared<ServiceView>(view);
   if (known) {
+    replacement->backends = known->backends;  // Some may be withdrawn.
+    if (*known == *replacement) return;
     index_service(*known, false);
   } else {
     replacement->backends.clear();
     set_backends(*replacement, view.backends, delta);
   }
+  delta.services.insert(view.id);
   known = replacement;
   index_service(*known, true);
 }
@@ -130,6 +142,9 @@ void Catalogue::set_backend(ServiceView& view, const TaskId& task,
                             const ServiceView::Backend* backend, ServiceDelta& delta) {
   const auto known = view.backends.find(task);
   const bool was = known != view.backends.end();
+  const auto masked = backend != nullptr ? withdrawn_.mask(*backend) : std::nullopt;
+  if (masked) backend = &*masked;
+  if (was && backend == nullptr) withdrawn_.unlist(*known);
   if (was ? backend != nullptr && *backend == *known : backend == nullptr) return;
   BackendChange& change = delta.backends.emplace_back();
   change.service = view.id;
@@ -201,7 +216,13 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
 Catalogue::Content Catalogue::content() const {
   Content out{values(networks_), {}, values(nodes_), {}};
   for (const auto& [id, view] : services_) {
-    out.services.push_back(std::make_shared<const ServiceView>(*view));
+    const auto copy = std::make_shared<ServiceView>(*view);
+    for (const ServiceView::Backend& each : view->backends) {
+      if (!each.withdrawn) continue;
+      copy->backends.erase(each);
+      copy->backends.insert(withdrawn_.listed(each));
+    }
+    out.services.push_back(copy);
   }
   for (const auto& [id, endpoint] : endpoints_) {
     if (!endpoint.task_id.empty()) out.endpoints.push_back(endpoint);

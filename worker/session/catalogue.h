@@ -13,6 +13,7 @@
 
 #include "base/types/result.h"
 #include "worker/session/messages.h"
+#include "worker/session/withdrawn_backends.h"
 
 namespace shoal::worker {
 
@@ -56,6 +57,10 @@ class Catalogue {
 
   // A complete message replaces everything; a change adds, replaces and removes by id.
   ServiceDelta apply(const Assignments& assignments);
+  // See WithdrawnBackends::set(). Any change of a backend is added to `delta`.
+  void set_withdrawal(const WithdrawalKey& key, const std::optional<Withdrawal>& withdrawal,
+                      ServiceDelta& delta);
+  const WithdrawnBackends& withdrawn() const { return withdrawn_; }
 
   const std::map<NetworkId, NetworkPtr>& networks() const { return networks_; }
   bool has_encrypted_network() const { return !encrypted_networks_.empty(); }
@@ -111,6 +116,7 @@ class Catalogue {
   std::map<ServiceId, ServicePtr> services_;
   std::map<NodeId, BackendKeys> backends_by_node_;
   size_t backend_count_ = 0;
+  WithdrawnBackends withdrawn_;
   std::map<NetworkId, std::set<ServiceId>> services_by_network_;
   std::set<ServiceId> floating_services_;
   std::map<manager::TaskFileId, FilePtr> files_;

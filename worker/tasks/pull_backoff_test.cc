@@ -81,7 +81,7 @@ TEST_F(PullBackoffTest, AnImageThatIsLoadedDuringTheDelayIsUsed) {
   const TaskStep find = await(TaskStep::Kind::kFind);
   core_.done(find, std::string(), at());
   await(TaskStep::Kind::kMake);
-  EXPECT_LE(now_ - begun, TaskCore::kFindAgain);
+  EXPECT_LE(now_ - begun, ImageFetches::kFindAgain);
 }
 
 TEST_F(PullBackoffTest, APinnedImageIsPulledByItsDigest) {

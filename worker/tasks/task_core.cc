@@ -5,6 +5,7 @@
 #include "base/types/error_reason.h"
 #include "model/registry.h"
 #include "model/task_conditions.h"
+#include "worker/runtime/lifecycle/adoption.h"
 #include "worker/runtime/lifecycle/rules.h"
 #include "worker/tasks/task_messages.h"
 
@@ -82,6 +83,10 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   if (known.state > held.status.state && !is_over(held.status)) {
     held.status = known;
     held.status.running_at = {};  // by their clock, and they keep it
+    if (!looked_ && !known.container.empty()) {
+      doubt_at_ = std::min(doubt_at_, at.now + kDoubtAfter);
+      if (rebooted_) presume_at_ = std::min(presume_at_, at.now + kPresumeAfter);
+    }
     if (manager::is_stopping(known)) {
       held.fault = TaskStatus{TaskState::kFailed, at.wall, {}, known.message};
     }
@@ -105,6 +110,7 @@ void TaskCore::looked(const Result<Found>& found, Moment at) {
   looking_ = false;
   if (found) {
     looked_ = true;
+    doubt_at_ = presume_at_ = Instant::max();
     for (const auto& [id, container] : *found) {
       Held& held = held_[id];
       held.interrupted = container.stopped;
@@ -141,13 +147,14 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   if (found == held_.end()) return;
   Held& held = found->second;
   held.busy = false;
-  held.may_run = held.may_run || step.kind == Kind::kStart;
+  const bool postponed = !result && result.error().reason == ErrorReason::kStartPostponed;
+  held.may_run = held.may_run || (step.kind == Kind::kStart && !postponed);
   hang_.returned(step.task);
   if (result) held.step_backoff.reset();
   const bool begins = step.kind == Kind::kMake || step.kind == Kind::kStart;
   const bool is_gone = !result && result.error().code == ErrorClass::kNotFound;
   const bool waits = !result && result.error().reason == ErrorReason::kSecondWriter;
-  if (begins && !result && !waits) {
+  if (begins && !result && !waits && !postponed) {
     if (step.kind == Kind::kStart && !is_over(held.status)) {
       held.status.exit_code = lifecycle::exit_code_of_failure(result.error());
     }
@@ -158,62 +165,32 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
     held.container.reset();
   } else if (!result || held.has(begins ? State::kMade : State::kRuns)) {
     // It failed, or the news of its effect are on their way here.
-    retries_[step.task] = at.now + (result || waits ? kTryAgain : held.step_backoff.next());
+    retries_[step.task] = at.now + (result || begins ? kTryAgain : held.step_backoff.next());
     const TaskReason reason = waits ? TaskReason::kStorageInUse : TaskReason::kNone;
     if (!result) become(step.task, held, held.status.state, result.error().message, at, reason);
   }
   advance(step.task, at);
 }
 
-// Adds a task to the fetch of its image, and returns what the task reports meanwhile.
-std::string TaskCore::await_image(const TaskId& id, const Held& held, Moment at) {
-  const auto [entry, is_new] = fetching_.try_emplace(held.image);
-  Fetch& fetch = entry->second;
-  fetch.waiting.insert(id);
-  if (is_new || fetch.start_at != Instant::max()) {
-    if (const PullBackoff::Failure* failure = backoff_.delaying(held.pull_key, at.now)) {
-      fetch.start_at = std::min(fetch.start_at, failure->retry_at);
-      // An image that a user loads during the delay is found as during a slow pull.
-      fetch.late = true;
-      fetch.look_at = at.now;
-      return "waiting to retry the pull: " + failure->error;
-    }
-    start_fetch(held.image, fetch, at);
-  }
-  return fetch.late ? "still pulling the image: it is large, or the registry is slow or "
-                      "unreachable; to skip the pull, run `shoal load` on this node"
-                    : "";
+void TaskCore::set_lost(const TaskId& id, bool lost, Moment at) {
+  const auto found = held_.find(id);
+  if (found != held_.end() && std::exchange(found->second.lost, lost) != lost) advance(id, at);
 }
 
-void TaskCore::start_fetch(const std::string& image, Fetch& fetch, Moment at) {
-  steps_.push_back({Kind::kFetch, {}, image});
-  fetch.start_at = Instant::max();
-  fetch.late = false;
-  fetch.look_at = at.now + kLateImage;
+void TaskCore::doubt(const TaskId& id, Held& held, Moment at) {
+  if (!manager::is_serving(held.status)) return;
+  become(id, held, TaskState::kRunning, kUnseenTask, at, TaskReason::kUnseen);
 }
 
-void TaskCore::start_delayed_fetches(Moment at) {
-  const auto still_waits = [this](const TaskId& id) {
-    const auto held = held_.find(id);
-    return held != held_.end() && !is_over(held->second.status);
-  };
-  for (auto each = fetching_.begin(); each != fetching_.end();) {
-    auto& [image, fetch] = *each;
-    const bool due = fetch.start_at <= at.now;
-    if (due && std::ranges::none_of(fetch.waiting, still_waits)) {
-      each = fetching_.erase(each);
-      continue;
-    }
-    if (due) start_fetch(image, fetch, at);
-    ++each;
-  }
-}
-
-void TaskCore::find_for(const Fetch& fetch, const std::string& image) {
-  for (const TaskId& id : fetch.waiting) {
-    const auto held = held_.find(id);
-    if (held == held_.end() || is_over(held->second.status)) continue;
-    if (!std::exchange(held->second.finding, true)) steps_.push_back({Kind::kFind, id, image});
+void TaskCore::presume_without_containerd(Moment at) {
+  const bool ended = at.now >= presume_at_;
+  doubt_at_ = Instant::max();
+  if (ended) presume_at_ = Instant::max();
+  for (auto& [id, held] : held_) {
+    doubt(id, held, at);
+    if (!ended || is_over(held.status) || held.status.container.empty()) continue;
+    held.status.exit_code = lifecycle::kLostExitCode;
+    become(id, held, held.wanted ? TaskState::kFailed : TaskState::kShutdown, kEndedByReboot, at);
   }
 }
 
@@ -221,17 +198,14 @@ void TaskCore::found_image(const TaskStep& step, bool usable, Moment at) {
   const auto held = held_.find(step.task);
   if (held == held_.end()) return;
   held->second.finding = false;
-  const auto fetch = fetching_.find(step.subject);
-  if (!usable || fetch == fetching_.end() || fetch->second.waiting.erase(step.task) == 0) return;
+  if (!usable || !fetches_.leave(step.task, step.subject)) return;
   held->second.has_image = true;
   advance(step.task, at);
 }
 
 void TaskCore::fetched(const std::string& image, const Status& result, Moment at) {
-  const auto fetch = fetching_.extract(image);
-  if (fetch.empty()) return;
   std::set<PullBackoff::Key> failed;
-  for (const TaskId& id : fetch.mapped().waiting) {
+  for (const TaskId& id : fetches_.finish(image)) {
     const auto found = held_.find(id);
     if (found == held_.end()) continue;
     const PullBackoff::Key& key = found->second.pull_key;
@@ -249,19 +223,23 @@ void TaskCore::fetched(const std::string& image, const Status& result, Moment at
 void TaskCore::tick(Moment at) {
   if (at.now >= look_at_) look();
   if (hang_.tick(at.now)) advance_all(at);
-  start_delayed_fetches(at);
+  if (at.now >= std::min(doubt_at_, presume_at_)) presume_without_containerd(at);
+  const auto is_open = [this](const TaskId& id) {
+    return held_.contains(id) && !is_over(held_.at(id).status);
+  };
+  for (const std::string& image : fetches_.take_delayed(at.now, is_open)) {
+    steps_.push_back({Kind::kFetch, {}, image});
+  }
   for (const TaskId& id : std::exchange(blocked_, {})) advance(id, at);
   std::vector<TaskId> due;
   for (const auto& [id, when] : retries_) {
     if (when <= at.now) due.push_back(id);
   }
-  for (auto& [image, fetch] : fetching_) {
-    if (fetch.look_at > at.now) continue;
-    fetch.look_at = at.now + kFindAgain;
-    if (std::exchange(fetch.late, true)) {
-      find_for(fetch, image);
-    } else {
-      due.insert(due.end(), fetch.waiting.begin(), fetch.waiting.end());
+  for (const ImageFetches::Late& late : fetches_.take_late(at.now)) {
+    if (late.first) {
+      due.push_back(late.task);
+    } else if (is_open(late.task) && !std::exchange(held_.at(late.task).finding, true)) {
+      steps_.push_back({Kind::kFind, late.task, late.image});
     }
   }
   for (const TaskId& id : due) {
@@ -299,7 +277,7 @@ bool TaskCore::is_stuck(const Held& held) const {
 void TaskCore::give_up(const TaskId& id, Moment at) {
   Held& held = held_.at(id);
   if (held.busy) hang_.abandoned(id);
-  if (fetching_.contains(held.image)) fetching_.at(held.image).waiting.erase(id);
+  fetches_.leave(id, held.image);
   if (!held.wanted) return become(id, held, TaskState::kShutdown, "", at);
   become(id, held, TaskState::kRejected, "the node gave up the task: " + hang_.hang().cause, at,
          TaskReason::kGivenUp);
@@ -367,7 +345,9 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
     become(id, held, TaskState::kPreparing, "", at);
     return step(id, held, Kind::kMake);
   }
-  become(id, held, TaskState::kPreparing, await_image(id, held, at), at);
+  const auto wait = fetches_.join(id, held.image, backoff_.delaying(held.pull_key, at.now), at.now);
+  if (wait.fetch) steps_.push_back({Kind::kFetch, {}, held.image});
+  become(id, held, TaskState::kPreparing, wait.message, at);
 }
 
 // One that has a container.
@@ -408,6 +388,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
   }
   if (held.may_stop || held.fault) return step(id, held, Kind::kStop);
   if (held.container->health == Health::kUnhealthy) return stop_unhealthy(id, held, at);
+  if (held.lost) return doubt(id, held, at);
   const bool starts = held.container->health == Health::kStarting;
   if (!starts) return become(id, held, TaskState::kRunning, "", at);
   become(id, held, TaskState::kStarting, held.container->unready, at);
@@ -486,10 +467,8 @@ std::vector<manager::TaskReport> TaskCore::take_reports(Moment at) {
 }
 
 Instant TaskCore::next_deadline() const {
-  Instant out = std::min(look_at_, hang_.next_deadline());
-  for (const auto& [image, fetch] : fetching_) {
-    out = std::min({out, fetch.look_at, fetch.start_at});
-  }
+  Instant out =
+      std::min({look_at_, doubt_at_, presume_at_, hang_.next_deadline(), fetches_.next_deadline()});
   for (const auto* times : {&untold_, &retries_}) {
     for (const auto& [id, when] : *times) out = std::min(out, when);
   }

@@ -23,6 +23,7 @@
 //   - A task does not start while an outgoing container of its slot runs on this node, or one with
 //     mounts that the managers do not know, as after a restore.
 //   - A start that would open storage twice (writer_rules.h) is repeated, and the task says why.
+//     So is a start after a pause of the daemon (pause_watch.h), if the task is still wanted.
 //   - A task whose desired state is ready gets its image and its container, and then waits.
 //   - An image is looked for, or pulled, once for all tasks that wait for it.
 //   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).
@@ -32,6 +33,8 @@
 //     sends the signals. A task is reported as shut down only after its container has exited.
 //   - While the disk or containerd hangs, running tasks stay. A task is given up only if no request
 //     to run its program can have reached containerd, and none follows (hang_policy.h).
+//   - A running task that containerd cannot confirm is reported as unseen. After a reboot, it has
+//     failed instead.
 #pragma once
 
 #include <algorithm>
@@ -45,6 +48,7 @@
 #include "base/types/result.h"
 #include "worker/session/messages.h"
 #include "worker/tasks/hang_policy.h"
+#include "worker/tasks/image_fetches.h"
 #include "worker/tasks/pull_backoff.h"
 
 namespace shoal::worker {
@@ -101,10 +105,11 @@ class TaskCore {
   static constexpr Duration kTellDelay = std::chrono::milliseconds(200);
   // A report may be lost with a leader. Longer than an election, so that few are told twice.
   static constexpr Duration kTellAgain = std::chrono::seconds(5);
-  // Images that are here, and those that no registry has, are known sooner.
-  static constexpr Duration kLateImage = std::chrono::seconds(1);
-  // Meanwhile somebody may load it.
-  static constexpr Duration kFindAgain = std::chrono::seconds(2);
+  // Without an answer from containerd, a task is in doubt after this time. It must be shorter than
+  // the time that the leader gives a returning node for its reports.
+  static constexpr Duration kDoubtAfter = std::chrono::milliseconds(500);
+  // containerd has this long to supply the exit code of a task that is known to have ended.
+  static constexpr Duration kPresumeAfter = std::chrono::seconds(10);
   // After a step that failed and must not be given up: to look, to stop, to remove.
   static constexpr Duration kTryAgain = std::chrono::seconds(1);
   static constexpr Duration kMaxTryAgain = std::chrono::seconds(8);
@@ -121,6 +126,10 @@ class TaskCore {
   // The node was removed from the cluster. Stops all tasks and removes their containers, but keeps
   // their volumes. It needs no earlier assignments.
   void evict(Moment at);
+  // No task has started since the host's boot. The call must precede the first assignments.
+  void set_rebooted() { rebooted_ = true; }
+  // A task is lost while its network namespace is gone and containerd has not reported its exit.
+  void set_lost(const TaskId& id, bool lost, Moment at);
   // Answers kLook.
   void looked(const Result<Found>& found, Moment at);
   // A container of a task is not what it was.
@@ -154,6 +163,7 @@ class TaskCore {
     bool interrupted = false;  // Its container was stopped before this daemon started.
     bool inherited = false;    // An earlier daemon may have had it.
     bool may_run = false;      // A start has ended, or an earlier daemon may have begun one.
+    bool lost = false;
     bool has_image = false;
     bool finding = false;  // a step kFind is under way
     bool busy = false;     // a step about its container is under way
@@ -167,13 +177,6 @@ class TaskCore {
     std::optional<manager::TaskStatus> fault;  // what it reports once its container has exited
 
     bool has(TaskContainer::State state) const { return container && container->state == state; }
-  };
-
-  struct Fetch {
-    std::set<TaskId> waiting;
-    Instant look_at;  // whether it is late, then whether the image has come otherwise
-    bool late = false;
-    Instant start_at = Instant::max();  // while the backoff delays it; max: it is under way
   };
 
   void take(const AssignedTask& task, bool complete, Moment at);
@@ -192,18 +195,16 @@ class TaskCore {
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,
               Moment at, manager::TaskReason reason = {});
   void tell(const TaskId& id, const Held& held, Moment at);
-  std::string await_image(const TaskId& id, const Held& held, Moment at);
-  void start_fetch(const std::string& image, Fetch& fetch, Moment at);
-  void start_delayed_fetches(Moment at);
-  void find_for(const Fetch& fetch, const std::string& image);
+  void doubt(const TaskId& id, Held& held, Moment at);
+  void presume_without_containerd(Moment at);
   void found_image(const TaskStep& step, bool usable, Moment at);
   void fetched(const std::string& image, const Status& result, Moment at);
 
   std::map<TaskId, Held> held_;
-  std::map<std::string, Fetch> fetching_;  // by image
-  std::map<TaskId, Instant> untold_;       // when it is to be told
-  std::map<TaskId, Instant> retries_;      // what failed, or has not shown yet
-  std::set<TaskId> blocked_;               // tasks that wait for their blocker_of()
+  ImageFetches fetches_;
+  std::map<TaskId, Instant> untold_;   // when it is to be told
+  std::map<TaskId, Instant> retries_;  // what failed, or has not shown yet
+  std::set<TaskId> blocked_;           // tasks that wait for their blocker_of()
   PullBackoff backoff_;
   HangPolicy hang_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
@@ -213,6 +214,10 @@ class TaskCore {
   bool looking_ = false;
   bool looked_ = false;
   Instant look_at_ = Instant::max();
+  bool rebooted_ = false;
+  // These two run from the first assignments until containerd has listed its containers.
+  Instant doubt_at_ = Instant::max();
+  Instant presume_at_ = Instant::max();
   std::vector<TaskStep> steps_;
 };
 

@@ -192,7 +192,7 @@ TEST_F(TaskCoreTest, AnImageThatDoesNotComeIsSaid) {
   look();
   const TaskStep fetch = take(Kind::kFetch);
   ASSERT_EQ(told().size(), 1U);
-  EXPECT_EQ(core_.next_deadline(), Instant{1'000'000'000} + TaskCore::kLateImage);
+  EXPECT_EQ(core_.next_deadline(), Instant{1'000'000'000} + ImageFetches::kLateImage);
   now_ = core_.next_deadline();
   core_.tick(at());
   assign({task('a'), task('b')}, false);
@@ -215,7 +215,7 @@ TEST_F(TaskCoreTest, WhoseImageCameOtherwiseDoesNotWaitForItsFetch) {
   look();
   const TaskStep fetch = take(Kind::kFetch);
   const auto pass = [&] {
-    now_ = now_ + TaskCore::kFindAgain;
+    now_ = now_ + ImageFetches::kFindAgain;
     core_.tick(at());
   };
   pass();

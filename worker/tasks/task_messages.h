@@ -11,6 +11,10 @@ namespace shoal::worker {
 
 inline constexpr char kHeldByHang[] =
     "waiting for the node's disk or containerd: see `shoal node ls`";
+inline constexpr char kUnseenTask[] =
+    "containerd does not confirm that the task still runs: see `shoal node ls`";
+inline constexpr char kEndedByReboot[] =
+    "the host rebooted, and containerd does not answer: see `shoal node ls`";
 
 // Programs and registries may print anything, but a message is one short line of ASCII text.
 std::string task_message_of(std::string_view text);

@@ -4,6 +4,7 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "model/task_conditions.h"
 #include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
 
@@ -18,11 +19,21 @@ std::string service_name_of(const Catalogue& catalogue, const TaskId& id) {
   return found == catalogue.tasks().end() ? "-" : found->second.service_name;
 }
 
+// The assignment cache has no tasks, but it has their backends and endpoints.
+std::set<TaskId> listed_tasks(const Catalogue& catalogue, const NodeId& self) {
+  std::set<TaskId> out;
+  for (const auto& [service, task] : catalogue.backends_on(self)) out.insert(task);
+  for (const auto& [id, endpoint] : catalogue.endpoints()) {
+    if (!endpoint.task_id.empty()) out.insert(endpoint.task_id);
+  }
+  return out;
+}
+
 }  // namespace
 
 TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
                        std::unique_ptr<HostProbes> probes, const Catalogue& catalogue,
-                       Strand& strand, Clock& clock, Tell tell)
+                       Strand& strand, Clock& clock, std::function<void()> reconnect, Tell tell)
     : place_(std::move(place)),
       runtime_(std::move(runtime)),
       catalogue_(catalogue),
@@ -30,10 +41,35 @@ TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
       clock_(clock),
       tell_(std::move(tell)),
       host_(std::move(probes), strand, clock, [this](const Hang& hang) { set_hang(hang); }),
+      pauses_(strand, clock, std::move(reconnect)),
       starts_{std::clamp<size_t>(2 * runtime_->cpus(), 4, 32), 0, {}},
       timer_(strand.make_timer()) {}
 
 TaskRunner::~TaskRunner() { timer_->cancel(); }
+
+void TaskRunner::watch(bool rebooted,
+                       std::function<void(const OwnWithdrawals::Changes&)> withdraw) {
+  withdraw_ = std::move(withdraw);
+  if (rebooted) core_.set_rebooted();
+  withdrawals_.start(listed_tasks(catalogue_, place_.node), rebooted, clock_.now());
+  watch_again_at_ = clock_.now();
+  turn_soon();
+}
+
+void TaskRunner::on_namespace_gone(const TaskId& task) {
+  withdrawals_.namespace_gone(task, clock_.now());
+  turn_soon();
+}
+
+void TaskRunner::publish_withdrawals() {
+  if (clock_.now() >= watch_again_at_) look();
+  withdrawals_.tick(clock_.now(), [this] { return listed_tasks(catalogue_, place_.node); });
+  const OwnWithdrawals::Changes changes = withdrawals_.take_changes();
+  for (const auto& [task, each] : changes) {
+    if (each) core_.set_lost(task, each->kind == Withdrawal::Kind::kLost, now());
+  }
+  if (withdraw_ && !changes.empty()) withdraw_(changes);
+}
 
 void TaskRunner::on_assignments(const Assignments& news, Duration distance) {
   const Duration delay = TaskCore::stop_delay(distance);
@@ -74,9 +110,12 @@ void TaskRunner::turn_soon() {
 
 void TaskRunner::turn() {
   turn_pending_ = false;
+  publish_withdrawals();
   core_.tick(now());
   for (const TaskStep& step : core_.take_steps()) carry_out(step);
   give_up_stuck_tasks();
+  host_.set_has_tasks(std::ranges::any_of(
+      catalogue_.tasks(), [](const auto& each) { return !each.second.task.is_over(); }));
   host_.set_busy(fetches_.under_way + starts_.under_way + ends_.under_way > 0);
   std::vector<manager::TaskReport> reports = core_.take_reports(now());
   for (const manager::TaskReport& report : reports) {
@@ -99,7 +138,8 @@ void TaskRunner::turn() {
         reports.begin() + static_cast<ptrdiff_t>(std::min(i + kMostReports, reports.size()));
     tell_({reports.begin() + static_cast<ptrdiff_t>(i), end});
   }
-  const Instant next = core_.next_deadline();
+  const Instant next =
+      std::min({core_.next_deadline(), withdrawals_.next_deadline(), watch_again_at_});
   if (next == Instant::max()) return timer_->cancel();
   timer_->wake_at(next, [this] { turn(); });
 }
@@ -147,6 +187,7 @@ void TaskRunner::carry_out(const TaskStep& step) {
   const std::string& subject = step.subject;
   switch (step.kind) {
     case TaskStep::Kind::kLook:
+      core_looks_ = true;
       return look();
     case TaskStep::Kind::kFetch:
       return run_step(
@@ -176,24 +217,31 @@ void TaskRunner::carry_out(const TaskStep& step) {
 }
 
 void TaskRunner::look() {
+  watch_again_at_ = Instant::max();
   const auto listener = [this, alive = lifetime_.watch(),
                          &strand = strand_](const ContainerNews& news) {
     auto task = task_of(news);
     if (!task) return;
     strand.post([this, alive, task = std::move(*task)] {
       if (alive.ended()) return;
-      core_.changed(task.first, task.second, now());
+      withdrawals_.changed(task.first, task.second, clock_.now());
+      if (core_looks_) core_.changed(task.first, task.second, now());
       turn_soon();
     });
   };
   run(ends_, std::bind_front(&TaskRuntime::follow, runtime_.get(), listener),
-      [this](const Result<std::vector<ContainerNews>>& all) {
-        if (!all) return core_.looked(all.error(), now());
+      [this, for_core = core_looks_](const Result<std::vector<ContainerNews>>& all) {
+        if (!all) {
+          if (for_core) core_.looked(all.error(), now());
+          if (!core_looks_) watch_again_at_ = clock_.now() + TaskCore::kMaxTryAgain;
+          return;
+        }
         TaskCore::Found found;
         for (const ContainerNews& each : *all) {
           if (auto task = task_of(each)) found.push_back(std::move(*task));
         }
-        core_.looked(found, now());
+        for (const auto& [task, each] : found) withdrawals_.changed(task, each, clock_.now());
+        if (for_core) core_.looked(found, now());
       });
 }
 
@@ -217,6 +265,11 @@ void TaskRunner::start(const TaskStep& step) {
       done(not_found("the task is no longer assigned to this node"));
     });
   }
+  // The core may have decided on this step just before the latest assignments came.
+  const Result<PauseWatch::Check> unpaused = pauses_.begin_start();
+  if (!unpaused || !manager::is_wanted(assigned->second.task)) {
+    return run_step(starts_, step, [](const Done& done) { done(start_postponed()); });
+  }
   const TaskRuntime::ExpandFiles expand =
       [task = assigned->second, place = place_,
        files = files_of_task(assigned->second, catalogue_)]() -> Result<std::vector<GivenFile>> {
@@ -224,7 +277,8 @@ void TaskRunner::start(const TaskStep& step) {
     return expand_files(task, place, *files);
   };
   const auto permit = permits_[step.task] = std::make_shared<StartPermit>();
-  const TaskRuntime::MayRun may_run = [permit]() -> Status {
+  const TaskRuntime::MayRun may_run = [permit, check = *unpaused]() -> Status {
+    SHOAL_TRY(check());
     if (permit->use()) return ok_status();
     return conflict("the node gave up the task while its disk or containerd did not answer");
   };

@@ -16,6 +16,8 @@
 #include "worker/runtime/containers.h"
 #include "worker/session/catalogue.h"
 #include "worker/tasks/host_watch.h"
+#include "worker/tasks/own_withdrawals.h"
+#include "worker/tasks/pause_watch.h"
 #include "worker/tasks/start_permit.h"
 #include "worker/tasks/task_container.h"
 #include "worker/tasks/task_core.h"
@@ -29,13 +31,22 @@ class TaskRunner {
   static constexpr size_t kMostReports = 1000;
   using Tell = std::function<void(const std::vector<manager::TaskReport>&)>;
 
+  // PauseWatch describes `reconnect`.
   TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
              std::unique_ptr<HostProbes> probes, const Catalogue& catalogue, Strand& strand,
-             Clock& clock, Tell tell);
+             Clock& clock, std::function<void()> reconnect, Tell tell);
   ~TaskRunner();
 
+  // Begins to watch the tasks' containers, without waiting for a session. The catalogue must hold
+  // the assignment cache. `rebooted` means that no task has started since the host's boot.
+  void watch(bool rebooted, std::function<void(const OwnWithdrawals::Changes&)> withdraw);
+  void on_namespace_gone(const TaskId& task);
   // After the catalogue has them. `distance` is the round-trip time of the farthest peer.
   void on_assignments(const Assignments& news, Duration distance = {});
+  // Follows the complete assignments of a session whose stream was opened at `opened`.
+  void on_session_assigned(Instant opened, Duration heartbeat_period) {
+    pauses_.assigned(opened, heartbeat_period);
+  }
   // Takes this node's status in the store, which must precede a session's assignments.
   void on_node_status(const manager::NodeStatus& status) { set_hang(host_.set_status(status)); }
   // For a node that was removed from the cluster; see TaskCore.
@@ -62,6 +73,7 @@ class TaskRunner {
   void give_up_stuck_tasks();
   void carry_out(const TaskStep& step);
   void look();
+  void publish_withdrawals();
   void make(const TaskStep& step);
   void start(const TaskStep& step);
   // Calls `begin` with a callback once the lane has room. `then` gets the result, on the strand.
@@ -78,7 +90,12 @@ class TaskRunner {
   Clock& clock_;
   const Tell tell_;
   TaskCore core_;
+  OwnWithdrawals withdrawals_;
+  std::function<void(const OwnWithdrawals::Changes&)> withdraw_;
+  bool core_looks_ = false;  // Until then, only withdrawals_ learns of the containers.
+  Instant watch_again_at_ = Instant::max();
   HostWatch host_;
+  PauseWatch pauses_;
   std::map<TaskId, std::shared_ptr<StartPermit>> permits_;  // of the starts in progress
   // Fetching may take minutes. Starts take processors: more at once make each slower, until
   // containerd's calls take too long. Who is told to stop may take its time. Together they leave

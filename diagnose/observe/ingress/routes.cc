@@ -28,6 +28,7 @@ void add_catalog_service(const manager::ServiceView& view, Catalog::Service& out
     for (const Ip& vip : network.vips) added.add_vips(vip.str());
   }
   for (const manager::ServiceView::Backend& backend : view.backends) {
+    if (backend.withdrawn) continue;
     Catalog::Backend& added = *out.add_backends();
     added.set_task_id(backend.task.str());
     added.set_node_id(backend.node.str());

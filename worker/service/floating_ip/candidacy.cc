@@ -12,7 +12,9 @@ std::map<Ip, FloatingIpWish> floating_ip_wishes(
   using Backend = manager::ServiceView::Backend;
   std::map<Ip, FloatingIpWish> out;
   for (const manager::ServiceView* service : services) {
-    const bool has_local = std::ranges::count(service->backends, node.self, &Backend::node) > 0;
+    const bool has_local = std::ranges::any_of(service->backends, [&node](const Backend& each) {
+      return each.node == node.self && !each.withdrawn;
+    });
     const bool has_live = has_reachable_backend(*service, missing);
     for (const Ip& address : service->floating) {
       FloatingIpWish& wish = out[address];

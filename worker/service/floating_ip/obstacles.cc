@@ -19,7 +19,7 @@ std::string_view service_obstacle(const Ip& address, const ServiceView& service,
   }
   if (mesh.unforwarded.contains(address)) return "IP forwarding is off";
   const bool reaches = std::ranges::any_of(service.backends, [&](const auto& backend) {
-    return !missing.contains(backend.node) &&
+    return !backend.withdrawn && !missing.contains(backend.node) &&
            reach.of(backend.node, mesh.network) != Reachability::kUnreachable;
   });
   return reaches ? "" : "the paths to all tasks are broken";

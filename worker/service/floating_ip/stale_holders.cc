@@ -6,7 +6,9 @@ namespace shoal::worker {
 
 StaleHolders::Tables StaleHolders::tables_of(const ServiceView& service) {
   Tables out{{}, service.ports};
-  for (const ServiceView::Backend& backend : service.backends) out.tasks.push_back(backend.task);
+  for (const ServiceView::Backend& backend : service.backends) {
+    if (!backend.withdrawn) out.tasks.push_back(backend.task);
+  }
   std::sort(out.tasks.begin(), out.tasks.end());
   std::sort(out.ports.begin(), out.ports.end());
   return out;

@@ -1,0 +1,63 @@
+#include "manager/dispatcher/withdrawn_tasks.h"
+
+#include <string>
+#include <utility>
+
+#include "manager/dispatcher/task_reports.h"
+#include "manager/store/revocable.h"
+#include "model/task_conditions.h"
+
+namespace shoal::manager {
+namespace {
+
+bool proves_end(const Withdrawal& withdrawal, const Service& service) {
+  if (withdrawal.kind != Withdrawal::Kind::kLost) return withdrawal.has_ended();
+  return withdrawal.confirmed && !service.is_job() &&
+         service.spec.task.restart.condition == RestartCondition::kAny;
+}
+
+TaskStatus withdrawn_end(const Task& task, const Withdrawal& withdrawal) {
+  TaskStatus status{.state = TaskState::kFailed,
+                    .exit_code = withdrawal.exit_code,
+                    .container = task.status.container};
+  if (!is_wanted(task) && !is_revocable(task)) {
+    status.state = TaskState::kShutdown;
+  } else if (withdrawal.kind == Withdrawal::Kind::kCompleted) {
+    status.state = TaskState::kComplete;
+  } else if (withdrawal.kind == Withdrawal::Kind::kLost) {
+    status.message = "the task exited, and containerd does not answer: see `shoal node ls`";
+  } else {
+    status.message = "exit code " + std::to_string(withdrawal.exit_code) +
+                     ": the task ended while its node had no session: see `shoal node ls`";
+  }
+  return status;
+}
+
+}  // namespace
+
+std::vector<ReportTasks> report_withdrawn_tasks(const Store& store, const Withdrawals& withdrawals,
+                                                const SummarizeContainer& summarize, WallTime now) {
+  TaskReports reports(store);
+  for (const auto& [key, withdrawal] : withdrawals) {
+    const Node* const node = store.node(key.first);
+    const bool down = node != nullptr && node->status.state == NodeState::kDown;
+    if (!down && withdrawal.kind != Withdrawal::Kind::kLost) continue;
+    const Task* const task = store.task(key.second);
+    if (task == nullptr || task->status.state != TaskState::kRunning) continue;
+    const Service* const service = store.service(task->service_id);
+    if (service == nullptr) continue;
+    TaskStatus status = task->status;
+    if (proves_end(withdrawal, *service) && !has_lasting_storage(*service, summarize)) {
+      status = withdrawn_end(*task, withdrawal);
+    } else if (down && is_serving(status)) {
+      status.reason = TaskReason::kUnseen;
+      status.message =
+          "the task no longer serves, and its node has no session: see `shoal node ls`";
+    }
+    // This drops a report about another node's task, and one that changes nothing.
+    reports.take(key.first, {{task->id, std::move(status)}}, now);
+  }
+  return reports.take_commands(Instant());
+}
+
+}  // namespace shoal::manager
