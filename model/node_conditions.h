@@ -16,9 +16,10 @@ namespace shoal::manager {
 // The numbers are stored: never change or reuse one. An unknown number is kept, and has no effect.
 enum class NodeCondition : uint32_t {
   // The leader observes these about a down node.
-  kNoSession = 1,   // The node still gossips.
+  kNoSession = 1,   // The node still gossips. Its time is when kStranded can begin.
   kDaemonDown = 2,  // It ends when the data plane process drops its tables.
   kHeld = 3,        // It ends with the eviction hold.
+  kStranded = 4,    // It only accompanies kNoSession, and has no row.
 
   // A ready node reports these as health warnings.
   kShuttingDown = 20,
@@ -60,6 +61,10 @@ inline bool is_daemon_down(const Node& node) {
   return is_down_with(node, NodeCondition::kDaemonDown);
 }
 
+// The node has reached no manager for the eviction hold, although most nodes do. It is still cut
+// off, but its tasks without lasting storage give way to successors that can start.
+inline bool is_stranded(const Node& node) { return is_down_with(node, NodeCondition::kStranded); }
+
 // The node cannot be told anything, but its running tasks are known or assumed to serve.
 inline bool is_cut_off(const Node& node) {
   return is_daemon_down(node) || is_held(node) || is_down_with(node, NodeCondition::kNoSession);
@@ -71,6 +76,11 @@ bool is_impaired(const Node& node);
 // The node's disk or containerd does not answer, so it can neither start nor stop a task.
 bool is_hung(const NodeStatus& status);
 inline bool is_hung(const Node& node) { return is_hung(node.status); }
+
+// The node has a session, but its containers are out of its reach.
+inline bool cannot_stop_tasks(const Node& node) {
+  return is_hung(node) || node.status.conditions.contains(NodeCondition::kNoRuntime);
+}
 
 // The node gets no new tasks, and its running tasks get no new connections.
 inline bool is_shutting_down(const Node& node) {

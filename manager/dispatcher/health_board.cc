@@ -10,10 +10,13 @@
 namespace shoal::manager {
 namespace {
 
-HealthWarning no_session_warning() {
+HealthWarning no_session_warning(const Node& node) {
+  const std::string tasks = is_stranded(node)
+                                ? "tasks without lasting storage move to other nodes where possible"
+                                : "running tasks keep serving";
   return {"no-session",
-          "the node gossips but has no session with the managers, so it gets no new tasks; its "
-          "running tasks keep serving",
+          "the node gossips but has no session with the managers, so it gets no new tasks; its " +
+              tasks,
           "run `shoal status` on the node, and allow its TCP connections to the managers' cluster "
           "port (2377 by default), or drain the node to move its tasks without their local data"};
 }
@@ -102,7 +105,7 @@ std::vector<HealthWarning> HealthBoard::of(const Node& node) const {
   if (is_held(node)) {
     out.push_back(held_warning(node.status.message));
   } else if (is_cut_off(node)) {
-    out.push_back(is_daemon_down(node) ? daemon_down_warning(node) : no_session_warning());
+    out.push_back(is_daemon_down(node) ? daemon_down_warning(node) : no_session_warning(node));
   }
   if (const auto clone = clones_.find(node.id); clone != clones_.end()) {
     out.push_back(clone_warning(node.id, clone->second));

@@ -175,8 +175,10 @@ class OwnLivenessTest : public DispatcherTest {
   OwnLivenessTest() : DispatcherTest(Cluster().heartbeat_period, node_id('m')) {}
   const NodeStatus& status() { return store_.node(node_id('m'))->status; }
 
-  const NodeStatus cut_off_ =
-      node_status(NodeState::kDown, only_condition(NodeCondition::kNoSession));
+  bool lacks_only_a_session() {
+    return is_down_with(*store_.node(node_id('m')), NodeCondition::kNoSession) &&
+           status().conditions.size() == 1;
+  }
 };
 
 TEST_F(OwnLivenessTest, ALeaderWhoseWorkerStartsLateKeepsItsTasks) {
@@ -185,7 +187,7 @@ TEST_F(OwnLivenessTest, ALeaderWhoseWorkerStartsLateKeepsItsTasks) {
   for (int i = 0; i < 120; ++i) {
     dispatcher_.heard('b', now_);
     advance(seconds(1));
-    ASSERT_EQ(status() == cut_off_, i >= 29) << i;
+    ASSERT_EQ(lacks_only_a_session(), i >= 29) << i;
   }
   register_node('m', 'm');
   EXPECT_EQ(status(), (NodeStatus{NodeState::kReady, ""}));
@@ -195,7 +197,7 @@ TEST_F(OwnLivenessTest, ALeaderWhoseOwnStreamStallsKeepsItsTasks) {
   register_node('m', 'm');
   advance(seconds(60));
   EXPECT_TRUE(closed_.contains('m'));
-  EXPECT_EQ(status(), cut_off_);
+  EXPECT_TRUE(lacks_only_a_session());
 }
 
 TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {

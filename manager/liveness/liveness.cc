@@ -38,6 +38,7 @@ void Liveness::watch(const Node& node, Instant now) {
   if (is_held(node)) {
     return brake_.resume(node.id, node.status.conditions.at(NodeCondition::kHeld), now);
   }
+  stranding_.resume(node, now);
   record.cut_off = is_cut_off(node);
   record.cut_off_conditions = node.status.conditions;
   record.cut_off_until = now + new_leader_grace();
@@ -46,6 +47,7 @@ void Liveness::watch(const Node& node, Instant now) {
 void Liveness::forget(const NodeId& node) {
   session_closed(node);
   brake_.forget(node);
+  stranding_.forget(node);
   if (const auto entry = nodes_.extract(node)) deadlines_.erase({entry.mapped().deadline, node});
 }
 
@@ -53,6 +55,7 @@ void Liveness::clear() {
   nodes_.clear();
   deadlines_.clear();
   brake_.clear();
+  stranding_.clear();
   sessions_ = 0;
   to_ping_.clear();
   last_round_ = kNever;
@@ -62,10 +65,12 @@ void Liveness::clear() {
 void Liveness::settings_loaded() {
   known_period_ = period();
   brake_.set_limit(hold_limit(store_));
+  stranding_.set_hold(hold_limit(store_));
 }
 
 // The nodes need time to learn of a new period, as they do to find a new leader.
 std::set<NodeId> Liveness::settings_changed(Instant now) {
+  stranding_.set_hold(hold_limit(store_));
   std::set<NodeId> held;
   if (brake_.set_limit(hold_limit(store_))) held = brake_.missing();
   if (std::exchange(known_period_, period()) == period()) return held;
@@ -97,6 +102,7 @@ void Liveness::session_opened(const NodeId& node, Instant now) {
   record->down = false;
   record->cut_off = false;
   brake_.returned(node, now);
+  stranding_.forget(node);
   set_deadline(node, *record, now + period() * kMissedHeartbeats);
 }
 
@@ -215,6 +221,10 @@ void Liveness::run_round(Instant now, Effects& effects) {
   next_ping_ = now;
   to_ping_.clear();
   inquiry_ = {};
+  const auto kept = std::ranges::count_if(nodes_, [this](const auto& entry) {
+    return !entry.second.down || entry.second.cut_off || brake_.missing().contains(entry.first);
+  });
+  stranding_.count_sessions(sessions_, static_cast<size_t>(kept), now);
   for (auto& [node, record] : nodes_) {
     to_ping_.push_back(node);
     if (overslept) forgive_silence(node, record);
@@ -235,7 +245,7 @@ void Liveness::follow_upgrade(Effects& effects) {
   const bool before = std::exchange(upgraded_, store_.check_version(kConditionsVersion).ok());
   if (before == upgraded_) return;
   for (const auto& [node, record] : nodes_) {
-    if (!record.down && record.reported && !record.reported->empty()) {
+    if (record.down ? record.cut_off : record.reported && !record.reported->empty()) {
       effects.changed.push_back(node);
     }
   }
@@ -281,7 +291,7 @@ void Liveness::mark_down(const NodeId& node, Record& record, Instant now, Effect
 }
 
 // Weighs the witnesses for a down node, and returns true if the verdict has changed.
-bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) const {
+bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) {
   // A dead host was last heard kMissedHeartbeats periods before its deadline, so it never counts.
   // The leader's own host is alive, however late its worker opens or answers a session.
   const bool gossips =
@@ -308,6 +318,11 @@ bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) c
   }
   const bool heard = gossips || beacons || witnessed;
   const bool cut_off = heard || (record.cut_off && now < record.cut_off_until);
+  if (cut_off && conditions.contains(NodeCondition::kNoSession)) {
+    conditions = stranding_.conditions_of(node, now);
+  } else {
+    stranding_.forget(node);
+  }
   if (record.cut_off == cut_off && record.cut_off_conditions == conditions) return false;
   record.cut_off = cut_off;
   record.cut_off_conditions = std::move(conditions);

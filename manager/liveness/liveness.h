@@ -11,6 +11,7 @@
 // whose data plane sends beacons, is marked as cut off (model/node_conditions.h), and keeps its
 // running tasks. The same holds if only another node hears it: each round asks the nodes that
 // answered the previous ping about those that did not. Nothing ever waits for their answers.
+// A node that gossips without a session for long is marked as stranded too (stranding.h).
 //
 // A node without any witness is lost, and its tasks are replaced, unless most nodes are silent at
 // that time. The brake then holds them all (eviction_brake.h).
@@ -31,6 +32,7 @@
 #include "base/types/health_warning.h"
 #include "manager/liveness/eviction_brake.h"
 #include "manager/liveness/inquiry.h"
+#include "manager/liveness/stranding.h"
 #include "manager/store/store.h"
 
 namespace shoal::manager {
@@ -67,7 +69,10 @@ class Liveness {
   // It returns the nodes for which status_update() must be called again.
   std::set<NodeId> settings_changed(Instant now);
   // Call it before watch() and tick().
-  void set_clock(Instant now, WallTime wall) { brake_.set_clock(now, wall); }
+  void set_clock(Instant now, WallTime wall) {
+    brake_.set_clock(now, wall);
+    stranding_.set_clock(now, wall);
+  }
 
   // Evidence. Pass in all of it before a tick() at or after next_check(). `when` may be in the
   // past.
@@ -138,7 +143,7 @@ class Liveness {
   void check_stream(const NodeId& node, Record& record, Instant now, Effects& effects);
   void add_to_inquiry(const NodeId& node, const Record& record, Instant now);
   void mark_down(const NodeId& node, Record& record, Instant now, Effects& effects);
-  bool update_cut_off(const NodeId& node, Record& record, Instant now) const;
+  bool update_cut_off(const NodeId& node, Record& record, Instant now);
   Instant last_sign(const Record& record) const;
   bool is_silent(const NodeId& node, const Record& record, Instant now) const;
   NodeConditions conditions_of(const Node& node, const Record& record) const;
@@ -151,6 +156,7 @@ class Liveness {
   std::map<NodeId, Record> nodes_;
   std::set<std::pair<Instant, NodeId>> deadlines_;  // It holds the nodes that are not down.
   EvictionBrake brake_;
+  Stranding stranding_;
   size_t sessions_ = 0;
   Duration known_period_{};  // The deadlines were computed from this period.
   Instant next_round_;       // Rounds run only while there is a session.

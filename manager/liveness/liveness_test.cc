@@ -20,6 +20,14 @@ constexpr WallTime kKeptUntil{900'000'000'000};
 const NodeStatus kKept =
     node_status(NodeState::kDown, only_condition(NodeCondition::kDaemonDown, kKeptUntil));
 
+// StrandingTest covers the parts that this removes.
+NodeStatus without_stranding(NodeStatus status) {
+  if (!status.conditions.contains(NodeCondition::kNoSession)) return status;
+  status.conditions[NodeCondition::kNoSession] = {};
+  status.conditions.erase(NodeCondition::kStranded);
+  return status;
+}
+
 NodeId id_of(size_t number) {
   const std::string digits = std::to_string(number);
   return NodeId(std::string(kIdLength - digits.size(), '0') + digits);
@@ -34,8 +42,9 @@ struct Leader {
     elect();
   }
 
-  void set_period(Duration period) {
+  void set_period(Duration period, std::optional<Duration> hold = {}) {
     Cluster cluster;
+    cluster.settings.eviction_hold = hold;
     cluster.heartbeat_period = period;
     store = Store();
     store.load(cluster);
@@ -85,7 +94,7 @@ class LivenessCoreTest : public testing::Test, protected Leader {
     }
     return -1;
   }
-  NodeStatus status() const { return nodes.at(a_).status; }
+  NodeStatus status() const { return without_stranding(nodes.at(a_).status); }
 
   const NodeId a_ = id_of(0);
   const NodeId b_ = id_of(1);
@@ -269,6 +278,75 @@ TEST_F(OwnLivenessCoreTest, TheLeadersOwnHostIsNeverDead) {
   EXPECT_EQ(seconds_until_change(), -1);
 }
 
+// All four nodes gossip, and the first `blocked_` have no session. They are down after 30 seconds.
+class StrandingTest : public testing::Test, protected Leader {
+ protected:
+  StrandingTest() : Leader(4, seconds(5)) {}
+
+  // Returns the seconds until the first node is stranded, or -1.
+  int until_stranded(int limit = 2000) {
+    for (int elapsed = 1; elapsed <= limit; ++elapsed) {
+      for (size_t i = 0; i < nodes.size(); ++i) {
+        if (i >= blocked_) open(id_of(i));
+        if (i != 0 || !daemon_down_) core.gossip_received(id_of(i), now);
+      }
+      if (daemon_down_) core.beacon_received(id_of(0), kKeptUntil, now);
+      tick_after(seconds(1));
+      if (is_stranded(first())) return elapsed;
+    }
+    return -1;
+  }
+  const Node& first() const { return nodes.at(id_of(0)); }
+  void set_hold(Duration hold) {
+    set_period(seconds(5), hold);
+    core.settings_changed(now);
+  }
+
+  size_t blocked_ = 1;
+  bool daemon_down_ = false;
+};
+
+TEST_F(StrandingTest, ItTakesFiveMinutesEvenWithoutAHoldAndASessionStartsThemAgain) {
+  set_hold(seconds(0));
+  EXPECT_EQ(until_stranded(), 330);
+  EXPECT_TRUE(is_cut_off(first()));
+  EXPECT_EQ(first().status.message, kCutOff.message);
+  open(first().id);
+  EXPECT_EQ(first().status, kReady);
+  core.session_closed(first().id);
+  EXPECT_EQ(until_stranded(), 315);
+}
+
+TEST_F(StrandingTest, ALongerHoldAppliesToAWaitThatHasBegun) {
+  ASSERT_EQ(until_stranded(200), -1);
+  set_hold(seconds(900));
+  EXPECT_EQ(until_stranded(), 730);
+}
+
+TEST_F(StrandingTest, TheWaitAndTheVerdictSurviveAnElection) {
+  ASSERT_EQ(until_stranded(200), -1);
+  elect();
+  EXPECT_EQ(until_stranded(), 130);
+  const NodeStatus before = first().status;
+  elect();
+  for (int i = 0; i < 60; ++i) ASSERT_EQ(until_stranded(), 1);
+  EXPECT_EQ(first().status, before);
+}
+
+TEST_F(StrandingTest, MostNodesMustHaveHadSessionsForAWhile) {
+  blocked_ = 3;
+  EXPECT_EQ(until_stranded(), -1);
+  blocked_ = 1;
+  EXPECT_EQ(until_stranded(), 35);
+}
+
+TEST_F(StrandingTest, TheTimeWithoutADaemonDoesNotCount) {
+  daemon_down_ = true;
+  EXPECT_EQ(until_stranded(800), -1);
+  daemon_down_ = false;
+  EXPECT_EQ(until_stranded(), 305);
+}
+
 TEST(LivenessPings, ARoundIsSentInBatches) {
   Leader leader(kMaxPingBatch + 1, seconds(5));
   leader.open(id_of(0));
@@ -332,7 +410,8 @@ class RandomCluster {
     const NodeStatus expected[kModeCount] = {kReady, kCutOff, kCutOff, kKept, kDead};
     for (const auto& [id, host] : hosts_) {
       if (may_hold && host.mode == kHostDown && is_held(leader_.nodes.at(id))) continue;
-      EXPECT_EQ(leader_.nodes.at(id).status, expected[host.mode]) << "mode " << host.mode;
+      EXPECT_EQ(without_stranding(leader_.nodes.at(id).status), expected[host.mode])
+          << "mode " << host.mode;
     }
   }
 
