@@ -39,8 +39,13 @@ std::vector<NodeId> GossipKeyRotation::running_nodes_without_keys() {
     if (dispatcher_.confirmed_gossip_key(node->id) == newest_key_) continue;
     const auto heard = life_signs_ != nullptr ? life_signs_->heard(node->id) : std::nullopt;
     const bool gossips = heard && clock_.now() - *heard < kRunningIfHeardWithin;
+    // A witness is asked only once in each heartbeat period.
+    const auto report = life_signs_ != nullptr ? life_signs_->witnessed(node->id) : std::nullopt;
+    const bool witnessed = report && !report->kept_until &&
+                           clock_.now() - report->when <
+                               replica_.store().cluster()->heartbeat_period * kMissedHeartbeats;
     const bool ready = node->status.state == NodeState::kReady;
-    if (ready || gossips) running.push_back(node->id);
+    if (ready || gossips || witnessed) running.push_back(node->id);
     if (!ready) not_ready.push_back(node->id);
   }
   if (life_signs_ != nullptr && !not_ready.empty()) life_signs_->ask(not_ready);
