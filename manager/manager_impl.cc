@@ -4,6 +4,7 @@
 
 #include "base/runtime/log.h"
 #include "manager/control/commands.h"
+#include "manager/dispatcher/grpc_leader_link.h"
 #include "manager/wire/store_wire.h"
 #include "model/registry.h"
 
@@ -79,6 +80,7 @@ std::unique_ptr<Assembly> ManagerImpl::make_assembly() {
                         .tables_wait = [this] { return machine_->tables_wait(); },
                         .connect = connect_as(config_.identity),
                         .life_signs = config_.life_signs};
+  ports.leader_link = grpc_leader_link([this]() -> LeaderCalls& { return assembly_->calls(); });
   Assembly::Hooks hooks;
   hooks.leader_changing = std::bind_front(&ManagerImpl::leader_changing, this);
   hooks.leader_changed = [this] { leader_changed(); };

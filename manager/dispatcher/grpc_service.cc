@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "manager/api/call_context.h"
+#include "manager/dispatcher/grpc_leader_link.h"
 #include "manager/dispatcher/peer_address.h"
 #include "model/security/credentials.h"
 
@@ -44,13 +46,29 @@ class GrpcSessionStream final : public SessionStream,
 
 grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* DispatchService::Session(
     grpc::CallbackServerContext* context) {
+  SessionRequest request{caller_of(*context), peer_address(context->peer())};
+  const Result<HostPort> leader = HostPort::parse(metadata_of(*context, kUnreachableMetadata));
+  if (leader) request.unreachable = *leader;
+  return accept(context, request);
+}
+
+grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* DispatchService::ForwardSession(
+    grpc::CallbackServerContext* context) {
+  ForwardedNode from;
+  if (const auto node = NodeId::parse(metadata_of(*context, kOnBehalfOfMetadata)))
+    from.node = *node;
+  if (const auto source = Ip::parse(metadata_of(*context, kSourceMetadata))) from.source = *source;
+  return accept(context, {.caller = caller_of(*context), .forwarded = from});
+}
+
+grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* DispatchService::accept(
+    grpc::CallbackServerContext* context, const SessionRequest& request) {
   std::shared_ptr<GrpcSessionStream> stream;
-  server_.accept(caller_of(*context), peer_address(context->peer()),
-                 [&](SessionStream::Events events) {
-                   stream = std::make_shared<GrpcSessionStream>(context, clock_, std::move(events));
-                   stream->keep_until_done(stream);
-                   return stream;
-                 });
+  server_.accept(request, [&](SessionStream::Events events) {
+    stream = std::make_shared<GrpcSessionStream>(context, clock_, std::move(events));
+    stream->keep_until_done(stream);
+    return stream;
+  });
   return stream.get();
 }
 
@@ -93,6 +111,18 @@ grpc::ServerUnaryReactor* DispatchService::SendLogs(grpc::CallbackServerContext*
 grpc::ServerUnaryReactor* DispatchService::SyncVolumes(grpc::CallbackServerContext* context,
                                                        const dispatch::SyncVolumesRequest* request,
                                                        dispatch::SyncVolumesResponse* response) {
+  return serve(context, request, response);
+}
+
+grpc::ServerUnaryReactor* DispatchService::ProbeLeader(grpc::CallbackServerContext* context,
+                                                       const dispatch::ProbeLeaderRequest* request,
+                                                       dispatch::ProbeLeaderResponse* response) {
+  return serve(context, request, response);
+}
+
+grpc::ServerUnaryReactor* DispatchService::ForwardCall(grpc::CallbackServerContext* context,
+                                                       const dispatch::ForwardCallRequest* request,
+                                                       dispatch::ForwardCallResponse* response) {
   return serve(context, request, response);
 }
 

@@ -9,14 +9,16 @@
 
 namespace shoal::manager {
 
+using ForwardingMethods = dispatch::Dispatcher::WithRawCallbackMethod_ForwardSession<
+    dispatch::Dispatcher::WithCallbackMethod_ForwardCall<
+        dispatch::Dispatcher::WithCallbackMethod_ProbeLeader<dispatch::Dispatcher::Service>>>;
 // Sessions carry raw bytes, so that a message for many nodes is encoded once.
 using DispatchMethods = dispatch::Dispatcher::WithRawCallbackMethod_Session<
     dispatch::Dispatcher::WithCallbackMethod_AttachEndpoint<
         dispatch::Dispatcher::WithCallbackMethod_DetachEndpoint<
             dispatch::Dispatcher::WithCallbackMethod_RenameEndpoint<
                 dispatch::Dispatcher::WithCallbackMethod_SendLogs<
-                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<
-                        dispatch::Dispatcher::Service>>>>>>;
+                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<ForwardingMethods>>>>>>;
 
 class DispatchService final : public DispatchMethods {
  public:
@@ -39,8 +41,18 @@ class DispatchService final : public DispatchMethods {
   grpc::ServerUnaryReactor* SyncVolumes(grpc::CallbackServerContext* context,
                                         const dispatch::SyncVolumesRequest* request,
                                         dispatch::SyncVolumesResponse* response) override;
+  grpc::ServerUnaryReactor* ProbeLeader(grpc::CallbackServerContext* context,
+                                        const dispatch::ProbeLeaderRequest* request,
+                                        dispatch::ProbeLeaderResponse* response) override;
+  grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* ForwardSession(
+      grpc::CallbackServerContext* context) override;
+  grpc::ServerUnaryReactor* ForwardCall(grpc::CallbackServerContext* context,
+                                        const dispatch::ForwardCallRequest* request,
+                                        dispatch::ForwardCallResponse* response) override;
 
  private:
+  grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* accept(
+      grpc::CallbackServerContext* context, const SessionRequest& request);
   template <typename Request, typename Response>
   grpc::ServerUnaryReactor* serve(grpc::CallbackServerContext* context, const Request* request,
                                   Response* response);

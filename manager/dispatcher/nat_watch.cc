@@ -45,6 +45,9 @@ void NatWatch::registered(const NodeId& node, const NodeDescription& description
   Verdict& verdict =
       verdicts_.try_emplace(node, Verdict{false, stored->addresses.nat_address, joins_as_manager})
           .first->second;
+  const bool judged = !verdict.open && stored->status.state != NodeState::kUnknown &&
+                      stored->addresses.gossip == addresses.gossip;
+  if (origin.forwarded && judged) return;
   if (stored->raft_id == 0 && origin.observed && has_other_family(addresses)) {
     // No ping could reach it. A node that joins as a manager is refused like one behind NAT.
     const bool translated = is_translated(description, addresses, origin);

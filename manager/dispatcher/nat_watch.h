@@ -6,6 +6,10 @@
 // NAT from a proxy in front of the managers. Only that node can answer it, so another host with the
 // same private address proves nothing. A node that has answered is not judged again in its session.
 // A node behind NAT is pinged for as long as its session lasts. Raft members are never judged.
+//
+// A forwarded session has taken another path, and the leader's pings probably fail. The node then
+// keeps its verdict. Only a new node, or one with a new address, is judged by what the follower
+// saw.
 #pragma once
 
 #include <map>
@@ -27,8 +31,9 @@ inline constexpr Duration kNatRecheckInterval = std::chrono::seconds(10);
 
 // Where a session comes from.
 struct SessionOrigin {
-  std::optional<Ip> observed;  // by the leader; absent: the node is not judged
+  std::optional<Ip> observed;  // by a manager; absent: the node is not judged
   std::optional<Ip> source;    // by the node; releases before 0.3.0 do not report it
+  bool forwarded = false;
 };
 
 struct AddressCheck {

@@ -24,7 +24,7 @@ class NatDetection : public DispatcherTest {
     description.features = {kTunnelFeature};
     dispatcher_.opened(streams_[c], node_id(c), now_);
     dispatcher_.registered(streams_[c], description, {{}, HostPort{own, 7946}, own}, now_, {},
-                           {observed, source.value_or(own)});
+                           {observed, source.value_or(own), forwarded_});
     pump();
   }
   // Plays the server and the nodes, which keep their sessions alive.
@@ -53,6 +53,7 @@ class NatDetection : public DispatcherTest {
   const Ip public_ = Ip::v4({192, 0, 2, 9});
   std::map<char, StreamId> streams_;
   StreamId last_stream_ = 0;
+  bool forwarded_ = false;
   std::set<char> reachable_;  // at the advertised address
   std::set<char> silent_;     // in gossip
 };
@@ -72,6 +73,20 @@ TEST_F(NatDetection, ANodeThatDoesNotAnswerAtItsAddressIsBehindNat) {
               testing::Contains(HostPort{*addresses('a').virtual_address, 7946}));
   EXPECT_TRUE(addresses('m').virtual_address);
   EXPECT_FALSE(virtual_address_in_use(addresses('m')));
+}
+
+TEST_F(NatDetection, AForwardedSessionDecidesOnlyForANewNodeOrAddress) {
+  connect_hidden('a');
+  connect('p', public_, public_);
+  forwarded_ = true;
+  connect('a', private_, private_);
+  connect('p', public_, router_);
+  connect_hidden('n');
+  EXPECT_EQ(addresses('a').nat_address, router_);
+  EXPECT_FALSE(addresses('p').nat_address);
+  EXPECT_EQ(addresses('n').nat_address, router_);
+  connect_hidden('p');
+  EXPECT_EQ(addresses('p').nat_address, router_);
 }
 
 TEST_F(NatDetection, ProxiesSecondInterfacesAndForwardedPortsAreNotNat) {

@@ -38,10 +38,14 @@ Status check_generation(const dispatch::Register& node, const Cluster* cluster) 
       "managers");
 }
 
+Error not_a_forwarder(const NodeId& node) {
+  return unavailable("node " + node.str() + " cannot forward requests, because it is no manager");
+}
+
 }  // namespace
 
 DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replica,
-                                   LifeSigns* life_signs)
+                                   LifeSigns* life_signs, LeaderLink link)
     : strand_(strand),
       clock_(clock),
       replica_(replica),
@@ -53,6 +57,7 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
               push();
               return told;
             }),
+      forwarder_(replica, std::move(link)),
       timer_(strand.make_timer()),
       catch_up_timer_(strand.make_timer()),
       push_timer_(strand.make_timer()) {}
@@ -68,33 +73,41 @@ std::string DispatcherServer::leader_text() const {
 
 // Streams.
 
-void DispatcherServer::accept(const Caller& caller, const std::optional<Ip>& source,
-                              const MakeStream& make) {
+void DispatcherServer::accept(const SessionRequest& request, const MakeStream& make) {
   const StreamId id = next_stream_++;
   const auto received = [this, id](const dispatch::WorkerMessage& message) {
     post([this, id, message] { receive(id, message); });
   };
   const auto written = [this, id] {
     post([this, id] {
+      forwarder_.written(id);
       core_.written(id, clock_.now());
       pump();
     });
   };
   const auto stream = make({received, written, [this, id] { post([this, id] { over(id); }); }});
-  post([this, id, caller, source, stream] { open(id, caller, source, stream); });
+  post([this, id, request, stream] { open(id, request, stream); });
 }
 
-void DispatcherServer::open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
+void DispatcherServer::open(StreamId id, const SessionRequest& request,
                             const std::shared_ptr<SessionStream>& stream) {
-  Status status = may_dispatch(caller);
+  if (!stopped_ && request.unreachable &&
+      forwarder_.open(id, request.caller, request.source, *request.unreachable, stream)) {
+    return;
+  }
+  const std::optional<ForwardedNode>& forwarded = request.forwarded;
+  const Result<Caller> caller = forwarded ? forwarded_caller(request.caller, forwarded->node)
+                                          : Result<Caller>(request.caller);
+  Status status = caller ? may_dispatch(*caller) : Status(caller.error());
   if (status && streams_.size() >= kMaxStreams) {
     status = resource_exhausted("this manager has reached its limit of " +
                                 std::to_string(kMaxStreams) + " sessions");
   }
   if (!status) return stream->finish(refusal(status.error()), leader_text(), false);
   streams_[id] = stream;
-  if (source) sources_[id] = *source;
-  core_.opened(id, caller.node, clock_.now());
+  if (forwarded) forwarded_by_[id] = request.caller.node;
+  if (const auto source = forwarded ? forwarded->source : request.source) sources_[id] = *source;
+  core_.opened(id, caller->node, clock_.now());
   stream->read();
   pump();
 }
@@ -103,6 +116,8 @@ void DispatcherServer::over(StreamId id) {
   const auto stream = streams_.extract(id);
   core_.closed(id, clock_.now(), stream ? stream.mapped()->take_heard() : std::nullopt,
                life_signs_);
+  forwarder_.over(id);
+  forwarded_by_.erase(id);
   callable_.erase(id);
   sources_.erase(id);
   tunnels_.erase(id);
@@ -123,9 +138,25 @@ Status DispatcherServer::may_dispatch(const Caller& caller) const {
   return admit(replica_.store(), caller, Method::kDispatch);
 }
 
+// The core takes streams only once the store holds every acknowledged demotion. A refusal is
+// kUnavailable, because the node would take any other for its own.
+Result<Caller> DispatcherServer::forwarded_caller(const Caller& forwarder,
+                                                  const NodeId& node) const {
+  if (node.empty()) return invalid_argument("a forwarded request must name its node");
+  if (!admit_forwarder(replica_.store(), forwarder)) return not_a_forwarder(forwarder.node);
+  return Caller{true, node, forwarder.cluster, Role::kWorker};
+}
+
+void DispatcherServer::check_forwarders() {
+  for (const auto& [id, forwarder] : forwarded_by_) {
+    if (admit_forwarder(replica_.store(), forwarder)) continue;
+    streams_.at(id)->finish(to_grpc(not_a_forwarder(forwarder)), "", true);
+  }
+}
+
 void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& message) {
   const auto stream = streams_.find(id);
-  if (stream == streams_.end()) return;
+  if (stream == streams_.end()) return forwarder_.receive(id, message);
   core_.heard(id, clock_.now());
   if (message.has_register_() || message.has_clone()) {
     const dispatch::Register& sent = message.has_clone() ? message.clone() : message.register_();
@@ -173,26 +204,54 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
 
 // Unary calls.
 
-void DispatcherServer::serve(const Unary& call, const dispatch::AttachEndpointRequest& request,
-                             dispatch::AttachEndpointResponse& response) {
-  post([this, call, &request, &response] { attach(call, request, &response); });
-}
-
-void DispatcherServer::serve(const Unary& call, const dispatch::DetachEndpointRequest& request,
-                             dispatch::DetachEndpointResponse& /*response*/) {
-  post([this, call, &request] { detach(call, request); });
-}
-
-void DispatcherServer::serve(const Unary& call, const dispatch::SendLogsRequest& request,
-                             dispatch::SendLogsResponse& /*response*/) {
+void DispatcherServer::handle(const Unary& call, const dispatch::SendLogsRequest& request,
+                              dispatch::SendLogsResponse* /*response*/) {
   const auto done = [reply = call.reply](const Status& status) {
     reply(status ? grpc::Status::OK : to_grpc(status.error()), "");
   };
-  post([this, caller = call.caller, &request, done] {
-    const Status allowed = may_dispatch(caller);
-    if (!allowed) return done(allowed);
-    logs_.receive(caller.node, request, done);
-  });
+  if (const Status allowed = may_dispatch(call.caller); !allowed) return done(allowed);
+  logs_.receive(call.caller.node, request, done);
+}
+
+void DispatcherServer::handle(const Unary& call, const dispatch::ProbeLeaderRequest& /*request*/,
+                              dispatch::ProbeLeaderResponse* response) {
+  response->set_node_id(replica_.self().str());
+  finish(call, may_dispatch(call.caller));
+}
+
+template <typename Request, typename Response>
+bool DispatcherServer::handle_as(const Unary& call, const dispatch::ForwardCallRequest& request,
+                                 dispatch::ForwardCallResponse* response) {
+  if (request.type() != Request::default_instance().GetTypeName()) return false;
+  const auto inner = std::make_shared<std::pair<Request, Response>>();
+  if (!inner->first.ParseFromString(request.request())) return false;
+  const auto reply = [call, inner, response](const grpc::Status& status,
+                                             const std::string& leader) {
+    response->set_response(inner->second.SerializeAsString());
+    call.reply(status, leader);
+  };
+  handle({call.caller, reply}, inner->first, &inner->second);
+  return true;
+}
+
+void DispatcherServer::handle(const Unary& call, const dispatch::ForwardCallRequest& request,
+                              dispatch::ForwardCallResponse* response) {
+  namespace d = dispatch;
+  const NodeId node = is_id(request.node_id()) ? NodeId(request.node_id()) : NodeId();
+  const Result<Caller> caller = forwarded_caller(call.caller, node);
+  if (!caller) return finish(call, caller.error());
+  const auto carrier = forwarded_by_.find(core_.stream_of(node).value_or(0));
+  if (carrier == forwarded_by_.end() || carrier->second != call.caller.node) {
+    return finish(call, unavailable("the node has no session through the forwarding manager"));
+  }
+  const Unary own{*caller, call.reply};
+  const bool handled =
+      handle_as<d::AttachEndpointRequest, d::AttachEndpointResponse>(own, request, response) ||
+      handle_as<d::DetachEndpointRequest, d::DetachEndpointResponse>(own, request, response) ||
+      handle_as<d::RenameEndpointRequest, d::RenameEndpointResponse>(own, request, response) ||
+      handle_as<d::SendLogsRequest, d::SendLogsResponse>(own, request, response) ||
+      handle_as<d::SyncVolumesRequest, d::SyncVolumesResponse>(own, request, response);
+  if (!handled) finish(call, unimplemented("the leader cannot read the forwarded call"));
 }
 
 Status DispatcherServer::admit_unary(const Unary& call) {
@@ -221,7 +280,7 @@ Status DispatcherServer::check_encryption(const std::string& network, const Node
   return control::check_can_encrypt(store.node_name(node), *description, found->spec);
 }
 
-void DispatcherServer::attach(const Unary& call, const dispatch::AttachEndpointRequest& request,
+void DispatcherServer::handle(const Unary& call, const dispatch::AttachEndpointRequest& request,
                               dispatch::AttachEndpointResponse* response) {
   if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
   const auto build = [this, node = call.caller.node, &request]() -> Result<Command> {
@@ -266,7 +325,8 @@ void DispatcherServer::finish_held(const EndpointId& id, const Status& status) {
   }
 }
 
-void DispatcherServer::detach(const Unary& call, const dispatch::DetachEndpointRequest& request) {
+void DispatcherServer::handle(const Unary& call, const dispatch::DetachEndpointRequest& request,
+                              dispatch::DetachEndpointResponse* /*response*/) {
   if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
   const auto build = [this, node = call.caller.node, &request]() -> Result<Command> {
     const EndpointId id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));
@@ -293,6 +353,7 @@ void DispatcherServer::leader_changed() {
     pump();
   }
   logs_.clear(not_leader(replica_));
+  forwarder_.end_all(not_leader(replica_));
   announced_.clear();
   if (replica_.is_leader()) catch_up();
 }
@@ -316,6 +377,8 @@ void DispatcherServer::catch_up() {
 void DispatcherServer::applied(const std::vector<Change>& changes) {
   core_.applied(changes, clock_.now());
   logs_.applied(changes);
+  const auto is_node = [](const Change& each) { return std::holds_alternative<Node>(each.object); };
+  if (std::ranges::any_of(changes, is_node)) check_forwarders();
   push();
 }
 
@@ -346,6 +409,7 @@ void DispatcherServer::stop() {
   stopped_ = true;
   step_down(unavailable("this manager is stopping"));
   logs_.clear(unavailable("this manager is stopping"));
+  forwarder_.end_all(unavailable("this manager is stopping"));
   pump();
   catch_up_timer_->cancel();
   push_timer_->cancel();

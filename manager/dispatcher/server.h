@@ -1,5 +1,6 @@
 // DispatcherServer is the shell of the Dispatcher core. It serves the nodes' sessions and calls
 // over any transport; grpc_service.h has the daemon's.
+// On a follower, it redirects them to the leader or hands them to its Forwarder.
 //
 // Thread rule: any thread may call accept() and serve(). The strand owns everything else.
 #pragma once
@@ -16,6 +17,7 @@
 #include "base/types/lifetime.h"
 #include "manager/api/replica.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/dispatcher/forwarder.h"
 #include "manager/dispatcher/life_signs.h"
 #include "manager/dispatcher/log_broker.h"
 #include "manager/dispatcher/relayed_calls.h"
@@ -31,10 +33,19 @@ inline constexpr size_t kMaxAttachCalls = 4096;
 // A new leader asks again after this whether its store is complete.
 inline constexpr Duration kCatchUpAgain = std::chrono::milliseconds(50);
 
+// A transport knows these facts about a new stream.
+struct SessionRequest {
+  Caller caller;
+  std::optional<Ip> source;
+  std::optional<HostPort> unreachable;     // The node asks to be forwarded to this leader.
+  std::optional<ForwardedNode> forwarded;  // The caller claims to forward this node's stream.
+};
+
 class DispatcherServer {
  public:
   // `life_signs` may be null: then heartbeats alone say who lives.
-  DispatcherServer(Strand& strand, Clock& clock, Replica& replica, LifeSigns* life_signs);
+  DispatcherServer(Strand& strand, Clock& clock, Replica& replica, LifeSigns* life_signs,
+                   LeaderLink link);
 
   // On the strand.
   void leader_changed();
@@ -54,28 +65,24 @@ class DispatcherServer {
 
   // Takes a new session, whose stream `make` creates before this call returns.
   using MakeStream = std::function<std::shared_ptr<SessionStream>(SessionStream::Events)>;
-  void accept(const Caller& caller, const std::optional<Ip>& source, const MakeStream& make);
+  void accept(const SessionRequest& request, const MakeStream& make);
 
   struct Unary {
     Caller caller;
-    // It is called once, on the strand. `leader` is the address to try instead, or empty.
-    std::function<void(const grpc::Status& status, const std::string& leader)> reply;
+    Forwarder::Reply reply;  // It is called once, on the strand.
   };
   // The request and the response must stay valid until the reply.
-  void serve(const Unary& call, const dispatch::AttachEndpointRequest& request,
-             dispatch::AttachEndpointResponse& response);
-  void serve(const Unary& call, const dispatch::DetachEndpointRequest& request,
-             dispatch::DetachEndpointResponse& response);
-  void serve(const Unary& call, const dispatch::RenameEndpointRequest& request,
-             dispatch::RenameEndpointResponse& response);
-  void serve(const Unary& call, const dispatch::SendLogsRequest& request,
-             dispatch::SendLogsResponse& response);
-  void serve(const Unary& call, const dispatch::SyncVolumesRequest& request,
-             dispatch::SyncVolumesResponse& response);
+  template <typename Request, typename Response>
+  void serve(const Unary& call, const Request& request, Response& response) {
+    post([this, call, &request, &response] {
+      if (!forwarder_.call(call.caller, request, response, call.reply))
+        handle(call, request, &response);
+    });
+  }
 
  private:
   void post(std::function<void()> work);
-  void open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
+  void open(StreamId id, const SessionRequest& request,
             const std::shared_ptr<SessionStream>& stream);
   void over(StreamId id);
   void receive(StreamId id, const dispatch::WorkerMessage& message);
@@ -86,10 +93,26 @@ class DispatcherServer {
   void emit_on_managers(const dispatch::NodeEvent& event);
   void send_to_managers(const dispatch::ManagerMessage& message);
   Result<StreamId> callable_stream(const Node& node) const;
-  void attach(const Unary& call, const dispatch::AttachEndpointRequest& request,
+  void handle(const Unary& call, const dispatch::AttachEndpointRequest& request,
               dispatch::AttachEndpointResponse* response);
-  void detach(const Unary& call, const dispatch::DetachEndpointRequest& request);
-  void rename(const Unary& call, const dispatch::RenameEndpointRequest& request);
+  void handle(const Unary& call, const dispatch::DetachEndpointRequest& request,
+              dispatch::DetachEndpointResponse* response);
+  void handle(const Unary& call, const dispatch::RenameEndpointRequest& request,
+              dispatch::RenameEndpointResponse* response);
+  void handle(const Unary& call, const dispatch::SendLogsRequest& request,
+              dispatch::SendLogsResponse* response);
+  void handle(const Unary& call, const dispatch::SyncVolumesRequest& request,
+              dispatch::SyncVolumesResponse* response);
+  void handle(const Unary& call, const dispatch::ProbeLeaderRequest& request,
+              dispatch::ProbeLeaderResponse* response);
+  void handle(const Unary& call, const dispatch::ForwardCallRequest& request,
+              dispatch::ForwardCallResponse* response);
+  template <typename Request, typename Response>
+  bool handle_as(const Unary& call, const dispatch::ForwardCallRequest& request,
+                 dispatch::ForwardCallResponse* response);
+  // Returns the node as a caller, if `forwarder` may speak for other nodes.
+  Result<Caller> forwarded_caller(const Caller& forwarder, const NodeId& node) const;
+  void check_forwarders();
   void sync_volumes(const Unary& call, const dispatch::SyncVolumesRequest& request,
                     dispatch::SyncVolumesResponse* response);
   // Answers an attach or a rename once the nodes that enforce a policy know the endpoint.
@@ -114,6 +137,8 @@ class DispatcherServer {
   LifeSigns* const life_signs_;
   Dispatcher core_;
   LogBroker logs_;
+  Forwarder forwarder_;
+  std::map<StreamId, NodeId> forwarded_by_;  // These streams come through a follower.
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> catch_up_timer_;
   std::unique_ptr<Timer> push_timer_;

@@ -89,7 +89,8 @@ SessionOrigin DispatcherServer::origin_of(StreamId id, const dispatch::Register&
   const auto observed = sources_.find(id);
   if (life_signs_ == nullptr || observed == sources_.end()) return {};
   const Result<Ip> source = Ip::parse(sent.source_address());
-  return {observed->second, source ? std::optional(*source) : std::nullopt};
+  return {observed->second, source ? std::optional(*source) : std::nullopt,
+          forwarded_by_.contains(id)};
 }
 
 void DispatcherServer::observe_addresses(Instant now) {

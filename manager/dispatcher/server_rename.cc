@@ -4,12 +4,8 @@
 
 namespace shoal::manager {
 
-void DispatcherServer::serve(const Unary& call, const dispatch::RenameEndpointRequest& request,
-                             dispatch::RenameEndpointResponse& /*response*/) {
-  post([this, call, &request] { rename(call, request); });
-}
-
-void DispatcherServer::rename(const Unary& call, const dispatch::RenameEndpointRequest& request) {
+void DispatcherServer::handle(const Unary& call, const dispatch::RenameEndpointRequest& request,
+                              dispatch::RenameEndpointResponse* /*response*/) {
   if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
   const auto build = [this, node = call.caller.node, &request]() -> Result<Command> {
     const EndpointId id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));

@@ -5,16 +5,14 @@
 
 namespace shoal::manager {
 
-void DispatcherServer::serve(const Unary& call, const dispatch::SyncVolumesRequest& request,
-                             dispatch::SyncVolumesResponse& response) {
-  post([this, call, &request, &response] {
-    if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
-    // The node deletes data on this answer, so a deposed or new leader must not give a stale one.
-    replica_.read([this, call, &request, &response](const Status& current) {
-      if (current) return sync_volumes(call, request, &response);
-      --unary_calls_;
-      finish(call, current);
-    });
+void DispatcherServer::handle(const Unary& call, const dispatch::SyncVolumesRequest& request,
+                              dispatch::SyncVolumesResponse* response) {
+  if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
+  // The node deletes data on this answer, so a deposed or new leader must not give a stale one.
+  replica_.read([this, call, &request, response](const Status& current) {
+    if (current) return sync_volumes(call, request, response);
+    --unary_calls_;
+    finish(call, current);
   });
 }
 

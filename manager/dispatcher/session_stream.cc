@@ -58,7 +58,7 @@ void SessionStream::on_read(bool ok) {
   if (ok) {
     dispatch::WorkerMessage message;
     over = grpc::SerializationTraits<dispatch::WorkerMessage>::Deserialize(&incoming_, &message);
-    const bool quiet = message.has_heartbeat() && message.heartbeat().quiet();
+    const bool quiet = !reports_quiet_ && message.heartbeat().quiet();
     if (over.ok() && !quiet) return events_.message(message);
     if (over.ok()) {
       const std::lock_guard lock(mutex_);

@@ -5,12 +5,13 @@
 // only after that. A heartbeat that needs no answer does not wake the strand: its time is kept
 // until take_heard() is called.
 //
-// Thread rule: any thread may call it. The mutex guards everything that is not const.
+// Thread rule: any thread may call it. The mutex guards everything that is not const or atomic.
 #pragma once
 
 #include <grpcpp/support/byte_buffer.h>
 #include <grpcpp/support/status.h>
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -35,6 +36,8 @@ class SessionStream {
 
   virtual ~SessionStream() = default;
 
+  // Treats quiet heartbeats like other messages. Call it before the first read().
+  void report_quiet_heartbeats() { reports_quiet_ = true; }
   // Asks for the next message.
   void read();
   // Returns when the newest quiet heartbeat arrived, if one has since the last call.
@@ -73,6 +76,7 @@ class SessionStream {
 
   Clock& clock_;
   const Events events_;
+  std::atomic<bool> reports_quiet_ = false;
   std::mutex mutex_;
   grpc::ByteBuffer incoming_;
   std::deque<grpc::ByteBuffer> queue_;

@@ -44,6 +44,7 @@ void fill_managers(const Context& c, control::StatusResponse& out) {
   const auto& cluster = c.worker->worker().cluster();
   if (!cluster) return;
   const std::optional<HostPort> session = c.worker->session().manager();
+  const std::optional<HostPort> forwarded_to = c.worker->session().forwarded_to();
   for (const manager::Node& node : cluster->managers) {
     control::StatusResponse::Manager& item = *out.add_managers();
     item.set_node_id(node.id.str());
@@ -52,8 +53,9 @@ void fill_managers(const Context& c, control::StatusResponse& out) {
     const bool connected = local || (node.addresses.control && session == node.addresses.control);
     if (node.addresses.control) item.set_address(node.addresses.control->str());
     item.set_connected(connected);
-    // A worker infers the leader from its session, because only the leader keeps sessions.
-    item.set_leader(c.manager ? c.manager->manager().status().leader == node.id : connected);
+    // A worker infers the leader from its session.
+    const bool leads = forwarded_to ? forwarded_to == node.addresses.control : connected;
+    item.set_leader(c.manager ? c.manager->manager().status().leader == node.id : leads);
   }
 }
 

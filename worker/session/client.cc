@@ -115,6 +115,13 @@ void SessionClient::Impl::follow(uint64_t generation, const HostPort& manager) {
   turn_soon();
 }
 
+void SessionClient::Impl::invite(const manager::Invitation& invitation) {
+  if (stopped_ || fence_.record().generation != invitation.generation) return;
+  const auto leader = session_.forwarded_to() ? session_.forwarded_to() : advertised_leader();
+  session_.invite(invitation.managers, leader == invitation.managers.front(), clock_.now());
+  turn_soon();
+}
+
 dispatch::WorkerMessage SessionClient::Impl::registration() {
   const manager::HostClaim claim = guard_.claim(clock_.now());
   dispatch::WorkerMessage message;
@@ -189,7 +196,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     stream_number_ = open->stream;
     stream_target_ = addresses_.begin_attempt(open->manager, clock_.now());
     opened_ = clock_.now();
-    stream_ = channel_to(stream_target_)->make_stream(strand_);
+    stream_ = channel_to(stream_target_)->make_stream(strand_, open->unreachable);
     stream_->open(
         registration(),
         [weak = weak_from_this(), number = open->stream](Session::Input input) {
@@ -219,6 +226,8 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     if (stream_ && stream_number_ == heartbeat->stream) {
       stream_->send_heartbeat(heartbeat->quiet);
     }
+  } else if (auto* probe = std::get_if<Session::ProbeLeader>(&effect)) {
+    probe_leader(probe->leader);
   } else if (auto* cluster = std::get_if<Session::DeliverCluster>(&effect)) {
     observer_.on_cluster(std::move(cluster->cluster));
   } else if (auto* assignments = std::get_if<Session::DeliverAssignments>(&effect)) {
@@ -233,7 +242,10 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     }
     refusal_.reset();
     if (!state->active && is_refusal(state->error.code)) refusal_ = state->error;
-    if (state->active) {
+    if (const auto& leader = session_.forwarded_to(); leader && state->active) {
+      log::info(kLog, "registered through a follower address={} unreachable_leader={}",
+                stream_target_.str(), leader->str());
+    } else if (state->active) {
       log::info(kLog, "registered with the manager address={}", stream_target_.str());
     } else {
       log::debug(kLog, "no session with a manager address={} error={}", state->manager.str(),
@@ -270,7 +282,7 @@ void SessionClient::Impl::reconnect() {
   if (stopped_) return;
   // The open connections may be bound to an address that the host no longer has.
   channels_.clear();
-  session_.reconnect(unavailable("registering again with new addresses"), clock_.now());
+  session_.reconnect(unavailable("registering again over a new connection"), clock_.now());
   turn_soon();
 }
 
@@ -335,6 +347,7 @@ void SessionClient::set_certificate(std::string roots_digest, WallTime expires_a
 void SessionClient::explain_failure(std::string reason) {
   impl_->explain_failure(std::move(reason));
 }
+void SessionClient::invite(const manager::Invitation& invitation) { impl_->invite(invitation); }
 void SessionClient::hurry() { impl_->hurry(); }
 void SessionClient::doubt(const HostPort& manager) { impl_->doubt(manager); }
 void SessionClient::set_local_ranges(manager::LocalRanges ranges) {
@@ -362,8 +375,12 @@ void SessionClient::report_tunnel(const std::vector<TunnelPath>& paths) {
 }
 void SessionClient::serve_calls(rpc::Handler& backend) { impl_->serve_calls(backend); }
 const IdentityGuard& SessionClient::identity_guard() const { return impl_->guard(); }
+Duration SessionClient::heartbeat_period() const { return impl_->session().heartbeat_period(); }
 bool SessionClient::reachable() const { return impl_->session().active(); }
 std::optional<HostPort> SessionClient::manager() const { return impl_->advertised_leader(); }
+std::optional<HostPort> SessionClient::forwarded_to() const {
+  return impl_->session().forwarded_to();
+}
 ManagerAddresses& SessionClient::addresses() { return impl_->addresses(); }
 const std::vector<HostPort>& SessionClient::managers() const { return impl_->session().managers(); }
 

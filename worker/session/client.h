@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "model/invitation.h"
 #include "proto/dispatch.pb.h"
 #include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
@@ -89,7 +90,7 @@ class SessionClient final : public ManagerCalls {
   void stop();
   // Registers again with these, over a new connection: the node's address or its role changed.
   void set_addresses(manager::NodeAddresses addresses);
-  // Registers again over a new connection, because the host's source address changed.
+  // Registers again over a new connection, as after a change of the host's source address.
   void reconnect();
   // Leaves the current managers for those of a later generation, one of which is at `manager`.
   void follow(uint64_t generation, const HostPort& manager);
@@ -103,6 +104,8 @@ class SessionClient final : public ManagerCalls {
   void set_engine_labels(manager::Labels labels);
   // More addresses at which a manager may be. Without a session, a new one is tried immediately.
   void add_managers(const std::vector<HostPort>& managers);
+  // See Session::invite(). An invitation from another generation is ignored.
+  void invite(const manager::Invitation& invitation);
   // Tells the managers what the host's networking uses now; does not disturb the session.
   void set_host_routes(std::vector<Prefix> routes);
   // The same for its local networks.
@@ -137,10 +140,13 @@ class SessionClient final : public ManagerCalls {
 
   const IdentityGuard& identity_guard() const;
   const GenerationFence& fence() const;
+  Duration heartbeat_period() const;  // of the latest session
   // It is empty until the owner fills it, and the advertised addresses are then dialed.
   ManagerAddresses& addresses();
   // The manager of the active session, by its advertised address if that is known.
   std::optional<HostPort> manager() const;
+  // Returns the leader's address if that manager is a follower, which forwards the session.
+  std::optional<HostPort> forwarded_to() const;
   // Managers known, for the disk.
   const std::vector<HostPort>& managers() const;
 

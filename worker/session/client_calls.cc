@@ -62,6 +62,34 @@ void SessionClient::Impl::send_logs(dispatch::SendLogsRequest request,
                                });
 }
 
+void SessionClient::Impl::probe_leader(const HostPort& leader) {
+  struct Probe {
+    dispatch::ProbeLeaderRequest request;
+    dispatch::ProbeLeaderResponse response;
+  };
+  const auto probe = std::make_shared<Probe>();
+  const auto waiting = std::make_shared<Waiting>();
+  const HostPort address = addresses_.begin_attempt(leader, clock_.now());
+  const auto ended = [weak = weak_from_this(), probe, entry = std::weak_ptr(waiting), leader,
+                      address](bool answered) {
+    const auto self = weak.lock();
+    if (!self || self->stopped_) return;
+    self->waiting_.erase(entry.lock());
+    const Result<NodeId> node = NodeId::parse(probe->response.node_id());
+    if (!answered || !node) return;
+    self->addresses_.answered(*node, address);
+    self->session_.leader_answered(leader, self->clock_.now());
+    self->turn_soon();
+  };
+  const auto done = [ended, strand = &strand_](const grpc::Status& status, const auto&) {
+    strand->post(std::bind_front(ended, status.ok()));
+  };
+  const auto cancel = channel_to(address)->call("ProbeLeader", probe->request, probe->response,
+                                                Session::kSlowOpenTimeout, done);
+  waiting->fail = [cancel](const Error&) { cancel(); };
+  waiting_.insert(waiting);
+}
+
 template <typename Request, typename Response>
 void SessionClient::Impl::call(Request request, std::string_view method,
                                std::function<void(Result<Response>)> done, Instant deadline) {

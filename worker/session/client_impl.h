@@ -46,6 +46,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
     session_.doubt(manager == advertised_leader() ? *session_.leader() : manager, clock_.now());
     turn_soon();
   }
+  void invite(const manager::Invitation& invitation);
   void set_host_routes(std::vector<Prefix> routes);
   void set_local_ranges(manager::LocalRanges ranges);
   void report_tunnel(const std::vector<TunnelPath>& paths);
@@ -105,6 +106,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void save_generation();
   dispatch::WorkerMessage registration();
   void report_health();
+  void probe_leader(const HostPort& leader);
   void run_call(const dispatch::RelayedCall& call);
   std::shared_ptr<ManagerChannel> channel_to(const HostPort& manager);
 

@@ -40,8 +40,11 @@ class GrpcWorkerStream final
     : public Stream,
       public grpc::ClientBidiReactor<dispatch::WorkerMessage, dispatch::ManagerMessage> {
  public:
-  GrpcWorkerStream(const std::shared_ptr<grpc::Channel>& channel, Strand& strand)
-      : Stream(strand), stub_(dispatch::Dispatcher::NewStub(channel)) {}
+  GrpcWorkerStream(const std::shared_ptr<grpc::Channel>& channel, Strand& strand,
+                   const std::optional<HostPort>& unreachable)
+      : Stream(strand), stub_(dispatch::Dispatcher::NewStub(channel)) {
+    if (unreachable) context_.AddMetadata(manager::kUnreachableMetadata, unreachable->str());
+  }
 
  private:
   void start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) override {
@@ -72,8 +75,9 @@ class GrpcManagerChannel final : public ManagerChannel {
   explicit GrpcManagerChannel(std::shared_ptr<grpc::Channel> channel)
       : channel_(std::move(channel)) {}
 
-  std::shared_ptr<Stream> make_stream(Strand& strand) override {
-    return std::make_shared<GrpcWorkerStream>(channel_, strand);
+  std::shared_ptr<Stream> make_stream(Strand& strand,
+                                      const std::optional<HostPort>& unreachable) override {
+    return std::make_shared<GrpcWorkerStream>(channel_, strand, unreachable);
   }
 
   Cancel call(std::string_view method, const google::protobuf::Message& request,

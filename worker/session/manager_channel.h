@@ -29,7 +29,9 @@ class ManagerChannel {
   using Cancel = std::function<void()>;
 
   virtual ~ManagerChannel() = default;
-  virtual std::shared_ptr<Stream> make_stream(Strand& strand) = 0;
+  // See Session::OpenStream for `unreachable`.
+  virtual std::shared_ptr<Stream> make_stream(Strand& strand,
+                                              const std::optional<HostPort>& unreachable) = 0;
   // Calls a unary method of dispatch.Dispatcher. The messages must stay valid until `done`.
   virtual Cancel call(std::string_view method, const google::protobuf::Message& request,
                       google::protobuf::Message& response, std::optional<Duration> timeout,

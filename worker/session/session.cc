@@ -62,6 +62,7 @@ void Session::stop() {
     effects_.push_back(CloseStream{stream_});
   }
   state_ = State::kStopped;
+  forwarded_to_.reset();
   deadline_ = next_heartbeat_ = Instant::max();
   ++stream_;
 }
@@ -116,6 +117,23 @@ void Session::doubt(const HostPort& manager, Instant now) {
   next_heartbeat_ = now;
 }
 
+void Session::invite(const std::vector<HostPort>& managers, bool from_own_leader, Instant now) {
+  const bool was_invited = !invited_.empty();
+  invited_ = managers;
+  std::erase_if(invited_,
+                [this](const auto& each) { return std::ranges::count(managers_, each) > 0; });
+  if (!was_invited && !invited_.empty()) hurry(now);
+  // The leader may have sent the invitation just before the registration.
+  if (!from_own_leader || now - active_since_ >= kSlowOpenTimeout) doubt(current_, now);
+}
+
+void Session::leader_answered(const HostPort& leader, Instant now) {
+  if (forwarded_to_ != leader) return;
+  probe_interval_ = std::min(probe_interval_ * 2, kProbeMax);
+  reconnect(unavailable("moving the session to the leader at " + leader.str()), now);
+  hint_ = leader;
+}
+
 Duration Session::jittered(Duration delay) {
   const auto half = static_cast<uint64_t>(delay.count()) / 2;
   return Duration(static_cast<int64_t>(half + rng_.below(half + 1)));
@@ -124,6 +142,8 @@ Duration Session::jittered(Duration delay) {
 void Session::open(Instant now) {
   if (hint_) {
     current_ = *std::exchange(hint_, std::nullopt);
+  } else if (!invited_.empty() && invited_tries_++ % 2 == 0) {
+    current_ = invited_[invited_tries_ / 2 % invited_.size()];
   } else if (managers_.empty()) {
     deadline_ = now + kBackoffMax;  // until hint_leader() names one
     return;
@@ -133,7 +153,20 @@ void Session::open(Instant now) {
   ++stream_;
   state_ = State::kOpening;
   deadline_ = now + open_timeout_;
-  effects_.push_back(OpenStream{stream_, current_});
+  OpenStream effect{stream_, current_};
+  if (redirect_ && redirect_->unreachable) effect.unreachable = redirect_->leader;
+  effects_.push_back(effect);
+}
+
+// Call it after lost().
+void Session::got_no_answer(Instant now) {
+  if (!managers_.empty() && managers_[next_manager_ % managers_.size()] == current_)
+    ++next_manager_;
+  if (!redirect_ || redirect_->leader != current_ || now - redirect_->since < kOpenTimeout) return;
+  // If this follower is too old to forward, the other managers get their turns afterwards.
+  if (std::exchange(redirect_->unreachable, true)) return;
+  hint_ = redirect_->follower;
+  deadline_ = now;
 }
 
 Duration Session::retry_delay(Why why, Instant now) {
@@ -162,6 +195,7 @@ void Session::lost(Error error, Instant now, bool redirected) {
   Why why = redirected ? Why::kRedirected : Why::kFailed;
   if (state_ == State::kActive) why = Why::kBereft;
   effects_.push_back(StateChanged{false, current_, std::move(error)});
+  forwarded_to_.reset();
   state_ = State::kWaiting;
   next_heartbeat_ = Instant::max();
   deadline_ = now + retry_delay(why, now);
@@ -194,6 +228,11 @@ void Session::on(Registered registered, Instant now) {
   if (state_ != State::kOpening) return;
   state_ = State::kActive;
   active_since_ = now;
+  if (registered.forwarded && redirect_) {
+    forwarded_to_ = redirect_->leader;
+    next_probe_ = now + jittered(probe_interval_);
+  }
+  redirect_.reset();
   open_timeout_ = kOpenTimeout;
   deadline_ = Instant::max();
   backoff_ = kBackoffMin;
@@ -253,9 +292,17 @@ void Session::on(ReadLogs read, Instant) { effects_.push_back(DeliverReadLogs{st
 
 void Session::on(Closed closed, Instant now) {
   const bool redirected = closed.leader.has_value() && *closed.leader != current_;
-  if (redirected) hint_ = closed.leader;
+  const bool answered = closed.leader || !closed.manager.empty();
+  if (answered && redirect_ && redirect_->leader == current_) redirect_.reset();
+  if (redirected) {
+    hint_ = closed.leader;
+    if (!redirect_ || redirect_->leader != *closed.leader)
+      redirect_ = Redirect{*closed.leader, now};
+    redirect_->follower = current_;
+  }
   const bool refused = closed.refuses_clone() && state_ == State::kOpening;
   lost(std::move(closed.error), now, redirected);
+  if (!answered) got_no_answer(now);
   if (!refused) return;
   hint_ = current_;
   backoff_ = kBackoffMin;
@@ -272,6 +319,8 @@ void Session::learn_managers(const ClusterInfo& cluster) {
   }
   if (known.empty()) return;  // a leader without an address cannot be what it means
   managers_ = std::move(known);
+  invited_.clear();
+  invited_tries_ = 0;
   next_manager_ = rng_.below(managers_.size());
 }
 
@@ -281,11 +330,17 @@ void Session::tick(Instant now) {
   } else if (state_ == State::kOpening && now >= deadline_) {
     open_timeout_ = kSlowOpenTimeout;
     close_and_lose(deadline_exceeded("the manager at " + current_.str() + " did not respond"), now);
+    got_no_answer(now);
   } else if (state_ == State::kActive) {
     if (now >= silent_at()) {
       close_and_lose(unavailable("the manager at " + current_.str() + " stopped responding"), now);
+      got_no_answer(now);
     } else if (now >= next_heartbeat_) {
       next_heartbeat_ = now + heartbeat_period_;
+      if (forwarded_to_ && now >= next_probe_) {
+        next_probe_ = now + jittered(probe_interval_);
+        effects_.push_back(ProbeLeader{*forwarded_to_});
+      }
       if (!needs_heartbeat(now)) return;
       const bool quiet = doubted_ == Instant::max() && now - heard_ < heartbeat_period_ * 3 / 2;
       asked_ = asked_ || !quiet;

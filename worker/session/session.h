@@ -12,6 +12,10 @@
 //     clone. A try that timed out gives the next one longer, because the path may be slow.
 //   - doubt() makes the leader answer within kDoubtPatience or lose the session: gossip misses its
 //     host long before kSilentPeriods are over.
+//   - If a follower names a leader that then gives no answer for kOpenTimeout, the next tries ask
+//     to be forwarded to it. A forwarded session probes the leader, and moves there when it
+//     answers.
+//   - invite() says that a leader has no session with this node, and where the managers are.
 //   - hurry() ends a long wait: something says that managers can be reached again.
 //   - Active: a heartbeat each period; a stream whose leader has not spoken for kSilentPeriods
 //     periods, or whose assignments skip a sequence number, is closed and opened anew.
@@ -53,6 +57,10 @@ class Session {
   static constexpr int kSilentPeriods = 3;
   static constexpr int kStreamPeriods = 6;
   static constexpr Duration kDoubtPatience = std::chrono::seconds(2);
+  // A forwarded session probes the leader within this time. It doubles with each move to the
+  // leader, because a path may carry a probe and still break a session.
+  static constexpr Duration kProbeMin = std::chrono::seconds(20);
+  static constexpr Duration kProbeMax = std::chrono::minutes(10);
   // What a leader may ask for; outside it is taken as the nearer bound.
   static constexpr Duration kHeartbeatMin = std::chrono::milliseconds(100);
   static constexpr Duration kHeartbeatMax = std::chrono::seconds(60);
@@ -77,6 +85,10 @@ class Session {
   struct OpenStream {  // and send Register as soon as it is open
     uint64_t stream = 0;
     HostPort manager;
+    std::optional<HostPort> unreachable;  // A follower of this leader is to forward the stream.
+  };
+  struct ProbeLeader {  // Call leader_answered() if it succeeds.
+    HostPort leader;
   };
   struct CloseStream {
     uint64_t stream = 0;
@@ -101,7 +113,7 @@ class Session {
     Error error;
   };
   using Effect = std::variant<OpenStream, CloseStream, SendHeartbeat, DeliverCluster,
-                              DeliverAssignments, DeliverReadLogs, StateChanged>;
+                              DeliverAssignments, DeliverReadLogs, StateChanged, ProbeLeader>;
 
   // `managers` are the remembered ones; `rng` must outlive the session.
   Session(std::vector<HostPort> managers, Rng& rng);
@@ -111,7 +123,9 @@ class Session {
   void stop();
   void receive(uint64_t stream, Input input, Instant now);
   // The leader's host was heard by gossip at `when`.
-  void overheard(Instant when) { overheard_ = when; }
+  void overheard(Instant when) {
+    if (!forwarded_to_) overheard_ = when;
+  }
   void tick(Instant now);
   std::vector<Effect> take_effects();
   Instant next_deadline() const;
@@ -121,6 +135,7 @@ class Session {
     return stream == stream_ && (state_ == State::kOpening || state_ == State::kActive);
   }
   bool active() const { return state_ == State::kActive; }
+  Duration heartbeat_period() const { return heartbeat_period_; }  // of the latest session
   // The manager of the active session, else the likeliest leader.
   std::optional<HostPort> leader() const;
   // A unary call was redirected there: try it before the others. Ignored while active.
@@ -134,6 +149,12 @@ class Session {
   void hurry(Instant now);
   // Whoever is at `manager` may be gone.
   void doubt(const HostPort& manager, Instant now);
+  // An active session is doubted, unless it has just begun with the same leader. The managers that
+  // are new get every second try until the leader sends its list, and are not remembered.
+  void invite(const std::vector<HostPort>& managers, bool from_own_leader, Instant now);
+  void leader_answered(const HostPort& leader, Instant now);
+  // Returns the leader's address while the session goes through a follower.
+  const std::optional<HostPort>& forwarded_to() const { return forwarded_to_; }
   // To be remembered on disk.
   const std::vector<HostPort>& managers() const { return managers_; }
 
@@ -144,7 +165,16 @@ class Session {
 
   enum class Why { kFailed, kRedirected, kBereft };
 
+  // A follower has named this leader, which has not answered since.
+  struct Redirect {
+    HostPort leader;
+    Instant since;
+    HostPort follower;
+    bool unreachable = false;
+  };
+
   void open(Instant now);
+  void got_no_answer(Instant now);
   void lost(Error error, Instant now, bool redirected = false);
   Duration retry_delay(Why why, Instant now);
   void close_and_lose(Error error, Instant now);
@@ -164,6 +194,12 @@ class Session {
   std::vector<HostPort> managers_;
   size_t next_manager_ = 0;
   std::optional<HostPort> hint_;
+  std::vector<HostPort> invited_;  // They are not in managers_.
+  size_t invited_tries_ = 0;
+  std::optional<Redirect> redirect_;
+  std::optional<HostPort> forwarded_to_;
+  Instant next_probe_;
+  Duration probe_interval_ = kProbeMin;
   HostPort current_;
   uint64_t stream_ = 0;
   Duration backoff_ = kBackoffMin;

@@ -90,9 +90,9 @@ Result<std::optional<Session::Input>> from_wire(const dispatch::ManagerMessage& 
   using Input = std::optional<Session::Input>;
   switch (message.message_case()) {
     case dispatch::ManagerMessage::kRegistered:
-      return Input(
-          Registered{message.registered().session_id(),
-                     std::chrono::milliseconds(message.registered().heartbeat_period_ms())});
+      return Input(Registered{message.registered().session_id(),
+                              std::chrono::milliseconds(message.registered().heartbeat_period_ms()),
+                              message.registered().forwarded()});
     case dispatch::ManagerMessage::kCluster:
       return Input(SHOAL_TRY(from_wire(message.cluster())));
     case dispatch::ManagerMessage::kAssignments:

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "tests/sim/cluster/fakes/manager_channel.h"
+
 namespace shoal::cluster_sim {
 
 ManagerDaemon::ManagerDaemon(Machine& machine, Network& network, Process& process,
@@ -21,7 +23,7 @@ ManagerDaemon::ManagerDaemon(Machine& machine, Network& network, Process& proces
   network_.host(machine.index).dispatcher = &assembly_.dispatcher();
 }
 
-// The operator calls the leader directly, so no call is forwarded and `connect` stays empty.
+// The operator calls the leader directly, so `connect` stays empty.
 manager::Assembly::Ports ManagerDaemon::ports(manager::LifeSigns& life_signs) {
   return {.strand = process_.strand(),
           .clock = process_.world(),
@@ -31,7 +33,8 @@ manager::Assembly::Ports ManagerDaemon::ports(manager::LifeSigns& life_signs) {
           .store = state_.store(),
           .last_answer = [this] { return state_.last_answer(); },
           .tables_wait = [] { return Duration::zero(); },
-          .life_signs = &life_signs};
+          .life_signs = &life_signs,
+          .leader_link = fake_leader_link(network_, process_)};
 }
 
 Status ManagerDaemon::start_raft() {

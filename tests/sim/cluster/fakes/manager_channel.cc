@@ -1,5 +1,6 @@
 #include "tests/sim/cluster/fakes/manager_channel.h"
 
+#include <map>
 #include <string>
 #include <utility>
 
@@ -48,22 +49,39 @@ void serve_call(const Network::Sockets& server, const manager::Caller& caller,
   server.dispatcher->serve({caller, reply}, messages->first, messages->second);
 }
 
+auto server_of(std::string_view method) {
+  namespace d = dispatch;
+  using Serve = void (*)(const Network::Sockets&, const manager::Caller&,
+                         const std::shared_ptr<UnaryCall>&, const std::string&);
+  static const std::map<std::string_view, Serve> kMethods = {
+      {"AttachEndpoint", &serve_call<d::AttachEndpointRequest, d::AttachEndpointResponse>},
+      {"DetachEndpoint", &serve_call<d::DetachEndpointRequest, d::DetachEndpointResponse>},
+      {"ForwardCall", &serve_call<d::ForwardCallRequest, d::ForwardCallResponse>},
+      {"ProbeLeader", &serve_call<d::ProbeLeaderRequest, d::ProbeLeaderResponse>},
+  };
+  SHOAL_CHECK(kMethods.contains(method), "an unsimulated call");
+  return kMethods.at(method);
+}
+
+HostIndex dialed_host(const Network& network, const HostPort& address) {
+  const std::optional<HostIndex> host = network.host_at(address.ip);
+  SHOAL_CHECK(host.has_value(), "a node dials an address that no host has");
+  return *host;
+}
+
 class FakeChannel final : public worker::ManagerChannel {
  public:
   FakeChannel(Network& network, Process& process, HostIndex manager)
       : network_(network), process_(process), manager_(manager) {}
 
-  std::shared_ptr<worker::Stream> make_stream(Strand& /*strand*/) override {
-    return make_fake_stream(network_, process_, manager_);
+  std::shared_ptr<worker::Stream> make_stream(Strand& /*strand*/,
+                                              const std::optional<HostPort>& unreachable) override {
+    return make_fake_stream(network_, process_, manager_, unreachable);
   }
 
   Cancel call(std::string_view method, const Message& request, Message& response,
               std::optional<Duration> timeout, Done done) override {
-    SHOAL_CHECK(method == "AttachEndpoint" || method == "DetachEndpoint", "an unsimulated call");
-    const auto serve =
-        method == "AttachEndpoint"
-            ? serve_call<dispatch::AttachEndpointRequest, dispatch::AttachEndpointResponse>
-            : serve_call<dispatch::DetachEndpointRequest, dispatch::DetachEndpointResponse>;
+    const auto serve = server_of(method);
     const auto call = std::make_shared<UnaryCall>();
     call->client = process_.shared_from_this();
     call->connection = Connection::dial(network_, process_, manager_, kClusterPort);
@@ -101,10 +119,25 @@ class FakeChannel final : public worker::ManagerChannel {
 
 worker::ConnectToManager fake_channels(Network& network, Process& process) {
   return [&network, &process](const HostPort& address) {
-    const std::optional<HostIndex> manager = network.host_at(address.ip);
-    SHOAL_CHECK(manager.has_value(), "a worker dials an address that no host has");
-    return std::make_shared<FakeChannel>(network, process, *manager);
+    return std::make_shared<FakeChannel>(network, process, dialed_host(network, address));
   };
+}
+
+manager::LeaderLink fake_leader_link(Network& network, Process& process) {
+  manager::LeaderLink link;
+  link.make_stream = [&network, &process](const HostPort& leader, const auto& from) {
+    return make_forwarded_stream(network, process, dialed_host(network, leader), from);
+  };
+  link.call = [&network, &process](const HostPort& leader, const Message& request,
+                                   const manager::LeaderLink::Done& done) {
+    const auto response = std::make_shared<dispatch::ForwardCallResponse>();
+    const auto ended = [&process, response, done](const grpc::Status& status, const auto&) {
+      process.strand().post(std::bind_front(done, status, response->response()));
+    };
+    FakeChannel channel(network, process, dialed_host(network, leader));
+    return channel.call("ForwardCall", request, *response, std::nullopt, ended);
+  };
+  return link;
 }
 
 }  // namespace shoal::cluster_sim

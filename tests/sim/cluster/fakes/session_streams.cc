@@ -14,7 +14,7 @@ namespace {
 // A manager's write completes while the worker has at most this many bytes left to read.
 constexpr size_t kFlowWindow = 256U << 10;
 
-class WorkerEnd;
+class ClientEnd;
 
 // Calls a method of one end on that end's gRPC thread.
 template <typename End, typename Method, typename... Arguments>
@@ -26,7 +26,7 @@ class ManagerEnd final : public manager::SessionStream,
                          public std::enable_shared_from_this<ManagerEnd> {
  public:
   ManagerEnd(Process& process, Events events, std::shared_ptr<Connection> connection,
-             std::weak_ptr<WorkerEnd> worker)
+             std::weak_ptr<ClientEnd> worker)
       : SessionStream(process.world(), std::move(events)),
         process_(process.shared_from_this()),
         connection_(std::move(connection)),
@@ -66,7 +66,7 @@ class ManagerEnd final : public manager::SessionStream,
 
   std::shared_ptr<Process> process_;
   std::shared_ptr<Connection> connection_;
-  std::weak_ptr<WorkerEnd> worker_;
+  std::weak_ptr<ClientEnd> worker_;
   std::deque<std::string> inbox_;
   grpc::ByteBuffer* reading_ = nullptr;
   bool writing_ = false;
@@ -75,13 +75,16 @@ class ManagerEnd final : public manager::SessionStream,
   bool broken_ = false;
 };
 
-class WorkerEnd final : public worker::Stream {
+// It moves the messages for a worker's stream, or for one that a follower forwards.
+class ClientEnd {
  public:
-  WorkerEnd(Network& network, Process& process, HostIndex manager)
-      : Stream(process.strand()),
-        network_(network),
+  ClientEnd(Network& network, Process& process, HostIndex manager,
+            const manager::SessionRequest& request)
+      : network_(network),
         process_(process.shared_from_this()),
-        manager_host_(manager) {}
+        manager_host_(manager),
+        request_(request) {}
+  virtual ~ClientEnd() = default;
 
   Process& process() const { return *process_; }
   void receive(const std::string& message) {
@@ -96,23 +99,28 @@ class WorkerEnd final : public worker::Stream {
     progress();
   }
 
- private:
-  std::shared_ptr<WorkerEnd> self() {
-    return std::static_pointer_cast<WorkerEnd>(shared_from_this());
-  }
-  void start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) override;
-  void start_read(dispatch::ManagerMessage& in) override {
+ protected:
+  void dial();
+  void read_into(dispatch::ManagerMessage& in) {
     reading_ = &in;
-    if (status_ || !inbox_.empty()) post_to(self(), &WorkerEnd::progress);
+    if (status_ || !inbox_.empty()) post_to(self(), &ClientEnd::progress);
   }
-  void start_write(const dispatch::WorkerMessage& out) override {
-    post_to(self(), &WorkerEnd::transmit, out.SerializeAsString());
+  void send(const dispatch::WorkerMessage& out) {
+    post_to(self(), &ClientEnd::transmit, out.SerializeAsString());
   }
-  void stop_writing() override {
+  void let_go() {
     writing_ended_ = true;
-    post_to(self(), &WorkerEnd::progress);
+    post_to(self(), &ClientEnd::progress);
   }
-  void cancel() override { post_to(self(), &WorkerEnd::ended, grpc::Status::CANCELLED, ""); }
+  void hang_up() { post_to(self(), &ClientEnd::ended, grpc::Status::CANCELLED, ""); }
+
+ private:
+  virtual std::shared_ptr<ClientEnd> self() = 0;
+  virtual void report_read(bool ok) = 0;
+  virtual void report_written(bool ok) = 0;
+  virtual void report_done(const grpc::Status& status, const std::string& leader,
+                           const NodeId& peer) = 0;
+
   void accept();
   void transmit(const std::string& message);
   void progress();
@@ -120,6 +128,7 @@ class WorkerEnd final : public worker::Stream {
   Network& network_;
   std::shared_ptr<Process> process_;
   const HostIndex manager_host_;
+  manager::SessionRequest request_;
   std::shared_ptr<Connection> connection_;
   std::shared_ptr<ManagerEnd> manager_;  // It exists once the manager has accepted the stream.
   std::deque<std::string> inbox_;
@@ -128,6 +137,52 @@ class WorkerEnd final : public worker::Stream {
   std::string leader_;
   bool writing_ended_ = false;
   bool done_ = false;
+};
+
+template <typename Stream>
+class ClientStream : public Stream, public ClientEnd {
+ public:
+  template <typename Argument>
+  ClientStream(Argument& argument, Network& network, Process& process, HostIndex server,
+               const manager::SessionRequest& request)
+      : Stream(argument), ClientEnd(network, process, server, request) {}
+
+ private:
+  std::shared_ptr<ClientEnd> self() override { return {this->shared_from_this(), this}; }
+  void start_read(dispatch::ManagerMessage& in) override { read_into(in); }
+  void start_write(const dispatch::WorkerMessage& out) override { send(out); }
+  void cancel() override { hang_up(); }
+  void report_read(bool ok) override { this->on_read(ok); }
+  void report_written(bool ok) override { this->on_written(ok); }
+};
+
+class WorkerEnd final : public ClientStream<worker::Stream> {
+ public:
+  using ClientStream::ClientStream;
+
+ private:
+  void start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) override {
+    dial();
+    read_into(in);
+    send(out);
+  }
+  void stop_writing() override { let_go(); }
+  void report_done(const grpc::Status& status, const std::string& leader,
+                   const NodeId& peer) override {
+    on_done(status, parse_leader(leader), peer);
+  }
+};
+
+class FollowerEnd final : public ClientStream<manager::LeaderStream> {
+ public:
+  using ClientStream::ClientStream;
+
+ private:
+  void start() override { dial(); }
+  void release() override { let_go(); }
+  void report_done(const grpc::Status& status, const std::string&, const NodeId&) override {
+    on_done(status);
+  }
 };
 
 void ManagerEnd::start_write(const grpc::ByteBuffer& message) {
@@ -141,7 +196,7 @@ void ManagerEnd::start_write(const grpc::ByteBuffer& message) {
 void ManagerEnd::transmit(const std::string& message) {
   charge_message(message.size());
   connection_->send(Connection::Side::kServer, message.size(), [worker = worker_, message] {
-    if (const auto end = worker.lock()) post_to(end, &WorkerEnd::receive, message);
+    if (const auto end = worker.lock()) post_to(end, &ClientEnd::receive, message);
   });
   unread_ += message.size();
   writing_ = true;
@@ -151,7 +206,7 @@ void ManagerEnd::transmit(const std::string& message) {
 void ManagerEnd::transmit_status(const grpc::Status& status) {
   charge_message(0);
   connection_->send(Connection::Side::kServer, 0, [worker = worker_, status, leader = leader_] {
-    if (const auto end = worker.lock()) post_to(end, &WorkerEnd::ended, status, leader);
+    if (const auto end = worker.lock()) post_to(end, &ClientEnd::ended, status, leader);
   });
   connection_->close(Connection::Side::kServer);
   broken_ = true;
@@ -174,18 +229,16 @@ void ManagerEnd::progress() {
   on_read(true);
 }
 
-void WorkerEnd::start(dispatch::ManagerMessage& in, const dispatch::WorkerMessage& out) {
+void ClientEnd::dial() {
   connection_ = Connection::dial(network_, *process_, manager_host_, kClusterPort);
   connection_->on_closed(Connection::Side::kClient, [end = self()] {
-    post_to(end, &WorkerEnd::ended, grpc::Status(grpc::UNAVAILABLE, "Connection reset"), "");
+    post_to(end, &ClientEnd::ended, grpc::Status(grpc::UNAVAILABLE, "Connection reset"), "");
   });
   connection_->send(Connection::Side::kClient, 0, [end = self()] { end->accept(); });
-  start_read(in);
-  start_write(out);
 }
 
 // The manager's kernel calls this when the stream's headers arrive.
-void WorkerEnd::accept() {
+void ClientEnd::accept() {
   const auto on_manager = [&sockets = network_.host(manager_host_)](Job job) {
     sockets.process->post(Process::Thread::kRpc, std::move(job));
   };
@@ -198,47 +251,60 @@ void WorkerEnd::accept() {
     const Network::Sockets& sockets = network_.host(manager_host_);
     if (sockets.dispatcher == nullptr) return connection_->abort(Connection::Side::kServer);
     Process::charge(Work::kConnection);
-    sockets.dispatcher->accept(network_.host(process_->host()).certificate,
-                               address_of(process_->host()), [&](ManagerEnd::Events events) {
-                                 manager_ = std::make_shared<ManagerEnd>(
-                                     *sockets.process, std::move(events), connection_, end);
-                                 return manager_;
-                               });
+    request_.caller = network_.host(process_->host()).certificate;
+    request_.source = address_of(process_->host());
+    sockets.dispatcher->accept(request_, [&](ManagerEnd::Events events) {
+      manager_ =
+          std::make_shared<ManagerEnd>(*sockets.process, std::move(events), connection_, end);
+      return manager_;
+    });
   });
 }
 
-void WorkerEnd::transmit(const std::string& message) {
-  if (status_) return on_written(false);
+void ClientEnd::transmit(const std::string& message) {
+  if (status_) return report_written(false);
   charge_message(message.size());
   connection_->send(Connection::Side::kClient, message.size(), [this, end = self(), message] {
     network_.host(manager_host_).process->post(Process::Thread::kRpc, [end, message] {
       if (end->manager_) end->manager_->receive(message);
     });
   });
-  on_written(true);
+  report_written(true);
 }
 
-void WorkerEnd::progress() {
+void ClientEnd::progress() {
   if (reading_ != nullptr && !inbox_.empty()) {
     const std::string message = std::move(inbox_.front());
     inbox_.pop_front();
     charge_message(message.size());
     manager_->consumed(message.size());
     SHOAL_CHECK(std::exchange(reading_, nullptr)->ParseFromString(message), "a malformed message");
-    return on_read(true);
+    return report_read(true);
   }
   if (!status_) return;
-  if (std::exchange(reading_, nullptr) != nullptr) on_read(false);
+  if (std::exchange(reading_, nullptr) != nullptr) report_read(false);
   if (!writing_ended_ || std::exchange(done_, true)) return;
   const NodeId manager = manager_ ? network_.host(manager_host_).certificate.node : NodeId();
-  on_done(*status_, parse_leader(leader_), manager);
+  report_done(*status_, leader_, manager);
 }
 
 }  // namespace
 
 std::shared_ptr<worker::Stream> make_fake_stream(Network& network, Process& worker,
-                                                 HostIndex manager) {
-  return std::make_shared<WorkerEnd>(network, worker, manager);
+                                                 HostIndex manager,
+                                                 const std::optional<HostPort>& unreachable) {
+  const manager::SessionRequest request{.unreachable = unreachable};
+  return std::make_shared<WorkerEnd>(worker.strand(), network, worker, manager, request);
+}
+
+std::shared_ptr<manager::LeaderStream> make_forwarded_stream(Network& network, Process& follower,
+                                                             HostIndex leader,
+                                                             const manager::ForwardedNode& from) {
+  const manager::LeaderStream::Post post = [&follower](std::function<void()> job) {
+    follower.strand().post(std::move(job));
+  };
+  const manager::SessionRequest request{.forwarded = from};
+  return std::make_shared<FollowerEnd>(post, network, follower, leader, request);
 }
 
 }  // namespace shoal::cluster_sim

@@ -3,13 +3,18 @@
 
 #include <memory>
 
+#include "manager/dispatcher/leader_link.h"
 #include "tests/sim/cluster/fakes/network.h"
 #include "worker/session/stream.h"
 
 namespace shoal::cluster_sim {
 
 std::shared_ptr<worker::Stream> make_fake_stream(Network& network, Process& worker,
-                                                 HostIndex manager);
+                                                 HostIndex manager,
+                                                 const std::optional<HostPort>& unreachable);
+std::shared_ptr<manager::LeaderStream> make_forwarded_stream(Network& network, Process& follower,
+                                                             HostIndex leader,
+                                                             const manager::ForwardedNode& from);
 
 // Charges the running job for sending or receiving one gRPC message.
 inline void charge_message(size_t bytes) {
