@@ -46,9 +46,8 @@ void OrchestratorLoop::catch_up() {
 }
 
 void OrchestratorLoop::applied(const std::vector<Change>& changes) {
-  if (!core_.leading()) return;
   core_.applied(changes, replica_.wall());
-  turn_soon();
+  if (core_.leading()) turn_soon();
 }
 
 void OrchestratorLoop::store_replaced() {

@@ -143,6 +143,7 @@ struct PlacedTask {
   std::string note;    // its message while it is ready on a node
   GenericResources generic_resources;  // that the task gets on `node`
   TaskReason reason{};                 // It belongs to `message`.
+  NodeId stands_in_for{};              // See Task::stands_in_for.
 
   friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
 };

@@ -22,12 +22,21 @@ struct ContainerSummary {
   std::string network_mode;          // "host" or "none"; empty: the task has networks.
   // A device of the host counts as a writable bind mount in the next two members.
   bool has_bind_mounts = false;
-  bool has_writable_mount = false;  // A tmpfs does not count, because no other task can share it.
+  // A tmpfs and an anonymous volume do not count, because no other task can share them.
+  bool has_writable_mount = false;
+  bool has_anonymous_volume = false;  // The managers do not know those of the image.
+  Duration stop_grace_period = std::chrono::seconds(10);
   // Expands the templates in one of `local_volumes`. It may be null if no name has any.
   std::string (*expand_volume)(const std::string& volume, const Service& service, uint32_t slot,
                                const Node& node) = nullptr;
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;
+
+// Lasting storage is a stable slot, a device, any writable bind or named volume, or a sole
+// replica's anonymous volume. A second task in such a slot could damage or lose data.
+bool has_lasting_storage(const ServiceSpec& spec, const ContainerSummary& container);
+// Returns true if the wanted revision has lasting storage, or one that tasks may still run.
+bool has_lasting_storage(const Service& service, const SummarizeContainer& summarize);
 
 }  // namespace shoal::manager

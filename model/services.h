@@ -276,6 +276,9 @@ struct Task {
   // The task was told to stop only because its node is down, and nothing has replaced it yet. The
   // node is not told of such a stop, so that ChangeTasks::keep can still undo it.
   bool revocable = false;
+  // The task was placed while this node of its slot was held. It moves there when the node returns.
+  // Any MoveTasks that names the task clears this.
+  NodeId stands_in_for{};
 
   bool is_over() const { return status.state > TaskState::kRunning; }
 

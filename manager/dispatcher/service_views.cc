@@ -14,7 +14,31 @@
 namespace shoal::manager {
 namespace {
 
+// A removed replica does not count, because it gets no successor.
+bool is_unstoppable(const Store& store, const Task& task) {
+  if (task.desired != TaskState::kShutdown || !is_serving(task.status)) return false;
+  const Node* node = store.node(task.node_id);
+  return node != nullptr && cannot_stop_tasks(*node) && !is_shutting_down(*node);
+}
+
+// A stable slot gets its next task only later. A global task without one has lost its slot.
+bool awaits_successor(const Store& store, const Task& task) {
+  const bool global = task.slot == 0;
+  bool expected = !global;
+  for (const Task* other :
+       global ? store.tasks_of_node(task.node_id) : store.tasks_of(task.service_id)) {
+    if (other == &task || other->service_id != task.service_id || other->slot != task.slot)
+      continue;
+    const bool wanted = is_wanted(*other) && !other->is_over();
+    if (wanted && is_serving(other->status)) return false;
+    if (other->created_at > task.created_at && other->status.running_at != WallTime()) return false;
+    expected = expected || wanted;
+  }
+  return expected;
+}
+
 bool is_backend(const Store& store, const Task& task) {
+  if (is_unstoppable(store, task)) return !task.revocable && awaits_successor(store, task);
   return is_serving(task.status) && !is_leaving(store, task);
 }
 
@@ -58,21 +82,34 @@ void ServiceViews::clear() {
   held_until_ = {};
 }
 
+void ServiceViews::note_task(const Task& task, bool removed) {
+  if (is_unstoppable(store_, task) || (!removed && is_backend(store_, task)) != leads_to(task)) {
+    changed_[task.service_id].tasks.insert(task.id);
+  }
+  const auto told = told_.find(task.service_id);
+  if (told == told_.end()) return;
+  const auto& unstoppable = told->second.unstoppable;
+  for (auto old = unstoppable.lower_bound({task.slot, TaskId()});
+       old != unstoppable.end() && old->first == task.slot; ++old) {
+    changed_[task.service_id].tasks.insert(old->second);
+  }
+  if (removed || task.is_over()) told->second.unstoppable.erase({task.slot, task.id});
+}
+
 void ServiceViews::note(const Change& change) {
   if (const auto* service = std::get_if<Service>(&change.object)) {
     changed_[service->id].service = true;
   } else if (const auto* task = std::get_if<Task>(&change.object)) {
-    const bool now = !change.removed && is_backend(store_, *task);
-    if (now != leads_to(*task)) changed_[task->service_id].tasks.insert(task->id);
+    note_task(*task, change.removed);
   } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
     // Somebody may have detached it while its task runs.
     if (change.removed && !endpoint->task_id.empty()) {
       changed_[endpoint->service_id].tasks.insert(endpoint->task_id);
     }
   } else if (const auto* node = std::get_if<Node>(&change.object)) {
-    // Its weight may be another, or its host may have begun or ended a shutdown.
+    // Its weight may be another, or a shutdown or a hang may have begun or ended.
     for (const Task* there : store_.tasks_of_node(node->id)) {
-      if (!leads_to(*there) && !is_backend(store_, *there)) continue;
+      if (!leads_to(*there) && !is_serving(there->status)) continue;
       changed_[there->service_id].tasks.insert(there->id);
     }
   }
@@ -158,6 +195,7 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
   const auto place = backends.find(id);
   const bool was = place != backends.end();
   const Task* task = store_.task(id);
+  if (task != nullptr && is_unstoppable(store_, *task)) told.unstoppable.emplace(task->slot, id);
   if (task == nullptr || !is_backend(store_, *task)) {
     if (!was) return false;
     news.left.push_back(id);

@@ -4,6 +4,9 @@
 // itself, or how far an update is, tells nobody anything. Of what changed nothing else is looked
 // at: neither the other tasks of the service nor other services, however many there are.
 //
+// A task whose node cannot stop it stays a backend until a successor has run. The node is not told
+// to stop a backend, so after a repair the task leaves in the usual order.
+//
 // Pure, as the Dispatcher that it is a part of.
 #pragma once
 
@@ -69,6 +72,8 @@ class ServiceViews {
     std::vector<ServicePort> host_ports;
     uint64_t spec_version = 0;
     Instant at;
+    // The slots and IDs of the tasks that their nodes cannot stop. They follow their successors.
+    std::set<std::pair<uint32_t, TaskId>> unstoppable;
   };
 
   // To be looked at.
@@ -77,6 +82,7 @@ class ServiceViews {
     std::set<TaskId> tasks;
   };
 
+  void note_task(const Task& task, bool removed);
   void renew(const ServiceId& id, const Changed& changed, Instant now, News& news);
   // Whether this changed the view.
   bool renew_service(const Service& service, Told& told, News& news) const;
@@ -93,7 +99,7 @@ class ServiceViews {
   bool spaced_ = false;
 };
 
-// Whether the task must get no new connections: it is unwanted, or its host is shutting down.
+// Whether the task is to stop: it is unwanted, or its host is shutting down.
 bool is_leaving(const Store& store, const Task& task);
 
 // Those of a service that are published in this way, with what was drawn and what its labels add.

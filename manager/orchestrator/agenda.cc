@@ -36,6 +36,7 @@ std::optional<WallTime> Agenda::next_deadline() const {
 ServiceId Agenda::take() {
   const auto next = ready_.upper_bound(last_taken_);
   last_taken_ = ready_.extract(next == ready_.end() ? ready_.begin() : next).value();
+  if (const auto timer = times_.extract(last_taken_)) timers_.erase({timer.mapped(), last_taken_});
   return last_taken_;
 }
 

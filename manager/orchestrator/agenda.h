@@ -26,7 +26,7 @@ class Agenda {
 
   // The number of services that are awake and not held.
   size_t ready() const { return ready_.size(); }
-  // Takes the next of them. There must be one.
+  // Takes the next of them. There must be one. Its timer ends, because each plan sets its own.
   ServiceId take();
   // A held service gets no turn. It does not miss a call of wake(), though.
   void hold(const ServiceId& service);

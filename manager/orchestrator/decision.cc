@@ -7,10 +7,49 @@
 #include <utility>
 
 #include "manager/orchestrator/plan_update.h"
+#include "manager/orchestrator/port_swaps.h"
 #include "manager/orchestrator/surroundings.h"
 
 namespace shoal::manager {
 namespace {
+
+// Parses the container of a revision only when a plan asks about it, and only once.
+class Revisions {
+ public:
+  struct Facts {
+    bool lasting_storage = true;
+    Duration stop_grace_period{};
+  };
+
+  explicit Revisions(const Decision::Context& context)
+      : service_(context.service), summarize_(context.summarize) {}
+
+  const Facts& of(uint64_t revision) {
+    const auto [found, fresh] = known_.try_emplace(revision);
+    if (const TaskSpec* spec = fresh ? service_.task_of(revision) : nullptr) {
+      const ContainerSummary container = summarize_(*spec);
+      found->second = {has_lasting_storage(service_.spec, container), container.stop_grace_period};
+    }
+    return found->second;
+  }
+
+ private:
+  const Service& service_;
+  const SummarizeContainer& summarize_;
+  std::map<uint64_t, Facts> known_;
+};
+
+// A node may have started the task without reporting that.
+std::optional<WallTime> run_awaited_until(const Decision::Context& context, const Task& task) {
+  if (task.desired != TaskState::kRunning || task.is_over() || is_pending(task))
+    return std::nullopt;
+  const Node* node = context.store.node(task.node_id);
+  if (node == nullptr || node->spec.availability == Availability::kDrain) return std::nullopt;
+  const std::optional<WallTime> since = context.absences.down_since(node->id, context.now);
+  const Duration hold =
+      context.store.cluster()->settings.eviction_hold.value_or(kDefaultEvictionHold);
+  return since && *since + hold > context.now ? std::optional(*since + hold) : std::nullopt;
+}
 
 Surroundings leaders_surroundings(const Decision::Context& context, const SlotHomes& homes,
                                   Rooms& rooms) {
@@ -18,6 +57,16 @@ Surroundings leaders_surroundings(const Decision::Context& context, const SlotHo
   around.reports_by = std::bind_front(&Absences::reports_by, &context.absences);
   around.held = context.absences.held();
   around.doubted = context.absences.doubted(context.now);
+  const auto revisions = std::make_shared<Revisions>(context);
+  around.lasting_storage = [revisions, wanted = context.service.revision](const Task& task) {
+    return revisions->of(wanted).lasting_storage || revisions->of(task.revision).lasting_storage;
+  };
+  around.stop_deadline = [revisions, context](const Task& task) -> std::optional<WallTime> {
+    const std::optional<WallTime> since = context.stops.since(task, context.now);
+    if (!since) return std::nullopt;
+    return *since + revisions->of(task.revision).stop_grace_period + kMaxStopDelay;
+  };
+  if (context.service.schedule) around.awaited_until = std::bind_front(run_awaited_until, context);
   return around;
 }
 
@@ -143,9 +192,10 @@ Decision::Decision(const Context& context, SlotView view)
   const Service& service = context.service;
   describe_nodes(context.store, service, homes, tasks, view.nodes, around);
   around.parked = std::move(view.parked);
-  const bool may_have_extras = !around.held.empty() &&
-                               service.spec.mode == ServiceMode::kReplicated && !homes.stable() &&
-                               !context.summarize(service.spec.task).has_writable_mount;
+  around.blocks_swap = std::bind_front(find_swap_blocker, context);
+  const bool may_have_extras =
+      !around.held.empty() && service.spec.mode == ServiceMode::kReplicated &&
+      !has_lasting_storage(service.spec, context.summarize(service.spec.task));
   // When one held node returns, the others are usually heard within two rounds. Until then, their
   // extra tasks would only burden it.
   const WallTime settled =

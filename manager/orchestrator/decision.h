@@ -11,6 +11,7 @@
 #include "manager/orchestrator/rooms.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "manager/orchestrator/slot_index.h"
+#include "manager/orchestrator/stop_clocks.h"
 
 namespace shoal::manager {
 
@@ -23,6 +24,7 @@ struct Decision {
     Scheduler& scheduler;
     TaskLoads& loads;
     Absences& absences;
+    StopClocks& stops;
     const SummarizeContainer& summarize;
     const Service& service;
     WallTime now;

@@ -224,6 +224,7 @@ class NoExtraTest : public EvictionTest {
 TEST_F(NoExtraTest, ForAStableService) { web_.labels["shoal.stable"] = "true"; }
 TEST_F(NoExtraTest, WithoutRestarts) { web_.task.restart.condition = RestartCondition::kNone; }
 TEST_F(NoExtraTest, WithAWritableMount) { web_.task.container = "data"; }
+TEST_F(NoExtraTest, WithASoleReplicasAnonymousVolume) { web_.task.container = "anonymous"; }
 TEST_F(NoExtraTest, ForAJob) { web_.mode = ServiceMode::kReplicatedJob; }
 TEST_F(NoExtraTest, WithoutASuitableNode) { pin(); }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "manager/orchestrator/orchestrator_fixture.h"
+#include "model/node_conditions.h"
 
 namespace shoal::manager {
 
@@ -36,6 +37,11 @@ class HandoverTest : public OrchestratorTest {
   void release() {
     web_.task.image += "+";
     change();
+  }
+  void set_condition(const std::string& node, NodeState state, NodeCondition condition) {
+    const NodeStatus status = node_status(state, only_condition(condition));
+    apply(UpdateNode{.id = id_of<NodeId>(node), .status = status});
+    propose();
   }
   void fail(const Task& task) {
     apply(ReportTasks{task.node_id, {{task.id, {TaskState::kFailed, now_}}}});

@@ -20,6 +20,8 @@ inline std::string first_difference(const ServicePlan& plan, const ServicePlan& 
   if (plan.adopt != complete.adopt) return "adopt";
   if (plan.cancel_moves != complete.cancel_moves) return "cancel_moves";
   if (plan.undrained != complete.undrained) return "undrained";
+  if (plan.unstopped != complete.unstopped) return "unstopped";
+  if (plan.returning_slots != complete.returning_slots) return "returning_slots";
   if (plan.keep != complete.keep) return "keep";
   if (plan.extra_slots != complete.extra_slots) return "extra_slots";
   if (plan.interim != complete.interim) return "interim";

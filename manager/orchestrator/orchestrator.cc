@@ -9,9 +9,11 @@
 #include "manager/orchestrator/schedule.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
+#include "manager/orchestrator/stand_ins.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/stable_addresses.h"
 #include "manager/store/swarm_scope.h"
+#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -51,6 +53,7 @@ void Orchestrator::become_leader() {
   leading_ = true;
   rules_ = current_rules();
   board_.load();
+  stops_.become_leader();
   for (const Node* node : store_.nodes()) {
     absences_.note(*node, WallTime());
     scheduler_.set_node(*node, {node->description.nano_cpus, node->description.memory});
@@ -99,12 +102,15 @@ Orchestrator::Rules Orchestrator::current_rules() const {
   const auto knows = [this](uint32_t version) { return store_.check_version(version).ok(); };
   const Cluster* cluster = store_.cluster();
   return {cluster == nullptr ? std::nullopt : cluster->settings.task_history,
+          cluster == nullptr ? std::nullopt : cluster->settings.eviction_hold,
           knows(kAddressReuseVersion), knows(kServiceUpdatesVersion), knows(kEvictionVersion)};
 }
 
 void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
+  stops_.applied(changes, now);
   if (!leading_) return;
   board_.applied(changes);
+  waiting_.applied(changes);
   bool rules_may_differ = false;
   for (const Change& change : changes) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
@@ -268,7 +274,7 @@ void Orchestrator::answered(const ServiceId& service, bool accepted, WallTime no
 }
 
 Decision::Context Orchestrator::context_of(const Service& service, WallTime now) {
-  return {store_, scheduler_, loads_, absences_, summarize_, service, now};
+  return {store_, scheduler_, loads_, absences_, stops_, summarize_, service, now};
 }
 
 std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallTime now) {
@@ -316,6 +322,9 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   std::vector<HealthWarning> warnings = std::move(schedule.warnings);
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
+  }
+  if (!plan.unstopped.empty()) {
+    warnings.push_back(waiting_stop_warning(store_, *service, *plan.unstopped.front()));
   }
   std::optional<Operation> operation = carry_out(*service, *decision, now, warnings);
   if (!operation && schedule.step) operation = *std::move(schedule.step);
@@ -454,8 +463,12 @@ void Orchestrator::place(const Service& service, const Decision& decision, WallT
   // A pending replica must not take the room that an old task leaves to its successor.
   std::ranges::stable_partition(tasks, &PlacedTask::ready);
   const auto former = last_homes_.find(service.spec.name);
+  const bool marks = !absences_.empty() && has_stand_ins(service) &&
+                     store_.check_version(kConditionsVersion).ok() &&
+                     !has_lasting_storage(service.spec, summarize_(service.spec.task));
   Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
-                 decision.homes, former == last_homes_.end() ? nullptr : &former->second, now});
+                 decision.homes, former == last_homes_.end() ? nullptr : &former->second, now,
+                 plan.returning_slots, marks});
   change.create = placer.place(std::move(tasks));
   for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
        change.create.pop_back()) {

@@ -69,7 +69,7 @@ class Orchestrator {
   void step_down();
   bool leading() const { return leading_; }
 
-  // After the store applied them.
+  // After the store applied them, also on a follower.
   void applied(const std::vector<Change>& changes, WallTime now);
   std::vector<Proposal> take_proposals(WallTime now);
   void answered(const ServiceId& service, bool accepted, WallTime now);
@@ -91,9 +91,9 @@ class Orchestrator {
     SlotIndex slots;
     bool parks = false;  // the last result of can_park_slots()
   };
-  // What the plans of all services read from the cluster: the task history limit, and which
-  // commands the managers know.
-  using Rules = std::tuple<std::optional<uint32_t>, bool, bool, bool>;
+  // What the plans of all services read from the cluster: the task history limit, the eviction
+  // hold, and which commands the managers know.
+  using Rules = std::tuple<std::optional<uint32_t>, std::optional<Duration>, bool, bool, bool>;
 
   Rules current_rules() const;
   void touch_all_slots(Tracked& tracked, bool with_backlog);
@@ -124,6 +124,7 @@ class Orchestrator {
   TaskLoads loads_{scheduler_};
   StartPace pace_{store_, loads_};
   Absences absences_;
+  StopClocks stops_{store_};
   Rules rules_;
   std::unordered_map<ServiceId, Tracked> services_;
   std::set<ServiceId> global_services_;

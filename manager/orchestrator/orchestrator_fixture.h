@@ -93,7 +93,7 @@ class OrchestratorTest : public StoreTest {
     for (; times > 0; --times) {
       now_ = now_ + std::chrono::seconds(1);
       for (const Node* node : store_.nodes()) {
-        if (node->status.state != NodeState::kReady) continue;
+        if (node->status.state != NodeState::kReady || node->id == frozen_) continue;
         ReportTasks news{node->id, {}};
         for (const Task* task : store_.tasks_of_node(node->id)) {
           if (is_revocable(*task)) continue;  // The node is not told of that stop.
@@ -124,6 +124,8 @@ class OrchestratorTest : public StoreTest {
   // In these tests, a container spec is the name of its local volume, or the path of its bind.
   static ContainerSummary summarize(const TaskSpec& task) {
     ContainerSummary out;
+    out.has_anonymous_volume = task.container == "anonymous";
+    if (out.has_anonymous_volume) return out;
     if (!task.container.empty()) {
       (task.container.starts_with('/') ? out.data_paths : out.local_volumes).insert(task.container);
     }
@@ -133,6 +135,7 @@ class OrchestratorTest : public StoreTest {
   }
 
   NodeId rejecting_;           // all its tasks, as one without their image does
+  NodeId frozen_;              // This node carries out nothing.
   bool slow_to_stop_ = false;  // No task stops while this is set.
   SeededRng rng_{5};
   size_t summaries_ = 0;  // Each plan asks for at least one.

@@ -112,13 +112,39 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
     task.message = "node " + context_.store.node_name(task.node) + " cannot run the task " + reason;
     return;
   }
-  // The newest task may be the failed successor of an earlier move.
-  const Task* moved = earlier.old != nullptr ? earlier.old : earlier.newest;
+  const Task* moved = earlier.previous();
+  if (moved != nullptr && context_.returning_slots.contains(task.slot)) {
+    if (take(moved->stands_in_for, task)) return;
+    task.message = "cannot move back to node " + context_.store.node_name(moved->stands_in_for);
+    return;
+  }
   const bool moves = moved != nullptr && !moved->move_to.empty();
   if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);
 }
 
-Scheduler::Avoided Placer::avoided_by(const Earlier& earlier) const {
+NodeId Placer::absent_node(const Earlier& earlier) const {
+  const Task* previous = earlier.previous();
+  if (previous == nullptr || !context_.marks_stand_ins) return {};
+  const Node* home = context_.store.node(previous->stands_in_for);
+  if (home != nullptr && home->status.state == NodeState::kDown) return home->id;
+  const Node* node = context_.store.node(previous->node_id);
+  return node != nullptr && is_held(*node) ? node->id : NodeId();
+}
+
+// A node starts no task while an earlier one of its slot is still stopping there.
+Scheduler::Avoided Placer::avoided_by(const Earlier& earlier, const PlacedTask& task) const {
+  Scheduler::Avoided nodes = failed_on(earlier);
+  for (const TaskId& id : earlier.alive) {
+    const Task& other = *context_.store.task(id);
+    if (!task.ready && other.status.state >= TaskState::kStarting &&
+        !context_.loads.is_to_run(id)) {
+      nodes.push_back(other.node_id);
+    }
+  }
+  return nodes;
+}
+
+Scheduler::Avoided Placer::failed_on(const Earlier& earlier) const {
   std::vector<const Task*> failed = earlier.failed;
   // A single failure after a long run says nothing about the node, and a move would spoil the
   // spread for good. A slot with limited attempts cannot afford to find out.
@@ -216,6 +242,7 @@ std::vector<PlacedTask> Placer::place_all(std::vector<PlacedTask> tasks) {
     const SlotKey key(task.slot, task.node);
     const Earlier& earlier = earlier_[key];
     task.predecessor = context_.homes.predecessor(key);
+    task.stands_in_for = absent_node(earlier);
     const auto outgoing = task.ready ? std::span(earlier.alive) : std::span<const TaskId>();
     const bool in_the_way = std::ranges::any_of(outgoing, [this](const TaskId& id) {
       const NodeId& node = context_.store.task(id)->node_id;
@@ -226,14 +253,14 @@ std::vector<PlacedTask> Placer::place_all(std::vector<PlacedTask> tasks) {
       choose_own_node(earlier, task);
       if (!task.node.empty() || !task.message.empty()) return true;
       if (!in_the_way) return false;
-      task.node = schedule(std::array{avoided_by(earlier)}).nodes.at(0);
+      task.node = schedule(std::array{avoided_by(earlier, task)}).nodes.at(0);
       return true;
     });
     if (decided) {
       settle(std::move(task));
     } else {
+      avoided.push_back(avoided_by(earlier, task));
       anywhere.push_back(std::move(task));
-      avoided.push_back(avoided_by(earlier));
     }
   }
   if (anywhere.empty()) return std::move(changed_);

@@ -1,5 +1,5 @@
 // Placer chooses the nodes for the new and the pending tasks of one service, and counts them there.
-// In order of precedence, a task goes to the node of its global slot, to the target of a rebalance,
+// In order of precedence, a task goes to the node of its global slot, to the target of a move,
 // to a node that holds its slot's data, or to the scheduler's choice. That choice avoids the nodes
 // on which the slot's stored tasks have failed, so a new leader avoids them too. A ready task may
 // take the room of the tasks that it succeeds. An object serves one plan.
@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -39,6 +40,8 @@ class Placer {
     // The nodes of the slots of an earlier service with the same name. May be null.
     const std::map<uint32_t, NodeId>* former_homes = nullptr;
     WallTime now;
+    const std::set<uint32_t>& returning_slots;  // as in ServicePlan
+    bool marks_stand_ins = false;
   };
 
   explicit Placer(Context context);
@@ -57,6 +60,9 @@ class Placer {
     std::vector<const Task*> failed;
     const Task* old = nullptr;  // It is to run, also after this plan.
     bool has_ready = false;
+
+    // The newest task may be the failed successor of one that still runs.
+    const Task* previous() const { return old != nullptr ? old : newest; }
   };
 
   std::string obstacle_on(const NodeId& node) const;
@@ -64,7 +70,10 @@ class Placer {
   // Sets the task's node, or the message with which it waits, or neither if any node will do.
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
   void choose_home(const Earlier& earlier, PlacedTask& task);
-  Scheduler::Avoided avoided_by(const Earlier& earlier) const;
+  // Returns PlacedTask::stands_in_for for the slot's next task.
+  NodeId absent_node(const Earlier& earlier) const;
+  Scheduler::Avoided failed_on(const Earlier& earlier) const;
+  Scheduler::Avoided avoided_by(const Earlier& earlier, const PlacedTask& task) const;
   Scheduler::Placed schedule(std::span<const Scheduler::Avoided> tasks);
   std::vector<PlacedTask> place_all(std::vector<PlacedTask> tasks);
   // Sets the task's generic resources on its node, or the message with which it waits.

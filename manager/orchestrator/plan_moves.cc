@@ -60,8 +60,9 @@ void plan_drain(const Service& service, const Surroundings& around, const Slots&
   const std::set<TaskId> stopped(plan.stop.begin(), plan.stop.end());
   const bool others_serve = std::ranges::any_of(slots, [&](const auto& item) {
     const Slot& slot = item.second;
-    return serves(slot.fresh) || (serves(slot.old) && !slot.draining &&
-                                  (slot.weight > 1 || !stopped.contains(slot.old->id)));
+    return around.is_known_to_serve(slot.fresh) ||
+           (around.is_known_to_serve(slot.old) && !slot.draining &&
+            (slot.weight > 1 || !stopped.contains(slot.old->id)));
   });
   for (const auto& [key, slot] : slots) {
     if (!slot.draining || serves(slot.fresh)) continue;

@@ -2,7 +2,7 @@
 //
 // A drain moves all tasks of the node at the same time, in the service's update order. Under
 // start-first, a task serves until its successor does. If the successor stays pending or keeps
-// failing, the task is stopped all the same, unless no replica serves on a node that stays.
+// failing, the task is stopped all the same, unless no other replica is known to serve.
 //
 // A rebalance moves the tasks that have Task::move_to, by all update settings. A move that is
 // impossible is canceled, and so are the remaining moves when too many successors fail or

@@ -14,7 +14,8 @@
 #include "manager/orchestrator/plan_update.h"
 #include "manager/orchestrator/replacer.h"
 #include "manager/orchestrator/restart_policy.h"
-#include "manager/orchestrator/slots.h"
+#include "manager/orchestrator/slot_finder.h"
+#include "manager/orchestrator/stand_ins.h"
 #include "model/settings/service_labels.h"
 
 namespace shoal::manager {
@@ -29,24 +30,23 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
   slots.erase(victim);
 }
 
-// Takes away what is one too many: first what does not run, then where the service has most.
+// Takes away what is one too many: first by worth_of(), then where the service has most.
 void shrink(size_t replicas, const Surroundings& around, Slots& slots, ServicePlan& plan) {
-  // Whether it has a task, whether that runs, and its number backwards: the least goes first.
-  using Worth = std::tuple<bool, bool, int64_t>;
+  // A slot's worth, and its number backwards: the least goes first.
+  using Worth = std::pair<int, int64_t>;
   std::map<NodeId, std::set<Worth>> homes;
   for (const auto& [key, slot] : slots) {
     const Task* task = slot.current();
-    const bool stays = slot.runs() && !slot.draining;
-    homes[task == nullptr ? NodeId() : task->node_id].emplace(task != nullptr, stays,
+    homes[task == nullptr ? NodeId() : task->node_id].emplace(worth_of(around, slot),
                                                               -static_cast<int64_t>(key.first));
   }
   // Of each node the one that would go first, and how it compares with the others'.
-  using Candidate = std::tuple<bool, bool, int64_t, int64_t, NodeId>;
+  using Candidate = std::tuple<int, int64_t, int64_t, NodeId>;
   std::set<Candidate> candidates;
   const auto stand = [&](const NodeId& node, const std::set<Worth>& home) {
     if (home.empty()) return;
-    const auto& [has_task, runs, number] = *home.begin();
-    candidates.emplace(has_task, runs, -static_cast<int64_t>(home.size()), number, node);
+    const auto& [worth, number] = *home.begin();
+    candidates.emplace(worth, -static_cast<int64_t>(home.size()), number, node);
   };
   for (const auto& [node, home] : homes) stand(node, home);
   while (slots.size() > replicas) {
@@ -54,7 +54,7 @@ void shrink(size_t replicas, const Surroundings& around, Slots& slots, ServicePl
     std::set<Worth>& home = homes[std::get<NodeId>(first)];
     home.erase(home.begin());
     stand(std::get<NodeId>(first), home);
-    const auto victim = slots.find({static_cast<uint32_t>(-std::get<3>(first)), NodeId()});
+    const auto victim = slots.find({static_cast<uint32_t>(-std::get<2>(first)), NodeId()});
     remove_slot(around, slots, victim, plan);
   }
 }
@@ -110,7 +110,7 @@ void fill(const Service& service, const Slots& slots, const Parked& parked, Wall
   const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
   size_t at_work = limit == 0 ? 0 : count_at_work(service, slots, parked, now);
   for (const auto& [key, slot] : slots) {
-    if (slot.is_inhabited() || is_done(service, slot)) continue;
+    if (slot.is_inhabited() || slot.stand_in != nullptr || is_done(service, slot)) continue;
     const std::optional<NextStart> next = next_start(service, slot, now);
     // The end of a task on a down node has no date yet, so its restart window moves with the time.
     const Duration window = service.spec.task.restart.window;
@@ -122,6 +122,7 @@ void fill(const Service& service, const Slots& slots, const Parked& parked, Wall
       replacer.start(slot, next->attempt);
       continue;
     }
+    if (slot.leaves && slot.unstopped != nullptr) plan.unstopped.push_back(slot.unstopped);
     // Preparing a task is what fails in a rejection, so the delay has to come before it.
     const Task* last = slot.last;
     const bool rejected =
@@ -130,111 +131,6 @@ void fill(const Service& service, const Slots& slots, const Parked& parked, Wall
     if (!rejected || slot.ready != nullptr) replacer.prepare(slot, next->attempt);
   }
 }
-
-// Sorts the tasks of a service into slots. Tasks that must not stay are stopped along the way.
-class SlotFinder {
- public:
-  SlotFinder(const Service& service, const Surroundings& around, WallTime now, ServicePlan& plan)
-      : service_(service),
-        around_(around),
-        now_(now),
-        plan_(plan),
-        drains_late_(drains_late(service)) {}
-
-  // Tasks must be added from the oldest to the newest.
-  void add(const Task& task) {
-    const bool outdated = task.revision != service_.revision;
-    if (task.desired == TaskState::kRemove) {
-      const bool gone = task.is_over() && !around_.retains(task);
-      if (gone || task.node_id.empty()) plan_.forget.push_back(task.id);
-      return note_outgoing(task);
-    }
-    if (outdated && service_.is_job() && task.is_over()) {
-      return earlier_runs[key_of(service_, task)].push_back(&task);
-    }
-    // A deployment does not interrupt a scheduled job.
-    if (outdated && service_.schedule && task.desired == TaskState::kRunning && !is_pending(task) &&
-        !is_evicted(task)) {
-      return;
-    }
-    if (outdated && (service_.is_job() || is_pending(task))) return remove(task);
-    Slot& slot = slots[key_of(service_, task)];
-    if (task.desired != TaskState::kReady || task.is_over() || outdated) return add_to(slot, task);
-    if (is_evicted(task) || slot.ready != nullptr) return remove(task);
-    slot.ready = &task;
-  }
-
-  Slots slots;
-  // The slots with a task that must end, but is still alive on a node that answers. That includes
-  // the slots of removed replicas, which are not in `slots`.
-  std::set<SlotKey> occupied;
-  std::set<std::pair<SlotKey, NodeId>> holders;  // the same slots, with the nodes of those tasks
-  std::map<SlotKey, std::vector<const Task*>> earlier_runs;  // of a job, oldest first
-
- private:
-  bool answers(const Task& task) const {
-    return !task.node_id.empty() && around_.answers(task.node_id);
-  }
-  bool is_evicted(const Task& task) const {
-    return !task.node_id.empty() && (!around_.may_stay(task) || around_.strands(task));
-  }
-  bool is_doubted(const Task& task) {
-    const auto found = around_.doubted.find(task.node_id);
-    return found != around_.doubted.end() && is_serving(task.status) &&
-           is_ahead(plan_, found->second, now_);
-  }
-  void note_outgoing(const Task& task) {
-    if (answers(task) && !task.is_over() && !is_pending(task)) {
-      occupied.insert(key_of(service_, task));
-      holders.emplace(key_of(service_, task), task.node_id);
-    }
-  }
-  void remove(const Task& task) {
-    plan_.remove.push_back(task.id);
-    note_outgoing(task);
-  }
-
-  void add_to(Slot& slot, const Task& task) {
-    const bool draining =
-        drains_late_ && is_serving(task.status) && around_.draining.contains(task.node_id);
-    if (task.is_over()) {
-      slot.over.push_back(&task);
-    } else if (task.desired != TaskState::kRunning) {
-      // A ready task of another revision will never start.
-      if (task.desired == TaskState::kReady) plan_.stop.push_back(task.id);
-      slot.leaves = slot.leaves || (answers(task) && around_.may_stay(task));
-      note_outgoing(task);
-    } else if (is_evicted(task) && !draining) {
-      plan_.stop.push_back(task.id);
-      note_outgoing(task);
-    } else {
-      const bool stays = task.revision == service_.revision && !draining && task.move_to.empty();
-      const Task*& place = stays ? slot.fresh : slot.old;
-      if (place != nullptr && slot.held == nullptr && is_doubted(*place)) {
-        slot.held = place;
-      } else if (place != nullptr) {
-        // Two leaders filled the slot, or the reason for a replacement has gone.
-        if (is_serving(place->status) || !is_serving(task.status)) return remove(task);
-        remove(*place);
-        std::erase(slot.tasks, place);
-      }
-      place = &task;
-      slot.draining = slot.draining || draining;
-    }
-    slot.last = &task;
-    slot.tasks.push_back(&task);
-    if (!is_pending(task)) slot.lost = !answers(task);
-    slot.paused = around_.paused.contains(task.node_id);
-    if (!is_wanted(task) && !around_.may_stay(task)) slot.evicted.insert(&task);
-    if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
-  }
-
-  const Service& service_;
-  const Surroundings& around_;
-  const WallTime now_;
-  ServicePlan& plan_;
-  const bool drains_late_;
-};
 
 // Enforces stop-first. A withdrawn task is removed, so the restart policy does not count it.
 void hold_back(const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& plan) {
@@ -267,10 +163,12 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     const auto weight = around.parked.weights.find(key);
     if (weight != around.parked.weights.end()) slot.weight = weight->second;
     if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
+    if (found.unstopped.contains(key)) slot.unstopped = found.unstopped.at(key);
+    if (slot.ready == nullptr) continue;
     // A ready task may have been given the room of any task of its slot on the same node.
-    if (slot.ready != nullptr && found.holders.contains({key, slot.ready->node_id})) {
-      slot.leaves = true;
-    }
+    if (found.holders.contains({key, slot.ready->node_id})) slot.leaves = true;
+    slot.ready_is_stuck =
+        found.cannot_start(*slot.ready) && can_be_left_behind(service, around, *slot.ready);
   }
   if (stops_first(service)) hold_back(found.occupied, found.slots, plan);
 }
@@ -288,10 +186,10 @@ void trim_history(const Service& service, const Surroundings& around, const Slot
   }
   for (size_t i = 0; i + kept < slot.over.size(); ++i) {
     const Task& task = *slot.over[i];
-    const bool counted = (service.is_job() && task.status.state == TaskState::kComplete) ||
-                         (rebalancing && !task.move_to.empty()) ||
-                         is_in_restart_window(service, slot, task) ||
-                         is_record_of_update(service, slot, task);
+    const bool counted =
+        (service.is_job() && task.status.state == TaskState::kComplete) ||
+        (rebalancing && !task.move_to.empty()) || is_in_restart_window(service, slot, task) ||
+        is_record_of_update(service, slot, task) || is_record_of_return(slot, task);
     if (!counted && !around.retains(task)) plan.forget.push_back(task.id);
   }
 }
@@ -321,6 +219,7 @@ std::vector<const Task*> oldest_first(std::span<const Task* const> tasks) {
 // Returns true if the slot's next step depends on other slots, or on the room of a certain node.
 bool depends_on_others(const Service& service, const Slot& slot) {
   if (slot.draining || (slot.old != nullptr && !slot.old->move_to.empty())) return true;
+  if (slot.held != nullptr || slot.stand_in != nullptr) return true;
   if (slot.ready != nullptr && (slot.is_inhabited() || is_pending(*slot.ready))) return true;
   if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
     return service.is_global() || slot.old != nullptr;
@@ -361,6 +260,7 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
     plan_update(service, around, slots, now, replacer, plan);
     plan_drain(service, around, slots, now, replacer, plan);
     plan_extra_tasks(service, around, slots, now, plan);
+    plan_stand_ins(service, around, slots, now, plan);
   }
   replacer.finish();
   for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);
@@ -387,11 +287,8 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
   bool open = false;
   if (!slots.empty()) {
     const Slot& slot = slots.begin()->second;
-    const auto serves = [](const Task* task) {
-      return task != nullptr && is_serving(task->status);
-    };
     kind.replica = true;
-    kind.serves = serves(slot.fresh) || serves(slot.old);
+    kind.serves = around.is_known_to_serve(slot.fresh) || around.is_known_to_serve(slot.old);
     if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
       kind.pending = reason_to_wait(*slot.fresh);
       kind.lost = slot.lost;
@@ -401,8 +298,10 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
       kind.at_work = is_at_work(service, slot, now);
     } else {
       open = !digest_update(service, around, slots, now, replacer, plan, kind);
+      plan_extra_tasks(service, around, slots, now, plan);
+      plan_stand_ins(service, around, slots, now, plan);
     }
-    open = open || depends_on_others(service, slot);
+    open = open || !plan.unstopped.empty() || depends_on_others(service, slot);
     replacer.finish();
     trim_history(service, around, slot, false, plan);
   }

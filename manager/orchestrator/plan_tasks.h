@@ -11,8 +11,10 @@
 //   stop-first  no task starts while another of its slot is alive on a node that answers, whatever
 //               ended that one; a replacement that has not started when such a node returns is
 //               withdrawn, and created again later
+//   overdue     without lasting storage, that wait has a deadline (slot_finder.h)
 //   returned    an evicted task whose node comes back in time is kept (evictions.h)
 //   extra       a task on a held node may get a second one beside it (extra_tasks.h)
+//   stand-in    a replica that started during a hold moves back to its node (stand_ins.h)
 //   adopted     a task outlasts a change of placement if its node still qualifies
 //   update      tasks of other revisions are replaced, so many at once; it pauses, or is rolled
 //               back, when too many of the new ones fail
@@ -29,6 +31,7 @@
 #include <vector>
 
 #include "model/services.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 
@@ -36,6 +39,8 @@ namespace shoal::manager {
 inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
 // One plan adds at most this many slots. The next plan adds more.
 inline constexpr size_t kMaxNewSlots = 2000;
+// A task is overdue if it has not ended this long after its stop grace period.
+inline constexpr Duration kMaxStopDelay = std::chrono::minutes(1);
 
 using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a global service
 
@@ -101,12 +106,31 @@ struct Surroundings {
   std::map<NodeId, WallTime> doubted = {};
   bool allows_extras = false;  // The service's tasks can run twice without harm to their data.
   Parked parked = {};
+  std::set<NodeId> stranded = {};  // These nodes among `cut_off` have been so for too long.
+  std::set<NodeId> unwell = {};    // These nodes are not ready, are impaired or are shutting down.
+  // Whether the task or its successor has lasting storage (model/container_summary.h).
+  std::function<bool(const Task&)> lasting_storage = [](const Task&) { return true; };
+  using TaskTime = std::function<std::optional<WallTime>(const Task&)>;
+  // When a task that is stopping becomes overdue. Any other task has no such time.
+  TaskTime stop_deadline = [](const Task&) { return std::optional<WallTime>(); };
+  // A scheduled run on a down node counts as running until this time, which is in the future.
+  TaskTime awaited_until = [](const Task&) { return std::optional<WallTime>(); };
+  // Returns the one of these old tasks that must stop for a swap of host ports, or null.
+  std::function<const Task*(std::span<const Task* const>)> blocks_swap =
+      [](std::span<const Task* const>) -> const Task* { return nullptr; };
 
   bool may_stay(const Task& task) const {
-    return keeps(task.node_id, task.revision) && supplies(task);
+    return (keeps(task.node_id, task.revision) && supplies(task)) || awaited_until(task);
   }
   bool strands(const Task& task) const {
-    return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);
+    return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id) &&
+           !awaited_until(task);
+  }
+  // Returns true if the task serves, and its node would report its end. `task` may be null.
+  bool is_known_to_serve(const Task* task) const {
+    return task != nullptr && is_serving(task->status) &&
+           task->status.reason != TaskReason::kUnseen && !cut_off.contains(task->node_id) &&
+           !hung.contains(task->node_id);
   }
 };
 
@@ -129,7 +153,7 @@ struct ServicePlan {
   std::optional<UpdateStatus> update;  // changed
   TaskId roll_back;                    // the task whose failure causes a rollback
   std::vector<TaskId> adopt;           // become tasks of the wanted revision
-  std::vector<TaskId> cancel_moves;    // lose their Task::move_to
+  std::vector<TaskId> cancel_moves;    // lose their Task::move_to and Task::stands_in_for
   std::vector<const Task*> undrained;  // keep running on a drained node, for want of a successor
   std::optional<WallTime> look_again;  // when time alone changes the answer
   std::vector<TaskId> keep;            // Their eviction is undone.
@@ -137,6 +161,9 @@ struct ServicePlan {
   std::set<uint32_t> extra_slots;      // Their next task is an extra one, which may be left out.
   bool interim = false;                // No task may be placed until the next plan.
   bool needs_all_slots = false;        // The plan was narrow, and is void.
+  std::vector<const Task*> unstopped;  // Their nodes cannot stop them, and their successors wait.
+  std::set<uint32_t> returning_slots;  // Their next task goes to the node of Task::stands_in_for.
+  bool may_swap = false;               // The plan depends on the updates of other services.
 
   bool changes_anything() const {
     return !create.empty() || !start.empty() || !stop.empty() || !remove.empty() ||
@@ -166,7 +193,7 @@ struct SlotKind {
   bool explains = false;  // The update's message may name it.
   bool due = false;       // It waits for its turn, which the next two help to decide.
   bool retried = false;
-  bool runs = false;
+  int worth = 0;
   std::optional<std::string> pending = {};  // why its task is pending
 
   friend auto operator<=>(const SlotKind&, const SlotKind&) = default;

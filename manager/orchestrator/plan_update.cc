@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "manager/orchestrator/placer.h"
+#include "manager/orchestrator/port_swaps.h"
 #include "manager/orchestrator/restart_policy.h"
 #include "model/container/project.h"
 
@@ -142,6 +143,7 @@ class Updater {
     }
     if (!due_.empty() || busy_ + stalled_ != 0 || waits_) {
       take_turns();
+      begin_swap();
       const UpdateStatus& status = service_.update;
       if (!status.summary.empty()) return report(status, status.summary);
       return report(status, back_ ? "rollback in progress" : "update in progress");
@@ -163,7 +165,7 @@ class Updater {
     kind.explains = !waits_for_.empty();
     kind.due = !due_.empty();
     kind.retried = kind.due && ended_in_update(service_, *slot.last);
-    kind.runs = kind.due && slot.runs();
+    kind.worth = kind.due ? worth_of(around_, slot) : 0;
     return given_up_ == nullptr;
   }
 
@@ -227,6 +229,8 @@ class Updater {
           outdated && around_.room(*slot.old, nullptr).kind == Room::Kind::kAfterStop;
       if (blocked || around_.lacks_node(*task)) {
         stalled_ += slot.weight;
+        if (outdated && !blocked && !slot.draining) without_room_.push_back(slot.old);
+        if (!outdated && !added) vacated_ += slot.weight;
       } else {
         hold_up();
       }
@@ -261,11 +265,14 @@ class Updater {
     const Task* ready = stops_first_ ? slot.ready : nullptr;
     const bool pending = ready != nullptr && is_pending(*ready) && !cannot_be_prepared(*ready);
     if (pending) wait_for(slot, ": " + ready->status.message);
-    if (stops_first_ && around_.hung.contains(slot.old->node_id)) {
+    if (stops_first_ && around_.hung.contains(slot.old->node_id) &&
+        !can_be_left_behind(service_, around_, *slot.old)) {
+      plan_.unstopped.push_back(slot.old);
       wait_for(slot, ": the disk or containerd of its node does not answer");
       waits_ = true;
     } else if (pending && around_.room(*slot.old, ready).kind == Room::Kind::kNone) {
       ++stalled_;
+      without_room_.push_back(slot.old);
       replacer_.prepare(slot, next->attempt);
     } else {
       due_.push_back(&slot);
@@ -287,14 +294,25 @@ class Updater {
     wait_for(slot, stopping ? " to stop" : pulls ? " to get its image" : " to start");
   }
 
+  size_t parallelism() const { return how_.parallelism == 0 ? all_slots_ : how_.parallelism; }
+
+  void begin_swap() {
+    if (without_room_.empty() || busy_ != 0 || !has_host_ports(service_)) return;
+    plan_.may_swap = true;
+    const Task* old = around_.blocks_swap(without_room_);
+    if (old == nullptr) return;
+    if (around_.parked.narrow) plan_.needs_all_slots = true;  // to count the vacated slots
+    if (vacated_ < parallelism()) replacer_.stop_for_swap(*old);
+  }
+
   void take_turns() {
     // A slot that has begun keeps its turn. A slot that keeps failing is not to hold up the others,
-    // and a task that does not run is no loss.
+    // and the tasks that are known to serve go last.
     std::ranges::stable_sort(due_, {}, [&](const Slot* slot) {
       return std::tuple(slot->ready == nullptr, ended_in_update(service_, *slot->last),
-                        slot->runs());
+                        worth_of(around_, *slot));
     });
-    const size_t limit = how_.parallelism == 0 ? all_slots_ : how_.parallelism;
+    const size_t limit = parallelism();
     // Docker's client only looks at the nodes that have a new task. It would report success during
     // the delay if it did not see the next one.
     bool announce = service_.is_global() && resting_ >= limit;
@@ -334,9 +352,11 @@ class Updater {
   size_t busy_ = 0;                 // slots that count against the parallelism
   size_t resting_ = 0;              // those of them that only wait for the delay
   size_t stalled_ = 0;              // slots whose new task has no suitable node
+  size_t vacated_ = 0;              // those of them whose old task has stopped
   bool waits_ = false;              // for a new task to be trusted, or to be tried again
   const Task* given_up_ = nullptr;  // a failed replacement that the restart policy does not retry
   std::string waits_for_;
+  std::vector<const Task*> without_room_;  // old tasks whose successors have no suitable node
 };
 
 // Begins an update that the change of the spec did not begin.

@@ -26,7 +26,7 @@ Replacer::Replacer(const Service& service, const Surroundings& around, const Slo
 }
 
 void Replacer::start(const Slot& slot, uint32_t attempt) {
-  if (slot.ready == nullptr) {
+  if (slot.ready == nullptr || (slot.ready_is_stuck && !slot.leaves)) {
     plan_.create.push_back({slot.key.first, slot.key.second, attempt});
     return;
   }
@@ -54,8 +54,9 @@ void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
   }
   const bool prepared = ready->status.state == TaskState::kReady || cannot_be_prepared(*ready);
   // The successor could not start before every other task of the slot has ended.
-  const bool blocked = slot.leaves || around_.hung.contains(slot.old->node_id) ||
-                       around_.hung.contains(ready->node_id);
+  const bool blocked = slot.leaves || (around_.hung.contains(slot.old->node_id)
+                                           ? !can_be_left_behind(service_, around_, *slot.old)
+                                           : around_.hung.contains(ready->node_id));
   const bool stops = prepared && !blocked;
   if (stops) plan_.stop.push_back(slot.old->id);
   if (!stops || !stable_) needed_.insert(ready);
@@ -82,6 +83,11 @@ bool Replacer::replace(const Slot& slot, uint32_t attempt) {
                         (slot.ready->status.state == TaskState::kReady || is_pending(*slot.ready));
   if (prepared || !slot.prepares) plan_.stop.push_back(slot.old->id);
   return true;
+}
+
+void Replacer::stop_for_swap(const Task& old) {
+  plan_.stop.push_back(old.id);
+  if (!stops_first_) stop_first_reason_ = "another service waits for its host-mode port";
 }
 
 void Replacer::finish() {

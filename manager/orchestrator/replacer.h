@@ -32,6 +32,8 @@ class Replacer {
   // Takes the next step in replacing Slot::old. Slot::fresh must be null or pending. Returns false
   // if the slot's pending task has to go on waiting.
   bool replace(const Slot& slot, uint32_t attempt);
+  // Stops an old task although its successor has no node yet (port_swaps.h).
+  void stop_for_swap(const Task& old);
   // Stops the old tasks whose successors serve, and removes the ready tasks that no step needed.
   void finish();
 

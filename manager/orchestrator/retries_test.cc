@@ -169,7 +169,8 @@ TEST_F(RetriesTest, ATaskWaitsForAHungNodeWithItsDataUntilThatIsDrained) {
   EXPECT_EQ(serving().size(), 1U);
 }
 
-TEST_F(RetriesTest, AnUpdateLeavesTheTaskOfAHungNodeForLater) {
+TEST_F(RetriesTest, AnUpdateLeavesATaskWithDataOnAHungNodeForLater) {
+  web_.task.container = "data";
   web_.replicas = 3;
   start();
   hang("h1");

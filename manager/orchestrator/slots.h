@@ -36,6 +36,9 @@ struct Slot {
   const Task* last = nullptr;        // the newest of all, whatever became of it
   const Task* unaccepted = nullptr;  // its node went down before it accepted the task
   const Task* held = nullptr;        // is on a held node, while current() is its extra task
+  const Task* stand_in = nullptr;    // serves until `fresh` does on the node that has returned
+  const Task* unstopped = nullptr;   // is the cause of `leaves`, and its node cannot stop it
+  bool ready_is_stuck = false;       // The node of `ready` cannot start it, but another one may.
   bool lost = false;                 // The newest task that has a node is on a down node.
   bool leaves = false;               // a task that was told to stop has not yet, and will say so
   bool paused = false;               // its node, so that no update can come by it
@@ -48,9 +51,30 @@ struct Slot {
   const Task* current() const { return fresh != nullptr ? fresh : old; }
   bool runs() const { return is_inhabited() && is_serving(current()->status); }
   bool is_inhabited() const { return current() != nullptr; }
+  // Returns true if `fresh` serves, and no task is coming or going.
+  bool serves_alone() const {
+    return runs() && old == nullptr && ready == nullptr && held == nullptr && stand_in == nullptr &&
+           !leaves;
+  }
 };
 
 using Slots = std::map<SlotKey, Slot>;
+
+// Ranks the loss if the slot's tasks stop. Slots with a lower number are given up first.
+inline int worth_of(const Surroundings& around, const Slot& slot) {
+  if (!slot.is_inhabited()) return 0;
+  if (around.is_known_to_serve(slot.current()) && !slot.draining) return 4;
+  for (const Task* task : {slot.fresh, slot.old, slot.held, slot.stand_in}) {
+    if (around.is_known_to_serve(task)) return 3;
+  }
+  return slot.runs() || slot.held != nullptr ? 2 : 1;
+}
+
+// Returns true if the task's successor may start on another node although the task has not ended.
+inline bool can_be_left_behind(const Service& service, const Surroundings& around,
+                               const Task& task) {
+  return !service.is_global() && !service.schedule && !around.lasting_storage(task);
+}
 
 inline void look_at(ServicePlan& plan, WallTime time) {
   if (!plan.look_again || time < *plan.look_again) plan.look_again = time;

@@ -79,16 +79,22 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
                     std::span<const Task* const> tasks, std::span<const NodeId> slots,
                     Surroundings& around) {
   around.eligible.clear();
-  for (auto* nodes : {&around.cut_off, &around.hung, &around.draining, &around.paused}) {
+  for (auto* nodes : {&around.cut_off, &around.hung, &around.draining, &around.paused,
+                      &around.stranded, &around.unwell}) {
     nodes->clear();
   }
   std::set<NodeId> inhabited;
+  std::set<NodeId> awaited;
   for (const Task* task : tasks) {
     const Node* node = store.node(task->node_id);
     if (node == nullptr) continue;
     const Availability availability = node->spec.availability;
     if (is_cut_off(*node)) around.cut_off.insert(node->id);
-    if (is_hung(*node)) around.hung.insert(node->id);
+    if (is_stranded(*node)) around.stranded.insert(node->id);
+    if (cannot_stop_tasks(*node)) around.hung.insert(node->id);
+    if (node->status.state != NodeState::kReady || is_impaired(*node) || is_shutting_down(*node)) {
+      around.unwell.insert(node->id);
+    }
     const bool serves = !is_lost(*node) && !is_held(*node);
     if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.
@@ -97,6 +103,7 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
     }
     if (slots.empty() || task->is_over() || task->desired != TaskState::kRunning) continue;
     if (!around.strands(*task)) inhabited.insert(node->id);
+    if (around.awaited_until(*task)) awaited.insert(node->id);
   }
   for (const NodeId& id : slots) {
     const Node* node = store.node(id);
@@ -104,7 +111,8 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
     // Whether it has room is looked at when the task is placed there.
     const bool open =
         node->status.state == NodeState::kReady && node->spec.availability == Availability::kActive;
-    if ((open || inhabited.contains(id)) && around.keeps(id, service.revision)) {
+    if (awaited.contains(id) ||
+        ((open || inhabited.contains(id)) && around.keeps(id, service.revision))) {
       around.eligible.push_back(id);
       if (node->spec.availability == Availability::kPause || is_cut_off(*node)) {
         around.paused.insert(id);

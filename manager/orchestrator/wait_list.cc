@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "manager/orchestrator/placer.h"
+#include "manager/orchestrator/port_swaps.h"
 
 namespace shoal::manager {
 
@@ -22,6 +23,7 @@ void WaitList::update(const Service& service, const Decision& decision, WallTime
     needs.push_back(Need::kNode);
     if (needs_room(service.spec.task.reserved, service.spec.ports)) needs.push_back(Need::kRoom);
   }
+  if (decision.plan.may_swap) needs.push_back(Need::kSwap);
   needs_.set(service.id, std::move(needs));
 
   std::vector<NetworkId> networks;
@@ -40,6 +42,20 @@ void WaitList::update(const Service& service, const Decision& decision, WallTime
 void WaitList::remove(const ServiceId& service) {
   needs_.set(service, {});
   addresses_.set(service, {});
+}
+
+void WaitList::applied(const std::vector<Change>& changes) {
+  const auto matters = [this](const Change& change) {
+    if (const auto* task = std::get_if<Task>(&change.object)) {
+      const Service* service = store_.service(task->service_id);
+      return service != nullptr && has_host_ports(*service);
+    }
+    const auto* service = std::get_if<Service>(&change.object);
+    return service != nullptr ? has_host_ports(*service)
+                              : std::holds_alternative<Node>(change.object);
+  };
+  if (needs_.of(Need::kSwap).empty() || std::ranges::none_of(changes, matters)) return;
+  for (const ServiceId& id : needs_.of(Need::kSwap)) agenda_.wake(id);
 }
 
 // Another obstacle counts too, because the message of a pending task lists the obstacles.
@@ -61,6 +77,7 @@ bool WaitList::is_excluded(const ServiceId& service, const NodeId& node) const {
 }
 
 void WaitList::room_changed(const NodeId& node) {
+  for (const ServiceId& id : needs_.of(Need::kSwap)) agenda_.wake(id);
   for (const ServiceId& id : needs_.of(Need::kRoom)) {
     if (!is_excluded(id, node)) agenda_.wake(id);
   }

@@ -19,6 +19,8 @@ class WaitList {
   void update(const Service& service, const Decision& decision, WallTime now);
   void remove(const ServiceId& service);
 
+  // Wakes the updates that may be part of a swap of host-mode ports (port_swaps.h).
+  void applied(const std::vector<Change>& changes);
   // `before` is null for a new node, and `after` for a removed one.
   void node_changed(const Node* before, const Node* after);
   // The stored tasks of the node reserve something else than before.
@@ -29,7 +31,7 @@ class WaitList {
   void network_changed(const NetworkId& network);
 
  private:
-  enum class Need { kNode, kRoom };
+  enum class Need { kNode, kRoom, kSwap };
 
   bool is_excluded(const ServiceId& service, const NodeId& node) const;
 

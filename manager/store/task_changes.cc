@@ -212,6 +212,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
     if (!leased) return pending(TaskReason::kNoAddress, leased.error().message);
   }
   made.generic_resources = placed.generic_resources;
+  made.stands_in_for = placed.stands_in_for;
   made.status = {TaskState::kAssigned, context.now, {}, placed.note, 0, {}};
   changes.push_back({std::move(made), false});
 }
@@ -221,8 +222,10 @@ Result<Store::Plan> Store::plan(const MoveTasks& op, const Context& context) con
   for (const TaskMove& move : op.moves) {
     const Task* found = task(move.id);
     if (found == nullptr || found->is_over() || found->desired != TaskState::kRunning) continue;
-    if (found->move_to == move.to || (!move.to.empty() && node(move.to) == nullptr)) continue;
+    if (found->move_to == move.to && found->stands_in_for.empty()) continue;
+    if (!move.to.empty() && node(move.to) == nullptr) continue;
     Task after = *found;
+    after.stands_in_for = NodeId();
     after.move_to = move.to;
     after.move_requested_at = move.to.empty() ? WallTime() : context.now;
     after.version = context.index;

@@ -133,6 +133,7 @@ void put(store::Command& out, const ChangeTasks& op) {
     task->set_predecessor(placed.predecessor.str());
     task->set_ready(placed.ready);
     task->set_note(placed.note);
+    task->set_stands_in_for(placed.stands_in_for.str());
     *task->mutable_generic_resources() = to_wire(placed.generic_resources);
   }
   for (const TaskId& id : op.stop) message->add_stop(id.str());
@@ -379,6 +380,7 @@ Result<Operation> read(const store::ChangeTasks& message) {
         out.reason = task.reason() != 0 ? static_cast<TaskReason>(task.reason())
                                         : released_reason(TaskState::kPending, out.message);
         out.predecessor = SHOAL_TRY(optional_id<TaskId>(task.predecessor()));
+        out.stands_in_for = SHOAL_TRY(optional_id<NodeId>(task.stands_in_for()));
         out.ready = task.ready();
         out.note = SHOAL_TRY(text(task.note(), "a task's note", kMaxText));
         out.generic_resources = SHOAL_TRY(from_wire(task.generic_resources()));

@@ -213,7 +213,9 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;
     if (mount.type() == "tmpfs" || mount.read_only()) continue;
-    out.has_writable_mount = true;
+    // The options of a volume without a name can still lead to shared data, as with NFS.
+    const bool anonymous = mount.source().empty() && mount.volume_options().empty();
+    (anonymous ? out.has_anonymous_volume : out.has_writable_mount) = true;
     const std::string path = bound_host_path(mount);
     if (manager::is_data_path(path)) out.data_paths.insert(path);
     if (mount.type() == "volume" || !out.data_paths.empty()) out.writes_data = true;
@@ -222,6 +224,8 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
     out.has_bind_mounts = true;
     out.has_writable_mount = true;
   }
+  if (!spec.volumes().empty()) out.has_anonymous_volume = true;
+  if (spec.has_stop_timeout()) out.stop_grace_period = std::chrono::seconds(spec.stop_timeout());
   out.expand_volume = expand_volume;
   return out;
 }

@@ -117,6 +117,22 @@ TEST(TaskSpec, ADeviceCountsAsAWritableMount) {
   }
 }
 
+TEST(TaskSpec, AnAnonymousVolumeLastsOnlyForASoleReplica) {
+  const auto lasts = [](const char* text, uint32_t replicas) {
+    manager::ServiceSpec spec = service_with(text);
+    spec.replicas = replicas;
+    return manager::has_lasting_storage(spec, summarize_container(spec.task));
+  };
+  for (const char* text : {"mounts { type: 'volume' target: '/a' }", "volumes: '/a'"}) {
+    EXPECT_TRUE(lasts(text, 1)) << text;
+    EXPECT_FALSE(lasts(text, 2)) << text;
+  }
+  EXPECT_TRUE(lasts("mounts { type: 'volume' source: 'data' target: '/a' }", 2));
+  EXPECT_TRUE(lasts("mounts { type: 'bind' source: '/srv' target: '/a' }", 2));
+  EXPECT_FALSE(lasts("mounts { type: 'bind' source: '/srv' target: '/a' read_only: true }", 1));
+  EXPECT_FALSE(lasts("mounts { type: 'tmpfs' target: '/a' }", 1));
+}
+
 TEST(TaskSpec, InvalidTemplatesAreRefused) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"{{.Task.Slit}}", "ID, Name, Slot"},

@@ -453,6 +453,7 @@ services::Task to_wire(const Task& task) {
   out.set_move_to(task.move_to.str());
   out.set_move_requested_at(task.move_requested_at.nanoseconds);
   out.set_revocable(task.revocable);
+  out.set_stands_in_for(task.stands_in_for.str());
   *out.mutable_generic_resources() = to_wire(task.generic_resources);
   put_unknown(task.unknown, out);
   return out;
@@ -473,6 +474,7 @@ Result<Task> from_wire(const services::Task& task) {
   out.move_to = SHOAL_TRY(optional_id<NodeId>(task.move_to()));
   out.move_requested_at = {task.move_requested_at()};
   out.revocable = task.revocable();
+  out.stands_in_for = SHOAL_TRY(optional_id<NodeId>(task.stands_in_for()));
   out.generic_resources = SHOAL_TRY(from_wire(task.generic_resources()));
   out.unknown = SHOAL_TRY(unknown_of(task));
   return out;

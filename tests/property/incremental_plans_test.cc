@@ -53,6 +53,7 @@ class RandomCluster {
   static ContainerSummary summarize(const TaskSpec& task) {
     ContainerSummary summary;
     if (!task.container.empty()) summary.local_volumes = {task.container};
+    summary.has_writable_mount = !task.container.empty();
     return summary;
   }
   Outcome apply(Operation operation) {
@@ -64,7 +65,7 @@ class RandomCluster {
 
   void add_node() {
     Node node = test_node("h" + std::to_string(++nodes_) + "x");
-    node.description.state_version = kEvictionVersion;
+    node.description.state_version = state_version();
     node.description.memory = 8 << 20;
     node.spec.labels["zone"] = pick({"a", "b"});
     if (nodes_ == 1) {
@@ -100,6 +101,9 @@ class RandomCluster {
       op.status = node_status(NodeState::kDown, pick({NodeConditions(), NodeConditions(),
                                                       only_condition(NodeCondition::kNoSession),
                                                       only_condition(NodeCondition::kHeld)}));
+      if (op.status->conditions.contains(NodeCondition::kNoSession) && chance(50)) {
+        op.status->conditions.try_emplace(NodeCondition::kStranded);
+      }
     }
     apply(op);
   }

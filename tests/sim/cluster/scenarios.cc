@@ -12,6 +12,7 @@ std::span<const Scenario> scenarios() {
     for (const auto& group : {
              bounds_scenarios(),
              eviction_scenarios(),
+             handover_scenarios(),
              host_faults_scenarios(),
              paths_scenarios(),
              rejoin_scenarios(),

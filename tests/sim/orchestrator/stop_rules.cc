@@ -19,6 +19,7 @@ class StopJudge : private Proposed {
   }
   void find_removed_slots();
   Cause cause_of(const TaskRecord& record) const;
+  bool begins_swap(const TaskRecord& record) const;
   void judge_stop(const TaskRecord& record);
   void judge_fallback(const TaskRecord& record, Cause cause) const;
   void judge_drain(const TaskRecord& record) const;
@@ -64,6 +65,20 @@ Cause StopJudge::cause_of(const TaskRecord& record) const {
   return doubled ? Cause::kSurplus : Cause::kNone;
 }
 
+// The task's successor has no node, and another update waits for the task's host port.
+bool StopJudge::begins_swap(const TaskRecord& record) const {
+  if (!slot_has(record.slot, &record, std::mem_fn(&TaskRecord::pending))) return false;
+  const auto is_held = [&](const ServicePort& port) {
+    return record.host_ports.contains(port.published);
+  };
+  return std::ranges::any_of(timeline.services(), [&](const auto& item) {
+    const ServiceRecord& other = item.second;
+    return &other != &service && other.updating() &&
+           std::ranges::any_of(other.tasks, &TaskRecord::pending) &&
+           std::ranges::any_of(other.spec().ports, is_held);
+  });
+}
+
 void StopJudge::judge_stop(const TaskRecord& record) {
   const Cause cause = cause_of(record);
   decision_.causes[record.task.id] = cause;
@@ -89,6 +104,7 @@ void StopJudge::judge_stop(const TaskRecord& record) {
     return fail("a task is updated outside of an update", record.name);
   }
   (cause == Cause::kUpdate ? decision_.opened : decision_.moved).insert(record.slot);
+  if (cause == Cause::kUpdate && begins_swap(record)) return;
   if (service.starts_first()) return judge_fallback(record, cause);
   // A node with the previous release cannot prepare a task, which then stays pending.
   const bool prepared = slot_has(record.slot, &record, [](const TaskRecord& other) {

@@ -68,6 +68,7 @@ std::string describe_change(const ServiceSpec& before, const ServiceSpec& after)
 ContainerSummary summarize(const TaskSpec& task) {
   ContainerSummary summary;
   if (!task.container.empty()) summary.local_volumes = {task.container};
+  summary.has_writable_mount = !task.container.empty();
   return summary;
 }
 

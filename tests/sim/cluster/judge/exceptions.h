@@ -18,6 +18,7 @@ enum class Exception : uint8_t {
   kHeavyLoss,
   kSlotOnLostNode,
   kSlotOnStuckNode,
+  kStandIn,
   kLateStart,
   kRemovedOwner,
 };
@@ -53,8 +54,12 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"slot-on-lost-node", "A slot that is not stable also runs on a node that was down or removed.",
      "The managers cannot stop that task, and waiting for it would keep the service down."},
     {"slot-on-stuck-node",
-     "A slot without lasting storage also runs on an unhealthy host, a minute after its stop.",
+     "A slot without lasting storage also runs on an unhealthy host, which has failed for a minute "
+     "to stop or start that task.",
      "A longer wait would keep the service down, and protect no data."},
+    {"stand-in",
+     "One of several replicas without lasting storage moves back to a node that was held.",
+     "Nobody asked for the move, so it must not cost a serving task."},
     {"late-start", "A node that was down starts a task that has moved meanwhile.",
      "The start was under way before the node could learn of the move."},
     {"removed-owner", "One of the two owners of an address is on a removed node.",

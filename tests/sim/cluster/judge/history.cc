@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "model/node_conditions.h"
 #include "tests/sim/cluster/judge/specs.h"
 
 namespace shoal::cluster_sim::judge {
@@ -25,6 +26,14 @@ const TaskFacts* History::successor_of(const TaskFacts& task) const {
   };
   const auto extra = std::ranges::find_if(slot->second, is_later_extra);
   return extra != slot->second.end() ? *extra : slot->second.back();
+}
+
+bool History::moves_back(const TaskFacts& older, const TaskFacts& newer) const {
+  const ServiceFacts& service = service_of(older);
+  const bool may_move = service.stored.spec.replicas > 1 && !service.lasting_storage;
+  return older.stands_in_for.contains(newer.stored.node_id) && !service.stored.is_job() &&
+         older.stored.revision == newer.stored.revision &&
+         older.told_to_stop > newer.told_to_start && (may_move || service.changed >= newer.created);
 }
 
 void History::note(const manager::Task& task, bool removed) {
@@ -55,6 +64,12 @@ void History::note(const manager::Task& task, bool removed) {
   if (!facts.wanted()) verdicts_.saw("an eviction is undone");
   facts.told_to_stop = Instant::max();
   facts.reported = task.status.state == TaskState::kRunning;
+  if (placed && facts.told_to_start == Instant::max() && started_.contains(facts.slot)) {
+    for (const TaskFacts* earlier : started_.at(facts.slot)) {
+      const NodeId& node = earlier->stored.node_id;
+      if (nodes_[node].held.holds()) facts.stands_in_for.insert(node);
+    }
+  }
   const bool starts = placed && task.desired == TaskState::kRunning;
   if (!starts || facts.told_to_start != Instant::max()) return;
   facts.told_to_start = now;
@@ -92,6 +107,7 @@ void History::note(const manager::Node& node, bool removed) {
   if (removed) last_removal_ = now;
   facts.member.set(!removed, now);
   facts.down.set(down, now);
+  facts.held.set(down && (facts.held.holds() || manager::is_held(node)), now);
   facts.drained.set(node.spec.availability == manager::Availability::kDrain, now);
   facts.stored = node;
 }

@@ -38,6 +38,9 @@ struct TaskFacts {
   Instant told_to_stop = Instant::max();
   bool reported = false;  // The managers knew that it ran when they told it to stop.
   bool extra = false;     // It was told to start beside a wanted task on a down node.
+  // Earlier tasks of its slot were on these nodes, which had been away since a hold when it
+  // started.
+  std::set<NodeId> stands_in_for;
 
   bool wanted() const { return told_to_stop == Instant::max(); }
 };
@@ -58,6 +61,7 @@ struct NodeFacts {
   Instant changed = kLongAgo;  // its spec
   Period member;
   Period down;
+  Period held;  // It lasts from the hold until the node's return.
   Period drained;
 
   bool removed() const { return member.began != kLongAgo && !member.holds(); }
@@ -80,6 +84,9 @@ class History {
   const NodeFacts& node(const NodeId& id) { return nodes_[id]; }
   // Returns a task of the slot that was told to start later, preferably an extra one, or null.
   const TaskFacts* successor_of(const TaskFacts& task) const;
+  // Returns true if `newer` takes one of several replicas without lasting storage back from
+  // `older`.
+  bool moves_back(const TaskFacts& older, const TaskFacts& newer) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
   Instant last_removal() const { return last_removal_; }  // of a node

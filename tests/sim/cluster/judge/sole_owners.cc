@@ -53,10 +53,20 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
     if (was_lost(old)) return verdicts_.excuse(Exception::kSlotOnLostNode);
     if (!young.task->wanted() && was_lost(young)) return verdicts_.excuse(Exception::kLateStart);
   }
-  const HostTruth& host = truth_.host(old.host);
-  const bool stuck = (!host.healthy() || host.changed > old.task->told_to_stop) &&
-                     old.task->told_to_stop + 1min <= truth_.now();
-  if (stuck && !service.lasting_storage) return verdicts_.excuse(Exception::kSlotOnStuckNode);
+  if (truth_.history().moves_back(*old.task, *young.task)) {
+    return verdicts_.excuse(Exception::kStandIn);
+  }
+  const auto is_stuck = [this](const Life& life) {
+    const TaskFacts& task = *life.task;
+    const HostTruth& host = truth_.host(life.host);
+    const Instant since =
+        std::min(task.reported ? task.told_to_stop : task.told_to_start, life.died_at);
+    return !task.wanted() && (!host.healthy() || host.changed > since) &&
+           since <= truth_.now() - 1min;
+  };
+  if ((is_stuck(old) || is_stuck(young)) && !service.lasting_storage) {
+    return verdicts_.excuse(Exception::kSlotOnStuckNode);
+  }
   if (service.stored.is_job()) return verdicts_.violation("slot/job", text);
   verdicts_.violation(young.task->wanted() ? "slot/early-successor" : "slot/canceled-task-starts",
                       text);

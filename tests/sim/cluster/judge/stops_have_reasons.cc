@@ -96,6 +96,8 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
   }
   const TaskFacts* const successor = truth_.history().successor_of(task);
   if (successor == nullptr) return refuse("no-successor");
+  if (successor->reported && truth_.history().moves_back(task, *successor))
+    return accept("being extra");
   if (successor->extra && truth_.history().service_of(task).stored.spec.replicas == 1)
     return accept("its extra task");
   switch (decided_.at(task.stored.id)) {

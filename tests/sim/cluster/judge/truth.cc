@@ -255,6 +255,7 @@ void Truth::follow_tasks() {
     if (!runs) life->ended = now();
     if (life->died || life->stopped || (runs && now() < container->unhealthy_from)) continue;
     life->died = true;
+    life->died_at = now();
     const manager::ServiceId& service = life->task->stored.service_id;
     deaths_[service] = now();
     const bool exited = !runs && container != nullptr && !rebooted_since(*life);

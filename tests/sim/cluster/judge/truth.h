@@ -57,6 +57,7 @@ struct Life {
   std::vector<Ip> addresses;
   Instant started;
   Instant ended = Instant::max();
+  Instant died_at = Instant::max();
   bool serves = false;
   bool stopped = false;  // A daemon has asked containerd to stop it.
   bool died = false;     // It exited or stopped answering by itself, or with its host.

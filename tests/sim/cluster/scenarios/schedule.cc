@@ -137,6 +137,34 @@ Report next_run_replaces_retry(World& world) {
   return report_of(run);
 }
 
+// The node of a run is cut off and returns. Then it dies, and the next one dies and is drained.
+Report scheduled_runs_never_overlap(World& world) {
+  Run run(world, {4, 1});
+  run_to_second(world, 30s);
+  WatchedJob job(run, "* * * * *");
+  job.length = 1h;
+  job.expect_starts(1, 40s, "at the first time");
+  const auto host_of_run = [&run] {
+    require(run.cluster.running(kJob).size() == 1, "the job does not run once");
+    return run.cluster.running(kJob).front().first;
+  };
+  isolate(run, host_of_run());
+  job.expect_starts(0, 200s, "while the node is silent");
+  run.cluster.repair();
+  job.expect_starts(0, 200s, "after the node's return");
+
+  run.cluster.power_off(host_of_run());
+  job.expect_starts(0, 300s, "within the eviction hold");
+  job.expect_starts(1, 30s, "after the eviction hold");
+
+  const HostIndex next = host_of_run();
+  run.cluster.power_off(next);
+  job.expect_starts(0, 60s, "before the drain");
+  run.user.must(run.user.set_availability(next, manager::Availability::kDrain));
+  job.expect_starts(1, 5s, "after the drain");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> schedule_scenarios() {
@@ -145,6 +173,7 @@ std::vector<Scenario> schedule_scenarios() {
       {"missed-times-run-once", missed_times_run_once},
       {"clock-steps-repeat-no-run", clock_steps_repeat_no_run},
       {"next-run-replaces-retry", next_run_replaces_retry},
+      {"scheduled-runs-never-overlap", scheduled_runs_never_overlap},
   };
 }
 

@@ -1,0 +1,102 @@
+#include "manager/orchestrator/stand_ins.h"
+
+#include "manager/orchestrator/handover_fixture.h"
+
+namespace shoal::manager {
+namespace {
+
+class StandInsTest : public HandoverTest {
+ protected:
+  StandInsTest() { web_.replicas = 6; }
+
+  void lose_power() {
+    start();
+    for (const char* node : {"h2", "h3"}) {
+      apply(UpdateNode{
+          .id = id_of<NodeId>(node),
+          .status = node_status(NodeState::kDown, only_condition(NodeCondition::kHeld))});
+    }
+    pass(3);
+  }
+  void boot(const std::string& node) {
+    set_state(node, NodeState::kReady);
+    ReportTasks ended{id_of<NodeId>(node), {}};
+    for (const Task* task : store_.tasks_of_node(ended.node)) {
+      ended.reports.push_back({task->id, {TaskState::kFailed, now_}});
+    }
+    apply(ended);
+  }
+  void expect_spread_after_boots(const Nodes& spread = {{"h1", 2}, {"h2", 2}, {"h3", 2}}) {
+    boot("h2");
+    boot("h3");
+    EXPECT_EQ(fewest_during(100), web_.replicas);
+    EXPECT_EQ(running(), spread);
+    for (const TaskId& id : serving()) EXPECT_TRUE(store_.task(id)->stands_in_for.empty());
+  }
+};
+
+TEST_F(StandInsTest, ReplicasMoveBackWithoutAGap) {
+  web_.task.container = "anonymous";
+  lose_power();
+  EXPECT_EQ(running()["h1"], 6U);
+  expect_spread_after_boots();
+}
+
+TEST_F(StandInsTest, TheyMoveBackAfterTheHoldAnUpdateAndAnElection) {
+  SetClusterSettings settings;
+  settings.settings.task_history = 0;
+  apply(settings);
+  lose_power();
+  for (const char* node : {"h2", "h3"}) set_state(node, NodeState::kDown);
+  release();
+  pass(40);
+  orchestrator_.become_leader();
+  expect_spread_after_boots();
+}
+
+TEST_F(StandInsTest, TheyWaitUntilTheNodeWorks) {
+  lose_power();
+  boot("h2");
+  set_condition("h2", NodeState::kReady, NodeCondition::kNoRuntime);
+  pass(100);
+  EXPECT_EQ(running()["h1"], 6U);
+  expect_spread_after_boots();
+}
+
+TEST_F(StandInsTest, TheyStayIfTheNodeKeepsRejectingThem) {
+  lose_power();
+  rejecting_ = id_of<NodeId>("h3");
+  expect_spread_after_boots({{"h1", 4}, {"h2", 2}});
+  EXPECT_EQ(count("r1 rejected/running"), 2 * kMaxReturnAttempts);
+}
+
+TEST_F(StandInsTest, TheyStayIfTheNodeTakesNoTasks) {
+  lose_power();
+  set_availability("h2", Availability::kPause);
+  set_availability("h3", Availability::kDrain);
+  expect_spread_after_boots({{"h1", 6}});
+}
+
+TEST_F(StandInsTest, TheyStayBesideAnOlderManager) {
+  set_version("h1", kEvictionVersion);
+  lose_power();
+  expect_spread_after_boots({{"h1", 6}});
+}
+
+TEST_F(StandInsTest, ASingleReplicaStays) {
+  web_.replicas = 1;
+  start({"h3"});
+  set_condition("h3", NodeState::kDown, NodeCondition::kHeld);
+  pass(3);
+  expect_spread_after_boots({{"h1", 1}});
+}
+
+TEST_F(StandInsTest, AnOrdinaryReplacementStays) {
+  start();
+  for (const char* node : {"h2", "h3"}) set_state(node, NodeState::kDown);
+  pass(3);
+  expect_spread_after_boots({{"h1", 6}});
+}
+
+}  // namespace
+}  // namespace shoal::manager
