@@ -43,7 +43,8 @@ std::optional<Shortage> host_shortage(const Error& error, const CheckLimits& lim
   const std::optional<Shortage> named = shortage_named_in(error.message);
   if (!named || blames_command(error)) return std::nullopt;
   // The shim and runc start their programs outside of the container's limits.
-  const bool outside = error.message.find("fork/exec") != std::string::npos;
+  const bool outside = error.message.find("fork/exec") != std::string::npos ||
+                       error.message.find("open files in system") != std::string::npos;
   return outside || !limits.own.contains(*named) ? named : std::nullopt;
 }
 

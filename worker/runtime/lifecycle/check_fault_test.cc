@@ -23,6 +23,7 @@ TEST(CheckFault, ACheckThatTheHostCannotStartHasNoResult) {
 TEST(CheckFault, AContainersOwnLimitsAreItsFault) {
   EXPECT_TRUE(is_failed_check(internal_error("open /dev/null: too many open files"), kOwnLimits));
   EXPECT_TRUE(is_failed_check(internal_error("resource temporarily unavailable"), kOwnLimits));
+  EXPECT_FALSE(is_failed_check(internal_error("too many open files in system"), kOwnLimits));
   EXPECT_FALSE(is_failed_check(internal_error("fork/exec runc: too many open files"), kOwnLimits));
 }
 
