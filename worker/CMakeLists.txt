@@ -26,13 +26,14 @@ shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire
   DEPS vxlan_tunnel worker_dns worker_floating_ip)
 shoal_library(worker_dataplane_process SHELL FOLDERS dataplane/process
   EXCEPT dataplane/process/main.cc DEPS worker_dataplane_wire worker_dns_server)
-shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc
-  ALONE ../base/runtime/thread_start_hook.cc DEPS worker_dataplane_process)
+shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc DEPS worker_dataplane_process)
 if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
   # std::random_device is discarded, but mold would still import the arc4random that it calls, which
   # Ubuntu 22.04's glibc lacks. With --wrap, a real use of that function fails to link.
   target_link_options(shoal-dataplane PRIVATE -static-libstdc++ -static-libgcc -Wl,--gc-sections
     -Wl,--wrap=arc4random)
+  # Sanitizers bring their own pthread_create().
+  target_sources(shoal-dataplane PRIVATE ${CMAKE_SOURCE_DIR}/base/runtime/thread_start_hook.cc)
 endif()
 
 shoal_library(worker_network SHELL FOLDERS .
