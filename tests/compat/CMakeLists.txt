@@ -28,6 +28,7 @@ shoal_compat_test(deploy_upgrade upgrade 8100)
 shoal_compat_test(sites_upgrade upgrade 8100)
 shoal_compat_test(supply_upgrade upgrade 8100)
 shoal_compat_test(failures_upgrade upgrade 8100)
+shoal_compat_test(serving_upgrade upgrade 8100)
 shoal_compat_test(log_upgrade upgrade 8100)
 shoal_compat_test(network_upgrade upgrade 8100)
 shoal_compat_test(policy_upgrade upgrade 8100)
@@ -37,4 +38,5 @@ set_tests_properties(compat_upgrade compat_docker_upgrade compat_pinning_upgrade
   compat_log_upgrade compat_exec_upgrade compat_file_upgrade compat_rebalance_upgrade compat_handover_upgrade
   compat_deploy_upgrade compat_slots_upgrade compat_failures_upgrade compat_task_access_upgrade
   compat_network_upgrade compat_policy_upgrade compat_task_features_upgrade compat_side_fixtures
-  compat_sites_upgrade compat_supply_upgrade compat_fixture_slow PROPERTIES RESOURCE_LOCK released_build)
+  compat_serving_upgrade compat_sites_upgrade compat_supply_upgrade compat_fixture_slow
+  PROPERTIES RESOURCE_LOCK released_build)

@@ -38,8 +38,7 @@ struct TaskFacts {
   Instant told_to_stop = Instant::max();
   bool reported = false;  // The managers knew that it ran when they told it to stop.
   bool extra = false;     // It was told to start beside a wanted task on a down node.
-  // Earlier tasks of its slot were on these nodes, which had been away since a hold when it
-  // started.
+  // The nodes of its slot's earlier tasks that had been away since a hold when it started.
   std::set<NodeId> stands_in_for;
 
   bool wanted() const { return told_to_stop == Instant::max(); }
@@ -84,8 +83,7 @@ class History {
   const NodeFacts& node(const NodeId& id) { return nodes_[id]; }
   // Returns a task of the slot that was told to start later, preferably an extra one, or null.
   const TaskFacts* successor_of(const TaskFacts& task) const;
-  // Returns true if `newer` takes one of several replicas without lasting storage back from
-  // `older`.
+  // Returns true if `newer` takes back one of several replicas without lasting storage.
   bool moves_back(const TaskFacts& older, const TaskFacts& newer) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
