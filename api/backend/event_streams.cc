@@ -7,6 +7,7 @@
 
 #include "api/backend/event_filter.h"
 #include "api/backend/parts.h"
+#include "base/runtime/thread_start.h"
 #include "proto/events.pb.h"
 
 namespace shoal::api {
@@ -117,10 +118,11 @@ Status EventStreams::admit(const events::WatchRequest& request, const StreamPtr&
     return resource_exhausted("this daemon has reached the limit of " +
                               std::to_string(kMaxReaders) + " event streams: close some of them");
   }
-  readers_.push_back(std::make_shared<Reader>(log_, request, stream, std::move(matches)));
-  if (!thread_.joinable()) {
+  const auto start = [this] {
     thread_ = std::jthread([this](const std::stop_token& destroyed) { run(destroyed); });
-  }
+  };
+  if (!thread_.joinable() && !try_start_thread(start)) return thread_refused();
+  readers_.push_back(std::make_shared<Reader>(log_, request, stream, std::move(matches)));
   return ok_status();
 }
 

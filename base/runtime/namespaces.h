@@ -8,8 +8,11 @@
 
 #include <sched.h>
 
+#include <cerrno>
 #include <future>
 #include <type_traits>
+
+#include "base/runtime/thread_start.h"
 
 namespace shoal {
 
@@ -27,20 +30,28 @@ enum class NamespaceType { kAny = 0, kMount = CLONE_NEWNS, kNetwork = CLONE_NEWN
   return unshare(static_cast<int>(type)) == 0;
 }
 
-// Calls `work` on a thread that ends with it, waits, and returns the result.
-template <typename Work>
-auto on_disposable_thread(const Work& work) {
-  return std::async(std::launch::async, [&work] { return work(); }).get();
+// Calls `work` on a thread that ends with it, waits, and returns the result. If the host refuses
+// the thread, it calls `on_failure` instead, with EAGAIN in errno.
+template <typename Work, typename OnFailure = Error (*)()>
+std::invoke_result_t<Work> on_disposable_thread(const Work& work,
+                                                const OnFailure& on_failure = &thread_refused) {
+  std::future<std::invoke_result_t<Work>> result;
+  const auto call = [&work] { return work(); };
+  if (try_start_thread([&] { result = std::async(std::launch::async, call); })) return result.get();
+  errno = EAGAIN;
+  return on_failure();
 }
 
 // Calls `work` on a disposable thread inside the namespace `fd`, and returns the result. If the
-// thread cannot enter, it calls `on_failure` instead, which can read errno.
+// thread cannot start or enter, it calls `on_failure` instead, which can read errno.
 template <typename Work, typename OnFailure>
 auto call_in_namespace(int fd, NamespaceType type, const Work& work, const OnFailure& on_failure) {
-  return on_disposable_thread([&]() -> std::invoke_result_t<Work> {
-    if (!enter_namespace(fd, type)) return on_failure();
-    return work();
-  });
+  return on_disposable_thread(
+      [&]() -> std::invoke_result_t<Work> {
+        if (!enter_namespace(fd, type)) return on_failure();
+        return work();
+      },
+      on_failure);
 }
 
 }  // namespace shoal

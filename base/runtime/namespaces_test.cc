@@ -19,10 +19,12 @@ ino_t namespace_inode(const std::string& path) {
 
 void expect_only_the_work_enters(NamespaceType type, const std::string& path) {
   const ino_t home = namespace_inode(path);
-  const UniqueFd other = on_disposable_thread([&] {
-    return enter_new_namespace(type) ? UniqueFd(open(path.c_str(), O_RDONLY | O_CLOEXEC))
-                                     : UniqueFd();
-  });
+  const UniqueFd other = on_disposable_thread(
+      [&] {
+        return enter_new_namespace(type) ? UniqueFd(open(path.c_str(), O_RDONLY | O_CLOEXEC))
+                                         : UniqueFd();
+      },
+      [] { return UniqueFd(); });
   if (!other.valid()) GTEST_SKIP() << "creating a namespace needs CAP_SYS_ADMIN";
   const ino_t visited = call_in_namespace(
       other.get(), type, [&] { return namespace_inode(path); }, [] { return ino_t{0}; });

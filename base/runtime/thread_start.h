@@ -1,15 +1,19 @@
 // Starting a thread on a host that has reached a limit on processes.
 //
-// The daemons link thread_start_hook.cc. In them, std::thread and std::async wait until the kernel
-// grants a thread, instead of throwing. Code that can do without the thread uses
-// try_start_thread(). Either way, the failure raises a warning (shortage_log.h).
+// Code on the strand or on a request's path uses try_start_thread() or concurrently(), and fails or
+// does without the thread. The permanent threads of a part, and those of libraries, have no such
+// way out. The daemons link thread_start_hook.cc, so that std::thread waits for those instead of
+// throwing. Either way, the failure raises a warning (shortage_log.h).
 //
 // Thread rule: any thread.
 #pragma once
 
 #include <chrono>
+#include <future>
 #include <system_error>
 #include <utility>
+
+#include "base/types/error.h"
 
 namespace shoal {
 
@@ -40,6 +44,19 @@ template <typename Start>
   } catch (const std::system_error&) {
     return false;
   }
+}
+
+inline Error thread_refused() {
+  return resource_exhausted(
+      "cannot start a thread: raise the limit on processes that `shoal status` names");
+}
+
+// Runs `work` on a new thread. If the host has no thread left, the future's get() runs it.
+template <typename Work>
+auto concurrently(Work&& work) {
+  const OptionalThreads optional;
+  // An attempt that fails may consume its argument, so each one gets a copy.
+  return std::async(std::launch::async | std::launch::deferred, std::as_const(work));
 }
 
 }  // namespace shoal

@@ -17,7 +17,7 @@ extern "C" int pthread_create(pthread_t* thread, const pthread_attr_t* attribute
   static const auto create = reinterpret_cast<Create>(dlsym(RTLD_NEXT, "pthread_create"));
   static std::atomic<int> waiting{0};
   const bool optional = shoal::OptionalThreads::active();
-  // A pool must not take the thread that one of its own jobs is waiting for.
+  // A pool must not take the thread that another caller is waiting for.
   if (optional && waiting > 0) return EAGAIN;
   while (true) {
     const int error = create(thread, attributes, run, argument);

@@ -2,6 +2,7 @@
 
 #include <future>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/doctor/probing.h"
 #include "diagnose/verdict/doctor/wording.h"
 #include "diagnose/verdict/workloads/findings.h"
@@ -62,8 +63,8 @@ std::vector<ObjectCheck> check_applications(api::Caller caller,
                                             const std::vector<ProbedNode>& nodes) {
   agent::ListFlowsRequest question;
   question.set_limit(kMaxExaminedFlows);
-  auto flows = std::async([&] { return ask_all(caller, nodes, rpc::kListFlows, question); });
-  auto probes = std::async([&] { return ask_all(caller, nodes, rpc::kProbeFloatingIps); });
+  auto flows = concurrently([&] { return ask_all(caller, nodes, rpc::kListFlows, question); });
+  auto probes = concurrently([&] { return ask_all(caller, nodes, rpc::kProbeFloatingIps); });
   ObjectCheck symptoms = check_symptoms(caller, nodes);
   const WallTime now{unix_microseconds() * 1000};
   for (const auto& [host, answer] : flows.get()) {

@@ -3,6 +3,7 @@
 #include <map>
 #include <numeric>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/doctor/applications.h"
 #include "diagnose/doctor/objects.h"
 #include "diagnose/doctor/probing.h"
@@ -197,7 +198,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
   find_answering_nodes(prober, all);
 
   ServiceListing listing;
-  auto objects = std::async([&]() -> std::vector<ObjectCheck> {
+  auto objects = concurrently([&]() -> std::vector<ObjectCheck> {
     if (!all.raft || list) return check_objects(caller, list.ok(), listing);
     return {{"subnets", "the leader does not answer", true},
             {"tasks", "the leader does not answer", true}};
@@ -211,19 +212,20 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
 
   // These threads read only the IDs of the nodes, which the prober leaves alone.
   const std::vector<size_t> answering = nodes_safe_to_ask(survey);
-  auto hosts = std::async([&] {
+  auto hosts = concurrently([&] {
     return ask_nodes(caller, survey, answering, rpc::kCheckHost, [&](size_t node) {
       return node == survey.self ? own_request : agent::CheckHostRequest();
     });
   });
-  auto paths = std::async([&] {
+  auto paths = concurrently([&] {
     return ask_nodes(caller, survey, answering, rpc::kCheckPaths,
                      [](size_t) { return agent::CheckPathsRequest(); });
   });
   std::vector<ProbedNode> examined;
   examined.reserve(answering.size());
   for (const size_t i : answering) examined.push_back({survey.nodes[i].id, survey.nodes[i].name});
-  auto applications = std::async(check_applications, caller, examined);
+  auto applications =
+      concurrently([caller, examined] { return check_applications(caller, examined); });
   prober.find_rules();
   ask_silent_nodes_again(prober, survey);
   prober.probe_full_segments();

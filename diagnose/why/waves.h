@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/why/targets.h"
 
 namespace shoal::diagnose::why {
@@ -25,7 +26,7 @@ inline Result<Report> walk_each_node(const std::string& hop_name,
   do {
     std::vector<std::future<Result<Report>>> wave;
     for (size_t i = reports.size(); i < wanted && wave.size() < kMaxConcurrentWalks; ++i) {
-      wave.push_back(std::async(std::launch::async, walk, i));
+      wave.push_back(concurrently([walk, i] { return walk(i); }));
     }
     for (auto& each : wave) reports.push_back(each.get());
   } while (reports.size() < wanted && std::ranges::none_of(reports, is_broken) &&

@@ -8,6 +8,7 @@
 
 #include "api/libnetwork/dockerd.h"
 #include "base/runtime/program.h"
+#include "base/runtime/thread_start.h"
 #include "proto/agent_migration.pb.h"
 
 namespace shoal::node {
@@ -45,13 +46,15 @@ class MigrationSteps {
     Step& step = steps_[response.id()];
     step.asked = now;
     step.pending = std::make_shared<Outcome>();
-    step.thread = std::jthread([command, options, stopping, outcome = step.pending] {
+    const auto work = [command, options, stopping, outcome = step.pending] {
       Result<std::string> result = run_program(command, kMaxStepTime, stopping, options);
       const std::lock_guard finish(outcome->mutex);
       outcome->result = std::move(result);
       outcome->ended.notify_all();
-    });
-    return response;
+    };
+    if (try_start_thread([&] { step.thread = std::jthread(work); })) return response;
+    steps_.erase(response.id());
+    return thread_refused();
   }
 
   Result<agent::RunMigrationStepResponse> wait(const std::string& id) {

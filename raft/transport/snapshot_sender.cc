@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/runtime/thread_start.h"
 #include "base/types/backoff.h"
 #include "raft/transport/wire.h"
 
@@ -51,7 +52,12 @@ void SnapshotSender::send(Message message, std::shared_ptr<grpc::Channel> channe
   job_ = {std::make_shared<const Message>(std::move(message)), std::move(channel)};
   if (context_ != nullptr) context_->TryCancel();
   changed_.notify_all();
-  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+  const auto start = [this] { thread_ = std::thread([this] { run(); }); };
+  if (thread_.joinable() || try_start_thread(start)) return;
+  job_ = {};
+  strand_.post([report = std::weak_ptr(report_)] {
+    if (const auto alive = report.lock()) (*alive)(false);
+  });
 }
 
 void SnapshotSender::run() {

@@ -123,7 +123,9 @@ Status run_in_namespace(const NamespaceFd& space, const std::function<Status()>&
 }
 
 Status run_in_namespace(int space_fd, const std::function<Status()>& work) {
-  const auto failure = [] { return errno_error(errno, "enter a network namespace"); };
+  const auto failure = [] {
+    return errno == EAGAIN ? thread_refused() : errno_error(errno, "enter a network namespace");
+  };
   return call_in_namespace(space_fd, NamespaceType::kNetwork, work, failure);
 }
 

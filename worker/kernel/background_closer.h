@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/runtime/strand.h"
+#include "base/runtime/thread_start.h"
 
 namespace shoal::worker {
 
@@ -19,7 +20,8 @@ class BackgroundCloser {
  public:
   template <typename Holder>
   void close(Holder holder) {
-    if (!thread_) thread_.emplace("shoal-close");
+    // Without a thread, `holder` is destroyed here.
+    if (!thread_ && !try_start_thread([this] { thread_.emplace("shoal-close"); })) return;
     thread_->post([held = std::make_shared<Holder>(std::move(holder))]() mutable { held.reset(); });
   }
 

@@ -6,6 +6,7 @@
 
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "worker/supply/supply_rules.h"
 
 namespace shoal::worker {
@@ -122,8 +123,7 @@ ImageLookup look_up_images(const ImageSources& managers, const std::vector<std::
                            const ImageRecords& held, const std::stop_token& stop) {
   std::vector<std::future<Result<supply::FindImagesResponse>>> answers;
   for (const auto& source : managers) {
-    answers.push_back(
-        std::async(std::launch::async, [&] { return find_on_manager(*source, keys, stop); }));
+    answers.push_back(concurrently([&] { return find_on_manager(*source, keys, stop); }));
   }
   ImageLookup lookup;
   std::map<std::string, std::vector<OfferedImage>> offers;

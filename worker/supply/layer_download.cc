@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 
 namespace shoal::worker {
 namespace {
@@ -33,7 +34,7 @@ LayerDownload::LayerDownload(ImageSources sources, const std::string& key, const
 Result<std::string> LayerDownload::next() {
   Result<std::string> chunk = ahead_.valid() ? ahead_.get() : read_chunk();
   if (chunk && request_.offset() < size_) {
-    ahead_ = std::async(std::launch::async, [this] { return read_chunk(); });
+    ahead_ = concurrently([this] { return read_chunk(); });
   }
   return chunk;
 }

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
 #include "worker/runtime/images/registry_errors.h"
@@ -61,11 +62,13 @@ class ImageFetch {
     std::stop_source cancel_pull;
     std::optional<OfferedImage> offered;
     // A registry that does not answer would hold up the task for minutes.
-    std::jthread fallback([&](const std::stop_token& pull_ended) {
+    const auto ask_managers = [&](const std::stop_token& pull_ended) {
       if (!sleep_unless_stopped(kSilentRegistry, pull_ended) || answered_) return;
       offered = find_offer();
       if (offered && !answered_) cancel_pull.request_stop();
-    });
+    };
+    std::jthread fallback;
+    if (!try_start_thread([&] { fallback = std::jthread(ask_managers); })) return thread_refused();
     const Status pulled = pull(cancel_pull.get_token());
     fallback = {};
     if (pulled) return ok_status();

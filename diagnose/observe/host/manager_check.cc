@@ -2,6 +2,7 @@
 #include <stop_token>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/thread_start.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/live_swarm.h"

@@ -3,23 +3,14 @@
 #pragma once
 
 #include <chrono>
-#include <future>
 #include <vector>
 
-#include "base/runtime/thread_start.h"
 #include "diagnose/verdict/host/manager_verdict.h"
 #include "worker/dns/policy/upstream_address.h"
 
 namespace shoal::diagnose::host_check {
 
 using Moment = std::chrono::steady_clock::time_point;
-
-// Runs `work` on a new thread. If the host has no thread left, the future's get() runs it.
-template <typename Work>
-auto concurrently(Work work) {
-  const OptionalThreads optional;
-  return std::async(std::launch::async | std::launch::deferred, std::move(work));
-}
 
 PortFacts probe_tcp(const HostPort& address, Moment deadline);
 // Sends one datagram, and waits briefly for an ICMP error.

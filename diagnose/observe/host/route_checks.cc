@@ -9,6 +9,7 @@
 
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
+#include "base/runtime/thread_start.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/kernel_lookups.h"
 #include "model/ipam/subnet_plan.h"

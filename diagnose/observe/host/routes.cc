@@ -6,6 +6,7 @@
 #include <atomic>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/thread_start.h"
 #include "base/version/version.h"
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host.h"

@@ -71,9 +71,12 @@ std::vector<InterfaceSample> sample_interfaces(const NodeFacts& facts, WallTime 
   std::vector<InterfaceSample> out;
   if (facts.sandboxes.empty()) return out;
   // One thread visits all namespaces and then ends, so no other work ever runs inside one.
-  on_disposable_thread([&] {
-    for (const auto& [key, sandbox] : facts.sandboxes) sample_sandbox(key, sandbox, started, out);
-  });
+  on_disposable_thread(
+      [&] {
+        for (const auto& [key, sandbox] : facts.sandboxes)
+          sample_sandbox(key, sandbox, started, out);
+      },
+      [] {});
   return out;
 }
 

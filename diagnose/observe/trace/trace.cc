@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "base/runtime/thread_start.h"
 #include "diagnose/observe/trace/listeners.h"
 #include "diagnose/observe/trace/path_walk.h"
 #include "diagnose/observe/trace/probes.h"
@@ -173,12 +174,12 @@ Status trace_destinations(const TraceSubject& subject, vxlan::NamespaceFd space,
   }
   // The firewalls are read while the probes wait. The two write different fields of the traces.
   const agent::ReceiveCounters before = SHOAL_TRY(counters_of(inside.space));
-  std::thread firewalls([&] { walk.finish(); });
+  auto firewalls = concurrently([&] { walk.finish(); });
   const Status probed = vxlan::run_in_namespace(inside.space, [&] {
     run_probes(probes);
     return ok_status();
   });
-  firewalls.join();
+  firewalls.get();
   SHOAL_TRY(probed);
   const agent::ReceiveCounters after = SHOAL_TRY(counters_of(inside.space));
   const agent::ReceiveCounters increase = increase_of(before, after);

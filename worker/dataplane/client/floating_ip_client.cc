@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "vxlan/netlink/floating_ip.h"
 #include "worker/dataplane/wire/codec.h"
 #include "worker/dataplane/wire/floating_ip.h"
@@ -82,8 +83,8 @@ void FloatingIpClient::review() {
 
 // A process without the capability is replaced, which must not block the strand.
 void FloatingIpClient::request_net_admin() {
-  if (waiter_) return;
-  waiter_.emplace("shoal-floating");
+  // Without a thread, the next review tries again.
+  if (waiter_ || !try_start_thread([this] { waiter_.emplace("shoal-floating"); })) return;
   const auto on_granted = lifetime_.guard([this] {
     has_net_admin_ = true;
     review();

@@ -3,6 +3,7 @@
 #include <linux/rtnetlink.h>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/dump.h"
 
@@ -71,7 +72,8 @@ Result<FloatingIpHost::Place> FloatingIpHost::place_of(const Ip& address, int cu
 
 void FloatingIpHost::restart_udp_flows(const Ip& address) {
   constexpr size_t kMaxQueued = 256;
-  if (!conntrack_) conntrack_ = std::make_unique<WorkThread>("shoal-conntrack");
+  const auto start = [this] { conntrack_ = std::make_unique<WorkThread>("shoal-conntrack"); };
+  if (!conntrack_ && !try_start_thread(start)) return;
   if (conntrack_->queued() >= kMaxQueued) return;
   conntrack_->post([address] {
     const Status done = forget_untranslated_udp(address);

@@ -129,14 +129,16 @@ bool bind_source(int socket_fd, const Ip& source) {
 
 std::vector<Fd> open_plain_sockets(int netns_fd, int family, int type, size_t count) {
   std::vector<Fd> sockets;
-  on_disposable_thread([&] {
-    if (!enter_namespace(netns_fd, NamespaceType::kNetwork)) return;
-    while (sockets.size() < count) {
-      Fd opened(socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-      if (!opened.valid()) return;
-      sockets.push_back(std::move(opened));
-    }
-  });
+  on_disposable_thread(
+      [&] {
+        if (!enter_namespace(netns_fd, NamespaceType::kNetwork)) return;
+        while (sockets.size() < count) {
+          Fd opened(socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+          if (!opened.valid()) return;
+          sockets.push_back(std::move(opened));
+        }
+      },
+      [] {});
   return sockets;
 }
 

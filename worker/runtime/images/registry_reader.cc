@@ -10,6 +10,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
@@ -84,7 +85,10 @@ Status download_blobs(const RegistryHttp& http, const std::vector<Blob>& blobs,
   };
   std::vector<std::future<void>> workers;
   while (workers.size() < std::min(kConcurrentDownloads, blobs.size())) {
-    workers.push_back(std::async(std::launch::async, work));
+    if (try_start_thread([&] { workers.push_back(std::async(std::launch::async, work)); }))
+      continue;
+    if (workers.empty()) return thread_refused();
+    break;
   }
   for (const std::future<void>& worker : workers) {
     while (worker.wait_for(kDownloadPollTime) != std::future_status::ready) {

@@ -8,6 +8,7 @@
 #include <mutex>
 
 #include "base/codec/option_text.h"
+#include "base/runtime/thread_start.h"
 #include "model/quote.h"
 #include "model/spec/container_rules.h"
 #include "worker/host/plugins/volume_messages.h"
@@ -54,7 +55,7 @@ template <typename Job>
 auto for_all_plugins(const plugin::Places& places, const Job& job) {
   std::map<std::string, std::future<decltype(job(std::string()))>> results;
   for (const std::string& name : plugin::list_plugins(places)) {
-    results.emplace(name, std::async(std::launch::async, job, name));
+    results.emplace(name, concurrently([job, name] { return job(name); }));
   }
   return results;
 }
