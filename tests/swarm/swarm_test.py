@@ -7,7 +7,6 @@ and passes if one run of Shoal has none. A broken guarantee counts even if Shoal
 """
 import argparse
 import fnmatch
-import hashlib
 import multiprocessing
 import os
 import re
@@ -19,11 +18,11 @@ from pathlib import Path
 
 import clusters
 import listed
-from clusters import HERE, SKIPPED, SOURCE, containers, run
 from compare import differences
 from facts import facts_of
 from recorder import record
 from recordings import Recordings
+from reference import find_programs, swarm_cache
 from scenarios import WRITTEN
 from sequences import sequence
 
@@ -43,27 +42,6 @@ def parse_arguments():
                         help="keep Shoal's recordings there, and reuse the ones that it has")
     parser.add_argument("--listed", action="store_true", help="also print the listed differences")
     return parser.parse_args()
-
-
-def find_programs():
-    """Puts Debian 13's dockerd and its client first in PATH, or skips the test."""
-    lacking = containers.missing() + ([] if os.geteuid() == 0 else ["root"])
-    if lacking:
-        print("SKIPPED: needs " + ", ".join(lacking), file=sys.stderr)
-        sys.exit(SKIPPED)
-    fetched = run(SOURCE / "deploy/fetch-newer", "docker", "26.1", "trixie", check=False,
-                  timeout=600)
-    if fetched.returncode:
-        print("SKIPPED: " * (fetched.returncode == SKIPPED) + fetched.stderr, file=sys.stderr)
-        sys.exit(fetched.returncode)
-    os.environ["PATH"] = fetched.stdout.strip() + os.pathsep + os.environ["PATH"]
-
-
-def swarm_cache():
-    """Returns the directory for recordings of this dockerd, with this program in the tasks."""
-    inputs = run("dockerd", "--version").stdout.encode() + (HERE / "task.sh").read_bytes()
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    return cache / f"shoal/swarm-recordings-{hashlib.sha256(inputs).hexdigest()[:12]}"
 
 
 def record_on(side, scenarios, recordings, jobs):
@@ -164,12 +142,12 @@ def main():
                  if any(fnmatch.fnmatch(each.name, one) for one in arguments.patterns or ["*"])]
     if not scenarios:
         sys.exit(f"no scenario matches {' '.join(arguments.patterns)}: see scenarios.py")
-    find_programs()
+    find_programs("26.1", "trixie")
+    swarm = Recordings(swarm_cache((clusters.HERE / "task.sh").read_bytes()))
     signal.signal(signal.SIGINT, stop)
     signal.signal(signal.SIGTERM, stop)
     with tempfile.TemporaryDirectory() as directory:
-        verdicts = compare(scenarios, Recordings(swarm_cache()),
-                           Recordings(arguments.keep or directory), arguments)
+        verdicts = compare(scenarios, swarm, Recordings(arguments.keep or directory), arguments)
     return 0 if report(verdicts, arguments) else 1
 
 

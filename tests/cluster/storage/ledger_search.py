@@ -9,7 +9,7 @@ import containers
 from docker_api import NEW_CLIENTS
 from lab import SKIPPED
 from ledger_world import World
-from search import parse_options, search
+from search import option_parser, search
 
 STORAGE = ("anonymous", "bind", "named")
 # Each step has a weight. The generator picks one of the words between bars.
@@ -41,7 +41,7 @@ def generate(seed, steps):
 
 
 if __name__ == "__main__":
-    options = parse_options(__doc__)
+    options = option_parser(__doc__).parse_args()
     if os.geteuid() != 0 or not NEW_CLIENTS or containers.missing():
         print("SKIPPED: the search needs root, containerd and with-new-clients", file=sys.stderr)
         sys.exit(SKIPPED)
