@@ -22,6 +22,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "base/runtime/thread_start.h"
 #include "base/types/list_changes.h"
 #include "vxlan/model/groups.h"
 #include "vxlan/model/host.h"
@@ -337,8 +338,8 @@ void ListenerWatch::ensure(const WorkerState& state, std::map<NetworkId, Overlay
   }
   if (!thread_) {
     UniqueFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-    if (!wake.valid()) return;  // The next pass tries again.
-    thread_ = std::make_unique<Thread>(options_, std::move(wake));
+    const auto start = [&] { thread_ = std::make_unique<Thread>(options_, std::move(wake)); };
+    if (!wake.valid() || !try_start_thread(start)) return;  // The next pass tries again.
   }
   // The thread gets its copy last, so that it is the one to close a socket, which takes a while.
   targets_ = std::move(targets);
