@@ -1,0 +1,31 @@
+#!/usr/bin/env python3
+"""The nodes stop using a task that has exited, although no manager runs."""
+import search_path  # noqa: F401
+from containers import main
+from lab import wait_until
+from shop import ShopTest
+from workload import Workload
+
+
+class Withdrawals(ShopTest):
+    def test_an_ended_task_leaves_dns_and_the_mesh(self) -> None:
+        self.network("shop")
+        self.who("web", "--network", "shop", "-p", "8080:80", "--stop-grace-period", "1s",
+                 "--replicas", "2", "--constraint", "node.role==worker")
+        client = Workload(self, "h2", "client").attach("shop")
+        wait_until(lambda: len(client.resolve("tasks.web")) == 2, "h2 knows both tasks")
+
+        self.lab("kill", "h1")
+        try:
+            self.lab("restart", "h3")  # Its daemon then has no assignments.
+            self.lab.shoal("h3", "kill", self.lab.shoal("h3", "ps", "-q").stdout.strip())
+            wait_until(lambda: len(client.resolve("tasks.web")) == 1, "h2 drops the task")
+            for _ in range(8):
+                self.assertRegex(self.asked("h2")[1], "^h2-")
+        finally:
+            self.lab("start", "h1")
+        wait_until(lambda: len(client.resolve("tasks.web")) == 2, "the task is replaced")
+
+
+if __name__ == "__main__":
+    main()
