@@ -24,6 +24,23 @@ gossip::Location gossip_location_of(const NodeLocation& location) {
           .link_mtu = location.mtu};
 }
 
+// Returns the cached backends that have none of their overlay endpoints left. An earlier daemon saw
+// their namespaces go, and could not tell the leader.
+std::set<TaskId> detached_backends(const Worker& worker, const NodeId& self) {
+  const Catalogue& catalogue = worker.catalogue();
+  std::map<TaskId, bool> attached;
+  for (const auto& [id, endpoint] : catalogue.endpoints()) {
+    const auto network = catalogue.networks().find(endpoint.network_id);
+    if (network == catalogue.networks().end() || network->second->spec.swarm_scope) continue;
+    attached[endpoint.task_id] |= worker.endpoint_table().find(id) != nullptr;
+  }
+  std::set<TaskId> out;
+  for (const auto& [service, task] : catalogue.backends_on(self)) {
+    if (attached.contains(task) && !attached.at(task)) out.insert(task);
+  }
+  return out;
+}
+
 Authority first_authority(const AssemblyConfig& config) {
   return authority_of(config.origin.kind,
                       config.cache && config.cache->cluster.node.addresses.gossip ==
@@ -199,6 +216,7 @@ void Assembly::start_tasks(const AssemblyConfig& config) {
   // A task starts only after a leader has accepted the host, which then records its boot.
   tasks_->watch(config.origin.kind == StateOrigin::Kind::kEarlierBoot,
                 std::bind_front(&WithdrawalExchange::withdraw, withdrawals_.get()));
+  for (const TaskId& id : detached_backends(*worker_, config.self)) tasks_->on_namespace_gone(id);
   shutdown_ = std::make_unique<ShutdownWatch>(ports_->shutdown, *tasks_, strand_, clock_);
   if (ports_->task_logs == nullptr) return;
   logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_,
