@@ -459,7 +459,6 @@ TEST(MembershipCrash, AManagerThatMissedItsDemotionJoinsRaftAgain) {
   }
 }
 
-// The next tests record faults that are not fixed yet. A fix must turn each into a scenario.
 std::string rule_broken_by(const Host::Operation& operation, const Faults& faults) {
   Host host;
   EXPECT_TRUE(host.run(join_manager).ok());
@@ -472,15 +471,15 @@ std::string rule_broken_by(const Host::Operation& operation, const Faults& fault
   return "none";
 }
 
+// This test records a fault that is not fixed yet. A fix must turn it into a scenario.
 TEST(MembershipKnownFault, ADemotionKeepsTheStateOfAHeldManager) {
   EXPECT_EQ(rule_broken_by(suspect_clone, {{0, Fault::kRoleFlip}}),
             "a worker has no manager state");
 }
 
-// The promotion opens the manager on the old state, but only a restart of the daemon resumes it.
-TEST(MembershipKnownFault, APromotionAfterAFailedDemotionDoesNotStartRaft) {
-  EXPECT_EQ(rule_broken_by(demote, {{1, Fault::kRoleFlip}, {2, Fault::kFail}}),
-            "a manager with state runs raft");
+// The promotion opens the manager on the old state, whose member raft has removed.
+TEST(MembershipCrash, APromotionAfterAFailedDemotionJoinsRaftAgain) {
+  EXPECT_EQ(rule_broken_by(demote, {{1, Fault::kRoleFlip}, {2, Fault::kFail}}), "none");
 }
 
 }  // namespace
