@@ -2,6 +2,7 @@
 // a paused daemon.
 #include "model/node_conditions.h"
 #include "model/settings/service_labels.h"
+#include "model/task_conditions.h"
 #include "proto/containers.pb.h"
 #include "tests/sim/cluster/scenarios/support.h"
 
@@ -49,7 +50,7 @@ Report stopped_containerd_is_a_warning(World& world) {
 }
 
 // The daemon is paused before it reads a stable slot's first task, and the order to start a ready
-// task. Both move to the manager's node.
+// task. The managers replace both, but the stable slot's new task waits for the node.
 Report paused_node_starts_no_moved_task(World& world) {
   Run run(world, {2, 1});
   run.user.must(run.user.set_availability(0, manager::Availability::kPause));
@@ -68,17 +69,19 @@ Report paused_node_starts_no_moved_task(World& world) {
   run.user.must(run.user.scale("db", 1));
   world.run_for(1s);
   run.user.must(run.user.set_availability(0, manager::Availability::kActive));
-  require(runs_within(run, 60s, "app", 1) && runs_within(run, 10s, "db", 1), "no task moves");
-  machine.containerd.observer.starting = [&run](const Container& container) {
-    expect(run, false, "the node starts a task of " + container.service + " that has moved");
+  require(runs_within(run, 60s, "app", 1), "no task moves");
+  auto& starting = machine.containerd.observer.starting;
+  starting = [&run, check = starting](const Container& container) {
+    const manager::Task* const task = run.cluster.manager(0)->store().task(container.task);
+    expect(run, task != nullptr && manager::is_wanted(*task), "the node starts a replaced task");
+    check(container);
   };
   // A late session leaves the stale assignments enough time to take effect.
   run.cluster.repair();
   run.cluster.network().block(kFaultyHost, 0);
   world.run_for(world.between(1ms, 5s));
   run.cluster.repair();
-  world.run_for(30s);
-  kill_only_task(run, "db");  // Its next task must start where the data is.
+  expect(run, runs_within(run, 30s, "db", 1), "the stable slot does not start");
   run.checker.expect_rest(90s);
   return report_of(run);
 }
