@@ -158,7 +158,7 @@ TEST_F(EvictionTest, ExtraTasksCoverForHeldNodesUntilTheyHaveReported) {
   EXPECT_EQ(tasks().size(), 3U);
 }
 
-TEST_F(EvictionTest, AnExtraTaskStaysIfTheOriginalDiedOrIsGivenUp) {
+TEST_F(EvictionTest, AnExtraTaskStaysOnlyUntilTheNodeOfItsLostOriginalReturns) {
   web_.replicas = 3;
   start();
   hold("h2");
@@ -168,8 +168,8 @@ TEST_F(EvictionTest, AnExtraTaskStaysIfTheOriginalDiedOrIsGivenUp) {
   bring_back("h3");
   fail(*store_.tasks_of_node(id_of<NodeId>("h3")).at(0));
   pass(20);
-  EXPECT_EQ(running(), (Nodes{{"h1", 3}}));
-  EXPECT_EQ(tasks().size(), 5U);
+  EXPECT_EQ(running(), (Nodes{{"h1", 2}, {"h3", 1}}));
+  EXPECT_EQ(tasks().size(), 6U);
 }
 
 TEST_F(EvictionTest, TheFirstNodeToReturnGetsNoExtraTasksForTwoHeartbeats) {

@@ -201,7 +201,8 @@ void Orchestrator::note_node(const NodeId& id, const Node* after, WallTime now) 
 void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
   const TaskState state = task.status.state;
   const bool failed = !removed && (state == TaskState::kFailed || state == TaskState::kRejected);
-  if (failed && loads_.node_of(task.id) != nullptr) {
+  // A node that has just returned reports all the tasks that ended with its host.
+  if (failed && loads_.node_of(task.id) != nullptr && absences_.reports_by(task.node_id) < now) {
     scheduler_.note_failure(task.node_id, task.service_id, now);
   }
   const bool took_room = loads_.takes_room(task.id);

@@ -15,6 +15,8 @@ namespace {
 
 // The scheduler compares each candidate with every avoided node.
 constexpr size_t kMaxAvoidedNodes = 8;
+// As in Docker, a container that has ended with its host has this exit code.
+constexpr int32_t kRebootExitCode = 255;
 
 }  // namespace
 
@@ -146,12 +148,13 @@ Scheduler::Avoided Placer::avoided_by(const Earlier& earlier, const PlacedTask& 
 
 Scheduler::Avoided Placer::failed_on(const Earlier& earlier) const {
   std::vector<const Task*> failed = earlier.failed;
-  // A single failure after a long run says nothing about the node, and a move would spoil the
-  // spread for good. A slot with limited attempts cannot afford to find out.
+  // A single failure after a long run or by a reboot says nothing about the node, and a move would
+  // spoil the spread for good. A slot with limited attempts cannot afford to find out.
   if (failed.size() == 1 && service_.spec.task.restart.most_attempts == 0) {
     const TaskStatus& status = failed.front()->status;
     const bool ran = status.running_at != WallTime();
     if (ran && status.at - status.running_at >= Scheduler::kFailuresWithin) return {};
+    if (ran && status.exit_code == kRebootExitCode) return {};
   }
   std::erase_if(failed, [&](const Task* task) {
     return task != earlier.newest && task->status.at + Scheduler::kFailuresWithin < context_.now;
