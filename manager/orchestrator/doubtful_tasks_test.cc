@@ -93,6 +93,16 @@ TEST_F(DoubtfulTasksTest, ANewLeaderGivesANodeThatReportsNoHangItsFullTime) {
   expect_successor_after(70);
 }
 
+TEST_F(DoubtfulTasksTest, ANewLeaderDoesNotWithdrawASuccessorThatHasWaited) {
+  start({"h3"});
+  frozen_ = id_of<NodeId>("h3");
+  drain("h3");
+  pass(70);
+  ASSERT_EQ(count("r1 ready/running"), 1U);
+  orchestrator_.become_leader();
+  EXPECT_EQ(propose(), 0U);
+}
+
 TEST_F(DoubtfulTasksTest, ASuccessorLeavesTheNodeOfATaskThatDoesNotEnd) {
   start();
   release();
