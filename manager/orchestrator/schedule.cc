@@ -46,6 +46,21 @@ HealthWarning failed_run_warning(const std::string& name, const Task& task) {
               "`; to repeat the run now, use `shoal service update --force " + name + "`"};
 }
 
+void warn_of_silent_run(const Store& store, const std::string& name,
+                        const std::vector<const Task*>& tasks, std::vector<HealthWarning>& out) {
+  for (const Task* task : tasks) {
+    if (task->desired != TaskState::kRunning || task->is_over() || is_pending(*task)) continue;
+    const Node* const node = store.node(task->node_id);
+    if (node == nullptr || node->status.state != NodeState::kDown) continue;
+    return out.push_back({"job-state-unknown",
+                          "job \"" + name +
+                              "\" counts as running, but its state is unknown, because node " +
+                              store.node_name(node->id) + " is down",
+                          "bring the node back; if its host is really off, drain the node to let "
+                          "the job run elsewhere, without its local data"});
+  }
+}
+
 }  // namespace
 
 SchedulePlan plan_schedule(const Store& store, const Service& service, const ServicePlan& tasks,
@@ -85,6 +100,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
   }
 
   if (failure != nullptr) out.warnings.push_back(failed_run_warning(name, *failure));
+  warn_of_silent_run(store, name, all, out.warnings);
   if (state.through > now + kMaxScheduleLead) {
     out.warnings.push_back(
         {"job-delayed",

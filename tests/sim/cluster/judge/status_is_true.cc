@@ -14,6 +14,14 @@ constexpr Duration kStatusLimit = 75s;
 }  // namespace
 
 bool StatusIsTrue::is_warned_of(const Life& life, const ManagerDaemon& leader) const {
+  const std::string job = '"' + truth_.history().service_of(*life.task).stored.spec.name + '"';
+  const auto names_job = [&job](const HealthWarning& warning) {
+    return warning.code == "job-state-unknown" && warning.cause.find(job) != std::string::npos;
+  };
+  if (truth_.host(life.host).node->down.holds() &&
+      std::ranges::any_of(leader.process().warnings(), names_job)) {
+    return true;
+  }
   const auto says_unknown = [&](const HealthWarning& warning) {
     const std::string& code = warning.code;
     if (code == "no-session" || code == "daemon-down" || code == "eviction-held") return true;
