@@ -38,6 +38,8 @@ void PeerTracker::adopt_later(const GossipMembership& membership) {
 // A node that hears no other node, or has lost its cache, cannot tell which peers are gone. It
 // keeps what it found in the kernel, unless it is the only node of its cluster.
 void PeerTracker::adopt(const GossipMembership& membership) {
+  // The check repeats, because gossip may never find a node that joins later either.
+  adopt_later(membership);
   const Catalogue& catalogue = context_.catalogue();
   bool informed = context_.cluster && catalogue.nodes().size() == 1;
   if (const gossip::Gossip* const gossip = membership.running()) {
@@ -56,7 +58,7 @@ void PeerTracker::adopt(const GossipMembership& membership) {
   for (const auto& [node, until] : liveness_.kept()) {
     informed = informed && peers_.hides_endpoints_of(node);
   }
-  if (!informed) return adopt_later(membership);
+  if (!informed) return;
   adopted_ = true;
   kernel_.mark_dirty();
 }

@@ -22,6 +22,22 @@ Report small_side_serves_by_itself(World& world) {
   return report_of(run);
 }
 
+// A host has a session but no gossip, and is sent the backend of a node that joins later.
+Report unknown_node_gets_no_requests(World& world) {
+  Run run(world, {.hosts = 3, .managers = 1, .spare_hosts = 1});
+  deploy(run, run.user.web_service("web", kWebPort, 2));
+  world.run_for(15s);
+  run.cluster.network().block_port(1, kGossipPort);
+  run.user.must(run.user.join(2));
+  world.run_for(5s);
+  run.user.must(run.user.scale("web", 3));
+  require(runs_within(run, 60s, "web", 3), "the service does not grow");
+  world.run_for(12s);
+  const size_t backends = run.cluster.machine(1).kernel.backends(kWebPort).size();
+  expect(run, backends == 1, "requests go to a node that gossip has never found");
+  return report_of(run);
+}
+
 // The only manager loses power just after a port was published, and comes back locked.
 Report mesh_opens_without_a_manager(World& world) {
   Run run(world, {.hosts = 3, .managers = 1});
@@ -59,6 +75,7 @@ Report removed_manager_joins_again(World& world) {
 std::vector<Scenario> rejoin_scenarios() {
   return {
       {"small-side-serves-by-itself", small_side_serves_by_itself},
+      {"unknown-node-gets-no-requests", unknown_node_gets_no_requests},
       {"mesh-opens-without-a-manager", mesh_opens_without_a_manager},
       {"removed-manager-joins-again", removed_manager_joins_again},
   };
