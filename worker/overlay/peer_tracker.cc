@@ -29,6 +29,22 @@ PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& 
 void PeerTracker::start(const GossipMembership& membership) {
   adopted_ = context_.locals().empty();
   adopt_later(membership);
+  // Gossip may never find a node that joins later either, so its first backend repeats the check.
+  const auto on_change = [this, &membership, with_backends = std::set<NodeId>(),
+                          due = context_.ports.clock.now() +
+                                kAdoptGrace](const AssignmentChange& change) mutable {
+    const Instant now = context_.ports.clock.now();
+    for (const BackendChange& backend : change.backends) {
+      const NodeId& node = backend.either().node;
+      if (context_.catalogue().backends_on(node).empty()) {
+        with_backends.erase(node);
+      } else if (with_backends.insert(node).second && adopted_ && now >= due) {
+        due = now + kAdoptGrace;
+        adopt_later(membership);
+      }
+    }
+  };
+  context_.assignments.subscribe(AssignmentStage::kPeers, "discovery", on_change);
 }
 
 void PeerTracker::adopt_later(const GossipMembership& membership) {
@@ -38,8 +54,7 @@ void PeerTracker::adopt_later(const GossipMembership& membership) {
 // A node that hears no other node, or has lost its cache, cannot tell which peers are gone. It
 // keeps what it found in the kernel, unless it is the only node of its cluster.
 void PeerTracker::adopt(const GossipMembership& membership) {
-  // The check repeats, because gossip may never find a node that joins later either.
-  adopt_later(membership);
+  if (membership.running() == nullptr) adopt_later(membership);
   const Catalogue& catalogue = context_.catalogue();
   bool informed = context_.cluster && catalogue.nodes().size() == 1;
   if (const gossip::Gossip* const gossip = membership.running()) {
@@ -58,7 +73,7 @@ void PeerTracker::adopt(const GossipMembership& membership) {
   for (const auto& [node, until] : liveness_.kept()) {
     informed = informed && peers_.hides_endpoints_of(node);
   }
-  if (!informed) return;
+  if (!informed) return adopt_later(membership);
   adopted_ = true;
   kernel_.mark_dirty();
 }
