@@ -10,7 +10,8 @@ add_custom_command(TARGET shoald POST_BUILD VERBATIM
   COMMAND ${CMAKE_COMMAND} -E create_symlink shoald $<TARGET_FILE_DIR:shoald>/shoal-state)
 add_custom_target(shoal-state DEPENDS shoald)
 target_link_options(shoald PRIVATE LINKER:--wrap=syscall)  # for monotonic_waits.cc
-if(NOT SHOAL_SANITIZE)  # sanitizers bring an allocator of their own
+if(NOT SHOAL_SANITIZE)  # sanitizers bring their own allocator and pthread_create()
+  target_sources(shoald PRIVATE ${CMAKE_SOURCE_DIR}/base/runtime/thread_start_hook.cc)
   target_link_libraries(shoald PRIVATE PkgConfig::jemalloc)
 endif()
 

@@ -29,6 +29,22 @@ PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& 
 void PeerTracker::start(const GossipMembership& membership) {
   adopted_ = context_.locals().empty();
   adopt_later(membership);
+  // Gossip may never find a node that joins later either, so its first backend repeats the check.
+  const auto on_change = [this, &membership, with_backends = std::set<NodeId>(),
+                          due = context_.ports.clock.now() +
+                                kAdoptGrace](const AssignmentChange& change) mutable {
+    const Instant now = context_.ports.clock.now();
+    for (const BackendChange& backend : change.backends) {
+      const NodeId& node = backend.either().node;
+      if (context_.catalogue().backends_on(node).empty()) {
+        with_backends.erase(node);
+      } else if (with_backends.insert(node).second && adopted_ && now >= due) {
+        due = now + kAdoptGrace;
+        adopt_later(membership);
+      }
+    }
+  };
+  context_.assignments.subscribe(AssignmentStage::kPeers, "discovery", on_change);
 }
 
 void PeerTracker::adopt_later(const GossipMembership& membership) {
@@ -38,6 +54,7 @@ void PeerTracker::adopt_later(const GossipMembership& membership) {
 // A node that hears no other node, or has lost its cache, cannot tell which peers are gone. It
 // keeps what it found in the kernel, unless it is the only node of its cluster.
 void PeerTracker::adopt(const GossipMembership& membership) {
+  if (membership.running() == nullptr) adopt_later(membership);
   const Catalogue& catalogue = context_.catalogue();
   bool informed = context_.cluster && catalogue.nodes().size() == 1;
   if (const gossip::Gossip* const gossip = membership.running()) {
@@ -108,6 +125,7 @@ void PeerTracker::update_kept_backends(const NodeId& node) {
 void PeerTracker::on_entry(const NetworkId& network, const std::string& key, const NodeId& owner,
                            const Bytes& value) {
   if (owner == context_.self) return;  // The driver has added these DNS records already.
+  if (network == withdrawal_table()) return context_.ports.on_withdrawal(owner, key, value);
   if (LanChannel::is_report(key)) {
     if (!lan_.on_entry(network, key, owner, value)) ++bad_records_;
     return;
@@ -126,6 +144,7 @@ void PeerTracker::on_entry(const NetworkId& network, const std::string& key, con
 void PeerTracker::on_entry_removed(const NetworkId& network, const std::string& key,
                                    const NodeId& owner) {
   if (owner == context_.self) return;
+  if (network == withdrawal_table()) return context_.ports.on_withdrawal(owner, key, {});
   if (LanChannel::is_report(key)) return lan_.on_entry_removed(network, key, owner);
   if (peers_.remove(network, key, owner)) kernel_.mark_dirty();
 }

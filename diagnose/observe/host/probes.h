@@ -3,7 +3,6 @@
 #pragma once
 
 #include <chrono>
-#include <future>
 #include <vector>
 
 #include "diagnose/verdict/host/manager_verdict.h"
@@ -12,12 +11,6 @@
 namespace shoal::diagnose::host_check {
 
 using Moment = std::chrono::steady_clock::time_point;
-
-// Runs `work` on a new thread. If the host has no thread left, the future's get() runs it.
-template <typename Work>
-auto concurrently(Work work) {
-  return std::async(std::launch::async | std::launch::deferred, std::move(work));
-}
 
 PortFacts probe_tcp(const HostPort& address, Moment deadline);
 // Sends one datagram, and waits briefly for an ICMP error.

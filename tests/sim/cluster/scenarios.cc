@@ -12,12 +12,17 @@ std::span<const Scenario> scenarios() {
     for (const auto& group : {
              bounds_scenarios(),
              eviction_scenarios(),
+             handover_scenarios(),
+             host_faults_scenarios(),
              paths_scenarios(),
+             rejoin_scenarios(),
              runtime_scenarios(),
              scale_scenarios(),
+             sessions_scenarios(),
              stalls_scenarios(),
              placement_scenarios(),
              schedule_scenarios(),
+             withdrawal_scenarios(),
              witness_scenarios(),
          }) {
       all.insert(all.end(), group.begin(), group.end());
