@@ -48,8 +48,11 @@ TEST_F(WorkerAssigned, IsNotDetachedByAVanishedNameThatBeginsItsId) {
   const EndpointId id = make("e1");
   tell();
   attach(id, "/ns/a");
-  EXPECT_FALSE(host_.detach(id.str().substr(0, 2)).ok());
-  EXPECT_TRUE(host_.detach(id.str().substr(0, 12)).ok());
+  const std::string name = id.str().substr(0, 2);
+  ASSERT_TRUE(host_.attach("front", "/ns/b", name).ok());
+  ASSERT_TRUE(host_.detach(name).ok());
+  EXPECT_FALSE(host_.detach(name).ok());
+  EXPECT_TRUE(host_.detach(id.str().substr(0, 1)).ok());
 }
 
 TEST_F(WorkerAssigned, TakesItsLeaseFromTheAssignments) {

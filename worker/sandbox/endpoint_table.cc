@@ -8,6 +8,10 @@
 namespace shoal::worker {
 namespace {
 
+// A longer name begins no ID by chance.
+constexpr size_t kMaxChanceMatch = 6;
+constexpr size_t kMaxErasedNames = 256;
+
 // The endpoints are in one namespace. Only other runtimes may attach it twice (admission.h).
 bool are_siblings(const SandboxEndpoint& a, const SandboxEndpoint& b) {
   return &a != &b && !a.record.owner.empty() && !b.record.owner.empty() &&
@@ -69,6 +73,12 @@ void EndpointTable::erase(const EndpointId& id) {
   network->second.endpoints.erase(id);
   if (network->second.endpoints.empty()) by_network_.erase(network);
   unindex_name(*endpoint);
+  const std::string& name = endpoint->record.endpoint.spec.name;
+  if (name.size() <= kMaxChanceMatch) {
+    std::erase(erased_names_, name);
+    erased_names_.push_back(name);
+    if (erased_names_.size() > kMaxErasedNames) erased_names_.pop_front();
+  }
   if (!endpoint->record.owner.empty()) {
     const auto [first, last] = by_owner_.equal_range(endpoint->record.owner);
     by_owner_.erase(
@@ -208,6 +218,13 @@ Result<const SandboxEndpoint*> EndpointTable::lookup(std::optional<Scope> scope,
                      ": see `shoal endpoint ls`");
   }
   return invalid_argument("endpoint " + quoted + " is ambiguous: give its network or its full ID");
+}
+
+bool EndpointTable::matches_by_chance(const SandboxEndpoint& found,
+                                      const std::string& reference) const {
+  const Attachment& record = found.record;
+  return (!record.endpoint.task_id.empty() || record.is_gate()) &&
+         reference != record.endpoint.spec.name && std::ranges::count(erased_names_, reference) > 0;
 }
 
 }  // namespace shoal::worker

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -74,6 +75,9 @@ class EndpointTable {
   Result<const SandboxEndpoint*> lookup(std::optional<Scope> scope, const NetworkId& network,
                                         const std::string& network_name,
                                         const std::string& reference) const;
+  // Returns whether lookup() took the name of a recently erased endpoint for the beginning of the
+  // ID of `found`, which belongs to a task or to the routing mesh.
+  bool matches_by_chance(const SandboxEndpoint& found, const std::string& reference) const;
 
  private:
   struct OnNetwork {
@@ -90,6 +94,7 @@ class EndpointTable {
   std::map<NetworkId, OnNetwork> by_network_;
   uint64_t last_revision_ = 0;
   std::set<EndpointId> changed_overlays_;
+  std::deque<std::string> erased_names_;  // Only short ones are kept, the oldest first.
 };
 
 }  // namespace shoal::worker

@@ -19,14 +19,6 @@ void log_store_error(const Status& status) {
   log::error("sandbox", "cannot update an endpoint record error={}", status.error().message);
 }
 
-// The name of an endpoint that has vanished may be the beginning of another one's ID. No user has
-// attached the endpoint of a task or of the routing mesh, so a short prefix cannot mean these.
-bool matches_by_chance(const Attachment& record, const std::string& reference) {
-  constexpr size_t kListedIdLength = 12;
-  return (!record.endpoint.task_id.empty() || record.is_gate()) &&
-         reference.size() < kListedIdLength && reference != record.endpoint.spec.name;
-}
-
 bool has_extra_hosts(const EndpointTable& table, const NamespaceRef& space) {
   return std::ranges::any_of(table.in_namespace(space_key(space)), [](const SandboxEndpoint* each) {
     return !each->record.endpoint.spec.names.hosts.empty();
@@ -231,7 +223,7 @@ void Sandboxes::detach(Scope scope, const std::string& network, const std::strin
   if (!only) return done(only.error());
   const auto found = table_.lookup(std::nullopt, *only, network, endpoint);
   if (!found) return done(found.error());
-  if (matches_by_chance((*found)->record, endpoint)) {
+  if (table_.matches_by_chance(**found, endpoint)) {
     return done(
         not_found("this host has no endpoint \"" + endpoint + "\": see `shoal endpoint ls`"));
   }
