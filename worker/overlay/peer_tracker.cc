@@ -29,31 +29,34 @@ PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& 
 void PeerTracker::start(const GossipMembership& membership) {
   adopted_ = context_.locals().empty();
   adopt_later(membership);
-  // Gossip may never find a node that joins later either, so its first backend repeats the check.
-  const auto on_change = [this, &membership, with_backends = std::set<NodeId>(),
-                          due = context_.ports.clock.now() +
-                                kAdoptGrace](const AssignmentChange& change) mutable {
-    const Instant now = context_.ports.clock.now();
-    for (const BackendChange& backend : change.backends) {
-      const NodeId& node = backend.either().node;
-      if (context_.catalogue().backends_on(node).empty()) {
-        with_backends.erase(node);
-      } else if (with_backends.insert(node).second && adopted_ && now >= due) {
-        due = now + kAdoptGrace;
-        adopt_later(membership);
-      }
-    }
+  const auto on_change = [this, &membership](const AssignmentChange& change) {
+    check_new_nodes(change, membership);
   };
   context_.assignments.subscribe(AssignmentStage::kPeers, "discovery", on_change);
 }
 
+// Gossip may never find a node that joins later either, so its first backend repeats the check.
+void PeerTracker::check_new_nodes(const AssignmentChange& change,
+                                  const GossipMembership& membership) {
+  for (const BackendChange& backend : change.backends) {
+    const NodeId& node = backend.either().node;
+    if (context_.catalogue().backends_on(node).empty()) {
+      nodes_with_backends_.erase(node);
+    } else if (nodes_with_backends_.insert(node).second && !adopt_pending_) {
+      adopt_later(membership);
+    }
+  }
+}
+
 void PeerTracker::adopt_later(const GossipMembership& membership) {
+  adopt_pending_ = true;
   context_.wake_after(*adopt_timer_, kAdoptGrace, [this, &membership] { adopt(membership); });
 }
 
 // A node that hears no other node, or has lost its cache, cannot tell which peers are gone. It
 // keeps what it found in the kernel, unless it is the only node of its cluster.
 void PeerTracker::adopt(const GossipMembership& membership) {
+  adopt_pending_ = false;
   if (membership.running() == nullptr) adopt_later(membership);
   const Catalogue& catalogue = context_.catalogue();
   bool informed = context_.cluster && catalogue.nodes().size() == 1;

@@ -50,6 +50,7 @@ class PeerTracker final : public gossip::Observer {
 
   void apply(const NodeId& node, const PeerEffects& effects);
   void update_kept_backends(const NodeId& node);
+  void check_new_nodes(const AssignmentChange& change, const GossipMembership& membership);
   void adopt_later(const GossipMembership& membership);
   void adopt(const GossipMembership& membership);
 
@@ -61,6 +62,8 @@ class PeerTracker final : public gossip::Observer {
   KernelSync& kernel_;
   const std::unique_ptr<Timer> adopt_timer_;
   const std::unique_ptr<Timer> return_timer_;
+  std::set<NodeId> nodes_with_backends_;
+  bool adopt_pending_ = false;  // adopt_timer_ is set.
   bool adopted_ = false;
   uint64_t bad_records_ = 0;
 };
