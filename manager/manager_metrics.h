@@ -36,6 +36,7 @@ struct ManagerMetrics {
   bool has_leader = false;
   uint64_t leader_changes = 0;
   uint64_t term = 0;
+  double election_timeout_seconds = 0;
   uint64_t commit_index = 0;
   uint64_t applied_index = 0;
   size_t voters = 0;

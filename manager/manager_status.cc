@@ -81,6 +81,7 @@ ManagerMetrics ManagerImpl::metrics() const {
   const raft::RaftStatus raft = driver()->status();
   const QuorumView voters = quorum();
   out.has_leader = raft.leader != 0;
+  out.election_timeout_seconds = std::chrono::duration<double>(raft.election_timeout).count();
   out.term = raft.term;
   out.commit_index = raft.commit;
   out.applied_index = raft.applied;

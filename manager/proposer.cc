@@ -12,6 +12,8 @@ namespace {
 constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(100);
 // This is the shortest election timeout. The longest is twice as long.
 constexpr Duration kElectionTimeout = std::chrono::milliseconds(500);
+// Stalls that recur within this time keep the election timeout long. A minute of calm restores it.
+constexpr Duration kCalmPeriod = std::chrono::seconds(30);
 // While one append is on its way to a follower, proposals gather and then share one message and one
 // fsync. With two smaller appends under way, the median latency at 3,000 changes a second was half
 // as long again, and the throughput was no higher (docs/adr/0005).
@@ -29,6 +31,7 @@ raft::DriverConfig driver_config(raft::RaftId id, std::vector<raft::Member> peer
   config.core.heartbeat_interval = kHeartbeatInterval;
   config.core.election_timeout_min = kElectionTimeout;
   config.core.election_timeout_max = kElectionTimeout * 2;
+  config.core.calm_period = kCalmPeriod;
   config.core.max_inflight = kMaxInflight;
   config.core.max_append_bytes = kMaxAppendBytes;
   config.core.commit_notice = kCommitNotice;

@@ -118,6 +118,7 @@ std::string_view to_string(MessageType type);
 //   kSnapshot: snapshot
 //   kReadIndex, kReadIndexResp: context = the asker's; index in the answer
 // A member that is recovering from a rollback sets `recovering` in all of its messages.
+// During an election back-off, all messages name the latest short term and the remaining time.
 struct Message {
   MessageType type = MessageType::kHeartbeat;
   RaftId from = 0;
@@ -134,6 +135,8 @@ struct Message {
   std::shared_ptr<const Snapshot> snapshot;
   bool recovering = false;
   Index barrier = 0;
+  Term short_term = 0;
+  uint32_t backoff_ms = 0;
 };
 
 }  // namespace shoal::raft

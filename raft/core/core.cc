@@ -97,7 +97,9 @@ void Core::receive(Message message, Instant now) {
     recovery_.on_fork();
     become_follower(term_, 0);
   }
-  if (check_term(message)) dispatch(message);
+  const bool current = check_term(message);
+  backoff_.on_message(message, now_);
+  if (current) dispatch(message);
 }
 
 // No member can lead after the only voter without its vote, unless that voter was rolled back.
@@ -122,6 +124,8 @@ bool Core::check_term(const Message& message) {
     const bool keeps_term = message.type == MessageType::kPreVote ||
                             (message.type == MessageType::kPreVoteResp && !message.reject);
     if (keeps_term) return true;
+    const bool handed_over = transferee_ != 0 || (asks_vote && message.force);
+    if (role_ == Role::kLeader && !handed_over) backoff_.on_deposed(term_, now_);
     const bool from_leader = message.type == MessageType::kAppend ||
                              message.type == MessageType::kHeartbeat ||
                              message.type == MessageType::kSnapshot;
@@ -278,6 +282,7 @@ Message Core::to_peer(MessageType type, RaftId to) const {
   message.to = to;
   message.term = term_;
   message.recovering = recovery_.active();
+  backoff_.report(message, now_);
   return message;
 }
 

@@ -26,6 +26,7 @@
 #include "base/types/result.h"
 #include "raft/core/configuration.h"
 #include "raft/core/disk_watch.h"
+#include "raft/core/election_backoff.h"
 #include "raft/core/progress.h"
 #include "raft/core/recovery.h"
 #include "raft/log/log.h"
@@ -46,6 +47,9 @@ struct CoreConfig {
   // within 3 s after a split vote.
   Duration election_timeout_min = std::chrono::milliseconds(500);
   Duration election_timeout_max = std::chrono::milliseconds(1000);
+  // Short terms multiply both timeouts, and this much calm undoes one step (election_backoff.h).
+  // 0: the timeouts are fixed.
+  Duration calm_period{0};
   // A snapshot that nobody reported on: the follower may have died during the transfer.
   Duration snapshot_timeout = std::chrono::seconds(60);
   // A member that lacks entries and stores none for this long is stalled. A busy disk is faster.
@@ -204,7 +208,9 @@ class Core {
   // replaced is needed again. Whoever has this entry saved has saved that the changes before it are
   // committed; when it is committed, a quorum of the new voters can do without anybody else.
   Position confirmation() const;
-  // Whether a leader heard from this member within an election timeout.
+  // Returns the shortest election timeout, including the back-off. Other members may use another.
+  Duration election_timeout(Instant now) const;
+  // Whether a leader heard from this member within election_timeout_max, whatever the back-off.
   bool recently_heard(RaftId id) const;
   // Only a leader knows this. Other members return kSilent.
   MemberHealth health(RaftId id, Instant now) const;
@@ -239,6 +245,7 @@ class Core {
   void await_election();
   void allow_for_slow_disks(Duration save_took);
   bool in_lease() const;
+  Duration quorum_silence() const;
   void check_quorum();
   bool others_have_better_disks() const;
   void tick_leader();
@@ -316,6 +323,7 @@ class Core {
   Log log_;
   Recovery recovery_;
   DiskWatch disk_{config_.stall_timeout};
+  ElectionBackoff backoff_{config_.election_timeout_min, config_.calm_period};
   Configuration configuration_;
   // Was a voter and is none now. Such a member may still be needed (thesis 4.2.2): those who have
   // not heard that the change is committed wait for its vote, and its log may be the longest.

@@ -15,6 +15,12 @@ constexpr int kMaxDoublings = 4;
 
 }  // namespace
 
+Duration Core::election_timeout(Instant now) const {
+  return config_.election_timeout_min * backoff_.factor(now);
+}
+
+// The back-off applies only to the wait for a leader, or for the winner of a vote. Pre-votes
+// disturb no leader, so a member that has none repeats them at the usual pace.
 void Core::reset_election_deadline(int factor) {
   const int64_t spread = (config_.election_timeout_max - config_.election_timeout_min).count();
   const auto extra = spread > 0 ? rng_.below(static_cast<uint64_t>(spread)) : 0;
@@ -23,14 +29,16 @@ void Core::reset_election_deadline(int factor) {
       now_ + (config_.election_timeout_min + Duration(static_cast<int64_t>(extra))) * factor;
   // A member with stalled tables lets the others go first. It can still win if none of them does.
   if (disk_.tables_are_stalled()) {
-    election_deadline_ = election_deadline_ + config_.election_timeout_max * 2;
+    election_deadline_ =
+        election_deadline_ + config_.election_timeout_max * 2 * backoff_.factor(now_);
   }
 }
 
 // This member has just voted, for itself or for another.
 void Core::await_election() {
   fruitless_votes_ = std::min(fruitless_votes_ + 1, kUndelayedVotes + kMaxDoublings);
-  reset_election_deadline(1 << std::max(fruitless_votes_ - kUndelayedVotes, 0));
+  const int doublings = std::max(fruitless_votes_ - kUndelayedVotes, 0);
+  reset_election_deadline(std::max(1 << doublings, backoff_.factor(now_)));
 }
 
 // The other voters' disks may be as slow as this one, so their votes may still come.
@@ -49,7 +57,7 @@ bool Core::in_lease() const {
     return true;
   }
   if (role_ == Role::kLeader) return true;
-  return leader_ != 0 && now_ < leader_heard_ + config_.election_timeout_min;
+  return leader_ != 0 && now_ < leader_heard_ + election_timeout(now_);
 }
 
 bool Core::has_unapplied_conf_change() const {
@@ -250,19 +258,27 @@ MemberHealth Core::health(RaftId id, Instant now) const {
   return overdue ? MemberHealth::kSilent : MemberHealth::kOk;
 }
 
+// Returns how long ago this leader last heard from a quorum.
+Duration Core::quorum_silence() const {
+  // A member that has not answered yet gets the same time as one that did.
+  const auto freshness = [this](RaftId id) {
+    const Progress* const progress = counted(id);
+    if (progress == nullptr && id != config_.id) return Index{0};
+    const Duration silence = id == config_.id ? Duration{0} : now_ - progress->last_heard;
+    return static_cast<Index>((Duration::max() - silence).count());
+  };
+  const Index of_quorum = configuration_.voters().committed_index(freshness);
+  return Duration::max() - Duration(static_cast<int64_t>(std::min<Index>(of_quorum, INT64_MAX)));
+}
+
 // A leader cut off from the majority stops, so that its clients look elsewhere.
 void Core::check_quorum() {
-  // A member that has not answered yet gets the same time as one that did.
-  const auto heard = [this](RaftId id) {
-    const Progress* const progress = counted(id);
-    const bool in_time =
-        progress != nullptr && now_ < progress->last_heard + config_.election_timeout_max;
-    return Index{id == config_.id || in_time ? 1U : 0U};
-  };
-  if (configuration_.voters().committed_index(heard) == 0) {
-    SHOAL_MARK("check-quorum: a leader without its quorum stops");
-    become_follower(term_, 0);
-  }
+  const Duration silence = quorum_silence();
+  backoff_.on_silence(silence, now_);
+  if (silence < config_.election_timeout_max * backoff_.factor(now_)) return;
+  SHOAL_MARK("check-quorum: a leader without its quorum stops");
+  backoff_.on_deposed(term_, now_);
+  become_follower(term_, 0);
 }
 
 // Whether this leader's disk is stalled, and the other voters can do without it.

@@ -4,6 +4,7 @@
 //
 // With a lease no round is needed while it lasts: a quorum that answered a heartbeat grants no vote
 // for an election timeout after it, and the leader counts from when it sent that heartbeat.
+// The lease ignores the election back-off, because the other members may not share it.
 #include "base/types/mark.h"
 #include "raft/core/core.h"
 

@@ -148,9 +148,10 @@ bool Core::maybe_commit() {
 
 void Core::hear_leader(const Message& message) {
   if (role_ != Role::kFollower || leader_ != message.from) become_follower(term_, message.from);
+  backoff_.on_silence(now_ - leader_heard_, now_);
   leader_heard_ = now_;
   fruitless_votes_ = 0;
-  reset_election_deadline();
+  reset_election_deadline(backoff_.factor(now_));
 }
 
 // Notes a response, and starts the recovery of a follower that reports a rollback.

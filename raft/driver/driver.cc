@@ -311,6 +311,7 @@ RaftStatus Driver::status() const {
     out.leader = core_->leader();
     out.term = core_->term();
     out.role = core_->role();
+    out.election_timeout = core_->election_timeout(clock_.now());
     out.commit = log.committed();
     out.applied = log.applied();
     out.first_index = log.first_index();

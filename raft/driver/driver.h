@@ -72,6 +72,7 @@ struct RaftStatus {
   RaftId leader = 0;
   Term term = 0;
   Role role = Role::kFollower;
+  Duration election_timeout{0};  // the shortest, including the back-off
   Index commit = 0;
   Index applied = 0;
   Index first_index = 0;

@@ -60,6 +60,8 @@ void to_wire(const Message& message, wire::Message& out) {
   out.set_context(message.context);
   out.set_recovering(message.recovering);
   out.set_barrier(message.barrier);
+  out.set_short_term(message.short_term);
+  out.set_backoff_ms(message.backoff_ms);
   for (const Entry& entry : message.entries) {
     wire::Entry* to = out.add_entries();
     to->set_term(entry.term);
@@ -90,6 +92,8 @@ Result<Message> from_wire(wire::Message&& in) {
   out.context = in.context();
   out.recovering = in.recovering();
   out.barrier = in.barrier();
+  out.short_term = in.short_term();
+  out.backoff_ms = in.backoff_ms();
   const Status entries = take_entries(in, out);
   if (!entries) return entries.error();
   return out;

@@ -59,5 +59,14 @@ TEST(Wire, AHeartbeatKeepsTheFieldsOfARecovery) {
   EXPECT_FALSE(from_wire(std::move(encoded)));
 }
 
+TEST(Wire, AMessageKeepsTheElectionBackoff) {
+  wire::Message encoded;
+  to_wire(Message{.from = 1, .to = 2, .term = 4, .short_term = 3, .backoff_ms = 900}, encoded);
+  const auto read = from_wire(std::move(encoded));
+  ASSERT_TRUE(read) << read.error().message;
+  EXPECT_EQ(read->short_term, 3U);
+  EXPECT_EQ(read->backoff_ms, 900U);
+}
+
 }  // namespace
 }  // namespace shoal::raft

@@ -67,6 +67,8 @@ void add_manager_metrics(manager::ManagerMetrics metrics, Families& out) {
   out.counter("shoal_raft_leader_changes_total", "Times that this manager learned of a leader.")
       .add(metrics.leader_changes);
   out.gauge("shoal_raft_term", "The current Raft term.").add(metrics.term);
+  out.gauge("shoal_raft_election_timeout_seconds", "The shortest wait for a silent leader.")
+      .add(metrics.election_timeout_seconds);
   out.gauge("shoal_raft_commit_index", "The last committed log entry.").add(metrics.commit_index);
   out.gauge("shoal_raft_applied_index", "The last applied log entry.").add(metrics.applied_index);
   out.gauge("shoal_raft_voters", "Managers that have a vote.").add(metrics.voters);

@@ -120,11 +120,14 @@ void Cluster::draw_bounds() {
   base_.core.commit_notice = milliseconds(rng_.below(2) * 5);
   base_.core.lease_reads = rng_.below(3) == 0;
   base_.core.gather_proposals = seed_ % 2 == 1;
+  if (seed_ % 3 == 0) base_.core.calm_period = seconds(10);
 }
 
 raft::DriverConfig Cluster::config(RaftId id) {
   raft::DriverConfig config = base_;
   config.core.id = id;
+  // A third of the members act as an older release, so that the timeouts in a group are unequal.
+  if (SeededRng(seed_ * raft::kMaxMembers + id).below(3) == 0) config.core.calm_period = {};
   for (RaftId peer = 1; peer <= nodes_.size(); ++peer) {
     config.initial_peers.push_back({peer, address(peer), false});
   }
@@ -292,6 +295,12 @@ bool Cluster::commands_work(Duration patience) {
   return !propose_until_done(patience, [this](Node& at) { return clients_.propose(at); }).empty();
 }
 
+// After faults, the members may first have to wait out one lengthened election timeout.
+Duration Cluster::recovery_bound() const {
+  const int factor = base_.core.calm_period == Duration{0} ? 1 : raft::kBackoffFactors.back();
+  return seconds(14) + base_.core.election_timeout_max * factor;
+}
+
 bool Cluster::converged() {
   Node* at = leader();
   if (at == nullptr) return false;
@@ -360,12 +369,12 @@ std::optional<std::string> Cluster::run() {
     if (!wait_for(seconds(60), [this] { return replace_damaged(); }) && !violation_) {
       violate("the damaged member is not replaced 60 s after healing");
     }
-    if (!violation_ && !commands_work(seconds(15))) violate("no progress 15 s after healing");
+    if (!violation_ && !commands_work(recovery_bound())) violate("no progress after healing");
   }
   settle("healing");
   for (int i = 0; i < kRollbacks && !violation_; ++i) Rollbacks(*this).run();
-  // Delayed messages from the lost leader would postpone the election.
-  if (!violation_) run_for(kLongestDelay);
+  // Delayed messages from the lost leader would postpone the election, as would a back-off.
+  if (!violation_) run_for(kLongestDelay + base_.core.calm_period * 2);
   settle("the last delayed message");
   if (!violation_) lose_leader();
   settle("the loss of the leader");

@@ -93,6 +93,7 @@ class Cluster {
   void lose_leader();
   std::string propose_until_done(Duration patience, const std::function<size_t(Node&)>& propose);
   bool commands_work(Duration patience);
+  Duration recovery_bound() const;
   void check_logs();
   bool converged();
   Node* leader();

@@ -97,8 +97,8 @@ void Rollbacks::random_faults(int count, bool change_members) {
 void Rollbacks::settle() {
   if (cluster_.violation_) return;
   cluster_.heal();
-  if (!cluster_.commands_work(seconds(15)) && !cluster_.violation_) {
-    cluster_.violate("no progress 15 s after the faults around a rollback");
+  if (!cluster_.commands_work(cluster_.recovery_bound()) && !cluster_.violation_) {
+    cluster_.violate("no progress after the faults around a rollback");
   }
   cluster_.settle("a rollback");
 }
