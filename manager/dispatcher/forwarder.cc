@@ -47,6 +47,12 @@ void Forwarder::pass_to_node(StreamId id, dispatch::ManagerMessage& message) {
   if (message.has_registered()) {
     message.mutable_registered()->set_forwarded(true);
     registered_[session.node] = id;
+    // The leader has ended the node's earlier streams. If the node has stopped reading one of them,
+    // nothing reads that end from the leader either.
+    for (auto next = sessions_.begin(); next->first != id;) {
+      const auto& [earlier_id, earlier] = *next++;
+      if (earlier.node == session.node && earlier.writing) end(earlier_id, grpc::Status::CANCELLED);
+    }
   }
   const grpc::Slice bytes(message.SerializeAsString());
   session.writing = true;
