@@ -7,19 +7,22 @@ import time
 
 import boxes  # noqa: F401 (It adds the fixtures of tests/cluster to the search path.)
 from dockerd import ADDRESS
-from engines import all_engines, result_rows, table
+from engines import all_engines, detail_row, result_rows, table
 from exec_cost import in_turns
 from measure import Series, run, say, wait_until
 
 TARGET = 0.5
 BRIDGE_TARGET = 0.55
+REPLICAS_TARGET = 0.4
+MEMORY_TARGET = 0.55
 REPLICAS = 20
 SERVICE_ROUNDS = 5
 
 
-def rows_of(what, times, target=TARGET):
+def rows_of(what, times, target):
     say(f"{what}: done")
-    return result_rows(what, times, target)
+    return [*result_rows(what, times, target),
+            detail_row("Shoal with crun", times["crun"], times["docker"])]
 
 
 def run_rows(engines, network, rounds, target):
@@ -49,7 +52,7 @@ def service_rows(engines):
     times = {name: Series("ms") for name in engines}
     for _, name in itertools.product(range(SERVICE_ROUNDS), engines):
         times[name].add(start_replicas(engines[name]))
-    return rows_of(f"{REPLICAS} replicas run", times)
+    return rows_of(f"{REPLICAS} replicas run", times, REPLICAS_TARGET)
 
 
 def megabytes(pids, field):
@@ -67,13 +70,13 @@ def memory_rows(engines):
         sizes = {name: Series("MB") for name in daemons}
         for name, pids in daemons.items():
             sizes[name].add(megabytes(pids, field))
-        rows += rows_of(what, sizes)
+        rows += result_rows(what, sizes, MEMORY_TARGET)
     return rows
 
 
 def measure(options):
     """Returns the table of results."""
-    with all_engines() as engines:
+    with all_engines(crun=True) as engines:
         run(*engines["docker"].client, "swarm", "init", "--advertise-addr", ADDRESS)
         for engine in engines.values():
             run(*engine.client, "network", "create", "-d", "overlay", "--attachable", "overlay")
