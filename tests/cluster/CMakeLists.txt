@@ -52,7 +52,8 @@ list(APPEND suites ${docker_suites})
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
-    own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune)
+    own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
+    forwarded_session)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer failover scale rounds quickstart soak load source)
@@ -110,6 +111,11 @@ foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runt
   add_test(NAME lan_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}_long} -v)
   set_tests_properties(lan_${suite} PROPERTIES LABELS lan TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endforeach()
+# The fast path again, on links that cut packets to the MTU.
+foreach(suite IN ITEMS fast_path fast_path_long policy_paths)
+  shoal_cluster_suite(mtu_link ${suite} SHOAL_LAB_LINK=mtu)
+  set_tests_properties(mtu_link_${suite} PROPERTIES LABELS lan TIMEOUT 2400)
 endforeach()
 add_test(NAME data_migration_28 COMMAND ${Python3_EXECUTABLE} -B ${file_of_migration_long} -v)
 set_tests_properties(data_migration_28 PROPERTIES LABELS data TIMEOUT 2400 SKIP_RETURN_CODE 77

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The eBPF fast path follows changes of the host, falls back by itself, and leaves nothing."""
 import json
+import os
 
 import search_path  # noqa: F401
 from fast_path import PORT, FastPathTest
@@ -19,6 +20,9 @@ assert seccomp.seccomp_rule_add(rules, FAIL_WITH | errno.ENOSYS, call, 0) == 0
 assert seccomp.seccomp_load(rules) == 0
 os.execvp(sys.argv[1], sys.argv[1:])
 """
+MTU_LINK = os.environ.get("SHOAL_LAB_LINK") == "mtu"
+# The lab sets these offloads on a host and on its port of the bridge.
+GRO, TSO = ("on", "off") if MTU_LINK else ("off", "on")
 UNAVAILABLE = "fast path is unavailable"
 FOREIGN_FILTER = "tc filter add dev eth0 ingress protocol arp pref 7 u32 match u32 0 0"
 
@@ -28,12 +32,27 @@ class Traffic(FastPathTest):
         answer = self.client.traffic("send", self.server.ip4(), PORT + 1, 30 << 20)
         self.assertEqual(answer["received"], answer["sent"])
 
+    def test_only_a_plain_veth_carries_frames_above_the_mtu(self) -> None:
+        def received() -> dict[str, int]:
+            shown = self.lab.on("h2", "ip", "-j", "-s", "link", "show", "eth0").stdout
+            return dict(json.loads(shown)[0]["stats64"]["rx"])
+
+        self.connect()
+        self.server.serve("sink", PORT + 1)
+        self.wait_for_fast()
+        self.assert_stream_survived()  # Its small packets would lower the mean.
+        before = received()
+        self.transfer()
+        after = received()
+        mean = (after["bytes"] - before["bytes"]) / (after["packets"] - before["packets"])
+        self.assertEqual(mean <= 1514, MTU_LINK, mean)
+
     def test_data_arrives_whole_with_and_without_offloads(self):
         self.connect()
         self.server.serve("sink", PORT + 1)
         self.wait_for_fast()
         self.addCleanup(self.lab.on, "h1", "ethtool", "-K", "eth0", "tx", "on")
-        self.addCleanup(self.lab.on, "h2", "ethtool", "-K", "eth0", "gro", "off")
+        self.addCleanup(self.lab.on, "h2", "ethtool", "-K", "eth0", "gro", GRO)
         for host, feature in (("h1", "tx on"), ("h1", "tx off"), ("h2", "gro on")):
             self.lab.on(host, "ethtool", "-K", "eth0", *feature.split())
             before = self.counters(self.client)
@@ -50,8 +69,8 @@ class Traffic(FastPathTest):
         wire = ("nsenter", "--net=" + self.lab.env("h2")["NETNS"].removesuffix("h2") + "fabric",
                 "ethtool", "-K", "h2")
         card = ("h2", "ethtool", "-K", "eth0")
-        self.addCleanup(run, *wire, "tx", "on", "tso", "on")
-        self.addCleanup(self.lab.on, *card, "rx", "on", "gro", "off", "rx-gro-list", "off")
+        self.addCleanup(run, *wire, "tx", "on", "tso", TSO)
+        self.addCleanup(self.lab.on, *card, "rx", "on", "gro", GRO, "rx-gro-list", "off")
         run(*wire, "tx", "off", "tso", "off")
         self.lab.on(*card, "rx", "off", "gro", "on", "rx-gro-list", "on")
         self.wait_for_fast()
