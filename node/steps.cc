@@ -11,6 +11,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/mirrored_file.h"
+#include "base/runtime/spare_threads.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/live_swarm.h"
 #include "manager/recovery/salvage.h"
@@ -39,6 +40,8 @@ constexpr std::chrono::seconds kRegisterTimeout{15};
 constexpr std::chrono::seconds kRaftJoinTimeout{30};
 constexpr std::chrono::seconds kRaftLeaveTimeout{10};
 constexpr std::chrono::seconds kLeaveTimeout{20};
+// A worker or a manager starts fewer threads than this, including RocksDB's 16 for opening files.
+constexpr size_t kThreadsOfPart = 32;
 
 std::stop_token token_of(const Context& context, Work work) {
   if (work == Work::kFounding) return context.stopping.get_token();
@@ -123,6 +126,7 @@ class RealWorker final : public membership::WorkerSteps {
 
   bool running() override { return context_.worker != nullptr; }
   Status start(const Identity& identity) override {
+    SHOAL_TRY(require_spare_threads(kThreadsOfPart));
     Context& c = context_;
     c.description.hostname = diagnose::read_hostname();
     const Underlay underlay = underlay_of(identity, c.host_watch->network(identity));
@@ -251,6 +255,7 @@ class RealManager final : public membership::ManagerSteps {
 
   bool is_open() override { return context_.manager != nullptr; }
   Status open(const Identity& identity, const std::string& unlock_key) override {
+    SHOAL_TRY(require_spare_threads(kThreadsOfPart));
     Context& c = context_;
     const auto take_stream = [&c](UniqueFd connection) {
       c.strand.post([&c, held = std::make_shared<UniqueFd>(std::move(connection))] {

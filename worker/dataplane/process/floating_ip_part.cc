@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/runtime/thread_start.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/dataplane/wire/codec.h"
 
@@ -43,7 +44,8 @@ Status FloatingIpPart::start() {
   wake_ = UniqueFd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   epoll_ = UniqueFd(epoll_create1(EPOLL_CLOEXEC));
   SHOAL_TRY(watch_readable(epoll_, wake_));
-  thread_ = std::thread([this] { run(); });
+  const auto start_thread = [this] { thread_ = std::thread([this] { run(); }); };
+  if (!try_start_thread(start_thread)) return thread_refused();
   return ok_status();
 }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/runtime/thread_start.h"
 #include "worker/dataplane/wire/codec.h"
 
 namespace shoal::worker::dataplane {
@@ -82,7 +83,10 @@ Result<Done> TunnelPart::serve(StartTunnel request) {
     on_keys({peer, event});
   };
   description_.lanes = static_cast<uint32_t>(fds_.size());
-  tunnel_ = SHOAL_TRY(vxlan::NodeTunnel::start(std::exchange(fds_, {}), std::move(options)));
+  Result<std::unique_ptr<vxlan::NodeTunnel>> started = thread_refused();
+  (void)try_start_thread(
+      [&] { started = vxlan::NodeTunnel::start(std::exchange(fds_, {}), std::move(options)); });
+  tunnel_ = SHOAL_TRY(std::move(started));
   description_.settings = std::move(request.settings);
   return Done{};
 }

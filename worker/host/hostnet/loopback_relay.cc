@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/host/hostnet/descriptor_lease.h"
 
@@ -298,7 +299,9 @@ Result<std::unique_ptr<LoopbackRelay>> LoopbackRelay::start() {
   UniqueFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!epoll.valid() || !wake.valid())
     return vxlan::errno_error(errno, "start the relay for ports published on [::1]");
-  auto impl = std::make_unique<Impl>(std::move(epoll), std::move(wake));
+  std::unique_ptr<Impl> impl;
+  const auto create = [&] { impl = std::make_unique<Impl>(std::move(epoll), std::move(wake)); };
+  if (!try_start_thread(create)) return thread_refused();
   return std::unique_ptr<LoopbackRelay>(new LoopbackRelay(std::move(impl)));
 }
 

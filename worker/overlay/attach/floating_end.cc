@@ -15,6 +15,7 @@
 
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "base/runtime/thread_start.h"
 #include "vxlan/netlink/announce.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
@@ -153,8 +154,8 @@ void FloatingEnd::close(Port& port) {
   if (!port.socket.valid()) return;
   epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, port.socket.get(), nullptr);
   by_socket_.erase(port.socket.get());
-  if (!closer_) closer_.emplace("shoal-close");
   auto socket = std::make_shared<vxlan::UniqueFd>(std::exchange(port.socket, {}));
+  if (!closer_ && !try_start_thread([this] { closer_.emplace("shoal-close"); })) return;
   closer_->add({.work =
                     [socket] {
                       *socket = {};

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "base/runtime/thread_start.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
 
@@ -147,7 +148,8 @@ Result<std::vector<StoppedContainer>> stop_container_processes(Containerd& clien
   for (StoppedContainer& each : all) {
     const bool running = each.record.status().state() == containers::ContainerStatus::RUNNING;
     if (running || !tasks || listed.contains(each.record.id())) {
-      threads.emplace_back([&stopper, &each] { stopper.stop(each); });
+      const auto stop = [&stopper, &each] { stopper.stop(each); };
+      if (!try_start_thread([&] { threads.emplace_back(stop); })) stop();
     }
   }
   threads.clear();
