@@ -158,6 +158,12 @@ class Updater {
 
   bool digest(const Slot& slot, SlotKind& kind) {
     if (!slot.paused) assess(slot);
+    kind.begun = !due_.empty() && stops_first_ && slot.fresh == nullptr && slot.ready != nullptr &&
+                 !is_pending(*slot.ready) && waits_for_.empty();
+    if (kind.begun) {
+      replacer_.replace(slot, slot.ready->attempt);
+      note_slow(slot, slot.leaves);
+    }
     kind.failed = first_failure(service_, slot) != nullptr;
     kind.busy = busy_ != 0;
     kind.resting = resting_ != 0;
@@ -280,6 +286,9 @@ class Updater {
   }
 
   void note_retry(const Slot& slot) {
+    if (ended_in_update(service_, *slot.last) && is_given_up(slot.last->status)) {
+      return wait_for(slot, ": " + slot.last->status.message);
+    }
     if (first_failure(service_, slot) == nullptr) return;
     wait_for(slot, ": its replacement failed, and is tried again");
   }
@@ -316,7 +325,11 @@ class Updater {
     // Docker's client only looks at the nodes that have a new task. It would report success during
     // the delay if it did not see the next one.
     bool announce = service_.is_global() && resting_ >= limit;
+    size_t claimed = busy_ + stalled_;
+    for (const Slot* slot : due_) claimed += slot->ready != nullptr ? slot->weight : 0;
+    size_t new_turns = 0;
     for (const Slot* slot : due_) {
+      const size_t steps = plan_.create.size() + plan_.stop.size();
       const uint32_t attempt =
           slot->fresh != nullptr
               ? slot->fresh->attempt
@@ -332,8 +345,16 @@ class Updater {
         replacer_.prepare(*slot, attempt);
       }
       announce = false;
-      // The turn would now pass to the slots that this one stands for.
-      if (slot->weight > 1 && busy_ < limit) plan_.needs_all_slots = true;
+      const bool began = slot->ready == nullptr && plan_.create.size() + plan_.stop.size() > steps;
+      if (began && ++new_turns == kSlotsPerPlan) return;
+      if (slot->weight == 1 || busy_ >= limit) continue;
+      // The turn now passes to the slots that this one stands for. Their order only matters if
+      // some of them get no turn.
+      if (slot->ready != nullptr && claimed <= limit) {
+        busy_ += slot->weight - 1;
+      } else {
+        plan_.needs_all_slots = true;
+      }
     }
   }
 

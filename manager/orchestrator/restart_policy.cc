@@ -50,10 +50,10 @@ WallTime after_giving_up(const Restart& policy, const Slot& slot, const Task& la
                            before.revision == last.revision;
       return delayed ? std::max(at, before.status.at + policy.delay) : at;
     }
-    // The node keeps giving up tasks, although its status does not say that it hangs.
-    if (each == std::next(own) && before.node_id == last.node_id) {
-      at = std::max(at,
-                    last.status.at + kRejectionBackoff.after(last.created_at - before.status.at));
+    // One node keeps giving up the slot's tasks, or several exhausted nodes take turns.
+    if (each != std::next(own) || before.node_id == last.node_id) {
+      const Duration waited = last.created_at - (*std::next(own))->status.at;
+      at = std::max(at, last.status.at + kRejectionBackoff.after(waited));
     }
   }
   return at;

@@ -26,6 +26,17 @@ class RetriesTest : public HandoverTest {
     end_newest({.state = TaskState::kRejected, .reason = TaskReason::kGivenUp});
     propose();
   }
+  // Returns the number of tasks.
+  int give_up_for_a_minute() {
+    int given_up = 0;
+    for (int i = 0; i < 600; ++i) {
+      wait(milliseconds(100));
+      if (newest().is_over()) continue;
+      give_up_newest();
+      ++given_up;
+    }
+    return given_up;
+  }
   void hang(const std::string& node) {
     const NodeConditions hung = only_condition(NodeCondition::kRuntimeHung);
     apply(UpdateNode{.id = id_of<NodeId>(node), .status = node_status(NodeState::kReady, hung)});
@@ -146,15 +157,25 @@ TEST_F(RetriesTest, ASuccessorWaitsUntilItsOnlyNodeIsSound) {
 TEST_F(RetriesTest, ANodeThatKeepsGivingUpGetsTasksEverMoreSlowly) {
   web_.task.placement.constraints = {"node.hostname==h2"};
   create(web_);
-  int given_up = 0;
-  for (int i = 0; i < 600; ++i) {
-    wait(milliseconds(100));
-    if (newest().is_over()) continue;
-    give_up_newest();
-    ++given_up;
-  }
+  const int given_up = give_up_for_a_minute();
   EXPECT_GE(given_up, 5);
   EXPECT_LE(given_up, 10);
+}
+
+TEST_F(RetriesTest, NodesThatGiveUpInTurnGetTasksEverMoreSlowly) {
+  create(web_);
+  EXPECT_LE(give_up_for_a_minute(), 10);
+}
+
+TEST_F(RetriesTest, AnUpdateWaitsForAnExhaustedNodeAndSaysSo) {
+  web_.task.placement.constraints = {"node.hostname==h2"};
+  start();
+  release();
+  EXPECT_LE(give_up_for_a_minute(), 10);
+  EXPECT_EQ(count("r1 running/running"), 1U);
+  EXPECT_THAT(status().message, HasSubstr("waiting for task web.1: "));
+  pass(40);
+  EXPECT_EQ(status().state, UpdateState::kCompleted);
 }
 
 TEST_F(RetriesTest, ATaskWaitsForAHungNodeWithItsDataUntilThatIsDrained) {

@@ -16,6 +16,7 @@ EDGES = {
     "error_of": "gRPC",
     "start_error": "runc",
     "blames_command": "runc",
+    "failed_outside_container": "containerd and runc",
     "host_shortage": "containerd and runc",
     "Registries::skopeo": "skopeo",
     "says_that_volume_is_missing": "volume plugins",

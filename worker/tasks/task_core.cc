@@ -6,6 +6,7 @@
 #include "model/registry.h"
 #include "model/task_conditions.h"
 #include "worker/runtime/lifecycle/adoption.h"
+#include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/runtime/lifecycle/rules.h"
 #include "worker/tasks/task_messages.h"
 
@@ -18,6 +19,8 @@ using manager::TaskStatus;
 using Kind = TaskStep::Kind;
 using State = TaskContainer::State;
 using Health = TaskContainer::Health;
+
+constexpr char kGivenUpPrefix[] = "the node gave up the task: ";
 
 bool is_over(const TaskStatus& status) { return status.state > TaskState::kRunning; }
 
@@ -279,13 +282,18 @@ void TaskCore::give_up(const TaskId& id, Moment at) {
   if (held.busy) hang_.abandoned(id);
   fetches_.leave(id, held.image);
   if (!held.wanted) return become(id, held, TaskState::kShutdown, "", at);
-  become(id, held, TaskState::kRejected, "the node gave up the task: " + hang_.hang().cause, at,
+  become(id, held, TaskState::kRejected, kGivenUpPrefix + hang_.hang().cause, at,
          TaskReason::kGivenUp);
 }
 
 void TaskCore::reject(const TaskId& id, Held& held, const Error& error, Moment at) {
   if (hang_.gives_up() && lifecycle::is_transient(error) && is_stuck(held)) return give_up(id, at);
-  become(id, held, TaskState::kRejected, error.message, at);
+  const std::optional<Shortage> shortage = lifecycle::start_shortage(error, shortages_);
+  // An image may be too large for every node.
+  if (!shortage || (shortage == Shortage::kDisk && !held.has_image && !held.container)) {
+    return become(id, held, TaskState::kRejected, error.message, at);
+  }
+  become(id, held, TaskState::kRejected, kGivenUpPrefix + error.message, at, TaskReason::kGivenUp);
 }
 
 bool TaskCore::is_drained() const {

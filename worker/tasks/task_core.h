@@ -46,6 +46,7 @@
 
 #include "base/types/backoff.h"
 #include "base/types/result.h"
+#include "base/types/shortage.h"
 #include "worker/session/messages.h"
 #include "worker/tasks/hang_policy.h"
 #include "worker/tasks/image_fetches.h"
@@ -141,6 +142,8 @@ class TaskCore {
   bool is_host_stopping() const { return host_stopping_; }
   // Whether the leader has confirmed that no node sends new connections to any task of this node.
   bool is_drained() const;
+  // The node warns that it lacks these. A task that fails to start for that reason is given up.
+  void set_shortages(const std::set<Shortage>& shortages) { shortages_ = shortages; }
   void set_hang(const Hang& hang, Moment at);
   // Returns the tasks that a hang has kept from starting for too long. The caller gives each one up
   // immediately, unless it is too late to keep a step kStart from running the program.
@@ -207,6 +210,7 @@ class TaskCore {
   std::set<TaskId> blocked_;           // tasks that wait for their blocker_of()
   PullBackoff backoff_;
   HangPolicy hang_;
+  std::set<Shortage> shortages_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;
   bool evicted_ = false;  // until the next assignments

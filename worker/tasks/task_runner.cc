@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <future>
 
+#include "base/runtime/health.h"
 #include "base/runtime/log.h"
+#include "base/runtime/shortage_log.h"
 #include "model/task_conditions.h"
+#include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
 
@@ -174,6 +177,11 @@ void TaskRunner::run_step(Lane& lane, const TaskStep& step, std::function<void(D
     if (!result) {
       log::info(kLog, "task operation failed id={} service={} error={}", step.task.str(),
                 service_name_of(catalogue_, step.task), result.error().message);
+      core_.set_shortages(lifecycle::shortages_in(health::current()));
+      if (const auto shortage = lifecycle::start_shortage(result.error(), {})) {
+        ShortageLog::of_process().note(
+            *shortage, "the host lacks the resources to start or stop a task", clock_.now());
+      }
     }
     const bool starts = step.kind == TaskStep::Kind::kStart;
     if (starts) permits_.erase(step.task);

@@ -72,10 +72,37 @@ class Shortages(ContainerdTest):
         pid = self.lab.env("h2")["PID"]
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "net")
         with self.no_more_threads(pid):
-            self.service("later", "--replicas 3 --network net -p 8080:80")
+            self.service("later", "--replicas 3 --network net -p 8080:80 --restart-condition none")
             self.expect_warning("cannot start a thread")
         wait_until(lambda: len(self.running("later")) == 3, "the tasks run", 90)
         self.assertEqual(self.lab.env("h2")["PID"], pid)
+
+    def test_a_promotion_without_threads_is_postponed(self) -> None:
+        pid = self.lab.env("h2")["PID"]
+
+        def manages() -> bool:
+            return self.lab.shoal("h2", "node", "ls", check=False).returncode == 0
+
+        with self.no_more_threads(pid):
+            self.lab.shoal("h1", "node", "promote", "h2")
+            wait_until(lambda: "error=cannot start a thread" in self.lab.log("h2", 20), "it fails")
+        wait_until(lambda: "Reachable" in self.lab.shoal("h1", "node", "ls").stdout, "it joins", 90)
+        self.lab.shoal("h1", "node", "demote", "h2")
+        wait_until(lambda: not manages(), "it is a worker again")
+        self.assertEqual(self.lab.env("h2")["PID"], pid)
+
+    def test_a_start_without_inodes_uses_no_restart_attempt(self) -> None:
+        containers = Path(self.lab.env("h2")["STATE_DIR"]).parent / "containers"
+        wait_until(lambda: not self.lab.shoal("h2", "ps", "-aq").stdout, "no container is left")
+        self.lab.on("h2", "mount", "-t", "tmpfs", "-o", "nr_inodes=1", "full", containers)
+        try:
+            self.expect_warning("inodes")
+            self.service("once", "--restart-condition none")
+            wait_until(lambda: "the node gave up the task" in self.lab.shoal(
+                "h1", "service", "ps", "--no-trunc", "once").stdout, "the start fails")
+        finally:
+            self.lab.on("h2", "umount", "--lazy", containers)
+        wait_until(lambda: self.running("once"), "the task runs", 60)
 
     def test_a_check_without_inodes_has_no_result(self) -> None:
         self.service("web", "--health-cmd true --health-interval 2s --health-retries 1")

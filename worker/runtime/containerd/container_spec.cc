@@ -410,6 +410,8 @@ Error start_error(const Error& error) {
     if (at != text.npos) text = text.substr(at + std::string_view(before).size());
   }
   if (text.ends_with(": unknown")) text.resize(text.size() - std::string_view(": unknown").size());
+  // The runtime ended before it wrote its log. That log is the missing file, and not the command.
+  if (text.starts_with("unable to retrieve OCI runtime error")) return {error.code, text};
   // These are crun's messages for a command that cannot run.
   if (text.find("executable file `") != text.npos || text.find("open executable: ") != text.npos) {
     return invalid_argument(text).because(text.ends_with("No such file or directory")

@@ -270,6 +270,10 @@ TEST(StartError, HasTheReasonThatDecidesTheExitCode) {
   EXPECT_EQ(reason("executable file `x` not found in $PATH: No such file or directory: unknown"),
             ErrorReason::kCommandNotFound);
   EXPECT_EQ(reason("open executable: Permission denied"), ErrorReason::kCommandNotExecutable);
+  EXPECT_EQ(reason("OCI runtime create failed: unable to retrieve OCI runtime error (open "
+                   "log.json: no such file or directory): fork/exec /usr/sbin/runc: resource "
+                   "temporarily unavailable"),
+            ErrorReason::kNone);
   EXPECT_EQ(reason("cannot allocate memory"), ErrorReason::kNone);
 }
 

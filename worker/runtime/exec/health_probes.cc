@@ -55,13 +55,7 @@ std::set<Shortage> own_limits_of(const containers::ContainerSpec& spec) {
 }
 
 lifecycle::CheckLimits current_check_limits(const std::set<Shortage>& own) {
-  lifecycle::CheckLimits limits{.own = own};
-  for (const HealthWarning& warning : health::current()) {
-    for (const Shortage each : {Shortage::kFiles, Shortage::kProcesses}) {
-      if (warning.code == warning_code_of(each)) limits.host.insert(each);
-    }
-  }
-  return limits;
+  return {.own = own, .host = lifecycle::shortages_in(health::current())};
 }
 
 // In Docker's words.

@@ -1,5 +1,5 @@
-// Decides whether a health check failed through the fault of the host. Such a check has no result.
-// Pure.
+// Decides whether a health check or a task's start failed through the fault of the host. Such a
+// check has no result, and such a start uses no restart attempt. Pure.
 //
 // containerd and the OCI runtimes report an errno only as text, so these rules read that text.
 #pragma once
@@ -7,8 +7,10 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include "base/types/error.h"
+#include "base/types/health_warning.h"
 #include "base/types/shortage.h"
 
 namespace shoal::worker::lifecycle {
@@ -18,6 +20,11 @@ struct CheckLimits {
   std::set<Shortage> host;  // The node has a warning about these.
 };
 
+std::set<Shortage> shortages_in(const std::vector<HealthWarning>& warnings);
+
+// Returns the resource of the host whose lack kept a task from starting. A task's own mounts and
+// limits cause the same errors, so most count only if the node has `warned` of that resource.
+std::optional<Shortage> start_shortage(const Error& error, const std::set<Shortage>& warned);
 // Returns the resource of the host whose lack, according to `error`, kept a check from starting.
 std::optional<Shortage> host_shortage(const Error& error, const CheckLimits& limits);
 // Returns whether a check that did not start counts as failed.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/runtime/thread_start.h"
+
 namespace shoal::worker::lifecycle {
 namespace {
 
@@ -25,6 +27,29 @@ TEST(CheckFault, AContainersOwnLimitsAreItsFault) {
   EXPECT_TRUE(is_failed_check(internal_error("resource temporarily unavailable"), kOwnLimits));
   EXPECT_FALSE(is_failed_check(internal_error("too many open files in system"), kOwnLimits));
   EXPECT_FALSE(is_failed_check(internal_error("fork/exec runc: too many open files"), kOwnLimits));
+}
+
+// containerd 1.6.20 and runc 1.1.5 gave these errors at limits on their processes and descriptors.
+TEST(CheckFault, AShortageOutsideOfTheContainerNeedsNoWarning) {
+  for (const char* text :
+       {"failed to create init process I/O: pipe2: too many open files",
+        "failed to start io pipe copy: open /proc/self/fd/23: too many open files",
+        "unable to start init: fork/exec /proc/self/exe: resource temporarily unavailable",
+        "failed to start shim: pthread_create failed: Resource temporarily unavailable",
+        "unable to retrieve OCI runtime error: runc did not terminate successfully: exit status "
+        "2"}) {
+    EXPECT_FALSE(is_failed_check(internal_error(text), kOwnLimits)) << text;
+    EXPECT_TRUE(start_shortage(internal_error(text), {})) << text;
+  }
+  EXPECT_EQ(start_shortage(thread_refused(), {}), Shortage::kProcesses);
+}
+
+TEST(CheckFault, AStartFailsAtTheTasksOwnMountsAndLimits) {
+  const Error mount = internal_error("error mounting tmpfs: mkdir /usr/x: read-only file system");
+  EXPECT_FALSE(start_shortage(mount, kExhaustedHost.host));
+  const Error files = internal_error("error creating scratch pipe: pipe2: too many open files");
+  EXPECT_FALSE(start_shortage(files, shortages_in({{"disk-full", "", ""}})));
+  EXPECT_TRUE(start_shortage(files, shortages_in({{"open-files-limit", "", ""}})));
 }
 
 TEST(CheckFault, ABadCommandFailsOnAnyHost) {
