@@ -25,6 +25,7 @@ OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replic
 
 void OrchestratorLoop::leader_changed() {
   if (stopped_) return;
+  core_.gaps().leader_changed(replica_.leader_raft_id() != 0, replica_.wall());
   core_.step_down();
   publish_warnings();
   if (replica_.is_leader()) catch_up();
@@ -51,6 +52,7 @@ void OrchestratorLoop::applied(const std::vector<Change>& changes) {
 }
 
 void OrchestratorLoop::store_replaced() {
+  core_.store_replaced();
   if (!core_.leading()) return;
   core_.become_leader();
   turn_soon();

@@ -21,6 +21,8 @@ class OrchestratorLoop {
   void leader_changed();
   void applied(const std::vector<Change>& changes);
   void store_replaced();
+  // Some nodes still wait for their assignments.
+  void sessions_queued() { core_.gaps().sessions_queued(replica_.wall()); }
   void stop();
 
  private:

@@ -50,6 +50,10 @@ std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
       .replica = true, .backlog = true, .at_work = true, .pending = reason_to_wait(task)};
 }
 
+Standing backlog_standing(const Service& service, uint32_t slot) {
+  return {slot, parse_slot_labels(service.spec).stable ? 0 : kWorthOfUnstarted};
+}
+
 // This follows plan_tasks(): the highest numbers go first, and pending tasks go before others
 // unless the slots are stable.
 std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks) {

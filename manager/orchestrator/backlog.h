@@ -20,6 +20,9 @@ inline constexpr size_t kBacklogWindow = 2000;
 std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
                                      std::span<const Task* const> tasks);
 
+// Returns the standing of a slot of the backlog.
+Standing backlog_standing(const Service& service, uint32_t slot);
+
 // `tasks` are all tasks of the service. Returns at most kBacklogWindow tasks to remove, and none if
 // the backlog fits into one plan.
 std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks);

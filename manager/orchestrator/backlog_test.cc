@@ -17,7 +17,7 @@ class BacklogTest : public HandoverTest {
   // Like propose(), but it also checks the length of each list.
   void settle() {
     for (int turns = 0; turns < 100; ++turns) {
-      auto proposals = orchestrator_.take_proposals(now_);
+      auto proposals = next_proposals();
       if (proposals.empty()) return;
       for (auto& [id, operation] : proposals) {
         const auto& change = std::get<ChangeTasks>(operation);
@@ -121,7 +121,7 @@ TEST_F(BacklogTest, ManyRunningTasksAreStoppedAndForgottenInSeveralCommands) {
 }
 
 TEST_F(BacklogTest, ServicesArePlannedInSlices) {
-  constexpr size_t kServices = 500;
+  constexpr size_t kServices = kWorkPerSlice / kWorkPerPlan;
   for (size_t i = 0; i < kServices; ++i) {
     web_.name = "s" + std::to_string(i) + "x";
     apply(CreateService{id_of<ServiceId>(web_.name), web_});

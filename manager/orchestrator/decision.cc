@@ -45,10 +45,10 @@ std::optional<WallTime> run_awaited_until(const Decision::Context& context, cons
     return std::nullopt;
   const Node* node = context.store.node(task.node_id);
   if (node == nullptr || node->spec.availability == Availability::kDrain) return std::nullopt;
-  const std::optional<WallTime> since = context.absences.down_since(node->id, context.now);
   const Duration hold =
       context.store.cluster()->settings.eviction_hold.value_or(kDefaultEvictionHold);
-  return since && *since + hold > context.now ? std::optional(*since + hold) : std::nullopt;
+  const std::optional<WallTime> end = context.absences.end_of_wait(node->id, hold, context.now);
+  return end > context.now ? end : std::nullopt;
 }
 
 Surroundings leaders_surroundings(const Decision::Context& context, const SlotHomes& homes,
@@ -62,9 +62,9 @@ Surroundings leaders_surroundings(const Decision::Context& context, const SlotHo
     return revisions->of(wanted).lasting_storage || revisions->of(task.revision).lasting_storage;
   };
   around.stop_deadline = [revisions, context](const Task& task) -> std::optional<WallTime> {
-    const std::optional<WallTime> since = context.stops.since(task, context.now);
-    if (!since) return std::nullopt;
-    return *since + revisions->of(task.revision).stop_grace_period + kMaxStopDelay;
+    if (!StopClocks::has_to_end(&task)) return std::nullopt;
+    const Duration wait = revisions->of(task.revision).stop_grace_period + kMaxStopDelay;
+    return context.stops.deadline(task, wait, context.now);
   };
   if (context.service.schedule) around.awaited_until = std::bind_front(run_awaited_until, context);
   return around;
@@ -115,7 +115,9 @@ class Digester {
                    around_);
     SlotDigest out = tracks_slots_ ? digest_with_homes(key.first, tasks)
                                    : digest_slot(service, tasks, around_, context_.now);
+    const bool begun = out.kind && out.kind->begun;
     for (const Task* task : tasks) {
+      context_.loads.set_succeeded(task->id, begun && task->desired == TaskState::kRunning);
       watch_for_orphan(context_.absences, *task, context_.now, out);
       const bool keeps_address = task->is_over() && !store.endpoints_of_task(task->id).empty();
       if (keeps_address || (service.is_global() && store.node(task->node_id) == nullptr)) {
@@ -160,27 +162,40 @@ bool outlasts_its_tasks(const Store& store, const Service& service, const SlotKe
   return store.slot_records().contains({service.spec.name, key.first});
 }
 
-void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks) {
-  index.expire(context.now);
+// Returns the view for a second plan, after the narrow one was void.
+SlotView second_view(const Decision::Context& context, const SlotIndex& index,
+                     const ServicePlan& first) {
+  const Service& service = context.service;
+  if (!first.adopt.empty()) return index.wide_view(context.store);
+  // A small service is scaled down by one plan of all slots, which takes its other steps too.
+  if (!service.is_global() &&
+      index.size() > std::max<size_t>(service.spec.replicas, kSlotsPerPlan)) {
+    SlotView surplus = index.surplus_view(context.store, service.spec.replicas);
+    if (!surplus.tasks.empty()) return surplus;
+  }
+  return index.extended_view(context.store, config_of(service).parallelism);
+}
+
+}  // namespace
+
+void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks,
+                      size_t limit) {
   std::optional<Digester> digester;
-  size_t digests = 0;
-  for (auto next = index.stale().begin(); next != index.stale().end();) {
-    const SlotKey key = *next++;
+  for (; limit > 0 && !index.stale().empty(); --limit) {
+    const SlotKey key = *index.stale().begin();
     const std::vector<const Task*> tasks = index.tasks_of(context.store, key);
     if (std::optional<SlotKind> kind = backlog_kind(context.store, context.service, tasks)) {
-      index.file(key, {std::move(kind), {}});
+      index.file(key, {std::move(kind), {}, backlog_standing(context.service, key.first)});
     } else if (tasks.empty() && !outlasts_its_tasks(context.store, context.service, key)) {
       index.file(key, {SlotKind(), {}});
     } else if (!parks) {
       index.file(key, {});
-    } else if (++digests <= kMaxDigestsPerPlan) {
+    } else {
       if (!digester) digester.emplace(context);
       index.file(key, digester->digest(key, tasks));
     }
   }
 }
-
-}  // namespace
 
 Decision::Decision(const Context& context, SlotView view)
     : tasks(std::move(view.tasks)),
@@ -212,11 +227,15 @@ bool can_park_slots(const Store& store, const Service& service, const ContainerS
 }
 
 std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks) {
-  file_stale_slots(context, index, parks);
+  index.expire(context.now);
+  file_stale_slots(context, index, parks, index.size());
   std::unique_ptr<Decision> decision;
   if (parks) {
     const size_t turns = config_of(context.service).parallelism;
     decision = std::make_unique<Decision>(context, index.narrow_view(context.store, turns));
+    if (decision->plan.needs_all_slots) {
+      decision = std::make_unique<Decision>(context, second_view(context, index, decision->plan));
+    }
   }
   if (!decision || decision->plan.needs_all_slots) {
     decision = std::make_unique<Decision>(context, index.wide_view(context.store));
@@ -233,19 +252,18 @@ std::unique_ptr<Decision> decide_completely(const Decision::Context& context) {
   return std::make_unique<Decision>(context, std::move(view));
 }
 
-std::vector<const Task*> left_over_tasks(const Store& store, Absences& absences, SlotIndex& index,
-                                         WallTime now) {
-  index.expire(now);
-  while (!index.stale().empty()) {
+void file_left_over_slots(const Store& store, Absences& absences, SlotIndex& index, WallTime now,
+                          size_t limit) {
+  for (; limit > 0 && !index.stale().empty(); --limit) {
     const SlotKey key = *index.stale().begin();
     SlotDigest digest{SlotKind(), {}};
     for (const Task* task : index.tasks_of(store, key)) {
       watch_for_orphan(absences, *task, now, digest);
-      if (task->is_over() || store.node(task->node_id) == nullptr) digest.kind.reset();
+      const bool gone = task->is_over() || store.node(task->node_id) == nullptr;
+      if (gone && digest.kind) digest.kind->acts = true;
     }
     index.file(key, std::move(digest));
   }
-  return index.narrow_view(store, 1).tasks;
 }
 
 }  // namespace shoal::manager

@@ -1,8 +1,9 @@
 // Decision is one plan of one service, together with what the plan was made from.
 //
 // decide() plans only the slots that the SlotIndex shows, and gets the result of a plan of all
-// slots. It falls back to all slots for a rare step, such as scaling, and for a service whose slots
-// cannot be parked. Pure. An object is valid until the store changes.
+// slots, or the first kSlotsPerPlan steps of it. It falls back to all slots for a rare step, such
+// as a rebalance, and for a service whose slots cannot be parked. Pure. An object is valid until
+// the store changes.
 #pragma once
 
 #include <memory>
@@ -14,9 +15,6 @@
 #include "manager/orchestrator/stop_clocks.h"
 
 namespace shoal::manager {
-
-// One plan digests at most this many slots. The others stay stale, and so are part of the plan.
-inline constexpr size_t kMaxDigestsPerPlan = 2000;
 
 struct Decision {
   struct Context {
@@ -45,14 +43,16 @@ struct Decision {
 // The leader then remembers the homes of all slots, and parks only the backlog.
 bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container);
 
-// Files the stale slots, and plans. `parks` is the result of can_park_slots().
+// Files at most `limit` stale slots. `parks` is the result of can_park_slots().
+void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks, size_t limit);
+// Files all stale slots, and plans.
 std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks);
 // Plans every slot, without an index. This is the slow definition of what decide() returns.
 std::unique_ptr<Decision> decide_completely(const Decision::Context& context);
 
-// Files the stale slots of a removed service. Returns the tasks of the slots in which a task can be
-// forgotten or orphaned, and a few others.
-std::vector<const Task*> left_over_tasks(const Store& store, Absences& absences, SlotIndex& index,
-                                         WallTime now);
+// Files at most `limit` stale slots of a removed service. A narrow view then shows the slots in
+// which a task can be forgotten or orphaned, and a few others.
+void file_left_over_slots(const Store& store, Absences& absences, SlotIndex& index, WallTime now,
+                          size_t limit);
 
 }  // namespace shoal::manager

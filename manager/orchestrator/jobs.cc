@@ -35,7 +35,7 @@ bool add_next_slots(const Service& service, const Parked& parked, const std::set
   const size_t busy =
       std::min<size_t>(count_at_work(service, slots, parked, now), spec.most_concurrent);
   const size_t room =
-      std::min({spec.most_concurrent - busy, size_t{spec.replicas - last}, kMaxNewSlots});
+      std::min({spec.most_concurrent - busy, size_t{spec.replicas - last}, kSlotsPerPlan});
   for (uint32_t i = 1; i <= room; ++i) slots.try_emplace({last + i, NodeId()});
   return true;
 }

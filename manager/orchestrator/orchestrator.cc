@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "manager/orchestrator/evictions.h"
+#include "manager/orchestrator/left_overs.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/schedule.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/stand_ins.h"
 #include "manager/store/file_versions.h"
-#include "manager/store/stable_addresses.h"
 #include "manager/store/swarm_scope.h"
 #include "model/released_sentences.h"
 
@@ -58,30 +58,26 @@ void Orchestrator::become_leader() {
     absences_.note(*node, WallTime());
     scheduler_.set_node(*node, {node->description.nano_cpus, node->description.memory});
   }
-  for (const Service* service : store_.services()) {
-    note_service(*service);
-    std::vector<const Task*> tasks = store_.tasks_of(service->id);
-    std::ranges::sort(tasks, {}, &Task::slot);  // The index is built fastest in this order.
-    SlotIndex& slots = services_.at(service->id).slots;
-    for (const Task* task : tasks) slots.note(*task, false);
-  }
-  for (const Node* node : store_.nodes()) {
-    for (const Task* task : store_.tasks_of_node(node->id)) {
-      recount(task->id, task->service_id);
-      if (services_.contains(task->service_id)) continue;
-      SlotIndex& slots = services_[task->service_id].slots;
-      for (const Task* left : store_.tasks_of(task->service_id)) slots.note(*left, false);
-      agenda_.wake(task->service_id);
-    }
+  for (const Service* service : store_.services()) note_service(*service);
+  scan_ = TaskScan(store_);
+  scan_slice();
+}
+
+void Orchestrator::scan_slice() {
+  for (const Task* task : scan_.next(store_, kIndexedPerSlice)) {
+    services_[task->service_id].slots.note(*task, false);
+    if (store_.node(task->node_id) != nullptr) recount(task->id, task->service_id);
+    agenda_.wake(task->service_id);
   }
 }
 
 void Orchestrator::step_down() {
   leading_ = false;
+  scan_ = {};
   scheduler_ = Scheduler();
   loads_.clear();
   pace_.clear();
-  absences_ = {};
+  absences_.step_down();
   services_.clear();
   global_services_.clear();
   agenda_ = {};
@@ -108,6 +104,7 @@ Orchestrator::Rules Orchestrator::current_rules() const {
 
 void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
   stops_.applied(changes, now);
+  absences_.applied(changes, now);
   if (!leading_) return;
   board_.applied(changes);
   waiting_.applied(changes);
@@ -229,6 +226,12 @@ void Orchestrator::recount(const TaskId& id, const ServiceId& service) {
 std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
   std::vector<Proposal> proposals;
   if (!leading_) return proposals;
+  if (!scan_.done()) {
+    // A placement needs the load of every node.
+    scan_slice();
+    unfinished_ = true;
+    return proposals;
+  }
   if (std::exchange(last_turn_, now) > now + kMaxScheduleLead) {
     for (const auto& [id, tracked] : services_) agenda_.wake(id);  // The clock went back.
   }
@@ -239,7 +242,7 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
   const size_t visited = scheduler_.visited_nodes();
   // answered() makes room for more tasks in flight.
   for (size_t turns = agenda_.ready(); turns > 0 && in_flight_ < kMaxTasksAtOnce; --turns) {
-    unfinished_ = work_ + scheduler_.visited_nodes() - visited >= kWorkPerSlice;
+    unfinished_ = unfinished_ || work_ + scheduler_.visited_nodes() - visited >= kWorkPerSlice;
     if (unfinished_) break;
     const ServiceId id = agenda_.take();
     auto operation = plan(id, now);
@@ -253,6 +256,7 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
       }
     }
     in_flight_ += changed.size();
+    work_ += changed.size();
     proposals.push_back({id, *std::move(operation)});
   }
   return proposals;
@@ -278,16 +282,33 @@ Decision::Context Orchestrator::context_of(const Service& service, WallTime now)
   return {store_, scheduler_, loads_, absences_, stops_, summarize_, service, now};
 }
 
-std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallTime now) {
-  Tracked& tracked = services_.at(service.id);
+void Orchestrator::update_parking(const Service& service, Tracked& tracked) {
   const bool parks = can_park_slots(store_, service, summarize_(service.spec.task));
   if (std::exchange(tracked.parks, parks) != parks) tracked.slots.touch_all(false);
-  return decide(context_of(service, now), tracked.slots, parks);
+}
+
+std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallTime now) {
+  Tracked& tracked = services_.at(service.id);
+  update_parking(service, tracked);
+  return decide(context_of(service, now), tracked.slots, tracked.parks);
+}
+
+void Orchestrator::file_slice(const ServiceId& id, Tracked& tracked, WallTime now) {
+  if (const Service* service = store_.service(id)) {
+    update_parking(*service, tracked);
+    file_stale_slots(context_of(*service, now), tracked.slots, tracked.parks, kIndexedPerSlice);
+  } else {
+    file_left_over_slots(store_, absences_, tracked.slots, now, kIndexedPerSlice);
+  }
+  tracked.filed += kIndexedPerSlice;
+  agenda_.wake(id);
+  unfinished_ = true;
 }
 
 std::unique_ptr<Decision> Orchestrator::preview(const ServiceId& service, Scope scope,
                                                 WallTime now) {
   absences_.expire(now);
+  while (!scan_.done()) scan_slice();
   if (scope == Scope::kIncremental) return decide_for(*store_.service(service), now);
   return decide_completely(context_of(*store_.service(service), now));
 }
@@ -295,6 +316,13 @@ std::unique_ptr<Decision> Orchestrator::preview(const ServiceId& service, Scope 
 std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   Tracked& tracked = services_[id];
   SlotIndex& slots = tracked.slots;
+  slots.expire(now);
+  // Slots that turn stale faster than they are filed must not put off the plan for ever.
+  if (slots.stale().size() > kIndexedPerSlice && tracked.filed < 2 * slots.size()) {
+    file_slice(id, tracked, now);
+    return std::nullopt;
+  }
+  tracked.filed = 0;
   work_ += kWorkPerPlan + slots.stale().size();
   const Service* service = store_.service(id);
   if (service == nullptr) return plan_removed(id, tracked, now);
@@ -311,7 +339,8 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   slots.adapt_window();
   const std::unique_ptr<Decision> decision = decide_for(*service, now);
   work_ += decision->tasks.size();
-  if (ReportTasks lost = orphans(id, decision->tasks, now); !lost.reports.empty()) {
+  if (ReportTasks lost = report_orphans(store_, absences_, agenda_, decision->tasks, now);
+      !lost.reports.empty()) {
     return Operation(std::move(lost));
   }
   remember_homes(*service, decision->homes);
@@ -333,52 +362,18 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   return operation;
 }
 
-ReportTasks Orchestrator::orphans(const ServiceId& id, std::span<const Task* const> tasks,
-                                  WallTime now) {
-  ReportTasks out;
-  if (absences_.empty()) return out;
-  for (const Task* task : tasks) {
-    if (task->is_over() || is_pending(*task)) continue;
-    const std::optional<WallTime> due = absences_.orphaned_at(task->node_id, now);
-    if (!due) continue;
-    if (*due > now) {
-      agenda_.wake_at(id, *due);
-    } else if (out.node.empty() || out.node == task->node_id) {
-      out.node = task->node_id;
-      out.reports.push_back(
-          {task->id,
-           {TaskState::kOrphaned, now, {}, "its node has been down for 24 hours", 0, {}}});
-      if (out.reports.size() == kMaxTasksAtOnce) break;
-    }
-  }
-  keep_stable_addresses(store_, out);
-  return out;
-}
-
 std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked& tracked,
                                                     WallTime now) {
-  const std::vector<const Task*> tasks = left_over_tasks(store_, absences_, tracked.slots, now);
+  file_left_over_slots(store_, absences_, tracked.slots, now, tracked.slots.size());
+  const std::vector<const Task*> tasks = tracked.slots.narrow_view(store_, 1).tasks;
   work_ += tasks.size();
   if (const auto due = tracked.slots.next_deadline()) agenda_.wake_at(id, *due);
   if (tracked.slots.size() == 0) services_.erase(id);
-  if (ReportTasks lost = orphans(id, tasks, now); !lost.reports.empty()) {
+  if (ReportTasks lost = report_orphans(store_, absences_, agenda_, tasks, now);
+      !lost.reports.empty()) {
     return Operation(std::move(lost));
   }
-  ChangeTasks change{.service = id};
-  // A task may have started just before its service was removed.
-  const auto removed = store_.removed_services().find(id);
-  if (removed != store_.removed_services().end() &&
-      store_.service_named(removed->second.spec.name) == nullptr &&
-      tracks_slots(store_, removed->second, summarize_(removed->second.spec.task))) {
-    const SlotHomes homes(store_, removed->second, summarize_);
-    change.slots = records_that_fit(homes.changed_records());
-  }
-  for (const Task* task : tasks) {
-    const bool gone = task->is_over() || store_.node(task->node_id) == nullptr;
-    if (gone && change.forget.size() < kMaxTasksAtOnce) change.forget.push_back(task->id);
-  }
-  if (change.forget.empty() && change.slots.empty()) return std::nullopt;
-  return Operation(std::move(change));
+  return plan_left_overs(store_, id, tasks, summarize_);
 }
 
 void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {

@@ -26,6 +26,7 @@
 #include "manager/orchestrator/command_limits.h"
 #include "manager/orchestrator/decision.h"
 #include "manager/orchestrator/start_pace.h"
+#include "manager/orchestrator/task_scan.h"
 #include "manager/orchestrator/wait_list.h"
 #include "manager/orchestrator/warning_board.h"
 
@@ -39,8 +40,11 @@ inline constexpr Duration kPacedAgain = std::chrono::milliseconds(250);
 inline constexpr Duration kExtraTasksAgain = std::chrono::seconds(1);
 // One call of take_proposals() begins no further plan once it has looked at this many tasks and
 // nodes. Each plan also counts as kWorkPerPlan of them.
-inline constexpr size_t kWorkPerSlice = 5000;
+inline constexpr size_t kWorkPerSlice = 2000;
 inline constexpr size_t kWorkPerPlan = 10;
+// One call reads at most this many tasks for a new leader, or files this many stale slots of a
+// service. Either takes about 10 ms, which leaves the thread time for Raft's heartbeats.
+inline constexpr size_t kIndexedPerSlice = 1000;
 // Removed services whose nodes the leader remembers, in case they are deployed again.
 inline constexpr size_t kMaxRememberedServices = 1024;
 
@@ -64,9 +68,13 @@ class Orchestrator {
         summarize_(std::move(summarize)),
         board_(store, agenda_, std::move(unreserved), std::move(unapplied_log)) {}
 
-  // The store holds all that was acknowledged. Also after it was replaced.
+  // The store holds all that was acknowledged. Also after it was replaced. In a large cluster,
+  // the first calls of take_proposals() only read the remaining tasks.
   void become_leader();
   void step_down();
+  // Followers call these two as well.
+  LeaderGaps& gaps() { return gaps_; }
+  void store_replaced() { absences_.store_replaced(); }
   bool leading() const { return leading_; }
 
   // After the store applied them, also on a follower.
@@ -90,11 +98,13 @@ class Orchestrator {
     std::shared_ptr<const Service> service;  // null: removed, but it may still have tasks
     SlotIndex slots;
     bool parks = false;  // the last result of can_park_slots()
+    size_t filed = 0;    // the slots that were filed in slices since the last plan
   };
   // What the plans of all services read from the cluster: the task history limit, the eviction
   // hold, and which commands the managers know.
   using Rules = std::tuple<std::optional<uint32_t>, std::optional<Duration>, bool, bool, bool>;
 
+  void scan_slice();
   Rules current_rules() const;
   void touch_all_slots(Tracked& tracked, bool with_backlog);
   void note_service(const Service& service);
@@ -105,10 +115,10 @@ class Orchestrator {
 
   Decision::Context context_of(const Service& service, WallTime now);
   std::unique_ptr<Decision> decide_for(const Service& service, WallTime now);
+  void update_parking(const Service& service, Tracked& tracked);
+  void file_slice(const ServiceId& id, Tracked& tracked, WallTime now);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
   std::optional<Operation> plan_removed(const ServiceId& id, Tracked& tracked, WallTime now);
-  // Of one node; no reports when no task of the service is due.
-  ReportTasks orphans(const ServiceId& id, std::span<const Task* const> tasks, WallTime now);
   // These two add to `warnings`.
   std::optional<Operation> carry_out(const Service& service, Decision& decision, WallTime now,
                                      std::vector<HealthWarning>& warnings);
@@ -120,11 +130,13 @@ class Orchestrator {
   Rng& rng_;
   const SummarizeContainer summarize_;
   bool leading_ = false;
+  TaskScan scan_;
   Scheduler scheduler_;
   TaskLoads loads_{scheduler_};
   StartPace pace_{store_, loads_};
-  Absences absences_;
-  StopClocks stops_{store_};
+  LeaderGaps gaps_;
+  Absences absences_{gaps_};
+  StopClocks stops_{store_, gaps_};
   Rules rules_;
   std::unordered_map<ServiceId, Tracked> services_;
   std::set<ServiceId> global_services_;
@@ -133,7 +145,7 @@ class Orchestrator {
   WaitList waiting_{store_, agenda_};
   WarningBoard board_;
   size_t work_ = 0;          // of the current slice, without the scheduler's
-  bool unfinished_ = false;  // The last slice ended before all services had their turn.
+  bool unfinished_ = false;  // The last slice ended with work left.
   size_t in_flight_ = 0;     // the tasks in proposed_
   std::map<ServiceId, std::vector<TaskId>> proposed_;  // and the tasks they place or stop
   // The newest home of each slot, by the service's name. It stands in for the slot records while a

@@ -67,15 +67,22 @@ class OrchestratorTest : public StoreTest {
       EXPECT_EQ(released_reason(status.state, status.message), status.reason) << status.message;
     }
   }
+  // Skips the slices that only prepare a plan.
+  std::vector<Orchestrator::Proposal> next_proposals() {
+    for (;;) {
+      auto proposals = orchestrator_.take_proposals(now_);
+      if (!proposals.empty() || orchestrator_.next_deadline() != WallTime()) return proposals;
+    }
+  }
   // Proposes what is wanted till nothing is; returns how many commands it took.
   size_t propose() {
     size_t count = 0;
     for (;; ++count) {
-      // A plan of all slots does not treat a large backlog as the orchestrator does.
-      if (store_.task_count() < kBacklogWindow) {
+      // A plan of all slots takes more steps at once in a large service.
+      if (store_.task_count() <= kSlotsPerPlan) {
         EXPECT_EQ(compare_plans(store_, orchestrator_, now_), "");
       }
-      auto proposals = orchestrator_.take_proposals(now_);
+      auto proposals = next_proposals();
       if (proposals.empty()) return count;
       EXPECT_LT(count, 50U) << "it never comes to rest";
       if (count > 50) return count;

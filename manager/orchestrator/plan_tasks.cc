@@ -1,9 +1,7 @@
 #include "manager/orchestrator/plan_tasks.h"
 
 #include <algorithm>
-#include <iterator>
 #include <set>
-#include <tuple>
 
 #include "manager/orchestrator/adoption.h"
 #include "manager/orchestrator/evictions.h"
@@ -30,32 +28,19 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
   slots.erase(victim);
 }
 
-// Takes away what is one too many: first by worth_of(), then where the service has most.
-void shrink(size_t replicas, const Surroundings& around, Slots& slots, ServicePlan& plan) {
-  // A slot's worth, and its number backwards: the least goes first.
-  using Worth = std::pair<int, int64_t>;
-  std::map<NodeId, std::set<Worth>> homes;
-  for (const auto& [key, slot] : slots) {
-    const Task* task = slot.current();
-    homes[task == nullptr ? NodeId() : task->node_id].emplace(worth_of(around, slot),
-                                                              -static_cast<int64_t>(key.first));
-  }
-  // Of each node the one that would go first, and how it compares with the others'.
-  using Candidate = std::tuple<int, int64_t, int64_t, NodeId>;
-  std::set<Candidate> candidates;
-  const auto stand = [&](const NodeId& node, const std::set<Worth>& home) {
-    if (home.empty()) return;
-    const auto& [worth, number] = *home.begin();
-    candidates.emplace(worth, -static_cast<int64_t>(home.size()), number, node);
-  };
-  for (const auto& [node, home] : homes) stand(node, home);
-  while (slots.size() > replicas) {
-    const Candidate first = candidates.extract(candidates.begin()).value();
-    std::set<Worth>& home = homes[std::get<NodeId>(first)];
-    home.erase(home.begin());
-    stand(std::get<NodeId>(first), home);
-    const auto victim = slots.find({static_cast<uint32_t>(-std::get<2>(first)), NodeId()});
-    remove_slot(around, slots, victim, plan);
+Standing standing_of(const Surroundings& around, uint32_t number, const Slot& slot, bool stable) {
+  // Stable slots differ by their data, so users must be able to predict which ones go.
+  if (stable) return {number};
+  return {number, worth_of(around, slot), slot.is_inhabited() ? slot.current()->node_id : NodeId()};
+}
+
+void shrink(size_t replicas, bool stable, const Surroundings& around, Slots& slots,
+            ServicePlan& plan) {
+  std::vector<Standing> all;
+  all.reserve(slots.size());
+  for (const auto& [key, slot] : slots) all.push_back(standing_of(around, key.first, slot, stable));
+  for (const uint32_t number : choose_surplus(all, slots.size() - replicas)) {
+    remove_slot(around, slots, slots.find({number, NodeId()}), plan);
   }
 }
 
@@ -78,7 +63,7 @@ void choose_slots(const Service& service, const Surroundings& around,
   const Parked& parked = around.parked;
   const size_t replicas =
       service.spec.replicas - std::min<size_t>(parked.replicas, service.spec.replicas);
-  if (parked.narrow) {
+  if (parked.narrow && (parked.numbers.empty() || slots.size() >= replicas)) {
     if (slots.size() == replicas) return;
     plan.needs_all_slots =
         !service.is_job() || !add_next_slots(service, parked, occupied, now, slots);
@@ -88,13 +73,11 @@ void choose_slots(const Service& service, const Surroundings& around,
     if (number < parked.numbers.size() && parked.numbers[number]) return;
     slots.try_emplace({number, NodeId()});
   };
-  const size_t limit = std::min(replicas, slots.size() + kMaxNewSlots);
-  if (parse_slot_labels(service.spec).stable) {
-    // Stable slots differ by their data, so users must be able to predict which ones go.
-    while (slots.size() > replicas) remove_slot(around, slots, std::prev(slots.end()), plan);
-  } else if (slots.size() > replicas) {
-    shrink(replicas, around, slots, plan);
-  } else if (stops_first(service)) {
+  const size_t limit = std::min(replicas, slots.size() + kSlotsPerPlan);
+  const bool stable = parse_slot_labels(service.spec).stable;
+  if (slots.size() > replicas) {
+    shrink(replicas, stable, around, slots, plan);
+  } else if (!stable && stops_first(service)) {
     // Under another number, a replica would start while the removed one is still stopping.
     for (const SlotKey& key : occupied) {
       if (slots.size() < limit) add(key.first);
@@ -217,10 +200,11 @@ std::vector<const Task*> oldest_first(std::span<const Task* const> tasks) {
 }
 
 // Returns true if the slot's next step depends on other slots, or on the room of a certain node.
-bool depends_on_others(const Service& service, const Slot& slot) {
+bool depends_on_others(const Service& service, const Slot& slot, bool begun) {
   if (slot.draining || (slot.old != nullptr && !slot.old->move_to.empty())) return true;
   if (slot.held != nullptr || slot.stand_in != nullptr) return true;
-  if (slot.ready != nullptr && (slot.is_inhabited() || is_pending(*slot.ready))) return true;
+  if (slot.ready != nullptr && !begun && (slot.is_inhabited() || is_pending(*slot.ready)))
+    return true;
   if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
     return service.is_global() || slot.old != nullptr;
   }
@@ -248,6 +232,11 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   SlotFinder found(service, around, now, plan);
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
+  if (around.parked.all_that_stay) {
+    while (!slots.empty()) remove_slot(around, slots, slots.begin(), plan);
+    plan.interim = true;
+    return plan;
+  }
   choose_slots(service, around, found.occupied, now, slots, plan);
   if (plan.needs_all_slots) return plan;
   set_up_slots(service, around, found, plan);
@@ -280,6 +269,10 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
   for (const Task* task : ordered) found.add(*task);
   Slots& slots = found.slots;
   if (service.is_global()) choose_slots(service, around, found.occupied, now, slots, plan);
+  std::optional<Standing> standing;
+  for (const auto& [key, slot] : slots) {
+    standing = standing_of(around, key.first, slot, parse_slot_labels(service.spec).stable);
+  }
   set_up_slots(service, around, found, plan);
 
   Replacer replacer(service, around, slots, found.occupied, plan);
@@ -301,13 +294,14 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
       plan_extra_tasks(service, around, slots, now, plan);
       plan_stand_ins(service, around, slots, now, plan);
     }
-    open = open || !plan.unstopped.empty() || depends_on_others(service, slot);
+    open = open || !plan.unstopped.empty() || depends_on_others(service, slot, kind.begun);
     replacer.finish();
     trim_history(service, around, slot, false, plan);
   }
   trim_earlier_runs(around, found, plan);
-  if (open || plan.changes_anything()) return {std::nullopt, plan.look_again};
-  return {std::move(kind), plan.look_again};
+  if (open) return {std::nullopt, plan.look_again, standing};
+  kind.acts = plan.changes_anything();
+  return {std::move(kind), plan.look_again, standing};
 }
 
 }  // namespace shoal::manager

@@ -30,6 +30,7 @@
 #include <utility>
 #include <vector>
 
+#include "manager/orchestrator/surplus.h"
 #include "model/services.h"
 #include "model/task_conditions.h"
 
@@ -37,8 +38,9 @@ namespace shoal::manager {
 
 // Tasks of a slot that are shown, including the current one (Docker's --task-history-limit).
 inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
-// One plan adds at most this many slots. The next plan adds more.
-inline constexpr size_t kMaxNewSlots = 2000;
+// One plan adds at most this many slots, begins to update at most this many, and sees at most this
+// many of one kind. The next plan continues. With its command, that takes a few tens of ms.
+inline constexpr size_t kSlotsPerPlan = 500;
 // A task is overdue if it has not ended this long after its stop grace period.
 inline constexpr Duration kMaxStopDelay = std::chrono::minutes(1);
 
@@ -50,9 +52,10 @@ struct Parked {
   size_t replicas = 0;                // the slots left out that the service is to have
   uint32_t last_replica = 0;          // the highest number among those
   size_t at_work = 0;                 // those of them that count against the concurrency of a job
-  // A narrow plan cannot scale a service, among other steps, and sets needs_all_slots instead.
+  // A narrow plan cannot take some rare steps, and sets needs_all_slots instead.
   bool narrow = false;
-  std::vector<bool> numbers;  // the slots left out, unless the plan is narrow
+  std::vector<bool> numbers;   // the slots left out; a narrow plan without them cannot scale up
+  bool all_that_stay = false;  // The plan sees only slots that a scale-down removes.
 };
 
 // Whether the successor of a task can be placed.
@@ -176,8 +179,8 @@ struct ServicePlan {
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now);
 
-// Everything that the rules for other slots and for the service read from a slot that needs
-// nothing by itself. A rule that reads more must add a field here, or ask for all slots.
+// Everything that the rules for other slots and for the service read from a slot whose next step
+// depends on no other slot. A rule that reads more must add a field here, or ask for all slots.
 struct SlotKind {
   bool replica = false;     // The service is to have this slot.
   bool backlog = false;     // See backlog.h.
@@ -185,12 +188,14 @@ struct SlotKind {
   bool frees_room = false;  // It has a surplus task.
   bool lost = false;        // See ServicePlan::lost_slots.
   bool at_work = false;     // It counts against the concurrency of its job.
-  // The next eight describe its part in a running update.
+  bool acts = false;        // It has a step to take now.
+  // The next nine describe its part in a running update.
   bool failed = false;
   bool busy = false;      // It counts against the parallelism.
   bool resting = false;   // It only waits for the delay.
   bool waits = false;     // The update cannot end yet.
   bool explains = false;  // The update's message may name it.
+  bool begun = false;     // It is due, and a node has the task that will succeed its old one.
   bool due = false;       // It waits for its turn, which the next two help to decide.
   bool retried = false;
   int worth = 0;
@@ -200,8 +205,9 @@ struct SlotKind {
 };
 
 struct SlotDigest {
-  std::optional<SlotKind> kind;   // Nothing: every plan must see the slot.
-  std::optional<WallTime> until;  // when time alone changes the digest
+  std::optional<SlotKind> kind;           // Nothing: every plan must see the slot.
+  std::optional<WallTime> until;          // when time alone changes the digest
+  std::optional<Standing> standing = {};  // if the service is to have the slot
 };
 
 // Applies the rules of plan_tasks() to the tasks of one slot.

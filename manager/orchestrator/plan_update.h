@@ -20,8 +20,8 @@ const UpdateConfig& config_of(const Service& service);
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan);
 
-// Is plan_update() for the one slot of a digest, which gets no turn. It sets the slot's part in the
-// update in `kind`. Returns false if `kind` cannot express that part.
+// Is plan_update() for the one slot of a digest, which gets no new turn. It sets the slot's part in
+// the update in `kind`. Returns false if `kind` cannot express that part.
 bool digest_update(const Service& service, const Surroundings& around, const Slots& slots,
                    WallTime now, Replacer& replacer, ServicePlan& plan, SlotKind& kind);
 

@@ -2,7 +2,7 @@
 //
 // A slot is stale after a change of one of its tasks or nodes, or when its timer is due. The owner
 // then files it by its digest (plan_tasks.h). An open slot is part of every plan. A parked slot
-// needs nothing by itself, and is kept with the others of its kind. A plan sees only the first
+// depends on no other slot, and is kept with the others of its kind. A plan sees only the first
 // slots of each kind, and the last of those stands for the rest.
 //
 // This is a pure core with one owner. A change of one slot takes O(log slots).
@@ -20,7 +20,7 @@
 
 namespace shoal::manager {
 
-// Of the pending slots of one kind, a plan tries at least this many, and at most kBacklogWindow.
+// Of the pending slots of one kind, a plan tries at least this many, and at most kSlotsPerPlan.
 // The window grows by the factor below for as long as plans place tasks or change their messages.
 inline constexpr size_t kMinPendingWindow = 4;
 inline constexpr size_t kPendingWindowGrowth = 16;
@@ -60,6 +60,11 @@ class SlotIndex {
   void adapt_window();
   // `turns` is the number of slots that an update may replace at once, or 0 for all of them.
   SlotView narrow_view(const Store& store, size_t turns) const;
+  // Adds what it takes to scale up, or to choose among the slots whose update has begun. This and
+  // the next function visit every slot, but read the tasks only of those that they show.
+  SlotView extended_view(const Store& store, size_t turns) const;
+  // Shows only the next slots to remove, and none unless there are more than `replicas`.
+  SlotView surplus_view(const Store& store, size_t replicas) const;
   // Leaves out only the backlog beyond kBacklogWindow.
   SlotView wide_view(const Store& store) const;
 
@@ -74,9 +79,12 @@ class SlotIndex {
     std::vector<TaskId> tasks;
     std::optional<Kinds::iterator> kind;  // while it is parked
     std::optional<WallTime> until;
+    std::optional<Standing> standing;  // as of its last digest
   };
 
   void make_stale(const SlotKey& key, Entry& entry);
+  void show(const Store& store, const SlotKey& key, SlotView& out) const;
+  std::vector<bool> numbers_left_out(const SlotView& view) const;
   // `shown` returns how many slots of a kind the plan sees.
   template <typename Shown>
   SlotView view(const Store& store, const Shown& shown) const;

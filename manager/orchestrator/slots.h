@@ -60,6 +60,8 @@ struct Slot {
 
 using Slots = std::map<SlotKey, Slot>;
 
+inline constexpr int kWorthOfUnstarted = 1;
+
 // Ranks the loss if the slot's tasks stop. Slots with a lower number are given up first.
 inline int worth_of(const Surroundings& around, const Slot& slot) {
   if (!slot.is_inhabited()) return 0;
@@ -67,7 +69,7 @@ inline int worth_of(const Surroundings& around, const Slot& slot) {
   for (const Task* task : {slot.fresh, slot.old, slot.held, slot.stand_in}) {
     if (around.is_known_to_serve(task)) return 3;
   }
-  return slot.runs() || slot.held != nullptr ? 2 : 1;
+  return slot.runs() || slot.held != nullptr ? 2 : kWorthOfUnstarted;
 }
 
 // Returns true if the task's successor may start on another node although the task has not ended.

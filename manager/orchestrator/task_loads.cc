@@ -97,6 +97,13 @@ void TaskLoads::set_desired(const TaskId& id, TaskState desired) {
   edit(id, [desired](Group& /*group*/, Group::iterator load) { load->desired = desired; });
 }
 
+void TaskLoads::set_succeeded(const TaskId& id, bool succeeded) {
+  const auto key = keys_.find(id);
+  if (key == keys_.end()) return;
+  if (std::ranges::find(groups_.at(key->second), id, &Load::id)->succeeded == succeeded) return;
+  edit(id, [succeeded](Group& /*group*/, Group::iterator load) { load->succeeded = succeeded; });
+}
+
 void TaskLoads::recount(const Store& store, const TaskId& id,
                         const std::shared_ptr<const Service>& service) {
   const Task* task = store.task(id);
@@ -149,7 +156,7 @@ void TaskLoads::count(const Group& group, bool add) {
     } else {
       scheduler_.remove_task(load->node, *load->service, spec);
     }
-    if (load->desired > TaskState::kRunning) {
+    if (load->desired > TaskState::kRunning || load->succeeded) {
       scheduler_.count_stopping(load->node, load->service->id, add);
     }
   }

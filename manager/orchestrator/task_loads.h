@@ -29,7 +29,8 @@ class TaskLoads {
     std::shared_ptr<const Service> service;
     Resources reserved;  // with the generic resources that the task was given
     TaskState desired = TaskState::kRunning;
-    bool hidden = false;  // during without()
+    bool hidden = false;     // during without()
+    bool succeeded = false;  // See set_succeeded().
   };
 
   explicit TaskLoads(Scheduler& scheduler) : scheduler_(scheduler) {}
@@ -44,9 +45,12 @@ class TaskLoads {
   bool takes_room(const TaskId& id) const;
   size_t count_on(const NodeId& node) const;
   void add(Load load);
-  // These two ignore a task that does not count.
+  // These three ignore a task that does not count.
   void remove(const TaskId& id);
   void set_desired(const TaskId& id, TaskState desired);
+  // A task that only waits until its successor is prepared no longer counts for the spread. A plan
+  // that places further successors need not see its slot.
+  void set_succeeded(const TaskId& id, bool succeeded);
   // Follows what the store says of the task. `service` is null if the task's service was removed.
   void recount(const Store& store, const TaskId& id, const std::shared_ptr<const Service>& service);
 
