@@ -25,6 +25,8 @@ cluster_sim_test(cluster_sim_large slow --seed 2001 --seeds 100 --max-hosts 50 $
 set_tests_properties(cluster_sim_many cluster_sim_large PROPERTIES TIMEOUT 3600)
 cluster_sim_test(cluster_sim_1000_hosts slow --scenario large-cluster --hosts 1000)
 set_tests_properties(cluster_sim_1000_hosts PROPERTIES TIMEOUT 3600 RUN_SERIAL ON)
+cluster_sim_test(cluster_sim_busy_managers slow --scenario busy-managers --hosts 200)
+set_tests_properties(cluster_sim_busy_managers PROPERTIES TIMEOUT 3600)
 file(GLOB groups CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${groups})
 foreach(group IN LISTS groups)

@@ -5,6 +5,7 @@
 //   - The log goes to the run's trace.
 //   - Health warnings belong to the simulated process that raises them.
 //   - Each list that the Store returns costs CPU time for each of its objects.
+//   - So does each task that is looked up, which stands for the work on that task.
 //   - X25519 is an exclusive or. The beacons of 1,000 hosts need a million key agreements.
 //   - A sealed text stays readable. Its tag is a checksum, which still refuses a wrong key.
 #include <algorithm>
@@ -104,6 +105,15 @@ int open_text(uint8_t* out, Length* out_size, uint8_t* /*unused*/, const uint8_t
   if (size > 0) std::memmove(out, sealed, size);
   if (out_size != nullptr) *out_size = size;
   return 0;
+}
+
+const manager::Task* real_task(const Store*, const manager::TaskId&) asm(
+    "__real__ZNK5shoal7manager5Store4taskERKNS_8StrongIdINS0_7TaskTagEEE");
+const manager::Task* wrap_task(const Store*, const manager::TaskId&) asm(
+    "__wrap__ZNK5shoal7manager5Store4taskERKNS_8StrongIdINS0_7TaskTagEEE");
+const manager::Task* wrap_task(const Store* store, const manager::TaskId& id) {
+  Process::charge(Work::kTaskVisit);
+  return real_task(store, id);
 }
 
 template <typename List>

@@ -185,7 +185,7 @@ int run(int argc, char** argv) {
       ->excludes(script, "--seeds");
   app.add_flag("--plan", options.plan, "Print the seeds' steps without running them")
       ->excludes(script, coverage, "--expect", "--find", "--shrink");
-  app.add_option("--hosts", options.hosts, "Size of the scenario large-cluster (default 40)")
+  app.add_option("--hosts", options.hosts, "Size of a scenario that scales (default 40)")
       ->check(CLI::Range(10, 2000))
       ->needs(script);
   app.add_option("--calibrate", options.calibrate,

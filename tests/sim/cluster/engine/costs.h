@@ -24,6 +24,8 @@ enum class Work : uint8_t {
   kFileWrite,   // A worker writes a state file.
   kKernelPass,
   kContainerStep,  // A container is created, started, stopped or removed.
+  kTaskVisit,      // A manager looks up a task, and indexes, plans or assigns it.
+  kHandshake,      // A manager completes the TLS handshake of a session.
 };
 
 struct Price {
@@ -47,6 +49,8 @@ inline constexpr std::array kPrices = {
     Price{"file_write", Duration(310'000)},
     Price{"kernel_pass", Duration(4'700'000)},
     Price{"container_step", Duration(6'100'000)},
+    Price{"task_visit", Duration(6'000)},
+    Price{"handshake", Duration(3'000'000)},
 };
 using WorkCounts = std::array<uint64_t, kPrices.size()>;
 

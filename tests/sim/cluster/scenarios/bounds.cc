@@ -62,12 +62,60 @@ Report pending_tasks_cause_no_election(World& world) {
   return report_of(run);
 }
 
+// Managers with a fifth of a core place 20,000 tasks, give each a successor, and lose their leader.
+// The tasks' node has no daemon, so nothing starts. A long heartbeat period keeps the node ready.
+Report placed_tasks_cause_no_election(World& world) {
+  constexpr uint32_t kReplicas = 20'000;
+  Run run(world, {4, 3});
+  ManagerDaemon& first = *run.cluster.leader();
+  first.process().post([&assembly = first.assembly()] {
+    assembly.propose({assembly.wall(), assembly.rng().next(),
+                      manager::SetClusterSettings{.heartbeat_period = 1min}},
+                     [](const Result<manager::Answer>&) {});
+  });
+  world.run_for(10s);
+  require(first.store().cluster()->heartbeat_period == 1min, "the heartbeat period is unchanged");
+  run.cluster.kill_daemon(3);
+  throttle_managers(run, kFifthOfACore);
+
+  // The last step may still depose the leader, so this waits for a few seconds more.
+  const auto reaches = [&](size_t tasks, const std::string& step) {
+    const ManagerDaemon& leader = *run.cluster.leader();
+    const raft::Term term = leader.raft_status().term;
+    const auto deposed = [&] { return !leader.is_leader() || leader.raft_status().term != term; };
+    const bool ends =
+        world.run_until(40s, [&] { return deposed() || leader.store().task_count() == tasks; });
+    require(!world.run_until(3s, deposed), step + " causes an election");
+    require(ends, step + " does not end");
+  };
+  manager::ServiceSpec big{.name = "big", .replicas = kReplicas};
+  big.task.image = "web:1";
+  big.task.placement.constraints = {kOnWorkers};
+  big.update.parallelism = 0;
+  run.user.must(run.user.create(big));
+  reaches(kReplicas, "creating the service");
+  run.user.must(run.user.update("big", "update", [](auto& spec) { ++spec.task.force; }));
+  reaches(size_t{2} * kReplicas, "the update");
+  require(first.store().tasks_of_node(run.cluster.machine(3).node.id).size() ==
+              first.store().task_count(),
+          "some tasks were not placed");
+
+  run.cluster.kill_daemon(first.process().host());
+  require(world.run_until(10s, [&] { return run.cluster.leader() != nullptr; }),
+          "there is no new leader");
+  const Operator::Outcome scaled = run.user.scale("big", kReplicas + 1);
+  reaches(size_t{2} * kReplicas + 1, "taking office");
+  run.user.must(scaled);
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> bounds_scenarios() {
   return {
       {"mistyped-scale-can-be-undone", mistyped_scale_can_be_undone},
       {"pending-tasks-cause-no-election", pending_tasks_cause_no_election},
+      {"placed-tasks-cause-no-election", placed_tasks_cause_no_election},
   };
 }
 

@@ -1,9 +1,10 @@
-// The life of a global service in a cluster of any size.
+// Scenarios for a cluster of any size.
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <iomanip>
 #include <iostream>
+#include <map>
 
 #include "tests/sim/cluster/scenarios/support.h"
 
@@ -17,6 +18,63 @@ constexpr size_t kMaxHostsInFull = 250;
 // A new leader waits 30 s for the nodes, so a wrong verdict can take that long.
 constexpr Duration kVerdictTime = 35s;
 
+// Returns an empty string if the host balances the port over so many tasks, and each one answers.
+std::string unreached_backend(Cluster& cluster, HostIndex host, size_t tasks) {
+  const std::vector<Ip> backends = cluster.machine(host).kernel.backends(kWebPort);
+  if (std::set(backends.begin(), backends.end()).size() != tasks) {
+    return host_name(host) + " does not use every task";
+  }
+  for (const Ip& backend : backends) {
+    const std::string failure = send_request_to(cluster, host, backend);
+    if (!failure.empty()) return "a request to " + host_name(host) + " fails: " + failure;
+  }
+  return "";
+}
+
+// Runs the steps of a scenario, and prints what each one took. A step must end with a leader.
+class Steps {
+ public:
+  explicit Steps(Run& run) : run_(run) {}
+
+  void await(const std::string& step, Duration timeout, const std::function<std::string()>& unmet) {
+    const Instant end = run_.world.now() + timeout;
+    for (std::string why; !(why = unmet()).empty(); run_.world.run_for(1s)) {
+      if (run_.world.now() < end) continue;
+      for (const Violation& each : run_.checker.report().violations) {
+        why.append("; ").append(each.text);
+      }
+      throw SetUpFailed(why.insert(0, "the step \"" + step + "\" does not end: "));
+    }
+    end_step(step);
+  }
+
+  // Prints the simulated seconds and CPU seconds of the step, and the simulator's own totals.
+  void end_step(const std::string& step) {
+    const ManagerDaemon* const leader = run_.cluster.leader();
+    std::vector<Duration> used;
+    before_.resize(run_.cluster.size());
+    for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
+      const Duration total = run_.cluster.machine(host).cpu.used;
+      used.push_back(total - std::exchange(before_[host], total));
+    }
+    rusage usage{};
+    getrusage(RUSAGE_SELF, &usage);
+    std::cout << std::fixed << std::setprecision(1) << step << ": seconds="
+              << seconds_of(run_.world.now() - std::exchange(step_began_, run_.world.now()))
+              << " term=" << leader->raft_status().term
+              << " leader_cpu=" << seconds_of(used.at(leader->process().host()))
+              << " worker_cpu=" << seconds_of(used.at(kManagers))
+              << " simulator_cpu=" << usage.ru_utime.tv_sec + usage.ru_stime.tv_sec
+              << " simulator_mb=" << usage.ru_maxrss / 1024 << '\n'
+              << std::flush;
+  }
+
+ private:
+  Run& run_;
+  Instant step_began_;
+  std::vector<Duration> before_;  // each host's CPU time when the step began
+};
+
 class LargeCluster {
  public:
   LargeCluster(World& world, size_t hosts)
@@ -25,7 +83,7 @@ class LargeCluster {
                      .path_checks = hosts <= kMaxHostsInFull,
                      .join_batch = 100}),
         healthy_(hosts, true) {
-    end_step("join");
+    steps_.end_step("join");
   }
 
   void start() {
@@ -34,14 +92,14 @@ class LargeCluster {
     if (run_.cluster.size() > kMaxHostsInFull) web.task.networks.clear();
     web.update.parallelism = run_.cluster.size() / 10;
     run_.user.must(run_.user.create(web));
-    await("start", 120s, [this] { return unserved(); });
+    steps_.await("start", 120s, [this] { return unserved(); });
     tasks_ = running_tasks(run_, "web");
   }
 
   void update() {
     run_.user.must(run_.user.update("web", "update",
                                     [](manager::ServiceSpec& spec) { spec.task.image = "web:2"; }));
-    await("update", 300s, [this]() -> std::string {
+    steps_.await("update", 300s, [this]() -> std::string {
       const manager::Service& web = **store().find_service("web");
       if (web.update.state != manager::UpdateState::kCompleted) return "the update has not ended";
       return unserved();
@@ -52,7 +110,7 @@ class LargeCluster {
   void lose_leader() {
     const raft::Term term = run_.cluster.leader()->raft_status().term;
     lose({run_.cluster.leader()->process().host()});
-    await("lose the leader", 90s, [&]() -> std::string {
+    steps_.await("lose the leader", 90s, [&]() -> std::string {
       const ManagerDaemon* const leader = run_.cluster.leader();
       if (leader == nullptr || leader->raft_status().term <= term) return "there is no new leader";
       return unserved();
@@ -63,12 +121,12 @@ class LargeCluster {
     std::vector<HostIndex> hosts;
     for (HostIndex host = 9; host < run_.cluster.size(); host += 10) hosts.push_back(host);
     lose(hosts);
-    await("lose a tenth", 90s, [this] { return unserved(); });
+    steps_.await("lose a tenth", 90s, [this] { return unserved(); });
   }
 
   Report finish() {
     run_.world.run_for(kVerdictTime);
-    await("idle", 0s, [this] { return unserved(); });
+    steps_.await("idle", 0s, [this] { return unserved(); });
     expect_seen("a node is declared down",
                 static_cast<size_t>(std::ranges::count(healthy_, false)));
     expect_seen("a node returns", 0);
@@ -115,48 +173,10 @@ class LargeCluster {
       }
     }
     for (const HostIndex host : hosts) {
-      const std::vector<Ip> backends = run_.cluster.machine(host).kernel.backends(kWebPort);
-      if (std::set(backends.begin(), backends.end()).size() != wanted) {
-        return host_name(host) + " does not use every task";
-      }
-      for (const Ip& backend : backends) {
-        const std::string failure = send_request_to(run_.cluster, host, backend);
-        if (!failure.empty()) return "a request to " + host_name(host) + " fails: " + failure;
-      }
+      std::string fault = unreached_backend(run_.cluster, host, wanted);
+      if (!fault.empty()) return fault;
     }
     return "";
-  }
-
-  void await(const std::string& step, Duration timeout, const std::function<std::string()>& unmet) {
-    const Instant end = run_.world.now() + timeout;
-    for (std::string why; !(why = unmet()).empty(); run_.world.run_for(1s)) {
-      if (run_.world.now() < end) continue;
-      for (const Violation& each : run_.checker.report().violations) {
-        why.append("; ").append(each.text);
-      }
-      throw SetUpFailed(why.insert(0, "the step \"" + step + "\" does not end: "));
-    }
-    end_step(step);
-  }
-
-  // Prints the simulated seconds and CPU seconds of the step, and the simulator's own totals.
-  void end_step(const std::string& step) {
-    const ManagerDaemon* const leader = run_.cluster.leader();
-    std::vector<Duration> used;
-    before_.resize(run_.cluster.size());
-    for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
-      const Duration total = run_.cluster.machine(host).cpu.used;
-      used.push_back(total - std::exchange(before_[host], total));
-    }
-    rusage usage{};
-    getrusage(RUSAGE_SELF, &usage);
-    std::cout << std::fixed << std::setprecision(1) << step << ": seconds="
-              << seconds_of(run_.world.now() - std::exchange(step_began_, run_.world.now()))
-              << " leader_cpu=" << seconds_of(used.at(leader->process().host()))
-              << " worker_cpu=" << seconds_of(used.at(kManagers))
-              << " simulator_cpu=" << usage.ru_utime.tv_sec + usage.ru_stime.tv_sec
-              << " simulator_mb=" << usage.ru_maxrss / 1024 << '\n'
-              << std::flush;
   }
 
   void expect_seen(const std::string& situation, size_t times) {
@@ -167,10 +187,9 @@ class LargeCluster {
   }
 
   Run run_;
+  Steps steps_{run_};
   std::vector<bool> healthy_;  // by host
   Tasks tasks_;                // from before the update
-  Instant step_began_;
-  std::vector<Duration> before_;  // each host's CPU time when the step began
 };
 
 // A global service with a port starts and is updated. The leader's host then loses power, and then
@@ -184,11 +203,130 @@ Report large_cluster(World& world, size_t hosts) {
   return cluster.finish();
 }
 
+// Managers with a fifth of a core, and two services. "web" is on an overlay and has a published
+// port, so every node follows each of its tasks. "batch" has no network.
+class BusyManagers {
+ public:
+  static constexpr size_t kTasksPerHost = 25;
+  static constexpr size_t kMaxTasks = 5000;
+  static constexpr raft::Term kMaxFurtherElections = 3;
+
+  BusyManagers(World& world, size_t hosts)
+      : run_(world, {.hosts = hosts, .managers = kManagers, .join_batch = 100}) {
+    steps_.end_step("join");
+    const auto tasks = static_cast<uint32_t>(std::min(hosts * kTasksPerHost, kMaxTasks));
+    run_.user.must(run_.user.create_network("wide", *Prefix::parse("10.201.0.0/16")));
+    manager::ServiceSpec web = run_.user.web_service("web", kWebPort, tasks / 10);
+    web.task.networks = {{(*run_.cluster.leader()->store().find_network("wide"))->id}};
+    web.update.parallelism = web.replicas / 4;
+    manager::ServiceSpec batch{.name = "batch", .replicas = tasks - web.replicas};
+    batch.task.image = web.task.image;
+    batch.update.parallelism = 0;
+    for (manager::ServiceSpec* spec : {&web, &batch}) {
+      spec->task.placement.constraints = {kOnWorkers};
+      run_.user.must(run_.user.create(*spec));
+      outdated_[spec->name] = {};
+    }
+    await("start");
+    throttle_managers(run_, kFifthOfACore);
+  }
+
+  // Each term counts as an election, even if no manager wins it.
+  void update_and_lose_the_leader() {
+    const raft::Term before = term();
+    begin_updates();
+    steps_.await("begin the update", 300s, [this]() -> std::string {
+      const Tasks& old = outdated_.at("batch");
+      if (run_.cluster.leader() == nullptr) return "there is no leader";
+      return count_lost(run_, "batch", old) < old.size() / 4 ? "few tasks have stopped" : "";
+    });
+    const HostIndex leader = run_.cluster.leader()->process().host();
+    run_.cluster.kill_daemon(leader);
+    run_.world.run_for(10s);
+    run_.cluster.start_daemon(leader);
+    await("update under a new leader");
+    const raft::Term further = term() - before - 1;
+    expect(run_, further <= kMaxFurtherElections,
+           "the update causes " + std::to_string(further) + " further elections");
+  }
+
+  // For a minute of another update, the managers have far too little time even for heartbeats.
+  void overload() {
+    begin_updates();
+    throttle_managers(run_, kFifthOfACore / 40);
+    run_.world.run_for(1min);
+    throttle_managers(run_, kFifthOfACore);
+    await("recover from overload");
+  }
+
+  // The checker reports a task that stops for any other reason than the updates.
+  Report finish() {
+    const raft::Term before = term();
+    run_.world.run_for(kVerdictTime);
+    steps_.await("idle", 0s, [this] { return unsettled(); });
+    expect(run_, term() == before, "the elections continue");
+    return report_of(run_);
+  }
+
+ private:
+  raft::Term term() { return run_.cluster.leader()->raft_status().term; }
+  void await(const std::string& step) {
+    steps_.await(step, 600s, [this] { return unsettled(); });
+  }
+
+  void begin_updates() {
+    const std::string image = "web:" + std::to_string(++release_);
+    std::vector<Operator::Outcome> outcomes;
+    outcomes.reserve(outdated_.size());
+    for (auto& [name, old] : outdated_) {
+      old = running_tasks(run_, name);
+      outcomes.push_back(
+          run_.user.update(name, "update", [image](auto& spec) { spec.task.image = image; }));
+    }
+    for (const Operator::Outcome& outcome : outcomes) run_.user.must(outcome);
+  }
+
+  // Returns an empty string if all nodes are ready, exactly the new tasks run, and every host
+  // balances the port over all tasks of "web".
+  std::string unsettled() {
+    if (!run_.cluster.all_ready()) return "there is no leader, or a node is not ready";
+    for (const auto& [name, old] : outdated_) {
+      const manager::Service& service = **run_.cluster.leader()->store().find_service(name);
+      if (!old.empty() && service.update.state != manager::UpdateState::kCompleted) {
+        return name + ": " + service.update.message;
+      }
+      const size_t running = run_.cluster.running(name).size();
+      if (running != service.spec.replicas)
+        return name + " runs " + std::to_string(running) + " tasks";
+      if (count_lost(run_, name, old) != old.size()) return name + " still runs old tasks";
+    }
+    const size_t wanted = run_.cluster.running("web").size();
+    for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
+      std::string fault = unreached_backend(run_.cluster, host, wanted);
+      if (!fault.empty()) return fault;
+    }
+    return "";
+  }
+
+  Run run_;
+  Steps steps_{run_};
+  std::map<std::string, Tasks> outdated_;  // by service: the tasks from before its last update
+  int release_ = 1;
+};
+
+Report busy_managers(World& world, size_t hosts) {
+  BusyManagers cluster(world, hosts);
+  cluster.update_and_lose_the_leader();
+  cluster.overload();
+  return cluster.finish();
+}
+
 }  // namespace
 
 std::vector<Scenario> scale_scenarios() {
   return {
       {"large-cluster", nullptr, large_cluster},
+      {"busy-managers", nullptr, busy_managers},
   };
 }
 

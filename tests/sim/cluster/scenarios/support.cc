@@ -44,6 +44,12 @@ void isolate(Run& run, HostIndex host) {
   }
 }
 
+void throttle_managers(Run& run, Duration budget) {
+  for (HostIndex host = 0; host < run.cluster.shape().managers; ++host) {
+    run.cluster.machine(host).cpu.quota = std::make_shared<Quota>(budget, 100ms);
+  }
+}
+
 void expect(Run& run, bool holds, const std::string& otherwise) {
   if (!holds) run.checker.violation("scenario/expectation", otherwise);
 }

@@ -16,6 +16,7 @@ using Tasks = std::set<manager::TaskId>;
 
 inline constexpr uint16_t kWebPort = 8080;
 inline constexpr uint16_t kAppPort = 8081;
+inline constexpr Duration kFifthOfACore = 20ms;  // for throttle_managers()
 inline constexpr char kOnWorkers[] = "node.role==worker";
 
 Tasks running_tasks(Run& run, const std::string& service);
@@ -28,6 +29,8 @@ bool serves_within(Run& run, Duration timeout, HostIndex host, uint16_t port);
 void kill_only_task(Run& run, const std::string& service);
 // Blocks all traffic to and from the host.
 void isolate(Run& run, HostIndex host);
+// Gives each manager this much CPU time in every 100 ms, as a cgroup would.
+void throttle_managers(Run& run, Duration budget);
 void expect(Run& run, bool holds, const std::string& otherwise);
 Report report_of(const Run& run);
 
