@@ -22,7 +22,11 @@ class StandInsTest : public HandoverTest {
     set_state(node, NodeState::kReady);
     ReportTasks ended{id_of<NodeId>(node), {}};
     for (const Task* task : store_.tasks_of_node(ended.node)) {
-      ended.reports.push_back({task->id, {TaskState::kFailed, now_}});
+      TaskStatus status = task->status;
+      status.state = TaskState::kFailed;
+      status.at = now_;
+      status.exit_code = 255;
+      ended.reports.push_back({task->id, status});
     }
     apply(ended);
   }
@@ -52,6 +56,20 @@ TEST_F(StandInsTest, TheyMoveBackAfterTheHoldAnUpdateAndAnElection) {
   pass(40);
   orchestrator_.become_leader();
   expect_spread_after_boots();
+}
+
+TEST_F(StandInsTest, NoneStartsForANodeThatReturnsWhileItIsProposed) {
+  start();
+  apply(UpdateNode{.id = id_of<NodeId>("h3"),
+                   .status = node_status(NodeState::kDown, only_condition(NodeCondition::kHeld))});
+  const auto proposals = orchestrator_.take_proposals(now_);
+  ASSERT_EQ(proposals.size(), 1U);
+  boot("h3");
+  apply(proposals[0].operation);
+  orchestrator_.answered(proposals[0].service, true, now_);
+  for (const Task* task : tasks()) EXPECT_TRUE(task->stands_in_for.empty());
+  pass(20);
+  EXPECT_EQ(running(), (Nodes{{"h1", 2}, {"h2", 2}, {"h3", 2}}));
 }
 
 TEST_F(StandInsTest, TheyWaitUntilTheNodeWorks) {

@@ -179,6 +179,11 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
   if (!there && service.is_global()) return;
   if (placed.node.empty() || !placed.message.empty()) return pending(placed.reason, placed.message);
   if (!there) return pending(TaskReason::kNone, "the node it was to run on is gone");
+  // The node returned while the command was in the log, so the replica needs no detour.
+  const Node* home = node(placed.stands_in_for);
+  if (home != nullptr && home->status.state != NodeState::kDown) {
+    return pending(TaskReason::kNone, "the task is placed again, because its node has returned");
+  }
 
   std::vector<NetworkUse> uses = service.spec.task.networks;
   if (service.has_ingress() && !ingress_.empty()) uses.push_back({ingress_, {}, {}});
