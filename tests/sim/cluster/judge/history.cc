@@ -8,6 +8,12 @@
 #include "tests/sim/cluster/judge/specs.h"
 
 namespace shoal::cluster_sim::judge {
+namespace {
+
+// A decision may be committed this long after a change that its leader had not seen yet.
+constexpr Duration kDecisionInFlight = 5s;
+
+}  // namespace
 
 bool History::apply(uint64_t index, const std::vector<manager::Change>& changes) {
   if (index <= index_) return false;
@@ -30,10 +36,27 @@ const TaskFacts* History::successor_of(const TaskFacts& task) const {
 
 bool History::moves_back(const TaskFacts& older, const TaskFacts& newer) const {
   const ServiceFacts& service = service_of(older);
-  const bool may_move = service.stored.spec.replicas > 1 && !service.lasting_storage;
   return older.stands_in_for.contains(newer.stored.node_id) && !service.stored.is_job() &&
          older.stored.revision == newer.stored.revision &&
-         older.told_to_stop > newer.told_to_start && (may_move || service.changed >= newer.created);
+         older.told_to_stop > newer.told_to_start &&
+         service.movable.ended >= newer.created - kDecisionInFlight;
+}
+
+void History::note_placement(TaskFacts& task) {
+  const auto slot = started_.find(task.slot);
+  if (slot == started_.end()) return;
+  const Instant now = world_.now();
+  std::map<NodeId, Instant>& left = left_during_hold_[task.slot];
+  for (const TaskFacts* earlier : slot->second) {
+    const Period& held = nodes_[earlier->stored.node_id].held;
+    const bool current = earlier == slot->second.back() ||
+                         (!earlier->stored.is_over() && earlier->told_to_stop >= held.began);
+    if (current && held.ended >= now - kDecisionInFlight) left[earlier->stored.node_id] = now;
+  }
+  for (const auto& [node, when] : left) {
+    const Period& down = nodes_[node].down;
+    if (down.holds() && down.began <= when) task.stands_in_for.insert(node);
+  }
 }
 
 void History::note(const manager::Task& task, bool removed) {
@@ -64,12 +87,7 @@ void History::note(const manager::Task& task, bool removed) {
   if (!facts.wanted()) verdicts_.saw("an eviction is undone");
   facts.told_to_stop = Instant::max();
   facts.reported = task.status.state == TaskState::kRunning;
-  if (placed && facts.told_to_start == Instant::max() && started_.contains(facts.slot)) {
-    for (const TaskFacts* earlier : started_.at(facts.slot)) {
-      const NodeId& node = earlier->stored.node_id;
-      if (nodes_[node].held.holds()) facts.stands_in_for.insert(node);
-    }
-  }
+  if (placed && facts.told_to_start == Instant::max()) note_placement(facts);
   const bool starts = placed && task.desired == TaskState::kRunning;
   if (!starts || facts.told_to_start != Instant::max()) return;
   facts.told_to_start = now;
@@ -89,6 +107,7 @@ void History::note(const manager::Service& service, bool removed) {
   if (spec.replicas < facts.stored.spec.replicas) facts.shrunk = world_.now();
   facts.removed = removed;
   facts.lasting_storage = has_lasting_storage(spec);
+  facts.movable.set(spec.replicas > 1 && !facts.lasting_storage, world_.now());
   facts.ever_start_first |= spec.update.order == kStartFirst || spec.rollback.order == kStartFirst;
   facts.stored = service;
 }
@@ -107,7 +126,7 @@ void History::note(const manager::Node& node, bool removed) {
   if (removed) last_removal_ = now;
   facts.member.set(!removed, now);
   facts.down.set(down, now);
-  facts.held.set(down && (facts.held.holds() || manager::is_held(node)), now);
+  facts.held.set(manager::is_held(node), now);
   facts.drained.set(node.spec.availability == manager::Availability::kDrain, now);
   facts.stored = node;
 }

@@ -38,7 +38,7 @@ struct TaskFacts {
   Instant told_to_stop = Instant::max();
   bool reported = false;  // The managers knew that it ran when they told it to stop.
   bool extra = false;     // It was told to start beside a wanted task on a down node.
-  // The nodes of its slot's earlier tasks that had been away since a hold when it started.
+  // Its replica left these nodes during a hold, and they were still away when it was placed.
   std::set<NodeId> stands_in_for;
 
   bool wanted() const { return told_to_stop == Instant::max(); }
@@ -50,6 +50,7 @@ struct ServiceFacts {
   Instant changed = kLongAgo;                        // its spec
   Instant revised = kLongAgo;                        // its tasks' spec
   Instant shrunk = kLongAgo;
+  Period movable;  // It has several replicas and no lasting storage.
   bool removed = false;
   bool lasting_storage = false;
   bool ever_start_first = false;
@@ -60,7 +61,7 @@ struct NodeFacts {
   Instant changed = kLongAgo;  // its spec
   Period member;
   Period down;
-  Period held;  // It lasts from the hold until the node's return.
+  Period held;
   Period drained;
 
   bool removed() const { return member.began != kLongAgo && !member.holds(); }
@@ -91,6 +92,7 @@ class History {
   Duration eviction_hold() const { return eviction_hold_; }
 
  private:
+  void note_placement(TaskFacts& task);
   void note(const manager::Task& task, bool removed);
   void note(const manager::Service& service, bool removed);
   void note(const manager::Node& node, bool removed);
@@ -104,6 +106,7 @@ class History {
   uint64_t index_ = 0;
   std::map<manager::TaskId, TaskFacts> tasks_;
   std::map<SlotId, std::vector<const TaskFacts*>> started_;
+  std::map<SlotId, std::map<NodeId, Instant>> left_during_hold_;
   std::map<manager::ServiceId, ServiceFacts> services_;
   std::map<NodeId, NodeFacts> nodes_;
   std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist

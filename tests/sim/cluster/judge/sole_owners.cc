@@ -51,7 +51,12 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
   };
   if (old.host != young.host) {
     if (was_lost(old)) return verdicts_.excuse(Exception::kSlotOnLostNode);
-    if (!young.task->wanted() && was_lost(young)) return verdicts_.excuse(Exception::kLateStart);
+    const HostTruth& late = truth_.host(young.host);
+    // A daemon that was paused has to check its assignments first.
+    const bool unaware = late.cut_off.ended >= young.task->told_to_stop &&
+                         late.paused.ended < young.task->told_to_stop;
+    if (!young.task->wanted() && was_lost(young) && unaware)
+      return verdicts_.excuse(Exception::kLateStart);
   }
   if (truth_.history().moves_back(*old.task, *young.task)) {
     return verdicts_.excuse(Exception::kStandIn);
@@ -64,7 +69,9 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
     return !task.wanted() && (!host.healthy() || host.changed > since) &&
            since <= truth_.now() - 1min;
   };
-  if ((is_stuck(old) || is_stuck(young)) && !service.lasting_storage) {
+  const bool may_leave =
+      old.host != young.host && !service.lasting_storage && !service.stored.schedule;
+  if (may_leave && (is_stuck(old) || is_stuck(young))) {
     return verdicts_.excuse(Exception::kSlotOnStuckNode);
   }
   if (service.stored.is_job()) return verdicts_.violation("slot/job", text);
