@@ -15,6 +15,19 @@ class GossipSigns : public manager::LifeSigns {
   std::optional<Instant> heard(const NodeId& node) const override {
     return worker_ != nullptr ? worker_->heard(node) : std::nullopt;
   }
+  std::vector<NodeId> failed() const override {
+    const gossip::Gossip* const running =
+        worker_ != nullptr ? worker_->membership().running() : nullptr;
+    if (running == nullptr) return {};
+    std::vector<NodeId> out;
+    for (const gossip::MemberInfo& member : running->members()) {
+      if (member.state == gossip::MemberState::kFailed ||
+          member.state == gossip::MemberState::kLeft) {
+        out.push_back(member.id);
+      }
+    }
+    return out;
+  }
   std::optional<WallTime> kept_until(const NodeId& node) const override {
     return worker_ != nullptr ? worker_->kept_until(node) : std::nullopt;
   }

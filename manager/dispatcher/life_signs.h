@@ -22,6 +22,8 @@ class LifeSigns {
   virtual ~LifeSigns() = default;
   // When this node lived last, as far as is known here.
   virtual std::optional<Instant> heard(const NodeId& node) const = 0;
+  // Returns the members that gossip has marked as failed, or that have left.
+  virtual std::vector<NodeId> failed() const { return {}; }
   // Returns the end of the hold time while the node's data plane sends beacons.
   virtual std::optional<WallTime> kept_until(const NodeId& /*node*/) const { return std::nullopt; }
   // Returns the tasks that their nodes have withdrawn, or null. It is valid during this turn.

@@ -1,5 +1,6 @@
 // The Dispatcher feeds its Liveness here, carries out the effects, and shares the nodes' health.
 #include "manager/dispatcher/dispatcher.h"
+#include "model/node_conditions.h"
 
 namespace shoal::manager {
 
@@ -18,7 +19,14 @@ void Dispatcher::kept(const NodeId& node, WallTime until, Instant now) {
 void Dispatcher::collect_evidence(
     const std::function<std::optional<Instant>(StreamId)>& last_arrival, const LifeSigns* signs,
     Instant now) {
-  if (now < next_liveness_check()) return;
+  if (now < std::min(next_liveness_check(), next_observation())) return;
+  std::vector<NodeId> failed = signs != nullptr ? signs->failed() : std::vector<NodeId>();
+  // The store already says that such a node's daemon is down, and its host has not failed yet.
+  std::erase_if(failed, [&](const NodeId& id) {
+    const Node* node = store_.node(id);
+    return node != nullptr && is_cut_off(*node) && signs->kept_until(id).has_value();
+  });
+  liveness_.memory().observe(failed, now);
   for (const auto& [stream, session] : sessions_) {
     if (const auto when = last_arrival(stream)) heard(stream, *when);
   }

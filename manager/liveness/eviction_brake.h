@@ -6,7 +6,9 @@
 // latest return. This is a pure core with one owner.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -32,7 +34,11 @@ class EvictionBrake {
   // Nodes that join a hold do not prolong it. A limit of zero turns the brake off.
   void hold(const std::vector<NodeId>& nodes, Instant now);
   // Continues the hold of an earlier leader, who stored `until` as its end. 0 means now.
-  void resume(const NodeId& node, WallTime until, Instant now);
+  // The time without a leader is added. If that is unknown, a hold that has expired begins again.
+  void resume(const NodeId& node, WallTime until, std::optional<Duration> outage,
+              Duration since_return, Instant now);
+  // The leader needs this time to probe the nodes. Only a new limit ends the hold earlier.
+  void keep_until(Instant time) { not_before_ = std::max(not_before_, time); }
   void returned(const NodeId& node, Instant when);
   void forget(const NodeId& node) { missing_.erase(node); }
   void clear() { missing_.clear(); }
@@ -44,7 +50,7 @@ class EvictionBrake {
   const std::set<NodeId>& missing() const { return missing_; }
   // It is Instant::max() without a hold.
   Instant ends_at() const;
-  // Returns the time of day at which the hold ends at the latest.
+  // Returns the time of day at which the hold reaches its limit.
   WallTime held_until() const { return began_on_wall_ + limit_; }
 
  private:
@@ -55,6 +61,7 @@ class EvictionBrake {
   // This stays the same when the time of day is set, so that the stored conditions do too.
   WallTime began_on_wall_;
   Instant last_return_;
+  Instant not_before_;
   bool most_are_back_ = false;
 };
 

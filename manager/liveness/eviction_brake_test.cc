@@ -37,6 +37,7 @@ class BrakeCluster {
   void elect() {
     now_ = now_ + std::chrono::hours(7);
     core_.clear();
+    core_.memory().leader_changed(true, now_);
     core_.set_clock(now_, wall_);
     core_.settings_loaded();
     for (const Node& node : nodes_) core_.watch(node, now_);

@@ -17,35 +17,54 @@ Duration hold_limit(const Store& store) {
 
 }  // namespace
 
-Duration Liveness::period() const {
-  const Cluster* cluster = store_.cluster();
-  return cluster != nullptr ? cluster->heartbeat_period : Cluster().heartbeat_period;
-}
-
 Liveness::Record* Liveness::find(const NodeId& node) {
   const auto it = nodes_.find(node);
   return it == nodes_.end() ? nullptr : &it->second;
 }
 
 void Liveness::watch(const Node& node, Instant now) {
+  if (nodes_.empty()) {
+    took_office_ = now;
+    next_round_ = now + period();
+    next_review_ = now + review_interval();
+  }
   const auto [it, added] = nodes_.try_emplace(node.id);
   if (!added) return;
   Record& record = it->second;
-  if (node.status.state != NodeState::kDown) {
-    return set_deadline(node.id, record, now + new_leader_grace());
+  record.down = node.status.state == NodeState::kDown;
+  if (is_held(node)) return resume_hold(node, now);
+  const Duration waited = memory_.waited_for(node.id);
+  if (node.status.state == NodeState::kReady || is_cut_off(node)) {
+    unheard_.insert(node.id);
+    if (waited >= period() || memory_.failed_for(node.id)) probe_early();
   }
-  record.down = true;
-  if (is_held(node)) {
-    return brake_.resume(node.id, node.status.conditions.at(NodeCondition::kHeld), now);
-  }
-  stranding_.resume(node, now);
+  const Instant deadline = now + std::max(memory_.new_leader_grace() - waited, period() * 2);
+  if (!record.down) return set_deadline(node.id, record, deadline);
+  stranding_.resume(node, memory_.outage(), now);
   record.cut_off = is_cut_off(node);
   record.cut_off_conditions = node.status.conditions;
-  record.cut_off_until = now + new_leader_grace();
+  record.cut_off_until = deadline;
+}
+
+// The hold outlasts this leader's third round, which collects the answers to its first inquiry.
+void Liveness::resume_hold(const Node& node, Instant now) {
+  const bool started = memory_.has_just_started();
+  brake_.resume(node.id, node.status.conditions.at(NodeCondition::kHeld),
+                started ? std::nullopt : std::optional(memory_.outage()), memory_.unchanged_for(),
+                now);
+  brake_.keep_until(now + (started ? memory_.new_leader_grace() : period() * 3 / 2));
+  probe_early();
+}
+
+// The first round finds the witnesses, and the second one asks them soon afterwards.
+void Liveness::probe_early() {
+  if (last_round_ == kNever) next_round_ = took_office_;
 }
 
 void Liveness::forget(const NodeId& node) {
   session_closed(node);
+  unheard_.erase(node);
+  memory_.end_wait(node);
   brake_.forget(node);
   stranding_.forget(node);
   if (const auto entry = nodes_.extract(node)) deadlines_.erase({entry.mapped().deadline, node});
@@ -54,6 +73,7 @@ void Liveness::forget(const NodeId& node) {
 void Liveness::clear() {
   nodes_.clear();
   deadlines_.clear();
+  unheard_.clear();
   brake_.clear();
   stranding_.clear();
   sessions_ = 0;
@@ -75,7 +95,7 @@ std::set<NodeId> Liveness::settings_changed(Instant now) {
   if (brake_.set_limit(hold_limit(store_))) held = brake_.missing();
   if (std::exchange(known_period_, period()) == period()) return held;
   for (auto& [node, record] : nodes_) {
-    if (!record.down) set_deadline(node, record, now + new_leader_grace());
+    if (!record.down) set_deadline(node, record, now + memory_.new_leader_grace());
   }
   next_round_ = std::min(next_round_, now + period());
   return held;
@@ -95,7 +115,8 @@ void Liveness::extend_deadline(const NodeId& node, Record& record, Instant sign_
 void Liveness::session_opened(const NodeId& node, Instant now) {
   Record* record = find(node);
   if (record == nullptr) return;
-  if (sessions_ == 0) next_round_ = now + period();
+  unheard_.erase(node);
+  memory_.session_opened(node, record->down);
   if (!std::exchange(record->has_session, true)) ++sessions_;
   record->had_session = true;
   record->last_message = now;
@@ -156,7 +177,8 @@ bool Liveness::health_reported(const NodeId& node, const std::vector<HealthWarni
 
 Liveness::Effects Liveness::tick(Instant now) {
   Effects effects;
-  if (sessions_ > 0 && now >= next_round_) run_round(now, effects);
+  if (!nodes_.empty() && now >= next_round_) run_round(now, effects);
+  if (!unheard_.empty() && now >= next_review_) review_unheard(now, effects);
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     auto& [node, record] = *nodes_.find(deadlines_.begin()->second);
     mark_down(node, record, now, effects);
@@ -164,6 +186,30 @@ Liveness::Effects Liveness::tick(Instant now) {
   consider_hold(now, effects);
   for (const NodeId& node : brake_.release(now)) effects.changed.push_back(node);
   return effects;
+}
+
+bool Liveness::has_unanswered_inquiry(const Record& record) {
+  return record.asked_at > std::max({record.last_gossip, record.last_beacon, record.witness.when});
+}
+
+void Liveness::review_unheard(Instant now, Effects& effects) {
+  // After a stall, the answers may still be unread.
+  const bool may_judge = now - next_review_ < review_interval() && now - took_office_ >= period();
+  next_review_ = now + review_interval();
+  for (auto next = unheard_.begin(); next != unheard_.end();) {
+    const NodeId node = *next++;
+    memory_.add_wait(node, review_interval());
+    // Gossip has taken up to a period for its own verdict.
+    if (!may_judge || memory_.failed_for(node) < period() * (kMissedHeartbeats - 1)) continue;
+    Record& record = nodes_.at(node);
+    const bool silent = has_unanswered_inquiry(record) && now - record.asked_at >= period() / 2;
+    if (!record.down && (silent || record.last_beacon >= now)) {
+      mark_down(node, record, now, effects);
+    } else if (silent) {
+      record.cut_off_until = now;
+      if (update_cut_off(node, record, now)) effects.changed.push_back(node);
+    }
+  }
 }
 
 // A witness's report is one round old when it is collected.
@@ -216,24 +262,30 @@ void Liveness::consider_hold(Instant now, const Effects& effects) {
 }
 
 void Liveness::run_round(Instant now, Effects& effects) {
-  const bool overslept = now - next_round_ >= period();
-  next_round_ = now + period();
+  const Duration late = now - next_round_;
+  const bool stalled = late > period() / 4;
+  next_round_ = now + (next_round_ == took_office_ ? review_interval() : period());
+  if (late >= period()) brake_.keep_until(now + period() * 5 / 2);
   next_ping_ = now;
   to_ping_.clear();
   inquiry_ = {};
   const auto kept = std::ranges::count_if(nodes_, [this](const auto& entry) {
     return !entry.second.down || entry.second.cut_off || brake_.missing().contains(entry.first);
   });
-  stranding_.count_sessions(sessions_, static_cast<size_t>(kept), now);
+  stranding_.count_sessions(sessions_, static_cast<size_t>(kept), memory_.unchanged_for(), now);
   for (auto& [node, record] : nodes_) {
     to_ping_.push_back(node);
-    if (overslept) forgive_silence(node, record);
+    if (stalled) forgive_silence(node, record, late);
     if (record.has_session) {
       check_stream(node, record, now, effects);
     } else if (record.down && update_cut_off(node, record, now)) {
       effects.changed.push_back(node);
     }
     add_to_inquiry(node, record, now);
+  }
+  for (const NodeId& node : inquiry_.urgent) {
+    Record& record = nodes_.at(node);
+    if (!inquiry_.empty() && !has_unanswered_inquiry(record)) record.asked_at = now;
   }
   last_round_ = now;
   follow_hold(now);
@@ -264,10 +316,16 @@ void Liveness::add_to_inquiry(const NodeId& node, const Record& record, Instant 
 }
 
 // A leader that did not run did not listen either, so the node's answers may still be unread.
-void Liveness::forgive_silence(const NodeId& node, Record& record) {
+void Liveness::forgive_silence(const NodeId& node, Record& record, Duration late) {
+  const bool overslept = late >= period();
+  if (!record.down && (!overslept || !record.has_session)) {
+    set_deadline(node, record, record.deadline + late + review_interval());
+  }
+  if (unheard_.contains(node)) record.cut_off_until = record.cut_off_until + late;
+  if (!overslept) return;
   const Instant grace = next_round_ + period();
   if (record.has_session && record.deadline < grace) set_deadline(node, record, grace);
-  if (record.down && record.cut_off) record.cut_off_until = grace;
+  if (record.cut_off) record.cut_off_until = std::max(record.cut_off_until, grace);
   record.answer_owed_since.reset();
 }
 
@@ -318,6 +376,8 @@ bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) {
   }
   const bool heard = gossips || beacons || witnessed;
   const bool cut_off = heard || (record.cut_off && now < record.cut_off_until);
+  if (heard || !cut_off) unheard_.erase(node);
+  if (heard) memory_.end_wait(node);
   if (cut_off && conditions.contains(NodeCondition::kNoSession)) {
     conditions = stranding_.conditions_of(node, now);
   } else {
@@ -341,7 +401,8 @@ std::vector<NodeId> Liveness::take_pings(Instant now) {
 Instant Liveness::next_check() const {
   Instant next = brake_.ends_at();
   if (!deadlines_.empty()) next = std::min(next, deadlines_.begin()->first);
-  return sessions_ == 0 ? next : std::min(next, next_round_);
+  if (!unheard_.empty()) next = std::min(next, next_review_);
+  return nodes_.empty() ? next : std::min(next, next_round_);
 }
 
 Instant Liveness::next_deadline() const {

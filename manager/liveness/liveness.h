@@ -17,10 +17,11 @@
 // that time. The brake then holds them all (eviction_brake.h).
 //
 // A new leader writes nothing. It reports the ready nodes as unknown, and gives them a longer
-// deadline, because they have to find it first.
+// deadline, because they have to find it first. It deducts what it has waited in its recent terms
+// (term_memory.h). A node that gossip has marked as failed gets no more time than under a steady
+// leader, provided that this leader's own inquiry about it has failed too.
 //
-// This is a pure core with one owner. It reads only the cluster's settings and the managers'
-// versions from `store`. Evidence about a node that is not watched is ignored.
+// This is a pure core with one owner. Evidence about a node that is not watched is ignored.
 #pragma once
 
 #include <map>
@@ -33,14 +34,13 @@
 #include "manager/liveness/eviction_brake.h"
 #include "manager/liveness/inquiry.h"
 #include "manager/liveness/stranding.h"
+#include "manager/liveness/term_memory.h"
 #include "manager/store/store.h"
 
 namespace shoal::manager {
 
-// A node is down after this many heartbeat periods without a sign of life.
-inline constexpr int kMissedHeartbeats = 3;
-// After a change of leader, the deadline is longer by this factor.
-inline constexpr int kNewLeaderFactor = 2;
+// A new leader reviews the nodes that it has not heard yet this many times in a period.
+inline constexpr int kReviewsPerPeriod = 5;
 // A worker sends a heartbeat on a stream that was idle for six periods (Session::kStreamPeriods).
 inline constexpr int kQuietStreamPeriods = 6;
 // A stream always has this long to answer, however short the heartbeat period is.
@@ -63,7 +63,10 @@ class Liveness {
   // Starts from the node's stored status. It does nothing if the node is already watched.
   void watch(const Node& node, Instant now);
   void forget(const NodeId& node);
+  // Ends the term. Only memory() outlasts it.
   void clear();
+  TermMemory& memory() { return memory_; }
+  const TermMemory& memory() const { return memory_; }
   // Call these after the store was loaded, and after the cluster's settings have changed.
   void settings_loaded();
   // It returns the nodes for which status_update() must be called again.
@@ -121,6 +124,7 @@ class Liveness {
     Instant last_beacon = kNever;
     WallTime kept_until;
     WitnessReport witness{kNever};
+    Instant asked_at = kNever;  // Witnesses were first asked about its latest silence then.
     // The conditions while the node is ready. They are absent until the node reports its health.
     std::optional<NodeConditions> reported;
 
@@ -133,13 +137,17 @@ class Liveness {
     Instant lost_at = kNever;  // It lost its last witness then, and the brake did not hold it.
   };
 
-  Duration period() const;
-  Duration new_leader_grace() const { return period() * kMissedHeartbeats * kNewLeaderFactor; }
+  Duration period() const { return memory_.period(); }
+  Duration review_interval() const { return period() / kReviewsPerPeriod; }
+  void resume_hold(const Node& node, Instant now);
+  void probe_early();
+  void review_unheard(Instant now, Effects& effects);
+  static bool has_unanswered_inquiry(const Record& record);
   Record* find(const NodeId& node);
   void set_deadline(const NodeId& node, Record& record, Instant deadline);
   void extend_deadline(const NodeId& node, Record& record, Instant sign_of_life);
   void run_round(Instant now, Effects& effects);
-  void forgive_silence(const NodeId& node, Record& record);
+  void forgive_silence(const NodeId& node, Record& record, Duration late);
   void check_stream(const NodeId& node, Record& record, Instant now, Effects& effects);
   void add_to_inquiry(const NodeId& node, const Record& record, Instant now);
   void mark_down(const NodeId& node, Record& record, Instant now, Effects& effects);
@@ -155,11 +163,15 @@ class Liveness {
   const NodeId self_;
   std::map<NodeId, Record> nodes_;
   std::set<std::pair<Instant, NodeId>> deadlines_;  // It holds the nodes that are not down.
+  TermMemory memory_{store_};
+  std::set<NodeId> unheard_;  // These nodes keep their tasks on an earlier leader's word.
+  Instant took_office_;
+  Instant next_review_;
   EvictionBrake brake_;
   Stranding stranding_;
   size_t sessions_ = 0;
   Duration known_period_{};  // The deadlines were computed from this period.
-  Instant next_round_;       // Rounds run only while there is a session.
+  Instant next_round_;
   std::vector<NodeId> to_ping_;
   Instant next_ping_;
   Instant last_round_ = kNever;

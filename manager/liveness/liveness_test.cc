@@ -235,6 +235,13 @@ TEST_F(LivenessCoreTest, ALeaderThatOversleptWaitsTwoMorePeriods) {
   EXPECT_EQ(seconds_until_change(), 10);
 }
 
+TEST_F(LivenessCoreTest, AShorterStallOfTheLeaderDoesNotCountEither) {
+  tick_after(seconds(5));
+  tick_after(seconds(5));
+  EXPECT_THAT(tick_after(seconds(9)).down, IsEmpty());
+  EXPECT_EQ(seconds_until_change(), 1);
+}
+
 TEST_F(LivenessCoreTest, OnlyANewPeriodRestartsTheDeadlines) {
   core.settings_changed(now);
   EXPECT_EQ(core.deadline(a_), now + seconds(15));

@@ -5,10 +5,10 @@
 
 namespace shoal::manager {
 
-void Stranding::count_sessions(size_t sessions, size_t nodes, Instant now) {
+void Stranding::count_sessions(size_t sessions, size_t nodes, Duration unchanged, Instant now) {
   // Half of all nodes are most of the others.
   if (2 * sessions < nodes) return majority_since_.reset();
-  if (!majority_since_) majority_since_ = now;
+  if (!majority_since_) majority_since_ = now - unchanged;
 }
 
 NodeConditions Stranding::conditions_of(const NodeId& node, Instant now) {
@@ -20,10 +20,10 @@ NodeConditions Stranding::conditions_of(const NodeId& node, Instant now) {
   return out;
 }
 
-void Stranding::resume(const Node& node, Instant now) {
+void Stranding::resume(const Node& node, Duration outage, Instant now) {
   const auto stored = node.status.conditions.find(NodeCondition::kNoSession);
   if (stored == node.status.conditions.end() || stored->second == WallTime()) return;
-  const WallTime since = stored->second + -wait_;
+  const WallTime since = stored->second + -wait_ + (is_stranded(node) ? Duration::zero() : outage);
   // The earlier leader's clock may have been ahead of this one.
   const Duration least = is_stranded(node) ? wait_ : Duration::zero();
   waiting_[node.id] = {now - std::max(wall_at(now) - since, least), since, is_stranded(node)};

@@ -20,13 +20,14 @@ class Stranding {
  public:
   void set_clock(Instant now, WallTime wall) { epoch_ = wall + (Instant() - now); }
   void set_hold(Duration hold) { wait_ = std::max(hold, kMinStrandingTime); }
-  // `nodes` counts all nodes that the leader has not given up.
-  void count_sessions(size_t sessions, size_t nodes, Instant now);
+  // `nodes` counts all nodes that the leader has not given up. No node has gone down or returned
+  // for `unchanged`, which may span several terms.
+  void count_sessions(size_t sessions, size_t nodes, Duration unchanged, Instant now);
 
   // Returns the conditions of a node without a session. Its wait begins with the first call.
   NodeConditions conditions_of(const NodeId& node, Instant now);
-  // Continues the wait that an earlier leader has stored, if there is one.
-  void resume(const Node& node, Instant now);
+  // Continues the wait that an earlier leader has stored, if there is one, and adds `outage`.
+  void resume(const Node& node, Duration outage, Instant now);
   void forget(const NodeId& node) { waiting_.erase(node); }
   void clear();
 

@@ -11,6 +11,7 @@ std::span<const Scenario> scenarios() {
     std::vector<Scenario> all;
     for (const auto& group : {
              bounds_scenarios(),
+             elections_scenarios(),
              eviction_scenarios(),
              handover_scenarios(),
              host_faults_scenarios(),

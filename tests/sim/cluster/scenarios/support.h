@@ -36,6 +36,7 @@ Report report_of(const Run& run);
 
 // Each file of this folder defines one of these. CMake finds the scenarios' names in those files.
 std::vector<Scenario> bounds_scenarios();
+std::vector<Scenario> elections_scenarios();
 std::vector<Scenario> eviction_scenarios();
 std::vector<Scenario> handover_scenarios();
 std::vector<Scenario> host_faults_scenarios();
