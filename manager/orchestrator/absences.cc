@@ -1,8 +1,28 @@
 #include "manager/orchestrator/absences.h"
 
+#include <variant>
+
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
+
+void Absences::applied(const std::vector<Change>& changes, WallTime now) {
+  for (const Change& change : changes) {
+    const auto* node = std::get_if<Node>(&change.object);
+    if (node == nullptr) continue;
+    if (!change.removed && node->status.state == NodeState::kDown) {
+      down_since_.try_emplace(node->id, now);
+    } else {
+      down_since_.erase(node->id);
+    }
+  }
+}
+
+void Absences::step_down() {
+  nodes_.clear();
+  for (std::set<NodeId>* part : {&held_, &doubted_, &returned_}) part->clear();
+  last_return_ = {};
+}
 
 void Absences::note(const Node& node, WallTime now) {
   held_.erase(node.id);
@@ -36,17 +56,14 @@ void Absences::expire(WallTime now) {
   }
 }
 
-std::optional<WallTime> Absences::down_since(const NodeId& node, WallTime now) {
+std::optional<WallTime> Absences::end_of_wait(const NodeId& node, Duration wait, WallTime now) {
   const auto found = nodes_.find(node);
   if (found == nodes_.end() || found->second.returned_at) return std::nullopt;
-  std::optional<WallTime>& since = found->second.since;
-  if (!since) since = now;
-  return since;
+  return gaps_.end_of_wait(down_since_.try_emplace(node, now).first->second, wait, now);
 }
 
 std::optional<WallTime> Absences::orphaned_at(const NodeId& node, WallTime now) {
-  const std::optional<WallTime> since = down_since(node, now);
-  return since ? std::optional(*since + kOrphanedAfter) : std::nullopt;
+  return end_of_wait(node, kOrphanedAfter, now);
 }
 
 WallTime Absences::reports_by(const NodeId& node) const {

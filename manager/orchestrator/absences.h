@@ -1,18 +1,21 @@
-// Absences is the orchestrator's memory of the nodes that are down or have just returned. A new
-// leader starts again from the store. This is a pure core with one owner.
+// Absences is the orchestrator's memory of the nodes that are down or have just returned.
+// Followers also know since when each node is down, and a new leader reads the rest from the store.
+// This is a pure core with one owner.
 #pragma once
 
 #include <chrono>
 #include <map>
 #include <optional>
 #include <set>
+#include <vector>
 
-#include "model/objects.h"
+#include "manager/orchestrator/leader_gaps.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 
 // Tasks of a node that has been down for this long are orphaned, which frees their addresses. The
-// time is the same as in Swarm, and starts again under a new leader.
+// time is the same as in Swarm.
 inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
 // A node that returns has this long to report that tasks have ended, before they are kept.
 inline constexpr Duration kReturnReportTime = std::chrono::seconds(1);
@@ -24,14 +27,21 @@ inline constexpr Duration kExtraTaskOverlap = std::chrono::seconds(5);
 
 class Absences {
  public:
+  explicit Absences(const LeaderGaps& gaps) : gaps_(gaps) {}
+
+  // Every manager calls these two. A snapshot may hide that a node had returned in between.
+  void applied(const std::vector<Change>& changes, WallTime now);
+  void store_replaced() { down_since_.clear(); }
+  void step_down();
+
   void note(const Node& node, WallTime now);
   void forget(const NodeId& node);
 
   bool empty() const { return nodes_.empty(); }
   // Forgets the returns that no longer matter.
   void expire(WallTime now);
-  // These two return nothing unless the node is down. The time counts from the first call.
-  std::optional<WallTime> down_since(const NodeId& node, WallTime now);
+  // These two return nothing unless the node is down. An unknown time counts from the first call.
+  std::optional<WallTime> end_of_wait(const NodeId& node, Duration wait, WallTime now);
   std::optional<WallTime> orphaned_at(const NodeId& node, WallTime now);
   // These three are Surroundings::held, reports_by and doubted.
   const std::set<NodeId>& held() const { return held_; }
@@ -42,12 +52,13 @@ class Absences {
 
  private:
   struct Absence {
-    std::optional<WallTime> since;
     std::optional<WallTime> returned_at;
     bool lost = false;
     WallTime withdraws_by;
   };
 
+  const LeaderGaps& gaps_;
+  std::map<NodeId, WallTime> down_since_;
   std::map<NodeId, Absence> nodes_;
   // These three are parts of nodes_, which may be most of the cluster.
   std::set<NodeId> held_;

@@ -84,25 +84,6 @@ TEST_F(DoubtfulTasksTest, ASuccessorWaitsAMinuteBeyondTheGracePeriodDespiteAnEle
   expect_successor_after(30);
 }
 
-TEST_F(DoubtfulTasksTest, ANewLeaderGivesANodeThatReportsNoHangItsFullTime) {
-  start({"h3"});
-  frozen_ = id_of<NodeId>("h3");
-  drain("h3");
-  pass(40);
-  orchestrator_.become_leader();
-  expect_successor_after(70);
-}
-
-TEST_F(DoubtfulTasksTest, ANewLeaderDoesNotWithdrawASuccessorThatHasWaited) {
-  start({"h3"});
-  frozen_ = id_of<NodeId>("h3");
-  drain("h3");
-  pass(70);
-  ASSERT_EQ(count("r1 ready/running"), 1U);
-  orchestrator_.become_leader();
-  EXPECT_EQ(propose(), 0U);
-}
-
 TEST_F(DoubtfulTasksTest, ASuccessorLeavesTheNodeOfATaskThatDoesNotEnd) {
   start();
   release();

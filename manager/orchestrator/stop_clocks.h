@@ -1,35 +1,38 @@
 // StopClocks remembers since when each task has been stopping. The store has no such time.
 //
-// Followers keep the clocks too, so that elections do not prolong the wait for a node that cannot
-// stop its tasks. A manager that has missed a stop counts from when it takes office, which errs
-// towards waiting. This is a pure core with one owner.
+// Followers keep the clocks too, so that an election does not start them again. A manager that has
+// missed a stop counts from when it takes office, which errs towards waiting. This is a pure core
+// with one owner.
 #pragma once
 
 #include <optional>
 #include <unordered_map>
 #include <vector>
 
+#include "manager/orchestrator/leader_gaps.h"
 #include "manager/store/store.h"
 
 namespace shoal::manager {
 
 class StopClocks {
  public:
-  explicit StopClocks(const Store& store) : store_(store) {}
+  StopClocks(const Store& store, const LeaderGaps& gaps) : store_(store), gaps_(gaps) {}
 
   void applied(const std::vector<Change>& changes, WallTime now);
-  // A node that works gets its full time again, because it may not have heard of the stop yet.
   void become_leader();
-  // Returns nothing unless the task is stopping. An unknown time counts from this call.
-  std::optional<WallTime> since(const Task& task, WallTime now);
+  static bool has_to_end(const Task* task);
+  // Returns when a task that has to end will have been stopping for `wait`.
+  // Gaps do not count unless its node has reported that it cannot stop tasks.
+  WallTime deadline(const Task& task, Duration wait, WallTime now);
 
  private:
   struct Times {
     WallTime decided;
-    std::optional<WallTime> sent;  // by this leader, since the node was last down
+    std::optional<WallTime> sent;  // It starts again after the node was down.
   };
 
   const Store& store_;
+  const LeaderGaps& gaps_;
   std::unordered_map<TaskId, Times> tasks_;
 };
 
