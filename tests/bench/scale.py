@@ -369,12 +369,17 @@ def main():
                         help="instead of the scenarios, start and update a global service")
     parser.add_argument("--deadline", type=int, default=600,
                         help="seconds after which --rollout removes the lab (default 600)")
+    parser.add_argument("--profile", type=pathlib.Path,
+                        help="with --rollout, perf records the service's start in this file")
     options = parser.parse_args()
+    if options.profile and not options.rollout:
+        parser.error("--profile needs --rollout")
     if not MANAGERS < options.hosts <= HOSTS:
         parser.error(f"--hosts must be from {MANAGERS + 1} to {HOSTS}, not {options.hosts}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # This removes the lab.
     if options.rollout:
-        print(scale_rollout.measure(options.hosts, MANAGERS, options.deadline, options.logs))
+        print(scale_rollout.measure(options.hosts, MANAGERS, options.deadline, options.logs,
+                                    options.profile))
         return
     print(measure(None, options.hosts, options.scenarios, options.peers, options.logs))
 

@@ -9,6 +9,7 @@ import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 
 from measure import REPO, run, say
 from scale_checks import DownWatch
@@ -52,6 +53,20 @@ def own_containerd():
         yield containerd, containerd.directory / "root.tar"
     finally:
         containerd.stop()
+
+
+@contextlib.contextmanager
+def profiled(path: pathlib.Path | None) -> Iterator[None]:
+    """Samples all CPUs, because the kernel's threads and containerd work for the hosts too."""
+    if path is None:
+        yield
+        return
+    with subprocess.Popen(["perf", "record", "--quiet", "--all-cpus", "-g", "--freq", "99",
+                           "--no-buildid-cache", "--mmap-pages", "2048", "--output", path]) as perf:
+        try:
+            yield
+        finally:
+            perf.terminate()
 
 
 def machine_cpu_seconds():
@@ -120,7 +135,10 @@ class Rollout:
         except (RuntimeError, subprocess.TimeoutExpired) as failure:
             self.failures.append(str(failure))
 
-    def run(self, managers, archive):
+    def term(self) -> int:
+        return max(host.status()["Raft"]["Term"] for host in self.lab.managers)
+
+    def run(self, managers, archive, profile):
         lab = self.lab
         lab.managers = lab.hosts[:managers]
         with self.step("import the image"):
@@ -131,11 +149,13 @@ class Rollout:
             lab.wait_ready(lab.hosts, seconds=self.seconds)
             lab.wait_members(lab.hosts, self.seconds)
         self.leader = lab.leader()
-        with self.step("start"):
+        term = self.term()
+        with profiled(profile), self.step("start"):
             self.leader.shoal("service", "create", "--detach", "--name", "web", "--mode", "global",
                               "--publish", f"{PORT}:80", "--env", "SAY=one",
                               "--update-parallelism", max(2, len(lab.hosts) // 10), *WEB)
             self.wait_served("one")
+        say(f"{self.term() - term} elections during the start")
         self.verify(1)
         with self.step("update"):
             self.leader.shoal("service", "update", "--detach", "--no-resolve-image", "--env-add",
@@ -145,8 +165,8 @@ class Rollout:
                       and f"the update's state is {state}")
             self.wait_served("two")
         self.verify(2)
-        if lab.leader() is not self.leader:
-            self.failures.append("the leader has changed")
+        if elections := self.term() - term:
+            self.failures.append(f"the managers have held {elections} elections")
 
     def table(self):
         return "\n".join([
@@ -156,7 +176,7 @@ class Rollout:
             "|---|---|---|---|---|---|", *self.rows, ""])
 
 
-def measure(hosts, managers, seconds, logs):
+def measure(hosts, managers, seconds, logs, profile=None):
     """Returns the table. After a failure it prints the table, and exits with the reasons."""
     begun = time.monotonic()
     with own_containerd() as (containerd, archive):
@@ -168,7 +188,7 @@ def measure(hosts, managers, seconds, logs):
             rollout = Rollout(lab, seconds)
             try:
                 with deadline(max(1, seconds - int(set_up))):
-                    rollout.run(managers, archive)
+                    rollout.run(managers, archive, profile)
             except (Overdue, RuntimeError, OSError, subprocess.TimeoutExpired) as error:
                 rollout.failures.append(f"stopped: {error}; last seen: {rollout.progress}")
                 # The daemons of an overloaded lab leave no CPU time for questions or its removal.
