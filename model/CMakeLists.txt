@@ -4,7 +4,7 @@ shoal_library(model PURE HOT SOURCES security/policy.cc settings/service_labels.
   DEPS base_template base_types)
 # The command line does not link service_messages.cc, which needs the daemons' messages.
 shoal_library(model_wire SHELL HOT FOLDERS wire ALONE wire/service_messages.cc
-  DEPS model proto_daemon proto_objects)
+  DEPS base_crypto model proto_daemon proto_objects)
 shoal_library(model_spec SHELL FOLDERS settings spec DEPS base_process model_wire proto_calls)
 shoal_library(model_security SHELL FOLDERS security DEPS base_rpc model OpenSSL::Crypto)
 

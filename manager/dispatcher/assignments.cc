@@ -11,21 +11,9 @@
 namespace shoal::manager {
 namespace {
 
-// What every worker learns of every node.
-Node peer_view(const Node& node) {
-  Node out;
-  out.id = node.id;
-  out.spec.role = node.spec.role;
-  out.description.hostname = node.description.hostname;
-  out.description.tunnel_key = node.description.tunnel_key;
-  out.description.state_version = node.description.state_version;
-  if (const auto relay = node.spec.labels.find(kRelayLabel); relay != node.spec.labels.end()) {
-    out.spec.labels.insert(*relay);
-  }
-  out.addresses = node.addresses;
-  out.version = node.version;
-  return out;
-}
+// While many sessions wait for admission, backends change only this often. Each change makes the
+// leader encode a part again before it can admit another node.
+constexpr Duration kSpacingWhileAdmitting = std::chrono::milliseconds(250);
 
 // About what they take in a message.
 size_t size_of(const std::vector<std::string>& texts) {
@@ -153,6 +141,7 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     public_[node.id] = public_part(node);
   }
   common_stale_ = true;
+  shared_parts_.node_changed(node.id);
   (removed ? changed_.nodes : held_nodes_).insert(node.id);
 }
 
@@ -208,37 +197,52 @@ ClusterInfo Dispatcher::info_for(const NodeId& id) const {
   return info;
 }
 
-// What changed goes to every session: those that take a message now share it, the others add it to
-// what they missed.
+// A change is added once to each backlog, however many sessions share that.
 void Dispatcher::begin_round(Instant now) {
   if (changed_.empty() && (held_nodes_.empty() || now < broadcasts_.next())) return;
   changed_.nodes.merge(held_nodes_);
   held_nodes_.clear();
   broadcasts_.sent(by_node_.size(), now);
-  views_.hold_until(broadcasts_.next());
+  const bool admitting = admissions_.waiting() > AdmissionQueue::kMaxInFlight;
+  views_.hold_until(
+      std::max(broadcasts_.next(), admitting ? now + kSpacingWhileAdmitting : Instant()));
   everything_.clear();
+  for (const NetworkId& id : changed_.networks) shared_parts_.network_changed(id);
+  for (const ServiceId& id : changed_.services) shared_parts_.service_changed(id);
+  for (const auto& [service, tasks] : changed_.backends) {
+    for (const TaskId& task : tasks) shared_parts_.backend_changed(service, task);
+  }
+  std::erase_if(backlogs_, [](const auto& each) { return each.expired(); });
+  for (const std::weak_ptr<Backlog>& each : backlogs_) {
+    const std::shared_ptr<Backlog> older = each.lock();
+    older->changed.add(changed_);
+    older->news.clear();
+  }
+  const auto round = std::make_shared<Backlog>();
+  round->changed = std::exchange(changed_, {});
+  backlogs_.push_back(round);
   for (auto& [stream, session] : sessions_) {
     if (!session.registered || session.greet) continue;
-    if (session.writing || !session.missed.empty()) session.missed.add(changed_);
-    session.services_due = session.services_due || changed_.has_services();
+    if (!session.missed) session.missed = round;
+    session.services_due = session.services_due || round->changed.has_services();
     if (!session.writing) dirty_.insert(stream);
   }
-  round_ = std::exchange(changed_, {});
 }
 
-std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
+std::vector<Told> Dispatcher::announce(Session& session) {
   std::vector<Told> out;
-  if (!session.registered) {
-    session.ack_due = false;
-    out.push_back({HeartbeatAck{}, nullptr});
-    return out;
-  }
+  if (!session.registered || std::exchange(session.announced, true)) return out;
+  std::array<uint8_t, 16> random;
+  rng_.fill(random);
+  out.push_back({Registered{id_from_random(random), period()}, nullptr});
+  return out;
+}
+
+Dispatcher::Send Dispatcher::batch(StreamId stream, Instant now) {
+  Session& session = sessions_.at(stream);
+  Send send{stream, announce(session)};
+  std::vector<Told>& out = send.messages;
   if (!session.tasks.empty()) liveness_.expect_answer(session.node, now);
-  if (session.greet && session.sequence == 0) {
-    std::array<uint8_t, 16> random;
-    rng_.fill(random);
-    out.push_back({Registered{id_from_random(random), period()}, nullptr});
-  }
   if (session.greet || session.cluster_dirty) {
     ClusterInfo info = info_for(session.node);
     session.warnings = info.warnings;
@@ -254,7 +258,10 @@ std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
       session.services_due = true;
     }
   }
-  std::vector<Told> assignments = assignments_for(session, now);
+  std::vector<Told> assignments =
+      session.greet && session.offer
+          ? answer_offer(session, std::exchange(*session.offer, {}), send.parts)
+          : assignments_for(session);
   if (new_keys && assignments.empty()) assignments.push_back({Assignments{}, nullptr});
   for (size_t i = 0; i < assignments.size(); ++i) {
     auto& message = std::get<Assignments>(assignments[i].message);
@@ -274,19 +281,31 @@ std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
   session.endpoints.clear();
   session.tasks.clear();
   session.reads.clear();
+  return send;
+}
+
+std::vector<Told> Dispatcher::answer_offer(Session& session, const PartOffer& offer,
+                                           PartDifference& difference) {
+  PartList current = shared_parts_.parts();
+  const IdentityFeed::Batch identities = identities_.take(session.node, true);
+  for (const SharedNews& each : identities.parts) current.push_back(shared_parts_.part_of(each));
+  for (Assignments& own : own_lists(session)) add_own_parts(std::move(own), encode_part_, current);
+  // A small message shows a worker on a slow link that its stream works.
+  constexpr size_t kMessageBytes = 64U << 10;
+  difference = compare_parts(current, offer, kMessageBytes);
+  std::vector<Told> out(difference.messages.size(), Told{Assignments{}, nullptr});
+  std::get<Assignments>(out.back().message).identities_round = identities.round;
   return out;
 }
 
 // What all are told first, then what is the node's own.
-std::vector<Told> Dispatcher::assignments_for(Session& session, Instant now) {
+std::vector<Told> Dispatcher::assignments_for(Session& session) {
   std::vector<SharedNews> news;
   if (session.greet) {
-    news = everything(now);
-  } else if (!session.missed.empty()) {
-    news = news_of(session.missed, session.takes_edits);
-  } else {
-    const auto [shared, is_new] = round_news_.try_emplace(session.takes_edits);
-    if (is_new) shared->second = news_of(round_, session.takes_edits);
+    news = everything();
+  } else if (session.missed) {
+    const auto [shared, is_new] = session.missed->news.try_emplace(session.takes_edits);
+    if (is_new) shared->second = news_of(session.missed->changed, session.takes_edits);
     news = shared->second;
   }
   std::vector<Assignments> own = own_lists(session);
@@ -359,7 +378,7 @@ std::vector<SharedNews> Dispatcher::news_of(const Common& changed, bool takes_ed
   return out;
 }
 
-const std::vector<SharedNews>& Dispatcher::everything(Instant now) {
+const std::vector<SharedNews>& Dispatcher::everything() {
   if (everything_.empty()) {
     Parts parts;
     for (const Node* node : store_.nodes()) parts.next().nodes.push_back(peer_view(*node));
@@ -368,7 +387,6 @@ const std::vector<SharedNews>& Dispatcher::everything(Instant now) {
       parts.next(size_of(*view)).services.push_back(*view);
     }
     everything_ = std::move(parts).shared();
-    everything_until_ = now + kKeepComplete;
   }
   return everything_;
 }

@@ -4,6 +4,7 @@
 
 #include "manager/dispatcher/services_fixture.h"
 #include "manager/dispatcher/wire.h"
+#include "model/wire/service_messages.h"
 #include "tests/fakes/counted_work.h"
 
 namespace shoal::manager {
@@ -82,6 +83,45 @@ TEST_F(BackendEdits, AddUpToTheWholeViewsAlsoInABusySession) {
     ASSERT_EQ(whole.size(), services.size());
   }
   EXPECT_GT(edits_, 50U);
+}
+
+TEST_F(BackendEdits, OfferedAndSentPartsAddUpToTheWholeViews) {
+  Mirror whole;
+  std::vector<ServiceId> services{create(spec_of("large"))};
+  tell('a', place_many(services.front(), 130));
+  std::vector<PartList> history(1);
+  size_t reused = 0;
+  for (int step = 0; step < 200; ++step) {
+    change_something(services);
+    if (step % 50 == 10) add_node(static_cast<char>('c' + step / 50));
+    if (step % 50 == 20) add_network("n" + std::to_string(step));
+    const PartList held = history[rng_.below(history.size())];
+    PartOffer offer;
+    for (const PartPtr& part : held) offer.push_back(part->digest);
+    dispatcher_.closed('b', now_);
+    register_node('b', 'b', kBackendEditsVersion, offer);
+
+    PartList& parts = history.emplace_back(held);
+    for (const uint32_t position : parts_.at('b').outdated) parts.at(position) = nullptr;
+    std::erase(parts, nullptr);
+    reused += parts.size();
+    for (const PartList& sent : parts_.at('b').messages)
+      parts.insert(parts.end(), sent.begin(), sent.end());
+    dispatch::ManagerMessage sum;
+    for (const PartPtr& part : parts) ASSERT_TRUE(sum.MergeFromString(part->bytes));
+    Mirror resumed;
+    for (const auto& view : sum.assignments().services())
+      resumed[ServiceId(view.id())] = *wire::from_wire(view);
+    for (const auto& edit : sum.assignments().backend_edits()) {
+      resumed.at(ServiceId(edit.service_id()))
+          .backends.insert(wire::from_wire(edit)->backend.value_or(ServiceView::Backend()));
+    }
+    read_into(whole, 'a');
+    ASSERT_EQ(resumed, whole) << step;
+    ASSERT_EQ(sum.assignments().nodes_size(), std::ssize(store_.nodes()));
+    ASSERT_EQ(sum.assignments().networks_size(), std::ssize(store_.networks()));
+  }
+  EXPECT_GT(reused, 500U);
 }
 
 TEST_F(BackendEdits, HoldTheTaskUntilEveryNodeHasAppliedThem) {

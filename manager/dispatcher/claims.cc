@@ -22,7 +22,8 @@ std::string host_text(const NodeDescription& description, const NodeAddresses& a
 }  // namespace
 
 void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                            Instant now, HostClaim host, SessionOrigin origin) {
+                            Instant now, HostClaim host, SessionOrigin origin,
+                            std::optional<PartOffer> offer) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   Session& session = it->second;
@@ -56,6 +57,7 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
     wait = std::clamp(liveness_.deadline(node) - now, kChallengeTime, kMaxWaitForOriginal);
   }
   unregistered_.erase({session.register_by, stream});
+  if (encode_part_ != nullptr) session.offer = std::move(offer);
   claims_[stream] = {
       std::move(description), std::move(addresses), std::move(host), now, now + wait, origin};
   judge_claim(stream, now);
@@ -148,10 +150,9 @@ void Dispatcher::admit(StreamId stream, Instant now) {
     close(old->second, conflict("node " + node.str() + " opened a newer session"));
   }
   by_node_[node] = stream;
-  gate_.joined(node, now);
-  start_gate_.joined(node, now);
   session.registered = true;
-  session.greet = true;
+  // A returning node must report its ended tasks before their evictions are undone.
+  queue_greeting(stream, liveness_.is_down(node));
   session.takes_edits = claim.description.state_version >= kBackendEditsVersion;
   if (!session.takes_edits) ++sessions_without_edits_;
   session.ack_due = false;
@@ -159,7 +160,6 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   session.probation_until =
       now +
       (claim.host.unconfirmed ? kCopyProbation : std::min(claim.host.probation, kCopyProbation));
-  if (!session.writing) dirty_.insert(stream);
   liveness_.session_opened(node, now);
   nat_.registered(node, claim.description, claim.addresses, claim.origin, now);
   Registration& known = registrations_.at(node);

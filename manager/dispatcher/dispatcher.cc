@@ -43,6 +43,10 @@ void Dispatcher::step_down(const Error& reason) {
   changed_ = {};
   held_nodes_.clear();
   broadcasts_ = {};
+  backlogs_.clear();
+  admissions_ = {};
+  unloaded_.clear();
+  shared_parts_.clear();
   everything_.clear();
   views_.clear();
   large_views_.clear();
@@ -65,6 +69,7 @@ void Dispatcher::store_replaced(Instant now) {
     ++it;
     if (store_.node(id) == nullptr) note_node(Node{.id = id}, true, now);
   }
+  shared_parts_.clear();
   everything_.clear();
   public_.clear();
   liveness_.settings_loaded();
@@ -77,12 +82,19 @@ void Dispatcher::store_replaced(Instant now) {
   }
   refresh_common();
   begin_services(now);
-  begin_identities();
-  for (auto& [stream, session] : sessions_) {
-    if (!session.registered) continue;
-    session.greet = true;
-    if (!session.writing) dirty_.insert(stream);
-  }
+  identities_.begin();
+  for (const auto& [node, stream] : by_node_) queue_greeting(stream, false);
+}
+
+// Until its greeting, the node follows older assignments, as one without a session does.
+void Dispatcher::queue_greeting(StreamId stream, bool urgent) {
+  Session& session = sessions_.at(stream);
+  session.greet = true;
+  session.missed.reset();
+  gate_.await(session.node);
+  start_gate_.left(session.node);
+  admissions_.push(stream, urgent);
+  if (!session.writing) dirty_.insert(stream);
 }
 
 void Dispatcher::opened(StreamId stream, const NodeId& node, Instant now) {
@@ -171,6 +183,7 @@ void Dispatcher::written(StreamId stream, Instant now) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   it->second.writing = false;
+  admissions_.written(stream);
   writing_.erase({it->second.write_started, stream});
   if (it->second.due()) dirty_.insert(stream);
 }
@@ -209,12 +222,16 @@ void Dispatcher::forget_stream(StreamId stream) {
   writing_.erase({it->second.write_started, stream});
   sessions_.erase(it);
   claims_.erase(stream);
+  admissions_.remove(stream);
   dirty_.erase(stream);
 }
 
 void Dispatcher::tick(Instant now) {
   if (!leading_) return;
-  if (now >= everything_until_) everything_.clear();
+  if (now >= everything_until_ && admissions_.waiting() == 0) {
+    everything_.clear();
+    shared_parts_.clear();
+  }
   check_liveness(now);
   judge_claims(now);
   board_.tick(now);
@@ -241,16 +258,16 @@ Instant Dispatcher::next_deadline() const {
   if (!writing_.empty()) {
     next = std::min(next, writing_.begin()->first + period() * kSlowStreamPeriods);
   }
-  if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
   for (const NodeId& id : wishes_) {
     const Registration& registration = registrations_.at(id);
     next = std::min(next, registration.proposed ? registration.propose_after : Instant{});
   }
   if (board_.changed()) next = std::min(next, next_share_);
-  next =
-      std::min({next, board_.next_deadline(), nat_.next_deadline(), start_gate_.next_deadline()});
-  next = std::min({next, views_.next_deadline(), gate_.next_deadline(), reports_.next_deadline()});
-  return next;
+  next = std::min({next, board_.next_deadline(), nat_.next_deadline(), reports_.next_deadline()});
+  if (yielded_) return next;
+  if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
+  return std::min({next, views_.next_deadline(), gate_.next_deadline(), start_gate_.next_deadline(),
+                   admissions_.next_deadline()});
 }
 
 NodeState Dispatcher::state_of(const Node& node) const {
@@ -302,6 +319,65 @@ void Dispatcher::follow_nat() {
   }
 }
 
+void Dispatcher::start_write(Send send, std::vector<Send>& out, Instant now) {
+  dirty_.erase(send.stream);
+  if (send.messages.empty()) return;
+  Session& session = sessions_.at(send.stream);
+  writing_.erase({session.write_started, send.stream});
+  session.writing = true;
+  session.write_started = now;
+  writing_.insert({now, send.stream});
+  out.push_back(std::move(send));
+}
+
+bool Dispatcher::send_greetings(std::vector<Send>& out, Instant now) {
+  constexpr size_t kComparedPerObject = 16;  // Comparing a digest is much cheaper than encoding.
+  if (!unloaded_.empty()) return false;
+  const auto is_idle = [this](StreamId stream) { return !sessions_.at(stream).writing; };
+  size_t work = 0;
+  while (const std::optional<StreamId> stream = admissions_.next(is_idle, now)) {
+    if (work >= kDispatchSlice) return false;
+    const Session& session = sessions_.at(*stream);
+    if (session.offer && !shared_parts_.is_current()) {
+      shared_parts_.refresh({store_.nodes(), store_.networks(), views_.views()}, kDispatchSlice);
+      if (!shared_parts_.is_current()) return false;
+    }
+    everything_until_ = now + kKeepComplete;
+    work += store_.tasks_of_node(session.node).size() +
+            store_.endpoints_of_node(session.node).size() +
+            shared_parts_.parts().size() / kComparedPerObject;
+    admissions_.serve(*stream, now);
+    gate_.joined(session.node, now);
+    start_gate_.joined(session.node, now);
+    start_write(batch(*stream, now), out, now);
+  }
+  return true;
+}
+
+// The sessions take turns, so that steady changes starve none of them.
+bool Dispatcher::send_changes(std::vector<Send>& out, Instant now) {
+  constexpr size_t kObjectsPerWrite = 8;
+  size_t backlogs = 0;
+  for (size_t work = 0; work < kDispatchSlice && !dirty_.empty(); work += kObjectsPerWrite) {
+    const auto next = dirty_.upper_bound(last_served_);
+    const StreamId stream = last_served_ = next == dirty_.end() ? *dirty_.begin() : *next;
+    Session& session = sessions_.at(stream);
+    if (!session.registered || session.greet) {
+      Send send{stream, announce(session)};
+      if (std::exchange(session.ack_due, false)) send.messages.push_back({HeartbeatAck{}, nullptr});
+      start_write(std::move(send), out, now);
+      continue;
+    }
+    work += session.tasks.size() + session.endpoints.size();
+    // The first backlog is free, so that the other sessions can share it before it grows again.
+    if (session.missed && session.missed->news.empty() && backlogs++ != 0) {
+      for (const auto& [service, tasks] : session.missed->changed.backends) work += tasks.size();
+    }
+    start_write(batch(stream, now), out, now);
+  }
+  return dirty_.empty();
+}
+
 Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   Effects effects;
   if (leading_) {
@@ -327,19 +403,15 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
     }
     if (common_stale_) refresh_common();
     share_health(now);
+  }
+  // Otherwise each queued message would run a slice of its own, ahead of Raft's heartbeats.
+  if (leading_ && !yielded_) {
+    load_nodes(now);
     renew_services(now);
     begin_round(now);
-    for (const StreamId stream : dirty_) {
-      Session& session = sessions_.at(stream);
-      writing_.erase({session.write_started, stream});
-      session.writing = true;
-      session.write_started = now;
-      writing_.insert({now, stream});
-      effects.send.push_back({stream, batch(session, now)});
-    }
-    dirty_.clear();
-    round_ = {};
-    round_news_.clear();
+    const bool greeted = send_greetings(effects.send, now);
+    const bool sent = send_changes(effects.send, now);
+    effects.yield = yielded_ = !greeted || !sent || views_.next_deadline() <= now;
   }
   effects.close = std::exchange(closes_, {});
   effects.clones = std::exchange(new_clones_, {});

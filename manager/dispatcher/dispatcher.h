@@ -6,6 +6,10 @@
 // time. So memory per session is bounded by the number of objects, and a worker that comes back
 // into the flow gets one batch.
 //
+// Registered is sent immediately, so a node has a live session while it waits for the rest
+// (admission_queue.h). It then gets only the parts that it lacks (model/assignment_parts.h).
+// Taking office, renewing the views and serving the sessions all run in slices.
+//
 // The dispatcher passes all evidence about the nodes to its Liveness (manager/liveness/liveness.h),
 // and proposes the status that results. It probes a stream with a HeartbeatAck that answers
 // nothing, and the server sends the gossip pings (life_signs.h).
@@ -13,8 +17,8 @@
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
 // The leader then decides whether the node is behind NAT (nat_watch.h).
 //
-// What all sessions are told alike is collected once and shared; a session that was busy then
-// remembers for itself what it missed. Lists come in messages of kMaxListed objects. In a large
+// What all sessions are told alike is collected once and shared; sessions that have missed the
+// same changes share those too. Lists come in messages of kMaxListed objects. In a large
 // cluster, changes to nodes and to services' backends are collected for longer (broadcast_pace.h).
 //
 // Of services all nodes have the same view (service_views.h). When only backends change, a node
@@ -46,6 +50,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
+#include "manager/dispatcher/admission_queue.h"
 #include "manager/dispatcher/broadcast_pace.h"
 #include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/life_signs.h"
@@ -56,6 +61,7 @@
 #include "manager/dispatcher/task_reports.h"
 #include "manager/liveness/liveness.h"
 #include "manager/store/store.h"
+#include "model/assignment_parts.h"
 #include "model/command.h"
 #include "model/host_claim.h"
 #include "model/session_messages.h"
@@ -85,16 +91,18 @@ inline constexpr size_t kMaxRemovedNodesTold = 256;
 inline constexpr size_t kMaxListed = 64;
 // And of services and tasks, which may be larger, so many bytes of their own; about.
 inline constexpr size_t kMaxListedBytes = 4U << 20;
-// Everything is listed once for the sessions that are opened within this.
+// The shared objects stay encoded for this long after the last greeting.
 inline constexpr Duration kKeepComplete = std::chrono::seconds(2);
-
-using StreamId = uint64_t;  // given by the server, never reused by it
+// Each kind of work handles about this many objects in one slice, which takes a few milliseconds.
+inline constexpr size_t kDispatchSlice = 1024;
 
 class Dispatcher {
  public:
   struct Send {
     StreamId stream = 0;
     std::vector<Told> messages;
+    // It answers the node's offer. Each of its messages belongs to one Assignments in `messages`.
+    PartDifference parts{};
   };
   struct Close {
     StreamId stream = 0;
@@ -114,19 +122,22 @@ class Dispatcher {
     std::vector<RefusedClone> clones;  // to be logged; each comes with a `close`
     std::vector<AddressCheck> checks;  // to be pinged there
     std::vector<EndpointId> released;  // See hold_endpoint().
+    bool yield = false;  // A slice has ended. Call resume() after the thread's other work.
     bool empty() const {
-      return send.empty() && close.empty() && ask.empty() && commands.empty() && checks.empty() &&
-             released.empty() && inquiry.empty();
+      return !yield && send.empty() && close.empty() && ask.empty() && commands.empty() &&
+             checks.empty() && released.empty() && inquiry.empty();
     }
   };
 
-  // `self` is the node that this dispatcher runs on.
+  // `self` is the node that this dispatcher runs on. Without `encode_part`, it ignores offers.
   Dispatcher(const Store& store, Rng& rng, NodeId self = {},
-             ServiceViews::DisablesIpv6 disables_ipv6 = nullptr)
+             ServiceViews::DisablesIpv6 disables_ipv6 = nullptr, EncodePart encode_part = nullptr)
       : store_(store),
         rng_(rng),
         self_(std::move(self)),
         liveness_(store, self_),
+        encode_part_(encode_part),
+        shared_parts_(encode_part),
         views_(store, disables_ipv6),
         identities_(store, views_),
         start_gate_(identities_),
@@ -136,6 +147,13 @@ class Dispatcher {
 
   // The server calls it before become_leader() and before every tick().
   void set_clock(Instant now, WallTime wall) { liveness_.set_clock(now, wall); }
+  // Every manager calls this, and a follower also calls collect_evidence() at next_observation().
+  void leader_changed(bool has_leader, Instant now) {
+    liveness_.memory().leader_changed(has_leader, now);
+  }
+  Instant next_observation() const {
+    return leading_ ? Instant::max() : liveness_.memory().next_observation();
+  }
   void become_leader(Instant now);
   // Closes every stream with `reason`.
   void step_down(const Error& reason);
@@ -144,7 +162,8 @@ class Dispatcher {
   // Inputs from streams.
   void opened(StreamId stream, const NodeId& node, Instant now);
   void registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                  Instant now, HostClaim host = {}, SessionOrigin origin = {});
+                  Instant now, HostClaim host = {}, SessionOrigin origin = {},
+                  std::optional<PartOffer> offer = {});
   // What the node says of itself has changed.
   void described(StreamId stream, NodeDescription description, Instant now);
   void heartbeat(StreamId stream, Instant now);
@@ -192,6 +211,7 @@ class Dispatcher {
 
   void tick(Instant now);
   Effects take_effects(Instant now);
+  void resume() { yielded_ = false; }
   Instant next_deadline() const;
   // Returns when tick() next judges whether nodes are alive, from heard() and gossiped().
   Instant next_liveness_check() const;
@@ -203,6 +223,8 @@ class Dispatcher {
   // Returns the id of the newest gossip key that the node is known to use; 0 without a session.
   uint64_t confirmed_gossip_key(const NodeId& node) const;
   size_t session_count() const { return by_node_.size(); }
+  // Returns how many of them wait for their complete assignments.
+  size_t queued_sessions() const { return admissions_.waiting(); }
 
  private:
   // Objects that all sessions are told of.
@@ -221,6 +243,11 @@ class Dispatcher {
       for (const auto& [id, tasks] : more.backends) backends[id].insert(tasks.begin(), tasks.end());
     }
   };
+  // The changes since one round, for all sessions that have been sent nothing since then.
+  struct Backlog {
+    Common changed;
+    std::map<bool, std::vector<SharedNews>> news;  // made on demand, by Session::takes_edits
+  };
   struct Session {
     NodeId node;
     bool registered = false;
@@ -230,7 +257,9 @@ class Dispatcher {
     std::vector<HealthWarning> warnings;  // These were sent in the last ClusterInfo.
     bool writing = false;
     Instant write_started;
-    bool greet = false;        // Registered and a complete Assignments are due
+    bool announced = false;  // Registered has been sent.
+    bool greet = false;      // It waits in admissions_ for its complete assignments.
+    std::optional<PartOffer> offer;
     bool takes_edits = false;  // See kBackendEditsVersion.
     bool cluster_dirty = false;
     // New gossip keys are followed by a round of services, whose acknowledgement confirms them.
@@ -243,11 +272,11 @@ class Dispatcher {
     std::set<TaskId> tasks;
     std::set<TaskFileId> files;  // that the node has
     std::vector<ReadLogs> reads;
-    Common missed;              // while a batch was under way
+    std::shared_ptr<Backlog> missed;
     bool services_due = false;  // the next batch names the round that it ends
     bool identities_due = false;
     bool due() const {
-      return greet || cluster_dirty || ack_due || !missed.empty() || !endpoints.empty() ||
+      return greet || cluster_dirty || ack_due || missed != nullptr || !endpoints.empty() ||
              !tasks.empty() || !reads.empty() || identities_due;
     }
   };
@@ -294,12 +323,21 @@ class Dispatcher {
   // Compares the node with the store again, and proposes a difference without delay.
   void reconsider(const NodeId& node);
   void begin_round(Instant now);
-  std::vector<Told> batch(Session& session, Instant now);
-  std::vector<Told> assignments_for(Session& session, Instant now);
+  void queue_greeting(StreamId stream, bool urgent);
+  // These two return false if the slice ended before the work did.
+  bool send_greetings(std::vector<Send>& out, Instant now);
+  bool send_changes(std::vector<Send>& out, Instant now);
+  void start_write(Send send, std::vector<Send>& out, Instant now);
+  std::vector<Told> announce(Session& session);
+  Send batch(StreamId stream, Instant now);
+  std::vector<Told> assignments_for(Session& session);
+  std::vector<Told> answer_offer(Session& session, const PartOffer& offer,
+                                 PartDifference& difference);
   std::vector<SharedNews> news_of(const Common& changed, bool takes_edits);
   // Of a service with more than kSmallView backends: made once for all who are told of it.
   const SharedNews& large_view(const ServiceView& view);
-  const std::vector<SharedNews>& everything(Instant now);
+  // Returns the shared objects for a node that makes no offer.
+  const std::vector<SharedNews>& everything();
   std::vector<Assignments> own_lists(Session& session) const;
   ClusterInfo info_for(const NodeId& node) const;
   static PublicNode public_part(const Node& node);
@@ -319,11 +357,12 @@ class Dispatcher {
 
   // identities.cc
   void note_identity(const Endpoint& endpoint, bool removed);
-  void begin_identities();
+  size_t load_identities(const NodeId& node);
   void renew_identities(const std::set<ServiceId>& policies, Instant now);
 
   // services.cc
   void begin_services(Instant now);
+  void load_nodes(Instant now);
   void renew_services(Instant now);
   void tell_node_of(const Task& task);
   void resend_credentials(const Service& service);
@@ -348,9 +387,13 @@ class Dispatcher {
   Common changed_;               // since the last round
   std::set<NodeId> held_nodes_;  // They have changed too, but they do not force a round.
   BroadcastPace broadcasts_;
-  // What changed, while batches are made. Its messages are made on demand, by Session::takes_edits.
-  Common round_;
-  std::map<bool, std::vector<SharedNews>> round_news_;
+  std::vector<std::weak_ptr<Backlog>> backlogs_;
+  AdmissionQueue admissions_;
+  std::vector<NodeId> unloaded_;  // A new leader has yet to read their tasks and endpoints.
+  bool yielded_ = false;
+  StreamId last_served_ = 0;  // of dirty_
+  const EncodePart encode_part_;
+  SharedParts shared_parts_;
   size_t sessions_without_edits_ = 0;  // of those in by_node_
   std::vector<SharedNews> everything_;
   Instant everything_until_;

@@ -12,6 +12,7 @@
 
 #include "manager/control/commands.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/dispatcher/wire.h"
 
 namespace shoal::manager {
 
@@ -22,7 +23,7 @@ inline NodeId node_id(char c) { return NodeId(std::string(kIdLength, c)); }
 class DispatcherTest : public ::testing::Test {
  protected:
   explicit DispatcherTest(Duration period = Cluster().heartbeat_period, NodeId self = {})
-      : dispatcher_(store_, rng_, std::move(self)) {
+      : dispatcher_(store_, rng_, std::move(self), nullptr, wire::encode_part) {
     Cluster cluster;
     cluster.heartbeat_period = period;
     cluster.root_certificate = "certificate";
@@ -66,10 +67,12 @@ class DispatcherTest : public ::testing::Test {
     while (true) {
       auto effects = dispatcher_.take_effects(now_);
       if (effects.empty()) return;
+      if (effects.yield) dispatcher_.resume();
       for (auto& close : effects.close) closed_[close.stream] = close.reason;
       for (const NodeId& node : effects.ask) ++asked_[node];
       released_.insert(effects.released.begin(), effects.released.end());
       for (auto& send : effects.send) {
+        if (!send.parts.messages.empty()) parts_[send.stream] = send.parts;
         auto& inbox = inbox_[send.stream];
         for (const Told& told : send.messages) {
           inbox.push_back(joined(told));
@@ -110,14 +113,15 @@ class DispatcherTest : public ::testing::Test {
     now_ = end;
     pump();
   }
-  void register_node(StreamId stream, char c, uint32_t state_version = 0) {
+  void register_node(StreamId stream, char c, uint32_t state_version = 0,
+                     std::optional<PartOffer> offer = {}) {
     dispatcher_.opened(stream, node_id(c), now_);
     NodeDescription description;
     description.hostname = std::string(1, c);
     description.state_version = state_version;
     NodeAddresses addresses;
     addresses.gossip = HostPort{Ip::v4(0x0a000000U + static_cast<uint32_t>(c)), 7946};
-    dispatcher_.registered(stream, description, addresses, now_);
+    dispatcher_.registered(stream, description, addresses, now_, {}, {}, std::move(offer));
     pump();
   }
   template <typename T>
@@ -137,6 +141,7 @@ class DispatcherTest : public ::testing::Test {
   Dispatcher dispatcher_;
   std::map<StreamId, std::vector<SessionMessage>> inbox_;
   std::map<StreamId, std::vector<SharedNews>> shared_;
+  std::map<StreamId, PartDifference> parts_;
   std::map<StreamId, Error> closed_;
   std::set<StreamId> blocked_;
   std::map<NodeId, int> asked_;  // for a sign of life

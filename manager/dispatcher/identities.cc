@@ -18,7 +18,8 @@ void Dispatcher::identities_in_place(StreamId stream, uint64_t round) {
 
 // A policy that renew_identities() has not seen yet will arrive together with this endpoint.
 bool Dispatcher::hold_endpoint(const Endpoint& endpoint) {
-  if (!endpoint.spec.policy.in && identities_.enforcers(endpoint.network_id) == nullptr) {
+  if (unloaded_.empty() && !endpoint.spec.policy.in &&
+      identities_.enforcers(endpoint.network_id) == nullptr) {
     return false;
   }
   identities_.note(endpoint.id, endpoint.network_id);
@@ -33,14 +34,13 @@ void Dispatcher::note_identity(const Endpoint& endpoint, bool removed) {
 }
 
 // The former leader's acknowledgements are lost, so every task that has not started waits again.
-void Dispatcher::begin_identities() {
-  identities_.begin();
-  for (const Endpoint* endpoint : store_.endpoints()) {
-    if (endpoint->task_id.empty() || identities_.enforcers(endpoint->network_id) == nullptr) {
-      continue;
-    }
-    to_hold_.push_back(endpoint->id);
+size_t Dispatcher::load_identities(const NodeId& node) {
+  const std::vector<const Endpoint*> endpoints = store_.endpoints_of_node(node);
+  for (const Endpoint* endpoint : endpoints) {
+    identities_.load(endpoint->id);
+    if (has_yet_to_start(store_.task(endpoint->task_id))) to_hold_.push_back(endpoint->id);
   }
+  return endpoints.size();
 }
 
 void Dispatcher::renew_identities(const std::set<ServiceId>& policies, Instant now) {
@@ -54,6 +54,7 @@ void Dispatcher::renew_identities(const std::set<ServiceId>& policies, Instant n
     session.identities_due = true;
     if (!session.writing) dirty_.insert(owner->second);
   }
+  if (!unloaded_.empty()) return;  // Some enforcers may still be unknown.
   for (const EndpointId& id : std::exchange(to_hold_, {})) {
     const Endpoint* const endpoint = store_.endpoint(id);
     const bool enforced = endpoint && identities_.enforcers(endpoint->network_id) != nullptr;

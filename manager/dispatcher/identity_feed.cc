@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/assignment_parts.h"
 #include "model/ingress.h"
 
 namespace shoal::manager {
@@ -31,10 +32,11 @@ bool uncount_endpoint(std::map<NodeId, size_t>& counts, const NodeId& node) {
 void IdentityFeed::begin() {
   clear();
   round_ = next_round();
+}
+
+void IdentityFeed::load(const EndpointId& id) {
   std::set<NodeId> greeted;
-  for (const Endpoint* endpoint : store_.endpoints()) {
-    if (!endpoint->task_id.empty() || !endpoint->spec.policy.empty()) review(endpoint->id, greeted);
-  }
+  review(id, greeted);
 }
 
 void IdentityFeed::clear() {
@@ -156,7 +158,9 @@ const std::vector<SharedNews>& IdentityFeed::everything(const NetworkId& network
   if (feed.everything.empty()) {
     Assignments first;
     first.reset_identities.push_back(network);
-    feed.everything = pack(std::move(first), store_.endpoints_of(network));
+    std::vector<const Endpoint*> endpoints = store_.endpoints_of(network);
+    std::ranges::sort(endpoints, {}, &Endpoint::id);
+    feed.everything = pack(std::move(first), endpoints);
   }
   return feed.everything;
 }

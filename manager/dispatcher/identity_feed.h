@@ -27,8 +27,6 @@ class IdentityFeed {
  public:
   // A node that has missed more changes of one network gets all of its identities again.
   static constexpr size_t kMaxLoggedChanges = 1024;
-  // An identity has less than 1 KiB.
-  static constexpr size_t kIdentitiesPerMessage = 1024;
 
   // The nodes that enforce inbound rules on a network, with the number of such endpoints.
   using Enforcers = std::map<NodeId, size_t>;
@@ -40,8 +38,9 @@ class IdentityFeed {
 
   IdentityFeed(const Store& store, const ServiceViews& views) : store_(store), views_(views) {}
 
-  // Starts from the store and the views. Every session must be greeted afterwards.
+  // Call load() for each endpoint afterwards, and then greet every session.
   void begin();
+  void load(const EndpointId& id);
   void clear();
 
   // The endpoint was created, changed or removed.

@@ -50,7 +50,7 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       clock_(clock),
       replica_(replica),
       life_signs_(life_signs),
-      core_(replica.store(), replica.rng(), replica.self(), task_disables_ipv6),
+      core_(replica.store(), replica.rng(), replica.self(), task_disables_ipv6, wire::encode_part),
       logs_(strand, clock, replica,
             [this](const NodeId& node, ReadLogs read) {
               const bool told = core_.read_logs(node, std::move(read));
@@ -170,7 +170,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     if (message.register_().answers_calls()) callable_.insert(id);
     registration->host.clone = message.has_clone();
     core_.registered(id, std::move(registration->description), std::move(registration->addresses),
-                     clock_.now(), std::move(registration->host), origin_of(id, sent));
+                     clock_.now(), std::move(registration->host), origin_of(id, sent),
+                     std::move(registration->offer));
   } else if (message.has_description()) {
     auto description = wire::from_wire(message.description());
     if (!description) return stream->second->finish(to_grpc(description.error()), "", false);
@@ -348,10 +349,9 @@ void DispatcherServer::step_down(const Error& reason) {
 
 void DispatcherServer::leader_changed() {
   if (stopped_) return;
-  if (core_.leading()) {
-    step_down(not_leader(replica_));
-    pump();
-  }
+  if (core_.leading()) step_down(not_leader(replica_));
+  core_.leader_changed(replica_.leader_raft_id() != 0, clock_.now());
+  pump();
   logs_.clear(not_leader(replica_));
   forwarder_.end_all(not_leader(replica_));
   announced_.clear();
@@ -415,21 +415,6 @@ void DispatcherServer::stop() {
   push_timer_->cancel();
 }
 
-// Messages one after the other read as one that has the lists of both (Protobuf's merging).
-grpc::ByteBuffer DispatcherServer::encode(const Told& told) {
-  std::array<grpc::Slice, 2> slices;
-  dispatch::ManagerMessage message = wire::to_wire(told.message);
-  if (const Cluster* cluster = replica_.store().cluster(); cluster && message.has_registered()) {
-    message.mutable_registered()->set_generation(cluster->generation);
-  }
-  slices[0] = grpc::Slice(message.SerializeAsString());
-  if (!told.shared) return {slices.data(), 1};
-  const auto [it, fresh] = encoded_.try_emplace(told.shared);
-  if (fresh) it->second = grpc::Slice(wire::to_wire(*told.shared).SerializeAsString());
-  slices[1] = it->second;
-  return {slices.data(), slices.size()};
-}
-
 void DispatcherServer::pump() {
   if (pumping_) return;  // a refused proposal calls back from inside
   pumping_ = true;
@@ -461,10 +446,13 @@ void DispatcherServer::pump() {
     for (const auto& send : effects.send) {
       const auto stream = streams_.find(send.stream);
       if (stream == streams_.end()) continue;
-      std::vector<grpc::ByteBuffer> batch;
-      batch.reserve(send.messages.size());
-      for (const Told& told : send.messages) batch.push_back(encode(told));
-      stream->second->write(std::move(batch));
+      stream->second->write(encoder_.encode(send, replica_.store().cluster()));
+    }
+    if (effects.yield) {
+      post([this] {
+        core_.resume();
+        pump();
+      });
     }
     for (const EndpointId& id : effects.released) finish_held(id, ok_status());
     if (life_signs_ != nullptr && !effects.ask.empty()) life_signs_->ask(effects.ask);
@@ -477,9 +465,10 @@ void DispatcherServer::pump() {
                        [](const Result<Answer>&) {});
     }
   }
-  std::erase_if(encoded_, [](const auto& entry) { return entry.first.use_count() == 1; });
+  encoder_.prune();
   pumping_ = false;
-  const Instant next = std::min(core_.next_deadline(), relayed_.next_deadline());
+  const Instant next =
+      std::min({core_.next_deadline(), core_.next_observation(), relayed_.next_deadline()});
   if (stopped_ || next == Instant::max()) return timer_->cancel();
   timer_->wake_at(next, lifetime_.guard([this] { pump(); }));
 }

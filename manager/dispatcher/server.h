@@ -16,6 +16,7 @@
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
 #include "manager/api/replica.h"
+#include "manager/dispatcher/batch_encoder.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/dispatcher/forwarder.h"
 #include "manager/dispatcher/life_signs.h"
@@ -126,7 +127,6 @@ class DispatcherServer {
   Status admit_unary(const Unary& call);
   void finish(const Unary& call, const Status& status);
   void catch_up();
-  grpc::ByteBuffer encode(const Told& told);
   void push();
   void pump();
   std::string leader_text() const;
@@ -149,7 +149,7 @@ class DispatcherServer {
   std::unordered_map<StreamId, common::TunnelSummary> tunnels_;
   // The warnings that events have announced. Unlike the core's, they outlast a node's session.
   std::map<NodeId, std::vector<HealthWarning>> announced_;
-  std::map<SharedNews, grpc::Slice> encoded_;    // while the core holds it
+  BatchEncoder encoder_;
   std::multimap<EndpointId, Unary> held_calls_;  // They count as unary_calls_.
   std::atomic<StreamId> next_stream_{1};
   size_t unary_calls_ = 0;

@@ -73,7 +73,21 @@ std::vector<ServicePort> ports_of(const Service& service, PublishMode mode) {
 void ServiceViews::begin(Instant now) {
   clear();
   News nobody;
-  for (const Service* service : store_.services()) renew(service->id, {}, now, nobody);
+  for (const Service* service : store_.services()) {
+    Told& told = told_[service->id];
+    // With these two set, renew_service() does not visit the tasks.
+    told.labels = service->spec.labels;
+    told.host_ports = ports_of(*service, PublishMode::kHost);
+    told.at = now;
+    renew_service(*service, told, nobody);
+  }
+}
+
+void ServiceViews::load(const Task& task) {
+  const auto told = told_.find(task.service_id);
+  if (told == told_.end() || store_.service(task.service_id) == nullptr || leads_to(task)) return;
+  News nobody;
+  renew_backend(task.id, told->second, nobody);
 }
 
 void ServiceViews::clear() {
@@ -115,15 +129,25 @@ void ServiceViews::note(const Change& change) {
   }
 }
 
-ServiceViews::News ServiceViews::renew(Instant now) {
+ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
   News news;
+  if (spaced_) max_tasks = SIZE_MAX;  // Each slice would send whole views.
+  size_t reviewed = 0;
   for (auto it = changed_.begin(); it != changed_.end();) {
-    if (due(it->first) > now) {
+    Changed& changed = it->second;
+    if (!changed.overdue && due(it->first) > now) {
       ++it;
       continue;
     }
-    renew(it->first, it->second, now, news);
-    it = changed_.erase(it);
+    // A small change stays whole, so that a replacement leaves no service without backends.
+    Changed slice{std::exchange(changed.service, false), {}};
+    while (reviewed < max_tasks && slice.tasks.size() < max_tasks && !changed.tasks.empty()) {
+      slice.tasks.insert(slice.tasks.end(), changed.tasks.extract(changed.tasks.begin()));
+    }
+    reviewed += slice.tasks.size();
+    renew(it->first, slice, now, news);
+    changed.overdue = true;
+    it = changed.tasks.empty() ? changed_.erase(it) : std::next(it);
   }
   return news;
 }
@@ -240,7 +264,9 @@ Instant ServiceViews::due(const ServiceId& id) const {
 
 Instant ServiceViews::next_deadline() const {
   Instant next = Instant::max();
-  for (const auto& [id, tasks] : changed_) next = std::min(next, due(id));
+  for (const auto& [id, changed] : changed_) {
+    next = std::min(next, changed.overdue ? Instant() : due(id));
+  }
   return next;
 }
 

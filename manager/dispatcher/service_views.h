@@ -36,8 +36,9 @@ class ServiceViews {
   explicit ServiceViews(const Store& store, DisablesIpv6 disables_ipv6 = nullptr)
       : store_(store), disables_ipv6_(disables_ipv6) {}
 
-  // As the store has them now; nobody is told but by a greeting.
+  // Starts with views that have no backends. Call load() for each task, and then greet all nodes.
   void begin(Instant now);
+  void load(const Task& task);
   void clear();
 
   // After the store applied it.
@@ -50,7 +51,8 @@ class ServiceViews {
     std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
     std::set<ServiceId> policies;  // These services have another policy.
   };
-  News renew(Instant now);
+  // Reviews about `max_tasks` tasks, and the others stay due. The rest of a view never waits.
+  News renew(Instant now, size_t max_tasks);
   // Before `time`, renew() reports only services that were created, updated or removed.
   void hold_until(Instant time) { held_until_ = time; }
   // Whether some node gets whole views; see kViewSpacing.
@@ -80,6 +82,7 @@ class ServiceViews {
   struct Changed {
     bool service = false;
     std::set<TaskId> tasks;
+    bool overdue = false;  // The last slice left these tasks over.
   };
 
   void note_task(const Task& task, bool removed);

@@ -70,17 +70,28 @@ void Dispatcher::begin_services(Instant now) {
     }
   }
   gate_.begin(std::move(awaited), store_.applied_index());
-  for (const Node* node : store_.nodes()) {
-    for (const Task* task : store_.tasks_of_node(node->id)) {
+  unloaded_.clear();
+  for (const Node* node : store_.nodes()) unloaded_.push_back(node->id);
+}
+
+// No session gets assignments until the last node is loaded.
+void Dispatcher::load_nodes(Instant now) {
+  for (size_t work = 0; work < kDispatchSlice && !unloaded_.empty(); ++work) {
+    const NodeId node = unloaded_.back();
+    unloaded_.pop_back();
+    for (const Task* task : store_.tasks_of_node(node)) {
+      ++work;
+      views_.load(*task);
       const bool running = task->status.state == TaskState::kRunning;
       if (running && is_leaving(store_, *task)) gate_.hold(task->id, now);
     }
+    work += load_identities(node);
   }
 }
 
 void Dispatcher::renew_services(Instant now) {
   views_.set_spaced(sessions_without_edits_ != 0);
-  ServiceViews::News news = views_.renew(now);
+  ServiceViews::News news = views_.renew(now, kDispatchSlice);
   const Common changed{.services = std::move(news.services), .backends = std::move(news.backends)};
   if (changed.has_services()) gate_.begin_round(store_.applied_index());
   changed_.add(changed);

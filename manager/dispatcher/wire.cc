@@ -1,5 +1,7 @@
 #include "manager/dispatcher/wire.h"
 
+#include <cstring>
+
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
@@ -31,33 +33,14 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
 }
 
 void put(dispatch::ManagerMessage& out, const Assignments& message) {
-  auto& set = *out.mutable_assignments();
-  set.set_complete(message.complete);
-  set.set_more(message.more);
-  set.set_sequence(message.sequence);
-  for (const Network& network : message.networks) *set.add_networks() = to_wire(network);
-  for (const NetworkId& id : message.removed_networks) set.add_removed_networks(id.str());
-  for (const Endpoint& endpoint : message.endpoints) *set.add_endpoints() = to_wire(endpoint);
-  for (const EndpointId& id : message.removed_endpoints) set.add_removed_endpoints(id.str());
-  for (const Node& node : message.nodes) *set.add_nodes() = to_wire(node);
-  for (const NodeId& id : message.removed_nodes) set.add_removed_nodes(id.str());
+  *out.mutable_assignments() = assignments_to_wire(message);
+  auto next = out.mutable_assignments()->mutable_tasks()->begin();
   for (const AssignedTask& task : message.tasks) {
-    dispatch::AssignedTask& added = *set.add_tasks() = to_wire(task);
+    dispatch::AssignedTask& added = *next++;
     if (task.hostname.empty() && task.existing_paths.empty()) continue;
     added.mutable_spec()->set_container(
         with_slot_settings(task.spec.container, task.hostname, task.existing_paths));
   }
-  for (const TaskId& id : message.removed_tasks) set.add_removed_tasks(id.str());
-  for (const ServiceView& service : message.services) *set.add_services() = to_wire(service);
-  for (const ServiceId& id : message.removed_services) set.add_removed_services(id.str());
-  for (const BackendEdit& edit : message.backend_edits) *set.add_backend_edits() = to_wire(edit);
-  set.set_services_round(message.services_round);
-  for (const TaskFile& file : message.files) *set.add_files() = to_wire(file);
-  for (const TaskFileId& id : message.removed_files) set.add_removed_files(id.str());
-  for (const NetworkId& id : message.reset_identities) set.add_reset_identities(id.str());
-  for (const EndpointId& id : message.removed_identities) set.add_removed_identities(id.str());
-  for (const EndpointIdentity& each : message.identities) *set.add_identities() = to_wire(each);
-  set.set_identities_round(message.identities_round);
 }
 
 void put(dispatch::ManagerMessage& out, const HeartbeatAck&) { out.mutable_heartbeat_ack(); }
@@ -80,6 +63,8 @@ dispatch::ManagerMessage to_wire(const Assignments& message) {
   return out;
 }
 
+PartPtr encode_part(const Assignments& lists) { return to_part(to_wire(lists)); }
+
 Result<Registration> from_wire(const dispatch::Register& message) {
   Registration out;
   out.description = SHOAL_TRY(from_wire(message.description()));
@@ -89,6 +74,17 @@ Result<Registration> from_wire(const dispatch::Register& message) {
   out.host.unconfirmed = message.host().unconfirmed();
   out.host.probation = std::chrono::seconds(message.host().probation_seconds());
   out.host.refused = message.host().refused();
+  if (!message.has_offered_parts()) return out;
+  const std::string& digests = message.offered_parts();
+  if (digests.size() % sizeof(PartDigest) != 0 ||
+      digests.size() / sizeof(PartDigest) > kMaxOfferedParts) {
+    return out;  // The node then gets all of its assignments.
+  }
+  const char* next = digests.data();
+  for (PartDigest& digest : out.offer.emplace(digests.size() / sizeof(PartDigest))) {
+    std::memcpy(digest.data(), next, digest.size());
+    next += digest.size();
+  }
   return out;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/types/result.h"
+#include "model/assignment_parts.h"
 #include "model/host_claim.h"
 #include "model/session_messages.h"
 #include "proto/dispatch.pb.h"
@@ -10,11 +11,13 @@ namespace shoal::manager::wire {
 
 dispatch::ManagerMessage to_wire(const SessionMessage& message);
 dispatch::ManagerMessage to_wire(const Assignments& message);
+PartPtr encode_part(const Assignments& lists);
 
 struct Registration {
   NodeDescription description;
   NodeAddresses addresses;
   HostClaim host;
+  std::optional<PartOffer> offer;
 };
 Result<Registration> from_wire(const dispatch::Register& message);
 

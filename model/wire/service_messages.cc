@@ -1,7 +1,11 @@
 #include "model/wire/service_messages.h"
 
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+
 #include <algorithm>
 
+#include "base/crypto/crypto.h"
 #include "model/weight.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
@@ -237,6 +241,47 @@ Result<ReadLogs> from_wire(const dispatch::ReadLogs& read) {
   if (read.has_tail()) out.tail = read.tail();
   out.since = {read.since()};
   return out;
+}
+
+dispatch::Assignments assignments_to_wire(const Assignments& message) {
+  dispatch::Assignments set;
+  set.set_complete(message.complete);
+  set.set_more(message.more);
+  set.set_sequence(message.sequence);
+  for (const Network& network : message.networks) *set.add_networks() = to_wire(network);
+  for (const NetworkId& id : message.removed_networks) set.add_removed_networks(id.str());
+  for (const Endpoint& endpoint : message.endpoints) *set.add_endpoints() = to_wire(endpoint);
+  for (const EndpointId& id : message.removed_endpoints) set.add_removed_endpoints(id.str());
+  for (const Node& node : message.nodes) *set.add_nodes() = to_wire(node);
+  for (const NodeId& id : message.removed_nodes) set.add_removed_nodes(id.str());
+  for (const AssignedTask& task : message.tasks) *set.add_tasks() = to_wire(task);
+  for (const TaskId& id : message.removed_tasks) set.add_removed_tasks(id.str());
+  for (const ServiceView& service : message.services) *set.add_services() = to_wire(service);
+  for (const ServiceId& id : message.removed_services) set.add_removed_services(id.str());
+  for (const BackendEdit& edit : message.backend_edits) *set.add_backend_edits() = to_wire(edit);
+  set.set_services_round(message.services_round);
+  for (const TaskFile& file : message.files) *set.add_files() = to_wire(file);
+  for (const TaskFileId& id : message.removed_files) set.add_removed_files(id.str());
+  for (const NetworkId& id : message.reset_identities) set.add_reset_identities(id.str());
+  for (const EndpointId& id : message.removed_identities) set.add_removed_identities(id.str());
+  for (const EndpointIdentity& each : message.identities) *set.add_identities() = to_wire(each);
+  set.set_identities_round(message.identities_round);
+  return set;
+}
+
+PartPtr to_part(const dispatch::ManagerMessage& message) {
+  AssignmentPart part;
+  part.bytes.resize(message.ByteSizeLong());
+  {
+    google::protobuf::io::ArrayOutputStream array(part.bytes.data(),
+                                                  static_cast<int>(part.bytes.size()));
+    google::protobuf::io::CodedOutputStream out(&array);
+    out.SetSerializationDeterministic(true);  // It sorts the maps.
+    message.SerializeWithCachedSizes(&out);
+  }
+  const crypto::Sha256 digest = crypto::sha256(as_bytes(part.bytes));
+  std::copy_n(digest.begin(), part.digest.size(), part.digest.begin());
+  return std::make_shared<const AssignmentPart>(std::move(part));
 }
 
 }  // namespace shoal::manager::wire

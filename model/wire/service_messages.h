@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/types/result.h"
+#include "model/assignment_parts.h"
 #include "model/session_messages.h"
 #include "proto/dispatch.pb.h"
 
@@ -24,5 +25,9 @@ services::LogPosition to_wire(const LogPosition& position);
 Result<LogPosition> from_wire(const services::LogPosition& position);
 dispatch::ReadLogs to_wire(const ReadLogs& read);
 Result<ReadLogs> from_wire(const dispatch::ReadLogs& read);
+// It omits the members of a task that only the leader has.
+dispatch::Assignments assignments_to_wire(const Assignments& message);
+// Equal messages yield equal parts.
+PartPtr to_part(const dispatch::ManagerMessage& message);
 
 }  // namespace shoal::manager::wire

@@ -12,6 +12,8 @@
 #include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/paths/path_monitor.h"
+#include "worker/policy/policy_resolver.h"
+#include "worker/session/offer.h"
 #include "worker/tasks/task_logs.h"
 #include "worker/tasks/task_runner.h"
 
@@ -360,6 +362,12 @@ void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
   worker_->on_assignments(assignments, opened);
   if (!tasks_ || !assignments.complete) return;
   tasks_->on_session_assigned(opened, session_->heartbeat_period());
+}
+
+manager::PartList Assembly::assignment_parts() const {
+  Catalogue::Content content = worker_->catalogue().content();
+  worker_->policies().add_to(content);
+  return offerable_parts(worker_->catalogue(), content);
 }
 
 void Assembly::on_read_logs(ReadLogs read) {

@@ -84,6 +84,8 @@ class Assembly final : private SessionObserver {
   std::optional<Instant> heard(const HostPort& manager) const override {
     return worker_->heard(manager);
   }
+  manager::PartList assignment_parts() const override;
+  size_t node_count() const override { return worker_->catalogue().nodes().size(); }
 
   Strand& strand_;
   Clock& clock_;

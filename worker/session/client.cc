@@ -6,6 +6,7 @@
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 #include "worker/session/client_impl.h"
+#include "worker/session/offer.h"
 #include "worker/session/relayed_call.h"
 #include "worker/session/tunnel_summary.h"
 
@@ -134,6 +135,7 @@ dispatch::WorkerMessage SessionClient::Impl::registration() {
       static_cast<uint32_t>(std::chrono::ceil<std::chrono::seconds>(claim.probation).count()));
   out.mutable_host()->set_refused(claim.refused);
   out.set_answers_calls(true);
+  out.set_offered_parts(digests_of(offer_));
   if (config_.source_towards) {
     const Result<Ip> source = config_.source_towards(stream_target_);
     if (source) out.set_source_address(source->str());
@@ -197,6 +199,8 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     stream_target_ = addresses_.begin_attempt(open->manager, clock_.now());
     opened_ = clock_.now();
     stream_ = channel_to(stream_target_)->make_stream(strand_, open->unreachable);
+    if (offer_.empty()) offer_ = observer_.assignment_parts();
+    stream_->set_offer(offer_);
     stream_->open(
         registration(),
         [weak = weak_from_this(), number = open->stream](Session::Input input) {
@@ -231,7 +235,9 @@ void SessionClient::Impl::run(Session::Effect& effect) {
   } else if (auto* cluster = std::get_if<Session::DeliverCluster>(&effect)) {
     observer_.on_cluster(std::move(cluster->cluster));
   } else if (auto* assignments = std::get_if<Session::DeliverAssignments>(&effect)) {
+    offer_.clear();
     observer_.on_assignments(assignments->assignments, opened_);
+    if (!stopped_) session_.set_node_count(observer_.node_count());
   } else if (auto* read = std::get_if<Session::DeliverReadLogs>(&effect)) {
     observer_.on_read_logs(std::move(read->read));
   } else if (auto* state = std::get_if<Session::StateChanged>(&effect)) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "model/assignment_parts.h"
 #include "model/invitation.h"
 #include "proto/dispatch.pb.h"
 #include "worker/overlay/ports.h"
@@ -41,6 +42,9 @@ class SessionObserver {
   virtual void on_read_logs(ReadLogs read) = 0;
   // When gossip heard the host of `manager` last. Called from inside the client.
   virtual std::optional<Instant> heard(const HostPort& manager) const = 0;
+  // These two describe the assignments that the node has. They are called from inside the client.
+  virtual manager::PartList assignment_parts() const = 0;
+  virtual size_t node_count() const = 0;
 };
 
 // A manager's node stays with that manager's generation, because a leader of a later one would

@@ -141,6 +141,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   uint64_t stream_number_ = 0;
   HostPort stream_target_;  // as it was dialed
   Instant opened_;
+  manager::PartList offer_;           // It serves all tries until assignments arrive.
   std::optional<Error> quorum_lost_;  // what a manager said last, until another one serves
   Instant quorum_lost_at_;
   std::optional<Error> refusal_;  // what the managers answered when they refused this node

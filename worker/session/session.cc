@@ -1,6 +1,7 @@
 #include "worker/session/session.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace shoal::worker {
@@ -31,6 +32,17 @@ void append(Assignments& to, Assignments& more) {
   append(to.removed_identities, more.removed_identities);
   append(to.identities, more.identities);
   to.identities_round = std::max(to.identities_round, more.identities_round);
+}
+
+// Complete assignments that consist of parts list the backends as edits.
+void fold_backend_edits(Assignments& complete) {
+  std::map<ServiceId, ServiceView::Backends*> views;
+  for (ServiceView& view : complete.services) views[view.id] = &view.backends;
+  for (BackendEdit& edit : std::exchange(complete.backend_edits, {})) {
+    const auto view = views.find(edit.service);
+    if (view == views.end() || !edit.backend) continue;
+    view->second->insert(view->second->end(), std::move(*edit.backend));
+  }
 }
 
 size_t listed(const Assignments& lists) {
@@ -123,6 +135,9 @@ void Session::invite(const std::vector<HostPort>& managers, bool from_own_leader
   std::erase_if(invited_,
                 [this](const auto& each) { return std::ranges::count(managers_, each) > 0; });
   if (!was_invited && !invited_.empty()) hurry(now);
+  if (state_ == State::kWaiting && brief_sessions_ < kMaxBriefSessions) {
+    deadline_ = std::min(deadline_, now + kQuickRetry + spread());
+  }
   // The leader may have sent the invitation just before the registration.
   if (!from_own_leader || now - active_since_ >= kSlowOpenTimeout) doubt(current_, now);
 }
@@ -137,6 +152,13 @@ void Session::leader_answered(const HostPort& leader, Instant now) {
 Duration Session::jittered(Duration delay) {
   const auto half = static_cast<uint64_t>(delay.count()) / 2;
   return Duration(static_cast<int64_t>(half + rng_.below(half + 1)));
+}
+
+Duration Session::spread() {
+  if (nodes_ <= kNodesWithoutSpread) return Duration::zero();
+  const Duration limit =
+      std::min(kMaxSpread, kSpreadPerNode * static_cast<int64_t>(nodes_ - kNodesWithoutSpread));
+  return Duration(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(limit.count()))));
 }
 
 void Session::open(Instant now) {
@@ -198,7 +220,9 @@ void Session::lost(Error error, Instant now, bool redirected) {
   forwarded_to_.reset();
   state_ = State::kWaiting;
   next_heartbeat_ = Instant::max();
+  const bool first_redirect = why == Why::kRedirected && redirects_ == 0;
   deadline_ = now + retry_delay(why, now);
+  if (!first_redirect) deadline_ = deadline_ + spread();
 }
 
 Instant Session::silent_at() const {
@@ -275,6 +299,7 @@ void Session::on(Assignments assignments, Instant now) {
     append(partial_, assignments);
   }
   if (more) return;
+  if (partial_.complete) fold_backend_edits(partial_);
   partial_.more = false;
   partial_.sequence = sequence_;
   effects_.push_back(DeliverAssignments{std::exchange(partial_, {})});

@@ -8,6 +8,8 @@
 //     (half to whole). Redirected, or just bereft of an active session, it tries again at once and
 //     then within kQuickRetry, kQuickTries times: an election takes about a second and nobody wants
 //     to wait longer than it. Followers may go on naming a dead leader, hence the bound.
+//   - In a large cluster, each of these tries but the first redirect also waits for a random share
+//     of kSpreadPerNode for each node, because all nodes lose their leader together.
 //   - Sessions that end as soon as they begin back off too, and so does a host that is refused as a
 //     clone. A try that timed out gives the next one longer, because the path may be slow.
 //   - doubt() makes the leader answer within kDoubtPatience or lose the session: gossip misses its
@@ -45,6 +47,10 @@ class Session {
   static constexpr Duration kQuickRetry = std::chrono::milliseconds(200);
   // 15 quick tries are 3 s at most: longer than an election, short enough to spare dead managers.
   static constexpr int kQuickTries = 15;
+  // The spread is 0.34 s with 200 nodes, and 1.9 s with 1,000.
+  static constexpr size_t kNodesWithoutSpread = 32;
+  static constexpr Duration kSpreadPerNode = std::chrono::milliseconds(2);
+  static constexpr Duration kMaxSpread = std::chrono::seconds(2);
   // From the try to Registered: covers a TLS handshake on a loaded host.
   static constexpr Duration kOpenTimeout = std::chrono::seconds(3);
   // TCP, TLS and Register take up to four round trips, and Shoal supports round trips of a second.
@@ -126,6 +132,7 @@ class Session {
   void overheard(Instant when) {
     if (!forwarded_to_) overheard_ = when;
   }
+  void set_node_count(size_t nodes) { nodes_ = nodes; }
   void tick(Instant now);
   std::vector<Effect> take_effects();
   Instant next_deadline() const;
@@ -149,6 +156,7 @@ class Session {
   void hurry(Instant now);
   // Whoever is at `manager` may be gone.
   void doubt(const HostPort& manager, Instant now);
+  // It ends a long wait, because the cluster has a leader again.
   // An active session is doubted, unless it has just begun with the same leader. The managers that
   // are new get every second try until the leader sends its list, and are not remembered.
   void invite(const std::vector<HostPort>& managers, bool from_own_leader, Instant now);
@@ -188,11 +196,13 @@ class Session {
   void on(ReadLogs read, Instant now);
   void on(Closed closed, Instant now);
   Duration jittered(Duration delay);
+  Duration spread();
 
   Rng& rng_;
   State state_ = State::kStopped;
   std::vector<HostPort> managers_;
   size_t next_manager_ = 0;
+  size_t nodes_ = 0;
   std::optional<HostPort> hint_;
   std::vector<HostPort> invited_;  // They are not in managers_.
   size_t invited_tries_ = 0;

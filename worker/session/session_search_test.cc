@@ -91,6 +91,37 @@ TEST_F(SessionSearch, AnInvitationEndsADeposedLeadersSession) {
   EXPECT_EQ(manager(), leader_);
 }
 
+TEST(SessionDelay, ALargeClusterSpreadsItsTries) {
+  SeededRng rng{1};
+  std::set<int64_t> tenths;
+  for (int node = 0; node < 100; ++node) {
+    Session session({HostPort{Ip::v4(1), 2377}}, rng);
+    session.set_node_count(1000);
+    session.start({});
+    session.tick({});
+    session.receive(1, Registered{"s", seconds(5)}, {});
+    session.receive(1, Session::Closed{unavailable("no leader"), {}}, {});
+    tenths.insert((session.next_deadline() - Instant()) / std::chrono::milliseconds(100));
+  }
+  EXPECT_GE(tenths.size(), 15U);
+  EXPECT_LT(*tenths.rbegin(), 20);
+}
+
+TEST(SessionDelay, AnInvitationEndsALongWait) {
+  SeededRng rng{1};
+  Session session({HostPort{Ip::v4(1), 2377}}, rng);
+  Instant now;
+  session.start(now);
+  for (uint64_t stream = 1; stream < 12; ++stream) {
+    now = session.next_deadline();
+    session.tick(now);
+    session.receive(stream, Session::Closed{unavailable("no leader"), {}}, now);
+  }
+  ASSERT_GE(session.next_deadline() - now, Session::kBackoffMax / 2);
+  session.invite(session.managers(), false, now);
+  EXPECT_LE(session.next_deadline() - now, Session::kQuickRetry);
+}
+
 TEST_F(SessionSearch, AnInvitationNamesANewManager) {
   silent_ = {at(1), at(2), at(3)};
   leader_ = at(4);

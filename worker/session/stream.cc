@@ -3,6 +3,7 @@
 #include "base/rpc/status.h"
 #include "base/runtime/events.h"
 #include "model/relay_limits.h"
+#include "worker/session/offer.h"
 #include "worker/session/wire.h"
 
 namespace shoal::worker {
@@ -137,7 +138,13 @@ void Stream::on_read(bool ok) {
     strand_.post([self = self_] { self->end_writing(); });
     return;
   }
-  Result<std::optional<Session::Input>> input = from_wire(in_);
+  const auto decode = [this]() -> Result<std::optional<Session::Input>> {
+    if (in_.assignments().complete()) {
+      SHOAL_TRY(add_confirmed_parts(std::exchange(offer_, {}), in_));
+    }
+    return from_wire(in_);
+  };
+  Result<std::optional<Session::Input>> input = decode();
   if (!input) {
     deliver(Session::Closed{input.error().wrap("invalid message from the manager"), {}});
     cancel();

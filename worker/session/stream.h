@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "base/runtime/strand.h"
+#include "model/assignment_parts.h"
 #include "proto/dispatch.pb.h"
 #include "worker/session/session.h"
 
@@ -32,6 +33,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
 
   virtual ~Stream() = default;
 
+  // Call it before open(), with the parts that the registration offers.
+  void set_offer(manager::PartList offer) { offer_ = std::move(offer); }
   // `on_input` is called on the strand for each message and at last with Closed, unless close() was
   // called before. Relayed calls go to `on_call` instead.
   void open(dispatch::WorkerMessage first, std::function<void(Session::Input)> on_input,
@@ -82,6 +85,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   Strand& strand_;
   dispatch::WorkerMessage out_;
   dispatch::ManagerMessage in_;
+  manager::PartList offer_;       // After open(), only on_read() uses it.
   std::shared_ptr<Stream> self_;  // until on_done()
   // Strand only:
   std::function<void(Session::Input)> on_input_;

@@ -43,6 +43,7 @@ class Network {
     FakeProbeTransport* probes = nullptr;
     FakeRaftTransport* raft = nullptr;
     manager::DispatcherServer* dispatcher = nullptr;
+    uint64_t session_bytes = 0;  // The daemon has received these as the client of session streams.
   };
 
   Network(World& world, size_t hosts);

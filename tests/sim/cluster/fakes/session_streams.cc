@@ -251,6 +251,7 @@ void ClientEnd::accept() {
     const Network::Sockets& sockets = network_.host(manager_host_);
     if (sockets.dispatcher == nullptr) return connection_->abort(Connection::Side::kServer);
     Process::charge(Work::kConnection);
+    Process::charge(Work::kHandshake);
     request_.caller = network_.host(process_->host()).certificate;
     request_.source = address_of(process_->host());
     sockets.dispatcher->accept(request_, [&](ManagerEnd::Events events) {
@@ -278,6 +279,7 @@ void ClientEnd::progress() {
     inbox_.pop_front();
     charge_message(message.size());
     manager_->consumed(message.size());
+    network_.host(process_->host()).session_bytes += message.size();
     SHOAL_CHECK(std::exchange(reading_, nullptr)->ParseFromString(message), "a malformed message");
     return report_read(true);
   }

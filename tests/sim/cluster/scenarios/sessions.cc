@@ -1,4 +1,6 @@
-// Scenarios in which a live node cannot reach the leader, or any manager.
+// Scenarios in which a live node cannot reach the leader, or any manager, or gets a new leader.
+#include <iostream>
+
 #include "tests/sim/cluster/scenarios/support.h"
 
 namespace shoal::cluster_sim {
@@ -114,6 +116,51 @@ Report later_manager_is_found(World& world) {
   return report_of(run);
 }
 
+// Returns the bytes that the worker receives from the leader's crash until well after the election.
+uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
+  World& world = run.cluster.world();
+  Network& network = run.cluster.network();
+  world.run_for(10s);
+  const worker::Catalogue& catalogue = *run.cluster.catalogue(host);
+  const size_t backends = catalogue.backend_count();
+  const uint64_t round = catalogue.services_round();
+  const uint64_t before = network.host(host).session_bytes;
+  const HostIndex former = run.cluster.leader()->process().host();
+  run.cluster.kill_daemon(former);
+  run.cluster.start_daemon(former);
+  require(world.run_until(20s, [&] { return run.cluster.leader() != nullptr; }), "no election");
+  if (forwarded) network.block(run.cluster.leader()->process().host(), host);
+  const worker::SessionClient& session = run.cluster.worker(host)->assembly().session();
+  const auto resumed = [&] {
+    return catalogue.services_round() != round && session.forwarded_to().has_value() == forwarded;
+  };
+  require(world.run_until(30s, resumed), "the worker gets no assignments");
+  world.run_for(5s);
+  expect(run, catalogue.backend_count() == backends, "the election has changed the backends");
+  network.heal();
+  return network.host(host).session_bytes - before;
+}
+
+// The worker's own tasks and the identities for their policy grow with the backends.
+Report new_leader_sends_little(World& world) {
+  constexpr HostIndex kWorker = 3;
+  Run run(world, {4, 3});
+  manager::ServiceSpec spec = run.user.web_service("web", kWebPort, 16);
+  spec.labels = {{"shoal.allow.in", "web"}, {"team", "shop"}, {"tier", "front"}};
+  deploy(run, spec);
+  const uint64_t few = bytes_after_election(run, kWorker, false);
+  run.user.must(run.user.scale("web", 160));
+  require(runs_within(run, 120s, "web", 160), "the service does not grow");
+  const Tasks before = running_tasks(run, "web");
+  const uint64_t many = bytes_after_election(run, kWorker, false);
+  const uint64_t forwarded = bytes_after_election(run, kWorker, true);
+  std::cout << "bytes after an election: " << few << " with 16 backends, " << many
+            << " with 160, and " << forwarded << " through a follower\n";
+  expect(run, std::max(many, forwarded) <= 2 * few, "the bytes grow with the backends");
+  expect(run, count_lost(run, "web", before) == 0, "a healthy task was replaced");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> sessions_scenarios() {
@@ -122,6 +169,7 @@ std::vector<Scenario> sessions_scenarios() {
       {"stranded-node-gives-up-its-tasks", stranded_node},
       {"deposed-leader-is-left", deposed_leader_is_left},
       {"later-manager-is-found", later_manager_is_found},
+      {"new-leader-sends-little", new_leader_sends_little},
   };
 }
 
