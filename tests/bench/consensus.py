@@ -11,7 +11,8 @@ import pathlib
 import re
 
 import etcd_peer
-from measure import LAB, REPO, Series, ratio, run, say, wait_until
+import peer_programs
+from measure import LAB, Series, program, ratio, run, say, wait_until
 
 CLIENTS = (1, 64, 512)
 LOAD_HOST = 4
@@ -35,7 +36,7 @@ class System:
     def load(self, op, clients, *arguments, objects=0, timeout=180):
         """One measurement. Creating objects, it goes on where the last one ended."""
         command = [
-            *(LAB, "exec", f"h{LOAD_HOST}", "--", load_binary(), *self.arguments),
+            *(LAB, "exec", f"h{LOAD_HOST}", "--", program("consensus_load"), *self.arguments),
             *("--op", op, "--address", self.leader()),
             *("--clients", clients, "--prefix", "made-", "--objects", objects or OBJECTS),
             *("--first", self.used if op == "create" else 0, *arguments),
@@ -60,10 +61,6 @@ class System:
         """So many objects are there afterwards."""
         if self.used < objects:
             self.load("create", 64, "--count", objects - self.used, timeout=1800)
-
-
-def load_binary():
-    return REPO / "build" / "release" / "bin" / "consensus_load"
 
 
 def lab_env(number):
@@ -254,4 +251,4 @@ def measure(options):
             say(f"{system.name}: {system.used} objects made, errors {system.errors or 'none'}")
             if system.errors:
                 lines.append(f"| errors of {system.name} | {system.errors} | | | | |")
-    return "\n".join(lines) + "\n"
+    return "\n".join([*lines, "", peer_programs.versions("etcd"), ""])

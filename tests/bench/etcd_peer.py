@@ -1,4 +1,4 @@
-"""The peer: Debian's etcd, a member on each of a lab's hosts, TLS on all its ports."""
+"""The peer: Debian's newest etcd, a member on each of a lab's hosts, TLS on all its ports."""
 
 import contextlib
 import json
@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import subprocess
 
+import peer_programs
 from measure import LAB, run, wait_until
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
@@ -18,6 +19,7 @@ class Etcd:
         self.directory = pathlib.Path(directory)
         self.addresses = addresses  # by host number
         self.processes = []
+        self.programs = peer_programs.directory("etcd")
 
     @property
     def client_files(self):
@@ -94,7 +96,8 @@ class Etcd:
         for number, address in self.addresses.items():
             client, peer = f"https://{address}:{CLIENT_PORT}", f"https://{address}:{PEER_PORT}"
             command = [
-                *("etcd", "--name", f"h{number}", "--data-dir", self.directory / f"h{number}"),
+                self.programs / "etcd",
+                *("--name", f"h{number}", "--data-dir", self.directory / f"h{number}"),
                 *("--initial-cluster", peers, "--log-level", "error"),
                 *("--quota-backend-bytes", 8 << 30),  # all that a run may write
                 *("--listen-client-urls", client, "--advertise-client-urls", client),
@@ -116,7 +119,7 @@ class Etcd:
         certificate, key, root = self.client_files
         endpoint = f"https://{self.addresses[number]}:{CLIENT_PORT}"
         tls = (f"--cert={certificate}", f"--key={key}", f"--cacert={root}")
-        command = ("env", "ETCDCTL_API=3", "etcdctl", f"--endpoints={endpoint}", *tls, *arguments)
+        command = (self.programs / "etcdctl", f"--endpoints={endpoint}", *tls, *arguments)
         return run(LAB, "exec", f"h{number}", "--", *command)
 
     def status(self, number):

@@ -1,15 +1,13 @@
 """The tunnel between two namespaces, directly and through a relay in a third, beside Nebula in both
-modes where it is installed. All three share this machine's CPUs."""
+modes. All three share this machine's CPUs."""
 
 import contextlib
-import json
 import os
-import pathlib
-import shutil
 import subprocess
-import tempfile
 
-from measure import Place, program, run, servers, tcp_gbps, verdict_row, wait_until
+import peer_programs
+import vpn_peers
+from measure import Place, program, run, servers, tcp_gbps, verdict_row
 from tunnel import rounds
 
 HOSTS, RELAY = (1, 2), 3
@@ -75,46 +73,20 @@ def shoal(stack, name):
     return places
 
 
-def nebula(stack, name):
-    """With its default cipher, AES, and the largest MTU that fits: a relay adds 32 bytes."""
-    port, relayed = PORTS[name], name == "Nebula relayed"
-    subnet = f"10.81.{int(relayed)}"
-    folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-    run("nebula-cert", "ca", "-name", "bench", cwd=folder)
-    anything = [{"port": "any", "proto": "any", "host": "any"}]
-    for host in (RELAY, *HOSTS):
-        run("nebula-cert", "sign", "-name", host, "-ip", f"{subnet}.{host}/24", cwd=folder)
-        others = [] if host == RELAY else [f"{subnet}.{RELAY}"]
-        config = {
-            "pki": {"ca": "ca.crt", "cert": f"{host}.crt", "key": f"{host}.key"},
-            "static_host_map": {each: [f"{address(RELAY)}:{port}"] for each in others},
-            "lighthouse": {"am_lighthouse": host == RELAY, "hosts": others,
-                           "local_allow_list": {"192.168.91.0/24": True}},
-            "relay": {"am_relay": host == RELAY, "relays": others if relayed else []},
-            "listen": {"host": address(host), "port": port,
-                       "read_buffer": 8 << 20, "write_buffer": 8 << 20},
-            "tun": {"dev": f"nebula{int(relayed)}", "mtu": 1408 if relayed else 1440},
-            "firewall": {"inbound": anything, "outbound": anything},
-        }
-        (folder / f"{host}.yml").write_text(json.dumps(config), encoding="utf-8")
-        start(stack, "ip", "netns", "exec", space(host), "nebula", "-config", f"{host}.yml",
-              cwd=folder, stdout=subprocess.DEVNULL)
-    return [Place(["ip", "netns", "exec", space(host)], f"{subnet}.{host}") for host in HOSTS]
-
-
 def measure(options):
     with contextlib.ExitStack() as stack:
         network(stack)
         systems = {name: shoal(stack, name) for name in ("direct", "relayed", "stream")}
         serving = [server for _, server in systems.values()]
-        if shutil.which("nebula"):
-            systems |= {name: nebula(stack, name) for name in ("Nebula direct", "Nebula relayed")}
-            serving.append(systems["Nebula direct"][1])  # Both are in one namespace.
+        hosts = [Place(["ip", "netns", "exec", space(host)], address(host))
+                 for host in (*HOSTS, RELAY)]
+        for name, relayed in (("Nebula direct", False), ("Nebula relayed", True)):
+            systems[name] = vpn_peers.nebula(stack, hosts, PORTS[name], relayed)
+        serving.append(systems["Nebula direct"][1])  # Both are in one namespace.
         for server in serving:
             stack.enter_context(servers(server))
-        for name, (client, server) in systems.items():
-            wait_until(lambda a=client, b=server: a.run("ping", "-c", 1, "-W", 1, b.address), 30,
-                       f"a path ({name})")
+        for client, server in systems.values():
+            vpn_peers.wait_for_path(client, server)
             tcp_gbps(client, server, 1)
         series = rounds(options, systems, tcp_gbps)
     rows = [("relayed", "direct", 0.5), ("stream", "relayed", 0.5),
@@ -123,4 +95,4 @@ def measure(options):
         "| what | tunnel | against | ratio (median, min to max) | target | |",
         "|---|---|---|---|---|---|",
         *(verdict_row(f"TCP, {ours}", series[ours], (theirs, series[theirs]), target)
-          for ours, theirs, target in rows if theirs in series), ""])
+          for ours, theirs, target in rows), "", peer_programs.versions("nebula"), ""])

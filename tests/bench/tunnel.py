@@ -1,18 +1,17 @@
 """An encrypted overlay between two hosts of the lab, beside a clear one, a VXLAN built by hand, and
-wireguard-go where it is installed. Also while the underlay loses one packet in a hundred, and with
-datagrams of 1,400 bytes."""
+wireguard-go. Also while the underlay loses one packet in a hundred, and with datagrams of 1,400
+bytes."""
 
 import contextlib
 import json
-import os
 import re
-import shutil
-import subprocess
 from collections.abc import Iterator
 
 import handmade
 import lab_hosts
 import paired
+import peer_programs
+import vpn_peers
 from handmade import host_namespace as host
 from measure import (CLIENT_CPU, Place, Series, go_first, program, ratio, run, say, servers,
                      tcp_gbps, tcp_latency_us, verdict_row)
@@ -21,37 +20,6 @@ RANGE_HEADER = ("| what | Shoal | against | ratio (median, min to max) | bar | |
                 "|---|---|---|---|---|---|")
 PLAIN = ("hand-built VXLAN", "clear overlay")
 UDP_PRECISION, UDP_LEAST = 0.15, 1e6  # where the search for a rate ends: a part of it; bit/s
-
-
-def ip(*words):
-    run("ip", *" ".join(words).split())
-
-
-def wireguard(stack):
-    """Its interfaces are the endpoints': it carries packets and knows no overlays."""
-    keys = [run("wg", "genkey").strip() for _ in (1, 2)]
-    public = [subprocess.run(["wg", "pubkey"], input=key, capture_output=True, text=True,
-                             check=True).stdout.strip() for key in keys]
-    for number in (1, 2):
-        peer = lab_hosts.host_place(3 - number).address
-        enter = ["nsenter", f"--net=/run/netns/{host(number)}"]
-        name = f"shoalbwg{number}"
-        node = subprocess.Popen([*enter, "wireguard-go", "-f", name], stdout=subprocess.DEVNULL,
-                                stderr=subprocess.DEVNULL)
-        stack.callback(node.wait, timeout=10)
-        stack.callback(node.terminate)
-        for _ in range(100):
-            if os.path.exists(f"/var/run/wireguard/{name}.sock"):
-                break
-            run("sleep", "0.05")
-        # Not put first: beside a client that sends all it can, nothing else would get through.
-        subprocess.run([*enter, "wg", "set", name, "private-key", "/dev/stdin",
-                        "listen-port", "51820", "peer", public[2 - number], "allowed-ips",
-                        "10.79.0.0/24", "endpoint", f"{peer}:51820"],
-                       input=keys[number - 1], text=True, check=True)
-        ip("-n", host(number), f"addr add 10.79.0.{number}/24 dev {name}")
-        ip("-n", host(number), f"link set {name} mtu 1420 up")
-    return [Place(["nsenter", f"--net=/run/netns/{host(i)}"], f"10.79.0.{i}") for i in (1, 2)]
 
 
 def udp_gbps(client, server, seconds):
@@ -164,11 +132,9 @@ def stream_rows(options, systems: dict[str, list[Place]]) -> list[str]:
 
 
 def other_rows(options, systems: dict[str, list[Place]]) -> Iterator[str]:
-    if "wireguard-go" in systems:  # It is too slow for the short rounds of stream_rows().
-        pair = {name: systems[name] for name in ("tunnel", "wireguard-go")}
-        series = rounds(options, pair, tcp_gbps)
-        yield verdict_row("TCP, one stream", series["tunnel"],
-                          ("wireguard-go", series["wireguard-go"]), 12)
+    series = rounds(options, {name: systems[name] for name in ("tunnel", "wireguard-go")}, tcp_gbps)
+    yield verdict_row("TCP, one stream", series["tunnel"],
+                      ("wireguard-go", series["wireguard-go"]), 2)
     yield from report("UDP, 1,400 B, none lost", rounds(
         options, {name: systems[name] for name in ("tunnel", *PLAIN)}, udp_gbps), 0.3)
     # A rate, so that more is better here too.
@@ -189,8 +155,8 @@ def measure(options):
         lines = [*paired.HEADER, *stream_rows(options, systems | before)]
         if options.targets:
             return "\n".join(lines) + "\n"
-        if shutil.which("wireguard-go") and shutil.which("wg"):
-            systems["wireguard-go"] = wireguard(stack)
-            stack.enter_context(servers(systems["wireguard-go"][1]))
+        hosts = [lab_hosts.host_place(number) for number in (1, 2)]
+        systems["wireguard-go"] = vpn_peers.wireguard(stack, hosts)
+        stack.enter_context(servers(systems["wireguard-go"][1]))
         lines += ["", *RANGE_HEADER, *other_rows(options, systems)]
-    return "\n".join([*lines, *peers()]) + "\n"
+    return "\n".join([*lines, *peers(), "", peer_programs.versions("wireguard-go"), ""])
