@@ -32,7 +32,7 @@ class AcceptingLeader final : public LeaderStream {
   void cancel() override {}
 };
 
-class ForwarderTest : public StoreTest, public Replica, public Clock {
+class SessionForwarderTest : public StoreTest, public Replica, public Clock {
  protected:
   void TearDown() override { forwarder_.end_all(unavailable("the test has ended")); }
 
@@ -70,7 +70,7 @@ class ForwarderTest : public StoreTest, public Replica, public Clock {
       *this, {.make_stream = [this](const HostPort&, const ForwardedNode&) { return to_leader_; }}};
 };
 
-TEST_F(ForwarderTest, ANewSessionEndsTheStuckOneOfTheSameNode) {
+TEST_F(SessionForwarderTest, ANewSessionEndsTheStuckOneOfTheSameNode) {
   const auto stuck = connect("h2");
   const auto other = connect("h3");
   EXPECT_FALSE(stuck->canceled);
