@@ -94,9 +94,19 @@ TEST_F(UnseenTaskTest, ItRunsOnUntilContainerdAnswers) {
 }
 
 TEST_F(UnseenTaskTest, ItHasFailedAfterAReboot) {
-  core_.set_rebooted();
+  core_.set_rebooted(now_);
   inherit();
   EXPECT_EQ(status_after(TaskCore::kPresumeAfter).state, TaskState::kFailed);
+}
+
+TEST_F(UnseenTaskTest, AnAbsentContainerdIsAwaitedFromTheDaemonsStart) {
+  core_.set_rebooted(now_);
+  now_ = now_ + (TaskCore::kBootGrace - TaskCore::kDoubtAfter);
+  inherit();
+  core_.looked(unavailable("connection refused"), at());
+  EXPECT_EQ(status_after(TaskCore::kDoubtAfter).state, TaskState::kRunning);
+  core_.looked(unavailable("connection refused"), at());
+  EXPECT_EQ(status_after({}).state, TaskState::kFailed);
 }
 
 }  // namespace

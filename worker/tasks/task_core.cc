@@ -88,7 +88,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
     held.status.running_at = {};  // by their clock, and they keep it
     if (!looked_ && !known.container.empty()) {
       doubt_at_ = std::min(doubt_at_, at.now + kDoubtAfter);
-      if (rebooted_) presume_at_ = std::min(presume_at_, at.now + kPresumeAfter);
+      if (boot_grace_end_) presume_at_ = std::min(presume_at_, at.now + kPresumeAfter);
     }
     if (manager::is_stopping(known)) {
       held.fault = TaskStatus{TaskState::kFailed, at.wall, {}, known.message};
@@ -122,6 +122,10 @@ void TaskCore::looked(const Result<Found>& found, Moment at) {
     }
   } else {
     look_at_ = at.now + look_backoff_.next();
+    if (boot_grace_end_ && presume_at_ != Instant::max()) {
+      if (at.now < *boot_grace_end_) look_at_ = std::min(look_at_, *boot_grace_end_);
+      if (at.now >= *boot_grace_end_) presume_at_ = at.now;
+    }
     // Those that may have a container wait for the answer.
     for (auto& [id, held] : held_) {
       const bool is_new = held.assigned && held.status.container.empty() && !hang_.gives_up();

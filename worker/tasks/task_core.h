@@ -111,6 +111,9 @@ class TaskCore {
   static constexpr Duration kDoubtAfter = std::chrono::milliseconds(500);
   // containerd has this long to supply the exit code of a task that is known to have ended.
   static constexpr Duration kPresumeAfter = std::chrono::seconds(10);
+  // After a reboot, containerd may start this much later than the daemon. A call that fails after
+  // that ends the wait for the exit codes.
+  static constexpr Duration kBootGrace = std::chrono::seconds(5);
   // After a step that failed and must not be given up: to look, to stop, to remove.
   static constexpr Duration kTryAgain = std::chrono::seconds(1);
   static constexpr Duration kMaxTryAgain = std::chrono::seconds(8);
@@ -128,7 +131,7 @@ class TaskCore {
   // their volumes. It needs no earlier assignments.
   void evict(Moment at);
   // No task has started since the host's boot. The call must precede the first assignments.
-  void set_rebooted() { rebooted_ = true; }
+  void set_rebooted(Instant now) { boot_grace_end_ = now + kBootGrace; }
   // A task is lost while its network namespace is gone and containerd has not reported its exit.
   void set_lost(const TaskId& id, bool lost, Moment at);
   // Answers kLook.
@@ -218,7 +221,7 @@ class TaskCore {
   bool looking_ = false;
   bool looked_ = false;
   Instant look_at_ = Instant::max();
-  bool rebooted_ = false;
+  std::optional<Instant> boot_grace_end_;  // It is set after a reboot.
   // These two run from the first assignments until containerd has listed its containers.
   Instant doubt_at_ = Instant::max();
   Instant presume_at_ = Instant::max();

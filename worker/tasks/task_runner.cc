@@ -53,7 +53,7 @@ TaskRunner::~TaskRunner() { timer_->cancel(); }
 void TaskRunner::watch(bool rebooted,
                        std::function<void(const OwnWithdrawals::Changes&)> withdraw) {
   withdraw_ = std::move(withdraw);
-  if (rebooted) core_.set_rebooted();
+  if (rebooted) core_.set_rebooted(clock_.now());
   withdrawals_.start(listed_tasks(catalogue_, place_.node), rebooted, clock_.now());
   watch_again_at_ = clock_.now();
   turn_soon();
@@ -240,6 +240,8 @@ void TaskRunner::look() {
   run(ends_, std::bind_front(&TaskRuntime::follow, runtime_.get(), listener),
       [this, for_core = core_looks_](const Result<std::vector<ContainerNews>>& all) {
         if (!all) {
+          // The warning keeps the replacements of these tasks away from this node.
+          if (!listed_tasks(catalogue_, place_.node).empty()) host_.task_failed();
           if (for_core) core_.looked(all.error(), now());
           if (!core_looks_) watch_again_at_ = clock_.now() + TaskCore::kMaxTryAgain;
           return;
