@@ -22,6 +22,15 @@ std::string service_name_of(const Catalogue& catalogue, const TaskId& id) {
   return found == catalogue.tasks().end() ? "-" : found->second.service_name;
 }
 
+// A thread that was just refused becomes a warning only some seconds later.
+std::set<Shortage> current_shortages(Instant now) {
+  std::vector<HealthWarning> recent;
+  ShortageLog::of_process().add_warnings(recent, now);
+  std::set<Shortage> all = lifecycle::shortages_in(recent);
+  all.merge(lifecycle::shortages_in(health::current()));
+  return all;
+}
+
 // The assignment cache has no tasks, but it has their backends and endpoints.
 std::set<TaskId> listed_tasks(const Catalogue& catalogue, const NodeId& self) {
   std::set<TaskId> out;
@@ -177,7 +186,7 @@ void TaskRunner::run_step(Lane& lane, const TaskStep& step, std::function<void(D
     if (!result) {
       log::info(kLog, "task operation failed id={} service={} error={}", step.task.str(),
                 service_name_of(catalogue_, step.task), result.error().message);
-      core_.set_shortages(lifecycle::shortages_in(health::current()));
+      core_.set_shortages(current_shortages(clock_.now()));
       if (const auto shortage = lifecycle::start_shortage(result.error(), {})) {
         ShortageLog::of_process().note(
             *shortage, "the host lacks the resources to start or stop a task", clock_.now());

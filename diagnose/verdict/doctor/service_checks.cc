@@ -215,6 +215,8 @@ class ServiceJudge {
   }
 
   bool has_given_up(const ListedTask& last) const {
+    const manager::TaskReason reason = manager::wire::reason_of(last.task().status());
+    if (reason == manager::TaskReason::kGivenUp) return false;  // It used no restart attempt.
     if (policy().condition() == services::Restart::NONE) return true;
     if (policy().condition() == services::Restart::ON_FAILURE &&
         state_of(last) == TaskState::kComplete) {

@@ -192,6 +192,14 @@ TEST(ServiceChecks, ATaskThatNeedsOneNodeIsNotToldToAddAnother) {
   EXPECT_THAT(remedy("no suitable node", "node.id==$(x)"), testing::HasSubstr("activate NODE`"));
 }
 
+TEST(ServiceChecks, ATaskThatItsNodeGaveUpIsReplacedUnderAnyPolicy) {
+  const ServiceVerdict verdict =
+      verdict_on({{kRejected, 5, -1, "the node gave up the task: full"}}, restarts(Restart::NONE));
+  for (const std::string& line : verdict.findings.at(0).evidence()) {
+    EXPECT_THAT(line, testing::Not(testing::HasSubstr("does not replace")));
+  }
+}
+
 TEST(ServiceChecks, NoStateOfATaskLeavesAShortServiceWithoutAFinding) {
   for (const auto state : {kNew, kPending, kAssigned, kAccepted, kPreparing, kReady, kStarting,
                            kComplete, kShutdown, kFailed, kRejected, kOrphaned}) {

@@ -26,9 +26,13 @@ constexpr std::pair<std::string_view, Shortage> kShortageTexts[] = {
 };
 
 // shoald, containerd, the shim and runc do these things outside of the container's limits.
-constexpr std::string_view kHostStepTexts[] = {
-    kOwnThreadText,     "fork/exec",    "failed to start shim",
-    "init process I/O", "io pipe copy", "unable to retrieve OCI runtime error"};
+constexpr std::string_view kHostStepTexts[] = {kOwnThreadText,
+                                               "fork/exec",
+                                               "failed to start shim",
+                                               "init process I/O",
+                                               "io pipe copy",
+                                               "cannot enter the network namespace",
+                                               "unable to retrieve OCI runtime error"};
 
 bool failed_outside_container(const Error& error) {
   return std::ranges::any_of(kHostStepTexts, [&](std::string_view words) {

@@ -42,6 +42,8 @@ TEST(CheckFault, AShortageOutsideOfTheContainerNeedsNoWarning) {
     EXPECT_TRUE(start_shortage(internal_error(text), {})) << text;
   }
   EXPECT_EQ(start_shortage(thread_refused(), {}), Shortage::kProcesses);
+  EXPECT_TRUE(start_shortage(
+      unavailable("cannot enter the network namespace: Resource temporarily unavailable"), {}));
 }
 
 TEST(CheckFault, AStartFailsAtTheTasksOwnMountsAndLimits) {
