@@ -91,12 +91,12 @@ class Shortages(ContainerdTest):
         wait_until(lambda: not manages(), "it is a worker again")
         self.assertEqual(self.lab.env("h2")["PID"], pid)
 
-    def test_a_start_without_inodes_uses_no_restart_attempt(self) -> None:
+    def test_a_start_on_a_read_only_disk_uses_no_restart_attempt(self) -> None:
         containers = Path(self.lab.env("h2")["STATE_DIR"]).parent / "containers"
         wait_until(lambda: not self.lab.shoal("h2", "ps", "-aq").stdout, "no container is left")
-        self.lab.on("h2", "mount", "-t", "tmpfs", "-o", "nr_inodes=1", "full", containers)
+        self.lab.on("h2", "mount", "-t", "tmpfs", "-o", "ro", "broken", containers)
         try:
-            self.expect_warning("inodes")
+            self.expect_warning("is read-only")
             self.service("once", "--restart-condition none")
             wait_until(lambda: "the node gave up the task" in self.lab.shoal(
                 "h1", "service", "ps", "--no-trunc", "once").stdout, "the start fails")
