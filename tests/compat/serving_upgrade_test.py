@@ -36,9 +36,9 @@ class ServingCluster(MixedCluster):
 class OldWorkers(ServingCluster):
     def check_scheduled_run(self) -> None:
         month = (time.gmtime().tm_mon + 5) % 12 + 1
-        self.service("dump", "-d", "--no-resolve-image", "--mode", "replicated-job", "-l",
-                     f"shoal.schedule=0 0 1 {month} *", "--constraint", "node.role==worker",
-                     *SLEEPER, command=["1000"])
+        self.shoal("service", "create", "--name", "dump", "-d", "--no-resolve-image", "--mode",
+                   "replicated-job", "-l", f"shoal.schedule=0 0 1 {month} *", "--constraint",
+                   "node.role==worker", *SLEEPER, "shop", "1000")
         self.shoal("service", "update", "-d", "--no-resolve-image", "--force", "dump")
         [host] = wait_until(lambda: self.running("dump"), "the job runs")
         self.lab("cut", host)
