@@ -151,6 +151,7 @@ void Assembly::housekeeping() {
   const bool learners = members_.tick();
   gossip_keys_.tick();
   report_withdrawals();
+  if (dispatcher_.core().queued_sessions() != 0) orchestrator_.sessions_queued();
   inviter_.tick(ports_.clock.now());
   housekeeping_timer_->wake_at(
       ports_.clock.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
