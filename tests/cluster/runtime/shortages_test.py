@@ -1,6 +1,7 @@
 """A worker that lacks threads, inodes or a writable disk warns, and keeps its daemon and tasks."""
 import contextlib
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -85,7 +86,8 @@ class Shortages(ContainerdTest):
 
         with self.no_more_threads(pid):
             self.lab.shoal("h1", "node", "promote", "h2")
-            wait_until(lambda: "error=cannot start a thread" in self.lab.log("h2", 20), "it fails")
+            wait_until(lambda: re.search("role, retrying.*start a thread", self.lab.log("h2", 50)),
+                       "the promotion fails")
         wait_until(lambda: "Reachable" in self.lab.shoal("h1", "node", "ls").stdout, "it joins", 90)
         self.lab.shoal("h1", "node", "demote", "h2")
         wait_until(lambda: not manages(), "it is a worker again")
