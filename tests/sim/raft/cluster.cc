@@ -126,8 +126,9 @@ void Cluster::draw_bounds() {
 raft::DriverConfig Cluster::config(RaftId id) {
   raft::DriverConfig config = base_;
   config.core.id = id;
-  // A third of the members act as an older release, so that the timeouts in a group are unequal.
-  if (SeededRng(seed_ * raft::kMaxMembers + id).below(3) == 0) config.core.calm_period = {};
+  // The later members act as an older release, so that the timeouts in a group are unequal.
+  const RaftId upgraded = 1 + seed_ / 3 % size_;
+  if (id > upgraded) config.core.calm_period = {};
   for (RaftId peer = 1; peer <= nodes_.size(); ++peer) {
     config.initial_peers.push_back({peer, address(peer), false});
   }
@@ -363,6 +364,7 @@ void Cluster::check_logs() {
 
 std::optional<std::string> Cluster::run() {
   grow();
+  if (!violation_ && base_.core.calm_period != Duration{0}) backoff_fault();
   if (!violation_) trouble();
   if (!violation_) {
     heal();

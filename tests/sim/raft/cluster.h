@@ -109,6 +109,7 @@ class Cluster {
   void members_told(const Node& node, const std::vector<raft::Member>& members);
   void relay_fault();
   void restart_fault();
+  void backoff_fault();
   void transfer_fault();
   void slow_answers_fault();
   void slow_hand_over(Node& at, raft::RaftId to);

@@ -264,6 +264,22 @@ void Cluster::restart_fault() {
   network_.cut.clear();
 }
 
+// The leader has a short term, leads again with a longer timeout, and is then cut off. Members
+// without the back-off replace it before it notices.
+void Cluster::backoff_fault() {
+  Node* const first = leader();
+  if (first == nullptr) return;
+  cut_off(*first);
+  run_for(seconds(2));
+  network_.cut.clear();
+  run_for(milliseconds(500));
+  if (Node* const at = leader()) at->enter([&] { (void)at->driver().transfer(first->id()); });
+  run_for(milliseconds(500));
+  cut_off(*first);
+  play(40, milliseconds(100));
+  network_.cut.clear();
+}
+
 // The word to take over comes when its receiver has given its leader up.
 void Cluster::slow_hand_over(Node& at, RaftId to) {
   network_.slow_hand_over = true;
