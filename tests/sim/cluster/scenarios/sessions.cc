@@ -123,7 +123,8 @@ uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
   world.run_for(10s);
   const worker::Catalogue& catalogue = *run.cluster.catalogue(host);
   const size_t backends = catalogue.backend_count();
-  const uint64_t round = catalogue.services_round();
+  // Complete assignments replace this object.
+  const worker::NetworkPtr marker = catalogue.networks().begin()->second;
   const uint64_t before = network.host(host).session_bytes;
   const HostIndex former = run.cluster.leader()->process().host();
   run.cluster.kill_daemon(former);
@@ -132,7 +133,8 @@ uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
   if (forwarded) network.block(run.cluster.leader()->process().host(), host);
   const worker::SessionClient& session = run.cluster.worker(host)->assembly().session();
   const auto resumed = [&] {
-    return catalogue.services_round() != round && session.forwarded_to().has_value() == forwarded;
+    return catalogue.networks().begin()->second != marker &&
+           session.forwarded_to().has_value() == forwarded;
   };
   require(world.run_until(30s, resumed), "the worker gets no assignments");
   world.run_for(5s);
