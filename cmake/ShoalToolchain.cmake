@@ -24,7 +24,7 @@ find_program(SHOAL_MOLD mold)
 if(SHOAL_MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
   # Group the static initializers and the cold code, as GNU ld does. The kernel maps 64 KiB around
-  # each page that runs, so hundreds of scattered initializers would make unused code resident.
+  # each page that runs, so scattered initializers would make 1 MB of unused code resident.
   add_link_options(LINKER:-z,keep-text-section-prefix)
   # mold 2.37 writes over an existing program, and leaves old relocations in a static PIE's unused
   # slots. They would corrupt its data at each start.
