@@ -61,8 +61,9 @@ void SessionClient::Impl::turn() {
   }
   for (Session::Effect& effect : session_.take_effects()) run(effect);
   if (stopped_) return;  // an observer may have ended us
-  const Instant next =
-      std::min({session_.next_deadline(), guard_.next_deadline(), fence_.next_deadline()});
+  send_due_reports();
+  const Instant next = std::min({session_.next_deadline(), guard_.next_deadline(),
+                                 fence_.next_deadline(), reports_.next_deadline()});
   timer_->wake_at(next, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->turn_soon();
   });
@@ -146,6 +147,12 @@ dispatch::WorkerMessage SessionClient::Impl::registration() {
   if (const auto generation = fence_.record().generation) out.set_generation(*generation);
   out.set_may_advance(fence_.may_advance() && !own.pins_generation);
   return message;
+}
+
+void SessionClient::Impl::send_due_reports() {
+  if (clock_.now() < reports_.next_deadline()) return;
+  const auto due = reports_.take(observer_.node_count(), clock_.now());
+  if (stream_) stream_->send_reports(manager::wire::to_wire(due));
 }
 
 void SessionClient::Impl::report_health() {
@@ -236,6 +243,8 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     observer_.on_cluster(std::move(cluster->cluster));
   } else if (auto* assignments = std::get_if<Session::DeliverAssignments>(&effect)) {
     offer_.clear();
+    const Assignments& lists = assignments->assignments;
+    if (!lists.tasks.empty() || !lists.removed_tasks.empty()) reports_.answered();
     observer_.on_assignments(assignments->assignments, opened_);
     if (!stopped_) session_.set_node_count(observer_.node_count());
   } else if (auto* read = std::get_if<Session::DeliverReadLogs>(&effect)) {
@@ -247,6 +256,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
       state->error.message += " (dialed at " + stream_target_.str() + ")";
     }
     refusal_.reset();
+    reports_ = {};  // The next session's assignments show what has to be reported again.
     if (!state->active && is_refusal(state->error.code)) refusal_ = state->error;
     if (const auto& leader = session_.forwarded_to(); leader && state->active) {
       log::info(kLog, "registered through a follower address={} unreachable_leader={}",

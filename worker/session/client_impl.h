@@ -6,6 +6,7 @@
 
 #include "model/wire/service_messages.h"
 #include "worker/session/client.h"
+#include "worker/session/report_pace.h"
 #include "worker/session/stream.h"
 
 namespace shoal::worker {
@@ -63,7 +64,10 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
     turn_soon();
   }
   void tell_tasks(const std::vector<manager::TaskReport>& reports) {
-    if (stream_ && session_.active()) stream_->send_reports(manager::wire::to_wire(reports));
+    if (!stream_ || !session_.active()) return;
+    reports_.add(reports);
+    send_due_reports();
+    if (reports_.next_deadline() != Instant::max()) turn_soon();
   }
   void tell_services_in_place(uint64_t round) {
     if (stream_ && session_.active()) stream_->send_services_round(round);
@@ -106,6 +110,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void save_generation();
   dispatch::WorkerMessage registration();
   void report_health();
+  void send_due_reports();
   void probe_leader(const HostPort& leader);
   void run_call(const dispatch::RelayedCall& call);
   std::shared_ptr<ManagerChannel> channel_to(const HostPort& manager);
@@ -136,6 +141,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::optional<std::vector<HealthWarning>> health_sent_;  // on the open stream
   common::TunnelSummary tunnel_sent_;                      // on the open stream
   Instant tunnel_sent_at_;
+  ReportPace reports_;  // of the open stream
   std::map<HostPort, std::shared_ptr<ManagerChannel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;

@@ -54,6 +54,14 @@ size_t listed(const Assignments& lists) {
          lists.backend_edits.size();
 }
 
+// A try that is given up still costs the leader its work. With a fixed timeout, the tries of a
+// large cluster could keep a slow leader's queue longer than that timeout for ever.
+Duration max_open_timeout(size_t nodes) {
+  constexpr Duration kPerNode = std::chrono::milliseconds(50);
+  constexpr Duration kLongest = std::chrono::minutes(1);
+  return std::clamp(kPerNode * static_cast<int64_t>(nodes), Session::kSlowOpenTimeout, kLongest);
+}
+
 }  // namespace
 
 Session::Session(std::vector<HostPort> managers, Rng& rng)
@@ -353,7 +361,7 @@ void Session::tick(Instant now) {
   if (state_ == State::kWaiting && now >= deadline_) {
     open(now);
   } else if (state_ == State::kOpening && now >= deadline_) {
-    open_timeout_ = kSlowOpenTimeout;
+    open_timeout_ = std::clamp(open_timeout_ * 2, kSlowOpenTimeout, max_open_timeout(nodes_));
     close_and_lose(deadline_exceeded("the manager at " + current_.str() + " did not respond"), now);
     got_no_answer(now);
   } else if (state_ == State::kActive) {

@@ -107,6 +107,19 @@ TEST(SessionDelay, ALargeClusterSpreadsItsTries) {
   EXPECT_LT(*tenths.rbegin(), 20);
 }
 
+TEST(SessionDelay, ALargeClusterGivesEachUnansweredTryMoreTime) {
+  SeededRng rng{1};
+  Session session({HostPort{Ip::v4(1), 2377}}, rng);
+  session.set_node_count(1000);
+  session.start({});
+  for (const int timeout : {3, 6, 12, 24, 48, 50, 50}) {
+    const Instant opened = session.next_deadline();
+    session.tick(opened);
+    EXPECT_EQ(session.next_deadline() - opened, seconds(timeout));
+    session.tick(session.next_deadline());
+  }
+}
+
 TEST(SessionDelay, AnInvitationEndsALongWait) {
   SeededRng rng{1};
   Session session({HostPort{Ip::v4(1), 2377}}, rng);
