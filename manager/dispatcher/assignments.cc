@@ -63,6 +63,13 @@ class Parts {
     bytes_ += bytes;
     return parts_.back();
   }
+  // An edit is small, and each message costs the leader a write to every node, so several edits
+  // count as one object.
+  void add(BackendEdit edit) {
+    constexpr size_t kEditsPerObject = 8;
+    const bool joins = !parts_.empty() && parts_.back().backend_edits.size() % kEditsPerObject != 0;
+    (joins ? parts_.back() : next()).backend_edits.push_back(std::move(edit));
+  }
   std::vector<Assignments> own() && { return std::move(parts_); }
   std::vector<SharedNews> shared() && {
     std::vector<SharedNews> out;
@@ -360,7 +367,7 @@ std::vector<SharedNews> Dispatcher::news_of(const Common& changed, bool takes_ed
       BackendEdit edit{id, task};
       const auto backend = view->backends.find(task);
       if (backend != view->backends.end()) edit.backend = *backend;
-      parts.next().backend_edits.push_back(std::move(edit));
+      parts.add(std::move(edit));
     }
   }
   for (const ServiceId& id : whole) {

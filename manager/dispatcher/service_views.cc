@@ -84,6 +84,7 @@ void ServiceViews::begin(Instant now) {
 }
 
 void ServiceViews::load(const Task& task) {
+  if (!is_unstoppable(store_, task) && !is_backend(store_, task)) return;
   const auto told = told_.find(task.service_id);
   if (told == told_.end() || store_.service(task.service_id) == nullptr || leads_to(task)) return;
   News nobody;
