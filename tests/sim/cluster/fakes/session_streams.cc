@@ -1,6 +1,8 @@
 #include "tests/sim/cluster/fakes/session_streams.h"
 
 #include <deque>
+#include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +17,14 @@ namespace {
 constexpr size_t kFlowWindow = 256U << 10;
 
 class ClientEnd;
+
+// A daemon keeps its gRPC channel to each manager, so its later streams need no TLS handshake.
+bool is_first_contact(const std::shared_ptr<Process>& client,
+                      const std::shared_ptr<Process>& server) {
+  using Key = std::weak_ptr<Process>;
+  static std::map<Key, std::set<Key, std::owner_less<>>, std::owner_less<>> clients;
+  return clients[server].emplace(client).second;
+}
 
 // Calls a method of one end on that end's gRPC thread.
 template <typename End, typename Method, typename... Arguments>
@@ -251,7 +261,7 @@ void ClientEnd::accept() {
     const Network::Sockets& sockets = network_.host(manager_host_);
     if (sockets.dispatcher == nullptr) return connection_->abort(Connection::Side::kServer);
     Process::charge(Work::kConnection);
-    Process::charge(Work::kHandshake);
+    if (is_first_contact(process_, sockets.process)) Process::charge(Work::kHandshake);
     request_.caller = network_.host(process_->host()).certificate;
     request_.source = address_of(process_->host());
     sockets.dispatcher->accept(request_, [&](ManagerEnd::Events events) {

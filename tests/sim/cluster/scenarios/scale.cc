@@ -39,6 +39,9 @@ class Steps {
   void await(const std::string& step, Duration timeout, const std::function<std::string()>& unmet) {
     const Instant end = run_.world.now() + timeout;
     for (std::string why; !(why = unmet()).empty(); run_.world.run_for(1s)) {
+      if ((end - run_.world.now()) % 30s == 1s) {
+        std::cout << step << ": still waiting: " << why << '\n' << std::flush;
+      }
       if (run_.world.now() < end) continue;
       for (const Violation& each : run_.checker.report().violations) {
         why.append("; ").append(each.text);
