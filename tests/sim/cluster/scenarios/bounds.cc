@@ -78,11 +78,19 @@ Report placed_tasks_cause_no_election(World& world) {
   run.cluster.kill_daemon(3);
   throttle_managers(run, kFifthOfACore);
 
+  // A follower that stands for election forgets its leader, even if it cannot win.
+  const auto all_follow = [&run] {
+    for (HostIndex host = 0; host < run.cluster.shape().managers; ++host) {
+      const ManagerDaemon* const each = run.cluster.manager(host);
+      if (each != nullptr && each->raft_status().leader == 0) return false;
+    }
+    return run.cluster.leader() != nullptr;
+  };
   // The last step may still depose the leader, so this waits for a few seconds more.
   const auto reaches = [&](size_t tasks, const std::string& step) {
     const ManagerDaemon& leader = *run.cluster.leader();
     const raft::Term term = leader.raft_status().term;
-    const auto deposed = [&] { return !leader.is_leader() || leader.raft_status().term != term; };
+    const auto deposed = [&] { return !all_follow() || leader.raft_status().term != term; };
     const bool ends =
         world.run_until(40s, [&] { return deposed() || leader.store().task_count() == tasks; });
     require(!world.run_until(3s, deposed), step + " causes an election");
@@ -101,8 +109,7 @@ Report placed_tasks_cause_no_election(World& world) {
           "some tasks were not placed");
 
   run.cluster.kill_daemon(first.process().host());
-  require(world.run_until(10s, [&] { return run.cluster.leader() != nullptr; }),
-          "there is no new leader");
+  require(world.run_until(10s, all_follow), "there is no new leader");
   const Operator::Outcome scaled = run.user.scale("big", kReplicas + 1);
   reaches(size_t{2} * kReplicas + 1, "taking office");
   run.user.must(scaled);
