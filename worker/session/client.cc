@@ -256,7 +256,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
       state->error.message += " (dialed at " + stream_target_.str() + ")";
     }
     refusal_.reset();
-    reports_ = {};  // The next session's assignments show what has to be reported again.
+    reports_ = {};  // The assignments of a new stream show what has to be reported again.
     if (!state->active && is_refusal(state->error.code)) refusal_ = state->error;
     if (const auto& leader = session_.forwarded_to(); leader && state->active) {
       log::info(kLog, "registered through a follower address={} unreachable_leader={}",
