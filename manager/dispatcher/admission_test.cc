@@ -72,7 +72,8 @@ TEST_F(Admissions, ATaskKeepsRunningWhileAQueuedNodeMaySendItConnections) {
 TEST_F(Admissions, NoNodeSeesAPartlyLoadedView) {
   start_many(2 * kDispatchSlice);
   add_node('0');  // It is loaded last.
-  become(place(store_.services().front()->id, '0'), TaskState::kRunning);
+  const TaskId task = place(store_.services().front()->id, '0');
+  run(ReportTasks{node_id('0'), {report(task, TaskState::kRunning)}});
   elect();
   EXPECT_TRUE(dispatcher_.take_effects(now_).yield);
   register_node('b', 'b');
