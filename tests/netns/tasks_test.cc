@@ -117,7 +117,7 @@ class TasksTest : public ::testing::Test {
     strand_.call([this] {
       runner_ = std::make_unique<TaskRunner>(
           TaskPlace{NodeId(), "h1"}, make_task_runtime(*containers_, *supply_),
-          make_host_probes(containerd_->socket, {directory_}), catalogue_, strand_, clock_,
+          make_host_probes(containerd_->socket, {directory_}), catalogue_, strand_, clock_, [] {},
           [this](const auto& reports) { hear(reports); });
     });
   }
