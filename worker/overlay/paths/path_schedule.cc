@@ -1,5 +1,6 @@
 // PathChecker: the budget, and which paths are probed or examined in a round.
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 #include "worker/overlay/paths/path_checker.h"
@@ -21,6 +22,10 @@ constexpr size_t kMaxFullPerRound = 1;
 // Examinations that run at the same time. Old peers never answer, so they have their own limit.
 constexpr size_t kMaxSuspicions = 16;
 constexpr size_t kMaxIntroductions = 4;
+// If most judged paths of a transport are broken, the others probably are too. A broken path takes
+// seconds to examine, and requests would fail until the last one has had its turn.
+constexpr size_t kMaxIntroductionsWhenBlocked = 64;
+constexpr int kBrokenMajority = 2;
 // With up to this many paths, a new one is checked immediately.
 constexpr size_t kFewPaths = 32;
 constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(300);
@@ -154,7 +159,13 @@ void PathChecker::notice_losses(Path& path, Instant now) {
 void PathChecker::start_examinations(Instant now) {
   size_t suspicions = 0;
   size_t introductions = 0;
+  std::map<PathTransport, int> majority;  // broken paths minus healthy ones
+  const auto looks_blocked = [&majority](const Path& path) {
+    return majority[path.target.transport] >= kBrokenMajority;
+  };
   for (const auto& [key, path] : paths_) {
+    if (path.verdict.state == PathState::kBroken) ++majority[key.second];
+    if (path.verdict.state == PathState::kHealthy) --majority[key.second];
     if (!path.continuous) continue;
     if (path.continuous->purpose() == Purpose::kSuspicion) ++suspicions;
     if (path.continuous->purpose() == Purpose::kIntroduction) ++introductions;
@@ -168,8 +179,9 @@ void PathChecker::start_examinations(Instant now) {
       start(path, Purpose::kRecheck, now);
     } else if (path.suspected || path.disputed || lossy) {
       if (suspicions++ < kMaxSuspicions) start(path, Purpose::kSuspicion, now);
-    } else if (path.verdict.state == PathState::kUnknown && now >= path.retry_at) {
-      unknown.push_back(&path);
+    } else if (path.verdict.state == PathState::kUnknown) {
+      const bool untried = path.backoff == Duration::zero() && path.evidence == PathEvidence::kNone;
+      if (now >= path.retry_at || (untried && looks_blocked(path))) unknown.push_back(&path);
     }
   }
   // Awaited paths go first. Peers that have introduced themselves go before those that may never
@@ -179,7 +191,10 @@ void PathChecker::start_examinations(Instant now) {
     return std::tuple(!awaited, path->peer_token == 0, path->retry_at);
   });
   for (Path* path : unknown) {
-    if (introductions++ < kMaxIntroductions) start(*path, Purpose::kIntroduction, now);
+    const size_t limit = looks_blocked(*path) ? kMaxIntroductionsWhenBlocked : kMaxIntroductions;
+    if (introductions >= limit) continue;
+    ++introductions;
+    start(*path, Purpose::kIntroduction, now);
   }
 }
 
