@@ -113,6 +113,7 @@ class Host {
       // A leave goes on without its marker, and then cannot be resumed after a crash.
       disturbed |=
           faults_.size() > 1 && problem.starts_with("cannot record the start of the leave");
+      demotion_left_state_ |= problem.starts_with("cannot change") && problem.ends_with("_state");
     }
   }
 
@@ -161,11 +162,12 @@ class Host {
   void repair() {
     needs_restart_ |= member().roles().error().starts_with("cannot start the manager");
     needs_restart_ |= member().identity() && !daemon_->worker_runs;
+    needs_restart_ |= avoids_known_faults && demotion_left_state_ && world.wanted == Role::kManager;
     if (cleanup_failed_ || needs_restart_) {
       boot();
       for (int round = 0; round < 3; ++round) pass_time();
     }
-    cleanup_failed_ = needs_restart_ = false;
+    cleanup_failed_ = needs_restart_ = demotion_left_state_ = false;
   }
 
   void check_at_rest() {
@@ -204,6 +206,7 @@ class Host {
   std::vector<const char*> trace_;
   bool cleanup_failed_ = false;
   bool needs_restart_ = false;
+  bool demotion_left_state_ = false;
 };
 
 Identity new_identity(World& world, Role role) {
