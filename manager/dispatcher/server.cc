@@ -142,6 +142,7 @@ Status DispatcherServer::may_dispatch(const Caller& caller) const {
 // kUnavailable, because the node would take any other for its own.
 Result<Caller> DispatcherServer::forwarded_caller(const Caller& forwarder,
                                                   const NodeId& node) const {
+  SHOAL_TRY(authorize(forwarder, Method::kDispatch));
   if (node.empty()) return invalid_argument("a forwarded request must name its node");
   if (!admit_forwarder(replica_.store(), forwarder)) return not_a_forwarder(forwarder.node);
   return Caller{true, node, forwarder.cluster, Role::kWorker};
