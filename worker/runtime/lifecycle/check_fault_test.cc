@@ -31,13 +31,14 @@ TEST(CheckFault, AContainersOwnLimitsAreItsFault) {
 
 // containerd 1.6.20 and runc 1.1.5 gave these errors at limits on their processes and descriptors.
 TEST(CheckFault, AShortageOutsideOfTheContainerNeedsNoWarning) {
+  const char* const runc_crashed =
+      "unable to retrieve OCI runtime error: runc did not terminate successfully: exit status 2";
   for (const char* text :
        {"failed to create init process I/O: pipe2: too many open files",
         "failed to start io pipe copy: open /proc/self/fd/23: too many open files",
         "unable to start init: fork/exec /proc/self/exe: resource temporarily unavailable",
         "failed to start shim: pthread_create failed: Resource temporarily unavailable",
-        "unable to retrieve OCI runtime error: runc did not terminate successfully: exit status "
-        "2"}) {
+        runc_crashed}) {
     EXPECT_FALSE(is_failed_check(internal_error(text), kOwnLimits)) << text;
     EXPECT_TRUE(start_shortage(internal_error(text), {})) << text;
   }
