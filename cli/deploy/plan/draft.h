@@ -30,6 +30,9 @@ struct Draft {
   const Deployed* deployed;  // the service on the cluster, or null
   const Image& image;
   Service service;
+  // The service runs as 0.4.0 has translated it, and has not changed since. A rule that is newer
+  // must leave its spec alone, or an upgrade of Shoal would replace its tasks.
+  bool keeps_released_rules = false;
 
   // The steps leave these members for the choice of a node and of the update order.
   std::vector<LocalVolume> volumes{};
