@@ -1,8 +1,8 @@
 #include "diagnose/verdict/doctor/service_checks.h"
 
 #include "diagnose/verdict/doctor/wording.h"
-#include "diagnose/verdict/host/restart_loop.h"
 #include "model/released_sentences.h"
+#include "model/restart_loop.h"
 #include "model/services.h"
 #include "model/task_conditions.h"
 #include "model/wire/service_wire.h"

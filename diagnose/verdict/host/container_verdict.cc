@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "base/codec/shell_word.h"
-#include "diagnose/verdict/host/restart_loop.h"
+#include "model/restart_loop.h"
 
 namespace shoal::diagnose::host_check {
 namespace {

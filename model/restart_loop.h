@@ -8,7 +8,7 @@
 
 #include "base/types/time.h"
 
-namespace shoal::diagnose {
+namespace shoal {
 
 // A run this long was a success, whatever ended it.
 inline constexpr Duration kStableRun = std::chrono::hours(1);
@@ -35,4 +35,4 @@ inline bool is_restart_loop(uint32_t restarts, Duration period, Duration uptime)
   return mean < kStableRun && uptime < std::max(kMinProvingRun, 2 * mean);
 }
 
-}  // namespace shoal::diagnose
+}  // namespace shoal
