@@ -44,6 +44,16 @@ class Ipv6Sysctl(DockerTest):
         self.assertNotIn("fd00:77", self.docker("exec", "off", "cat", "/etc/hosts").stdout)
         self.docker("exec", "off", "ping", "-4", "-c1", "peer")
 
+    def test_ipv6_loopback_reaches_a_server_that_listens_on_ipv4_only(self):
+        for port, network in ((8091, "on-overlay"), (8092, "on-bridge")):
+            name = self.docker("run", "-d", "--network", network, "-p", f"{port}:80", "busybox",
+                               "httpd", "-f", "-p", "0.0.0.0:80", "-h", "/etc").stdout.strip()
+            self.addCleanup(self.docker, "rm", "-f", name)
+            self.lab.on("h1", "curl", "-sf", "--retry", "9", "--retry-delay", "1",
+                        "--retry-connrefused", f"http://127.0.0.1:{port}/hosts")
+            page = self.lab.on("h1", "curl", "-sf", f"http://[::1]:{port}/hosts").stdout
+            self.assertIn("localhost", page)
+
     def test_a_mistyped_endpoint_option_is_refused(self):
         option = "com.docker.network.endpoint.sysctl=net.ipv6.conf.IFNAME.disable_ipv6=1"
         network = f"name=on-overlay,driver-opt={option}"

@@ -50,6 +50,8 @@ struct Connection {
   std::optional<DescriptorLease> lease;
   UniqueFd client;
   UniqueFd server;
+  std::vector<Ip> untried;  // the addresses that remain if `server` fails to connect
+  uint16_t port = 0;
   bool connected = false;
   std::array<Way, 2> ways;
 };
@@ -196,9 +198,14 @@ class LoopbackRelay::Impl {
           ready.insert(fd);
         }
       }
+      // pump() closes and opens sockets, so a number may belong to another connection afterwards.
+      std::vector<std::pair<int, std::weak_ptr<Connection>>> due;
       for (const int fd : ready) {
         const auto found = connections_.find(fd);
-        if (found != connections_.end()) pump(fd, found->second);
+        if (found != connections_.end()) due.emplace_back(fd, found->second);
+      }
+      for (const auto& [fd, weak] : due) {
+        if (const auto connection = weak.lock()) pump(fd, connection);
       }
     }
   }
@@ -226,22 +233,38 @@ class LoopbackRelay::Impl {
     connection->endpoint = id;
     connection->lease = DescriptorLease::acquire(DescriptorUse::kRelay, kDescriptorsPerConnection);
     if (!connection->lease) return refuse(std::move(client));
-    connection->server = begin_connect(listener.to, listener.port);
-    if (!connection->server.valid()) return refuse(std::move(client));
-    const int from = client.get();
-    const int to = connection->server.get();
-    connection->client = std::move(client);
-    const int one = 1;
-    for (const int fd : {from, to}) setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    for (Way& way : connection->ways) {
-      const bool out = &way == &connection->ways[0];
-      way.from = out ? from : to;
-      way.to = out ? to : from;
-      if (!make_pipe(way)) return refuse(std::move(connection->client));
+    connection->untried = listener.to;
+    connection->port = listener.port;
+    auto& [out, back] = connection->ways;
+    if (!make_pipe(out) || !make_pipe(back) || !connect_next(connection)) {
+      return refuse(std::move(client));
     }
-    connections_[from] = connection;
-    connections_[to] = connection;
-    for (const int fd : {from, to}) watch(fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET);
+    out.from = back.to = client.get();
+    add_socket(client.get(), connection);
+    connection->client = std::move(client);
+  }
+
+  // Returns false if no address is left.
+  bool connect_next(const std::shared_ptr<Connection>& connection) {
+    std::vector<Ip>& untried = connection->untried;
+    UniqueFd server;
+    while (!server.valid()) {
+      if (untried.empty()) return false;
+      server = begin_connect(untried.front(), connection->port);
+      untried.erase(untried.begin());
+    }
+    connections_.erase(connection->server.get());
+    connection->ways[0].to = connection->ways[1].from = server.get();
+    add_socket(server.get(), connection);
+    connection->server = std::move(server);
+    return true;
+  }
+
+  void add_socket(int fd, const std::shared_ptr<Connection>& connection) {
+    const int one = 1;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    connections_[fd] = connection;
+    watch(fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET);
   }
 
   void pump(int fd, const std::shared_ptr<Connection>& connection) {
@@ -250,6 +273,7 @@ class LoopbackRelay::Impl {
       int error = 0;
       socklen_t size = sizeof error;
       getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
+      if (error != 0 && connect_next(connection)) return;
       if (error != 0) return end(*connection);
       connection->connected = true;
     }

@@ -29,7 +29,7 @@ class LoopbackRelay {
 
   struct Listener {
     std::shared_ptr<const UniqueFd> socket;  // bound; of TCP and IPv6
-    Ip to;                                   // of either family
+    std::vector<Ip> to;  // Each is tried in turn, because a server may listen on one family only.
     uint16_t port = 0;
   };
 

@@ -43,16 +43,17 @@ class HostPortsAdapter final : public HostPorts {
       : strand_(strand), relay_(std::move(relay)) {}
 
   void take(const EndpointId& id, std::string owner, std::vector<PortRequest> requests,
-            const Ip& to, std::function<void(Result<std::vector<PortBinding>>)> done) override;
+            const std::vector<Ip>& to,
+            std::function<void(Result<std::vector<PortBinding>>)> done) override;
   void take_again(const EndpointId& id, std::string owner, std::vector<PortBinding> bindings,
-                  const Ip& to, std::function<void(Status)> done) override;
+                  const std::vector<Ip>& to, std::function<void(Status)> done) override;
   void leave_unbound(const EndpointId& id) override;
-  void relay(const EndpointId& id, const Ip& to) override;
+  void relay(const EndpointId& id, const std::vector<Ip>& to) override;
   void rename(const EndpointId& id, const std::string& owner) override;
   void release(const EndpointId& id) override;
 
  private:
-  void serve_loopback(const EndpointId& id, const Ip& to);
+  void serve_loopback(const EndpointId& id, const std::vector<Ip>& to);
 
   Strand& strand_;
   std::unique_ptr<LoopbackRelay> relay_;

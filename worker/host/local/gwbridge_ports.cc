@@ -95,12 +95,11 @@ void Gwbridge::publish_again(const EndpointId& id, const NamespaceRef& space, st
   for (const std::string& text : bindings) {
     if (const Result<PortBinding> binding = parse_port_binding(text)) held.push_back(*binding);
   }
-  ports_.host_ports.take_again(
-      id, std::move(owner), std::move(held), Ip(), [](const Status& taken) {
-        if (!taken)
-          log::warn("gwbridge", "cannot reserve a published port again error={}",
-                    taken.error().message);
-      });
+  ports_.host_ports.take_again(id, std::move(owner), std::move(held), {}, [](const Status& taken) {
+    if (!taken)
+      log::warn("gwbridge", "cannot reserve a published port again error={}",
+                taken.error().message);
+  });
   relay_ports(key);
   // The leg has them from its own record till all is settled.
   if (home_.way_out(key) != nullptr) ports_changed(space);
@@ -157,7 +156,7 @@ void Gwbridge::relay_ports(const std::string& key) {
   if (publishers == publishers_.end()) return;
   const manager::Endpoint* const out = way_out(key);
   if (out == nullptr) return;
-  const Ip to = relayed_to(*out);
+  const std::vector<Ip> to = relayed_to(*out);
   for (const EndpointId& id : publishers->second) {
     Publication& publication = published_.at(id);
     if (publication.relayed == to) continue;

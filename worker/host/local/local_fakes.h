@@ -73,7 +73,8 @@ class FakeHostPorts final : public HostPorts {
  public:
   explicit FakeHostPorts(FakeLoop& loop) : loop_(loop) {}
 
-  void take(const EndpointId& id, std::string, std::vector<PortRequest> requests, const Ip&,
+  void take(const EndpointId& id, std::string, std::vector<PortRequest> requests,
+            const std::vector<Ip>&,
             std::function<void(Result<std::vector<PortBinding>>)> done) override {
     Result<std::vector<PortBinding>> answer = std::vector<PortBinding>();
     for (const PortRequest& request : requests) {
@@ -89,18 +90,18 @@ class FakeHostPorts final : public HostPorts {
     }
     loop_.post([done, answer] { done(answer); });
   }
-  void take_again(const EndpointId& id, std::string, std::vector<PortBinding> bindings, const Ip&,
-                  std::function<void(Status)> done) override {
+  void take_again(const EndpointId& id, std::string, std::vector<PortBinding> bindings,
+                  const std::vector<Ip>&, std::function<void(Status)> done) override {
     held[id] = std::move(bindings);
     const Status answer = error ? Status(*error) : ok_status();
     loop_.post([done, answer] { done(answer); });
   }
   void leave_unbound(const EndpointId&) override {}
-  void relay(const EndpointId& id, const Ip& to) override { relayed[id] = to; }
+  void relay(const EndpointId& id, const std::vector<Ip>& to) override { relayed[id] = to; }
   void rename(const EndpointId&, const std::string&) override {}
   void release(const EndpointId& id) override { held.erase(id); }
 
-  std::map<EndpointId, Ip> relayed;
+  std::map<EndpointId, std::vector<Ip>> relayed;
   std::map<EndpointId, std::vector<PortBinding>> held;
   std::optional<Error> error;
 

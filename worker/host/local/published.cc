@@ -50,10 +50,12 @@ std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint) {
   return out;
 }
 
-Ip relayed_to(const manager::Endpoint& endpoint) {
-  const Ip* to = address_of(endpoint, Family::kV6);
-  if (to == nullptr) to = address_of(endpoint, Family::kV4);
-  return to == nullptr ? Ip() : *to;
+std::vector<Ip> relayed_to(const manager::Endpoint& endpoint) {
+  std::vector<Ip> out;
+  for (const Family family : {Family::kV6, Family::kV4}) {
+    if (const Ip* const to = address_of(endpoint, family)) out.push_back(*to);
+  }
+  return out;
 }
 
 std::vector<vxlan::PortForward> forwards_of(const manager::Endpoint& endpoint) {

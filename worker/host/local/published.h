@@ -20,8 +20,8 @@ std::string owner_text(const Attachment& attachment);
 std::vector<PortBinding> bindings_of(const manager::Endpoint& endpoint);
 // All of them, as they are asked for at the endpoint's own address.
 std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint);
-// Where [::1] leads: to its IPv6 address, else to that of IPv4; unspecified if it has none.
-Ip relayed_to(const manager::Endpoint& endpoint);
+// Returns the addresses that the relay of [::1] tries, IPv6 first.
+std::vector<Ip> relayed_to(const manager::Endpoint& endpoint);
 std::vector<vxlan::PortForward> forwards_of(const manager::Endpoint& endpoint);
 
 }  // namespace shoal::worker
