@@ -48,7 +48,9 @@ void Proposer::propose(Command command, AnswerDone done) {
   if (!is_status_report(command.operation)) {
     if (const Status writable = replica_.check_writable(); !writable) return done(writable.error());
   }
-  command.reuse_quarantined = store.needs_address_reuse(command.operation, pending_addresses_);
+  command.avoided = store.addresses_to_avoid(command.operation);
+  command.reuse_quarantined =
+      store.needs_address_reuse(command.operation, pending_addresses_ + command.avoided.size());
   std::string bytes = wire::encode_command(command);
   // A command that cannot be read would stop every manager.
   if (const auto readable = wire::decode_command(bytes); !readable) return done(readable.error());

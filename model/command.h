@@ -6,6 +6,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -292,6 +293,9 @@ struct Command {
   // If true, a subnet without a free address reuses its oldest quarantined one. That changes the
   // outcome, so such a command has version kAddressReuseVersion (model/ipam/address_space.h).
   bool reuse_quarantined = false;
+  // The fixed addresses of stopped containers, which are allocated last. A command that has some
+  // has version kAvoidedAddressesVersion.
+  std::set<Ip> avoided{};
 };
 
 using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,

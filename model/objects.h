@@ -219,11 +219,17 @@ struct GenericResource {
 };
 using GenericResources = std::vector<GenericResource>;
 
+inline constexpr size_t kMaxFixedAddresses = 256;  // that one node reports
+
 // The addresses that a host's local networks have or will get, whether or not it has routes to
 // them.
 struct LocalRanges {
   std::vector<Prefix> subnets;
   std::vector<Prefix> pools;
+  // The addresses that the host's containers request on overlays. They are unknown until the node
+  // has read its containers, and the leader keeps the stored ones meanwhile.
+  std::vector<Ip> fixed{};
+  bool fixed_unknown = false;
 
   friend bool operator==(const LocalRanges&, const LocalRanges&) = default;
 };

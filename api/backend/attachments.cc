@@ -144,6 +144,11 @@ worker::ContainerNetworks Attachments::for_containers() {
             sandboxes.set_project(EndpointId(id), member.project);
           }
         });
+      },
+      [this](std::set<Ip> fixed) {
+        strand_.post([this, fixed = std::move(fixed)] {
+          if (parts_.local != nullptr) parts_.local->set_fixed_addresses(fixed);
+        });
       }};
 }
 

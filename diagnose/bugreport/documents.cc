@@ -32,7 +32,8 @@ constexpr std::pair<std::string_view, std::string_view> kShownFields[] = {
     {"common.NodeSpec", "name !labels"},
     {"common.ClusterSettings", "!labels"},
     {"common.NodeDescription",
-     "hostname os architecture version kernel features host_routes local_subnets local_pools"},
+     "hostname os architecture version kernel features host_routes local_subnets local_pools "
+     "fixed_addresses"},
     {"common.NodeAddresses", "control gossip data_path"},
     {"common.NodeCondition", ""},
     {"common.NodeStatus", "conditions ~message"},

@@ -291,7 +291,11 @@ std::optional<Operation> Dispatcher::wish(const Node& node,
   bool differs = update.status.has_value();
   if (registration.description && *registration.description != node.description) {
     update.description = registration.description;
-    differs = true;
+    LocalRanges& ranges = update.description->local_ranges;
+    if (std::exchange(ranges.fixed_unknown, false))
+      ranges.fixed = node.description.local_ranges.fixed;
+    if (*update.description == node.description) update.description.reset();
+    differs = differs || update.description.has_value();
   }
   NodeAddresses addresses =
       nat_.addresses_of(node, registration.addresses.value_or(node.addresses));

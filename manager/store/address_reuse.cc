@@ -1,5 +1,6 @@
-// The leader decides here whether a command may reuse quarantined addresses. The decision travels
-// in the command, so every replica and every replay of the log reaches the same state.
+// The leader decides here whether a command may reuse quarantined addresses, and which addresses
+// it avoids. The decision travels in the command, so every replica and every replay of the log
+// reaches the same state.
 #include <algorithm>
 
 #include "manager/store/store.h"
@@ -14,30 +15,50 @@ uint64_t Store::addresses_needed(const Operation& operation) {
   return allocates ? 1 : 0;
 }
 
+std::vector<const Store::NetworkState*> Store::allocating_networks(
+    const Operation& operation) const {
+  std::vector<const NetworkState*> out;
+  const auto add_networks = [&](const ServiceSpec& spec) {
+    for (const NetworkUse& use : spec.task.networks) out.push_back(find_state(use.network));
+  };
+  if (const auto* attach = std::get_if<AttachEndpoint>(&operation)) {
+    out.push_back(find_state(attach->network_id));
+  } else if (const auto* create = std::get_if<CreateService>(&operation)) {
+    add_networks(create->spec);
+  } else if (const auto* update = std::get_if<UpdateService>(&operation)) {
+    const Service* const found = service(update->id);
+    if (!update->rollback) add_networks(update->spec);
+    if (update->rollback && found != nullptr && found->previous) add_networks(*found->previous);
+  } else if (const Service* const found = service(std::get<ChangeTasks>(operation).service)) {
+    add_networks(found->spec);
+    if (found->has_ingress()) out.push_back(find_state(ingress_));
+  }
+  std::erase(out, nullptr);
+  return out;
+}
+
 bool Store::needs_address_reuse(const Operation& operation, uint64_t pending) const {
   const uint64_t needed = addresses_needed(operation);
   if (needed == 0 || !check_version(kAddressReuseVersion)) return false;
-  const auto is_short = [&](const NetworkId& id) {
-    const NetworkState* const state = find_state(id);
-    return state != nullptr && !state->addresses.has_free(needed + pending);
-  };
-  const auto has_short_network = [&](const ServiceSpec& spec) {
-    return std::ranges::any_of(spec.task.networks, is_short, &NetworkUse::network);
-  };
-  if (const auto* attach = std::get_if<AttachEndpoint>(&operation)) {
-    return is_short(attach->network_id);
+  return std::ranges::any_of(allocating_networks(operation), [&](const NetworkState* state) {
+    return !state->addresses.has_free(needed + pending);
+  });
+}
+
+std::set<Ip> Store::addresses_to_avoid(const Operation& operation) const {
+  constexpr size_t kMaxAvoided = 1024;
+  std::set<Ip> out;
+  if (addresses_needed(operation) == 0 || !check_version(kAvoidedAddressesVersion)) return out;
+  for (const NetworkState* state : allocating_networks(operation)) {
+    const AddressSpace& space = state->addresses;
+    for (const auto& [id, node] : nodes_) {
+      for (const Ip& ip : node.description.local_ranges.fixed) {
+        if (space.holder(ip) == nullptr && space.can_be_given(ip)) out.insert(ip);
+        if (out.size() == kMaxAvoided) return out;
+      }
+    }
   }
-  if (const auto* create = std::get_if<CreateService>(&operation)) {
-    return has_short_network(create->spec);
-  }
-  if (const auto* update = std::get_if<UpdateService>(&operation)) {
-    if (!update->rollback) return has_short_network(update->spec);
-    const Service* const found = service(update->id);
-    return found != nullptr && found->previous && has_short_network(*found->previous);
-  }
-  const Service* const found = service(std::get<ChangeTasks>(operation).service);
-  if (found == nullptr) return false;
-  return has_short_network(found->spec) || (found->has_ingress() && is_short(ingress_));
+  return out;
 }
 
 }  // namespace shoal::manager

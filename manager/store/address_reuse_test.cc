@@ -18,16 +18,18 @@ class AddressReuseTest : public StoreTest {
     }
   }
 
-  void upgrade_manager() {
+  void upgrade_manager(uint32_t version = kAddressReuseVersion, std::vector<Ip> fixed = {}) {
     UpdateNode update;
     update.id = id_of<NodeId>("h1");
-    update.description.emplace().state_version = kAddressReuseVersion;
+    update.description.emplace().state_version = version;
+    update.description->local_ranges.fixed = std::move(fixed);
     EXPECT_EQ(refusal(update), "");
   }
 
   // Applies the operation as the leader would propose it.
   Outcome propose(Operation operation) {
     Command command{now_, ++seed_, std::move(operation)};
+    command.avoided = store_.addresses_to_avoid(command.operation);
     command.reuse_quarantined = store_.needs_address_reuse(command.operation);
     return store_.apply(store_.applied_index() + 1, command);
   }
@@ -73,6 +75,22 @@ TEST_F(AddressReuseTest, VirtualIpsAndTasksReuseAddresses) {
   change.create.push_back({id_of<TaskId>("t"), 1, 0, id_of<NodeId>("h2")});
   ASSERT_TRUE(propose(change).answer.ok());
   EXPECT_EQ(store_.endpoints_of_task(id_of<TaskId>("t")).at(0)->addresses[0].ip, ip("10.9.0.3"));
+}
+
+TEST_F(AddressReuseTest, TheFixedAddressOfAStoppedContainerComesLast) {
+  upgrade_manager(kAvoidedAddressesVersion, {ip("10.9.0.2"), ip("10.9.0.5"), ip("10.8.0.5")});
+  EXPECT_THAT(store_.addresses_to_avoid(attach_op("tiny", "h2", "b")),
+              testing::ElementsAre(ip("10.9.0.5")));
+  for (const auto& [name, address] : {std::pair("b", "10.9.0.3"), {"c", "10.9.0.5"}}) {
+    const Outcome outcome = propose(attach_op("tiny", "h2", name));
+    ASSERT_TRUE(outcome.answer.ok()) << outcome.answer.error().message;
+    EXPECT_EQ(std::get<Endpoint>(*outcome.answer).addresses[0].ip, ip(address));
+  }
+}
+
+TEST_F(AddressReuseTest, NothingIsAvoidedWhileAManagerIsOld) {
+  upgrade_manager(kAvoidedAddressesVersion - 1, {ip("10.9.0.5")});
+  EXPECT_THAT(store_.addresses_to_avoid(attach_op("tiny", "h2", "b")), testing::IsEmpty());
 }
 
 }  // namespace

@@ -99,7 +99,8 @@ Result<Endpoint> Store::lease(const NetworkState& state, Endpoint endpoint, Rng&
                               const Context& context, std::vector<Change>& changes) {
   const auto reuse =
       context.reuse_quarantined ? AddressSpace::Reuse::kOldest : AddressSpace::Reuse::kNever;
-  auto chosen = state.addresses.choose(endpoint.spec.addresses, context.now, reuse);
+  auto chosen =
+      state.addresses.choose(endpoint.spec.addresses, context.now, reuse, context.avoided);
   // No traffic uses a virtual IP on the ingress network, so it yields to a task or a node.
   if (!chosen && state.network.spec.ingress && !endpoint.is_vip() &&
       endpoint.spec.addresses.empty()) {

@@ -19,8 +19,8 @@ Outcome Store::apply(uint64_t index, const Command& command) {
   if (!planned) return {planned.error(), {}};
   Outcome outcome{std::move(planned->answer), std::move(planned->changes)};
   for (const Change& change : outcome.changes) commit(change);
-  const Context context{index, command.request, command.proposed_at, command.seed,
-                        command.reuse_quarantined};
+  const Context context{index,        command.request,           command.proposed_at,
+                        command.seed, command.reuse_quarantined, command.avoided};
   if (const auto* tasks = std::get_if<ChangeTasks>(&command.operation)) {
     carry_out(*tasks, context, outcome.changes);
   } else if (const auto* data = std::get_if<SetFileData>(&command.operation)) {
@@ -57,8 +57,8 @@ Status Store::check(const Command& command) const {
 }
 
 Result<Store::Plan> Store::plan(const Command& command, uint64_t index) const {
-  const Context context{index, command.request, command.proposed_at, command.seed,
-                        command.reuse_quarantined};
+  const Context context{index,        command.request,           command.proposed_at,
+                        command.seed, command.reuse_quarantined, command.avoided};
   if (!cluster_ && !std::holds_alternative<InitCluster>(command.operation)) {
     return conflict("the cluster is not initialized: run \"shoal init\" first");
   }

@@ -151,6 +151,8 @@ class Store {
   // run out of free addresses and all managers support the flag, so that other commands keep their
   // version. `pending` is the sum of addresses_needed() over the proposals not yet applied.
   bool needs_address_reuse(const Operation& operation, uint64_t pending = 0) const;
+  // Decides Command::avoided before a proposal.
+  std::set<Ip> addresses_to_avoid(const Operation& operation) const;
   // Returns how many addresses of one family the operation allocates at most in one network.
   static uint64_t addresses_needed(const Operation& operation);
   // What became of a request that is tried (again: `since` is not 0; see Command). Nothing: it was
@@ -203,6 +205,7 @@ class Store {
     WallTime now;
     uint64_t seed = 0;
     bool reuse_quarantined = false;
+    std::set<Ip> avoided{};
   };
   struct Plan {
     Answer answer;
@@ -270,6 +273,8 @@ class Store {
                         std::vector<Change>& changes) const;
   Status check_name_is_free(const NetworkState& state, const std::string& name,
                             const EndpointId& self) const;
+  // Returns the networks on which the operation may allocate addresses.
+  std::vector<const NetworkState*> allocating_networks(const Operation& operation) const;
   Status check_attach(const AttachEndpoint& op, const NetworkState*& state) const;
   Status check_node_update(const Node& before, const Node& after) const;
   // An endpoint with an address of each family and a MAC; `changes` get it and what goes with it.

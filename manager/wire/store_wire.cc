@@ -75,7 +75,9 @@ Result<Object> read_object(std::string_view bytes, const char* record, const cha
 std::string encode_command(const Command& command) {
   store::Command message;
   const uint32_t reuse_version = command.reuse_quarantined ? kAddressReuseVersion : 0;
-  message.set_version(std::max(version_of(command.operation), reuse_version));
+  const uint32_t avoid_version = command.avoided.empty() ? 0 : kAvoidedAddressesVersion;
+  message.set_version(std::max({version_of(command.operation), reuse_version, avoid_version}));
+  for (const Ip& ip : command.avoided) message.add_avoided_addresses(ip.str());
   message.set_reuse_quarantined(command.reuse_quarantined);
   message.set_proposed_at(command.proposed_at.nanoseconds);
   message.set_seed(command.seed);
@@ -97,8 +99,15 @@ Result<Command> decode_command(std::string_view bytes) {
   // An older leader passes a requested MAC address on as an unknown field, and generates another.
   auto* const attach = std::get_if<AttachEndpoint>(&*operation);
   if (attach != nullptr && message.version() < kDockerApiVersion) attach->spec.mac.reset();
+  std::set<Ip> avoided;
+  for (const std::string& text : message.avoided_addresses()) {
+    const auto ip = Ip::parse(text);
+    if (!ip) return data_loss("a raft entry cannot be read: an avoided address is invalid");
+    avoided.insert(*ip);
+  }
   return Command{{message.proposed_at()}, message.seed(),  std::move(*operation),
-                 message.request(),       message.since(), message.reuse_quarantined()};
+                 message.request(),       message.since(), message.reuse_quarantined(),
+                 std::move(avoided)};
 }
 
 std::string encode_object(const Object& object) { return serialize(to_wire(object)); }

@@ -64,7 +64,7 @@ AddressSpace::SubnetState& AddressSpace::at(const Ip& ip) {
 }
 
 Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested, WallTime now,
-                                                  Reuse reuse) const {
+                                                  Reuse reuse, const std::set<Ip>& avoided) const {
   Choice choice;
   for (const Ip& ip : requested) SHOAL_TRY(choose_requested(ip));
   for (const Family family : {Family::kV4, Family::kV6}) {
@@ -75,8 +75,8 @@ Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested,
                                     [family](const Ip& ip) { return ip.family() == family; });
     if (asked != requested.end()) {
       choice.addresses.push_back({*asked, find(*asked)->subnet.prefix.length});
-    } else if (has_subnet) {
-      SHOAL_TRY(draw(family, now, reuse, choice));
+    } else if (has_subnet && !draw(family, now, reuse, avoided, choice)) {
+      SHOAL_TRY(draw(family, now, reuse, {}, choice));
     }
   }
   for (const Prefix& address : choice.addresses) {
@@ -111,21 +111,26 @@ Status AddressSpace::choose_requested(const Ip& ip) const {
   return ok_status();
 }
 
-Status AddressSpace::draw(Family family, WallTime now, Reuse reuse, Choice& choice) const {
+Status AddressSpace::draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
+                          Choice& choice) const {
   const auto pick = [&](const SubnetState& state, const Ip& ip) {
     choice.addresses.push_back({ip, state.subnet.prefix.length});
     choice.cursors.push_back({network_id_, state.subnet.prefix, ip.plus(1)});
     return ok_status();
   };
-  const SubnetState* oldest = nullptr;
+  const Resting::value_type* oldest = nullptr;
   for (const SubnetState& state : subnets_) {
     if (state.window.ip.family() != family) continue;
-    if (const auto ip = next_free(state, now)) return pick(state, *ip);
-    if (state.resting.empty()) continue;
-    if (oldest == nullptr || *state.resting.begin() < *oldest->resting.begin()) oldest = &state;
+    if (const auto ip = next_free(state, avoided)) return pick(state, *ip);
+    // Only quarantined addresses are left, but the oldest quarantine may be over.
+    const auto first = std::ranges::find_if(
+        state.resting, [&](const auto& each) { return !avoided.contains(each.second); });
+    if (first == state.resting.end()) continue;
+    if (first->first <= now) return pick(state, first->second);
+    if (oldest == nullptr || *first < *oldest) oldest = &*first;
   }
   if (reuse == Reuse::kNever || oldest == nullptr) return full(family, now);
-  return pick(*oldest, oldest->resting.begin()->second);
+  return pick(*find(oldest->second), oldest->second);
 }
 
 bool AddressSpace::has_free(uint64_t count) const {
@@ -137,16 +142,19 @@ bool AddressSpace::has_free(uint64_t count) const {
   return std::ranges::all_of(unused, [&](const auto& family) { return family.second >= count; });
 }
 
-std::optional<Ip> AddressSpace::next_free(const SubnetState& state, WallTime now) const {
+std::optional<Ip> AddressSpace::next_free(const SubnetState& state, const std::set<Ip>& avoided) {
   const auto first = state.window.first().number();
   const auto last = state.window.last().number();
   const bool has_next = state.next && state.in_window(*state.next);
-  auto number = state.busy.next_missing(has_next ? state.next->number() : first, last);
-  if (!number) number = state.busy.next_missing(first, last);
-  if (number) return Ip::from_number(state.window.ip.family(), *number);
-  // All that is left is what rests; the one released first may have rested enough.
-  if (state.resting.empty() || state.resting.begin()->first > now) return std::nullopt;
-  return state.resting.begin()->second;
+  for (auto from : {has_next ? state.next->number() : first, first}) {
+    while (const auto number = state.busy.next_missing(from, last)) {
+      const Ip ip = Ip::from_number(state.window.ip.family(), *number);
+      if (!avoided.contains(ip)) return ip;
+      if (*number == last) break;
+      from = *number + 1;
+    }
+  }
+  return std::nullopt;
 }
 
 Error AddressSpace::full(Family family, WallTime now) const {

@@ -29,6 +29,7 @@ namespace shoal::manager {
 inline constexpr Duration kQuarantine = std::chrono::seconds(60);
 // The version of raft commands that may end a quarantine early (Command::reuse_quarantined).
 inline constexpr uint32_t kAddressReuseVersion = 7;
+inline constexpr uint32_t kAvoidedAddressesVersion = 12;  // of Command::avoided
 
 class AddressSpace {
  public:
@@ -43,9 +44,10 @@ class AddressSpace {
   };
   // One address of each family the network has, as `requested` where it says so (at most one of
   // each family). Changes nothing. kInvalidArgument (outside, reserved), kAlreadyExists (held,
-  // naming the endpoint), kResourceExhausted (full, with the numbers).
-  Result<Choice> choose(std::span<const Ip> requested, WallTime now,
-                        Reuse reuse = Reuse::kNever) const;
+  // naming the endpoint), kResourceExhausted (full, with the numbers). An address of `avoided`
+  // is chosen only if it is requested, or if no other is left.
+  Result<Choice> choose(std::span<const Ip> requested, WallTime now, Reuse reuse = Reuse::kNever,
+                        const std::set<Ip>& avoided = {}) const;
   // Returns true if each family can allocate `count` addresses without touching the quarantine.
   bool has_free(uint64_t count) const;
 
@@ -93,8 +95,9 @@ class AddressSpace {
   SubnetState& at(const Ip& ip);
   const SubnetState* find(const Ip& ip) const;
   Status choose_requested(const Ip& ip) const;
-  Status draw(Family family, WallTime now, Reuse reuse, Choice& choice) const;
-  std::optional<Ip> next_free(const SubnetState& state, WallTime now) const;
+  Status draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
+              Choice& choice) const;
+  static std::optional<Ip> next_free(const SubnetState& state, const std::set<Ip>& avoided);
   Error full(Family family, WallTime now) const;
 
   NetworkId network_id_;

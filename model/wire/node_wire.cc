@@ -89,6 +89,8 @@ common::NodeDescription to_wire(const NodeDescription& description) {
   *out.mutable_generic_resources() = to_wire(description.generic_resources);
   for (const Prefix& each : description.local_ranges.subnets) out.add_local_subnets(each.str());
   for (const Prefix& each : description.local_ranges.pools) out.add_local_pools(each.str());
+  for (const Ip& each : description.local_ranges.fixed) out.add_fixed_addresses(each.str());
+  out.set_fixed_addresses_unknown(description.local_ranges.fixed_unknown);
   for (const std::string& name : description.runtimes) out.add_runtimes(name);
   put_unknown(description.unknown, out);
   return out;
@@ -135,6 +137,11 @@ Result<NodeDescription> from_wire(const common::NodeDescription& description) {
     return parsed;
   };
   out.local_ranges = {prefixes(description.local_subnets()), prefixes(description.local_pools())};
+  for (const std::string& text : description.fixed_addresses()) {
+    if (out.local_ranges.fixed.size() == kMaxFixedAddresses) break;
+    if (const auto ip = Ip::parse(text)) out.local_ranges.fixed.push_back(*ip);
+  }
+  out.local_ranges.fixed_unknown = description.fixed_addresses_unknown();
   for (const std::string& name : description.runtimes()) {
     if (check_runtime_name(name) && out.runtimes.size() < kMaxList) out.runtimes.push_back(name);
   }

@@ -7,11 +7,13 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/types/ip.h"
 #include "base/types/result.h"
 #include "proto/control.pb.h"
 #include "worker/sandbox/naming/project_member.h"
@@ -47,6 +49,8 @@ struct ContainerNetworks {
   std::function<void(std::string id, std::string name, std::function<void(Status)>)> rename{};
   // Must not block. It takes effect before any later DNS query of the container.
   std::function<void(ProjectMember)> report_project{};
+  // Takes the fixed addresses of all containers. It must not block, and precedes later attaches.
+  std::function<void(std::set<Ip>)> report_fixed{};
 };
 
 class NetworkCalls {

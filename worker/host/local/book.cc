@@ -234,7 +234,7 @@ void Book::hold(Entry& entry, const manager::Endpoint& endpoint) {
 
 Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId& id,
                                       const manager::EndpointSpec& spec, const Mac& mac,
-                                      WallTime now) {
+                                      WallTime now, const std::set<Ip>& avoided) {
   const auto found = networks_.find(network);
   if (found == networks_.end())
     return not_found("this host has no network " + network.str())
@@ -258,7 +258,8 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
   if (spec.mac) SHOAL_TRY(check_mac(entry, *spec.mac));
   std::vector<Ip> requested = spec.addresses;
   std::erase_if(requested, [&](const Ip& ip) { return is_untracked(entry.network, ip); });
-  const auto choice = SHOAL_TRY(entry.space->choose(requested, now));
+  const auto choice =
+      SHOAL_TRY(entry.space->choose(requested, now, manager::AddressSpace::Reuse::kNever, avoided));
   manager::Endpoint endpoint;
   endpoint.id = id;
   endpoint.network_id = network;

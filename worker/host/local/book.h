@@ -66,7 +66,8 @@ class Book {
   // One address of each family of the network, as `spec` asks. kInvalidArgument, kAlreadyExists
   // (the name, an address that is held), kResourceExhausted.
   Result<manager::Endpoint> lease(const NetworkId& network, const EndpointId& id,
-                                  const manager::EndpointSpec& spec, const Mac& mac, WallTime now);
+                                  const manager::EndpointSpec& spec, const Mac& mac, WallTime now,
+                                  const std::set<Ip>& avoided = {});
   // kNotFound, kInvalidArgument, kAlreadyExists.
   Status rename(const EndpointId& id, const std::string& name);
   // What is not held is released.

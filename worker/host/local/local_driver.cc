@@ -99,7 +99,7 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     if (!addresses->empty()) spec.addresses.clear();
     for (const Prefix& address : *addresses) spec.addresses.push_back(address.ip);
     Result<manager::Endpoint> leased =
-        book_->lease(network, request.id, spec, mac, ports_.clock.wall());
+        book_->lease(network, request.id, spec, mac, ports_.clock.wall(), fixed_);
     if (leased.ok() && is_of_plugin(*leased)) {
       // An IPAM plugin also chooses the prefix length, such as /32.
       if (!addresses->empty()) leased->addresses = *addresses;

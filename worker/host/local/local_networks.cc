@@ -130,7 +130,20 @@ manager::LocalRanges LocalNetworks::ranges() const {
   }
   std::vector<Prefix> pools;
   for (const LocalPool& pool : book_->pools()) pools.push_back(pool.base);
-  return {told_routes(std::move(subnets)), told_routes(std::move(pools))};
+  std::vector<Ip> fixed;
+  for (const Ip& ip : fixed_) {
+    const auto is_local = [&](const Prefix& subnet) { return subnet.contains(ip); };
+    if (std::ranges::none_of(subnets, is_local)) fixed.push_back(ip);
+    if (fixed.size() == manager::kMaxFixedAddresses) break;
+  }
+  return {told_routes(std::move(subnets)), told_routes(std::move(pools)), std::move(fixed),
+          fixed_unknown_};
+}
+
+void LocalNetworks::set_fixed_addresses(std::set<Ip> fixed) {
+  fixed_ = std::move(fixed);
+  fixed_unknown_ = false;
+  if (on_ranges_) on_ranges_();
 }
 
 void LocalNetworks::take_ports_again(std::function<void()> done) {

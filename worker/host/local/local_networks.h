@@ -107,6 +107,8 @@ class LocalNetworks final : private NetworkDriver {
   manager::LocalRanges ranges() const;
   // `changed` is called whenever ranges() may have changed. It may be empty.
   void watch_ranges(std::function<void()> changed) { on_ranges_ = std::move(changed); }
+  // Takes the addresses that containers request. Local networks and overlays allocate them last.
+  void set_fixed_addresses(std::set<Ip> fixed);
 
   const Book& book() const { return *book_; }
   // Returns whether a name, ID or ID prefix means a network of this host. An ambiguous prefix does,
@@ -251,6 +253,8 @@ class LocalNetworks final : private NetworkDriver {
   Unanswered unanswered_;  // creates and removals of networks
   std::vector<std::string> problems_;
   std::function<void()> on_ranges_;
+  std::set<Ip> fixed_;
+  bool fixed_unknown_ = true;
 };
 
 }  // namespace shoal::worker

@@ -98,6 +98,7 @@ Status ContainerAdopter::adopt() {
   if (tasks) {
     for (const containerd::Process& task : tasks->tasks()) listed[task.id()] = &task;
   }
+  records_.report_stored(records);
   std::set<std::string> ids;
   for (const containerd::Container& stored : records) {
     ids.insert(stored.id());
@@ -131,7 +132,7 @@ void ContainerAdopter::adopt_one(const containerd::Container& stored,
   {
     const std::lock_guard lock(table_.mutex());
     table_.add(of);
-    records_.report_project(*of);
+    records_.report_claims(*of);
   }
   // A container of an earlier release lacks these entries.
   if (const Status made = make_docker_entries(places_.directory, of->id()); !made) {

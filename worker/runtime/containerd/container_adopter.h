@@ -15,7 +15,7 @@ namespace shoal::worker {
 class ContainerAdopter {
  public:
   ContainerAdopter(const RuntimePlaces& places, Containerd& client, ContainerTable& table,
-                   const RecordStore& records, LifecycleDriver& driver, ContainerVolumes& volumes,
+                   RecordStore& records, LifecycleDriver& driver, ContainerVolumes& volumes,
                    ExecProcesses& processes, ContainerRenamer& renamer, Images& images,
                    OomWatcher& ooms, Crew& crew)
       : places_(places),
@@ -44,7 +44,7 @@ class ContainerAdopter {
   const RuntimePlaces& places_;
   Containerd& containerd_;
   ContainerTable& table_;
-  const RecordStore& records_;
+  RecordStore& records_;
   LifecycleDriver& driver_;
   ContainerVolumes& volumes_;
   ExecProcesses& processes_;

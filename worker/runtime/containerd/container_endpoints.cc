@@ -198,7 +198,7 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
   note_networks(of);
   const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
-  records_.report_project(*of);
+  records_.report_claims(*of);
   return ok_status();
 }
 

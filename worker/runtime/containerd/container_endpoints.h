@@ -16,7 +16,7 @@ namespace shoal::worker {
 class ContainerEndpoints {
  public:
   ContainerEndpoints(const RuntimePlaces& places, ContainerTable& table,
-                     const NetworkCalls& networks, const RecordStore& records)
+                     const NetworkCalls& networks, RecordStore& records)
       : places_(places), table_(table), networks_(networks), records_(records) {}
 
   // After a failure, the record lists the endpoints that detach_all() must release.
@@ -41,7 +41,7 @@ class ContainerEndpoints {
   const RuntimePlaces& places_;
   ContainerTable& table_;
   const NetworkCalls& networks_;
-  const RecordStore& records_;
+  RecordStore& records_;
 };
 
 }  // namespace shoal::worker

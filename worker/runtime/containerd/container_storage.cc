@@ -90,7 +90,7 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   of->rootfs = std::move(rootfs);
   of->made = true;
   of->project = project;
-  records_.report_project(*of);
+  records_.report_claims(*of);
   emit_event(of->record, "create");
   return ok_status();
 }
@@ -117,7 +117,7 @@ void ContainerStorage::forget(const ContainerPtr& of) {
   {
     const std::lock_guard lock(table_.mutex());
     table_.erase(of);
-    records_.report_project(*of);
+    records_.report_claims(*of);
     if (of->made) emit_event(of->record, "destroy");
     execs_.remove_container(of->id());
   }

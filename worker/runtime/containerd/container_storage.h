@@ -19,7 +19,7 @@ namespace shoal::worker {
 class ContainerStorage {
  public:
   ContainerStorage(const RuntimePlaces& places, Containerd& client, ContainerTable& table,
-                   const RecordStore& records, ContainerHost& host, ContainerVolumes& volumes,
+                   RecordStore& records, ContainerHost& host, ContainerVolumes& volumes,
                    ContainerStreams& streams, Execs& execs, ContainerLogs& logs)
       : places_(places),
         containerd_(client),
@@ -42,7 +42,7 @@ class ContainerStorage {
   const RuntimePlaces& places_;
   Containerd& containerd_;
   ContainerTable& table_;
-  const RecordStore& records_;
+  RecordStore& records_;
   ContainerHost& host_;
   ContainerVolumes& volumes_;
   ContainerStreams& streams_;

@@ -135,7 +135,7 @@ Status RecordStore::save(const ContainerPtr& of) {
     const std::lock_guard lock(table_.mutex());
     if (of->gone) return ok_status();
     record = of->record;
-    report_project(*of);
+    report_claims(*of);
   }
   const Status saved = store_record(containerd_, std::move(record));
   if (saved) return ok_status();
@@ -147,7 +147,19 @@ Status RecordStore::save(const ContainerPtr& of) {
       "the change was applied but not saved, so it may be lost when shoald restarts");
 }
 
-void RecordStore::report_project(const Container& container) const {
+void RecordStore::report_stored(const std::vector<containerd::Container>& records) {
+  FixedAddresses found;
+  for (const containerd::Container& stored : records) {
+    if (const auto record = unpack_record(stored)) found.put(*record);
+  }
+  const std::lock_guard lock(table_.mutex());
+  fixed_ = std::move(found);
+  if (networks_.async().report_fixed) networks_.async().report_fixed(fixed_.all());
+}
+
+void RecordStore::report_claims(const Container& container) {
+  const bool changed = container.gone ? fixed_.erase(container.id()) : fixed_.put(container.record);
+  if (changed && networks_.async().report_fixed) networks_.async().report_fixed(fixed_.all());
   if (container.project.empty() || !networks_.async().report_project) return;
   networks_.async().report_project(container.gone
                                        ? ProjectMember{container.id(), container.project, {}, {}}

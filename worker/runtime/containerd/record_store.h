@@ -6,9 +6,11 @@
 
 #include <stop_token>
 #include <utility>
+#include <vector>
 
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/containerd/containerd.h"
+#include "worker/runtime/fixed_addresses.h"
 #include "worker/runtime/lifecycle/messages.h"
 #include "worker/runtime/network_calls.h"
 
@@ -27,14 +29,18 @@ class RecordStore {
 
   void publish(const ContainerPtr& of, const lifecycle::Publish& change);
   Status save(const ContainerPtr& of);  // It blocks, and logs its error too.
+  // Tells the networks which names and addresses the container needs, also while it is stopped.
   // Unlike the other methods, it is called with the table's lock held.
-  void report_project(const Container& container) const;
+  void report_claims(const Container& container);
+  // Reports the fixed addresses of an earlier daemon's containers, before any of them starts.
+  void report_stored(const std::vector<containerd::Container>& records);
 
  private:
   Containerd& containerd_;
   ContainerTable& table_;
   const NetworkCalls& networks_;
   const std::stop_token stopping_;
+  FixedAddresses fixed_;  // guarded by the table's lock
 };
 
 }  // namespace shoal::worker
