@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/codec/unicode.h"
 #include "base/types/health_warning.h"
 
 namespace shoal::manager {
@@ -15,20 +16,15 @@ inline constexpr size_t kMaxWarningCode = 64;
 inline constexpr size_t kMaxWarningText = 1024;
 inline constexpr size_t kMaxReportBytes = 8192;
 
-// Returns the warnings that fit, in printable ASCII. The first warning of each code comes first, so
+// Returns the warnings that fit, as printable text. The first warning of each code comes first, so
 // that many warnings of one kind cannot hide the other kinds.
 inline std::vector<HealthWarning> bounded_report(const std::vector<HealthWarning>& warnings) {
-  const auto clean = [](const std::string& text, size_t max_size) {
-    std::string out = text.substr(0, max_size);
-    std::ranges::replace_if(
-        out, [](char c) { return c < ' ' || c > '~'; }, '?');
-    return out;
-  };
   std::vector<HealthWarning> out;
   std::vector<HealthWarning> repeats;
   for (const HealthWarning& warning : warnings) {
-    HealthWarning item{clean(warning.code, kMaxWarningCode), clean(warning.cause, kMaxWarningText),
-                       clean(warning.remedy, kMaxWarningText)};
+    HealthWarning item{printable_text(warning.code, kMaxWarningCode),
+                       printable_text(warning.cause, kMaxWarningText),
+                       printable_text(warning.remedy, kMaxWarningText)};
     auto& list = std::ranges::count(out, item.code, &HealthWarning::code) == 0 ? out : repeats;
     if (list.size() < kMaxReportedWarnings) list.push_back(std::move(item));
   }

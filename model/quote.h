@@ -4,13 +4,14 @@
 #include <string>
 #include <string_view>
 
+#include "base/codec/unicode.h"
+
 namespace shoal {
 
 // Shortens `text`, and replaces quotes and unprintable characters with question marks.
 inline std::string quote_input(std::string_view text) {
   constexpr size_t kMaxQuoted = 64;
-  std::string out;
-  for (const char c : text.substr(0, kMaxQuoted)) out += c >= ' ' && c != '"' && c < 0x7f ? c : '?';
+  const std::string out = printable_text(text, kMaxQuoted, "\"");
   return "\"" + out + (text.size() > kMaxQuoted ? "...\"" : "\"");
 }
 

@@ -68,6 +68,18 @@ std::string escape_controls(std::string_view text, bool keep_layout) {
   return out;
 }
 
+// `character` is well-formed. The joiners U+200C and U+200D are part of Persian and Indic words.
+bool is_printable_character(std::string_view character) {
+  constexpr std::pair<uint32_t, uint32_t> kHidden[] = {
+      {0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},     {0x61c, 0x61c},   {0x2000, 0x200b},
+      {0x200e, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
+  uint32_t code = byte_at(character, 0);
+  if (character.size() > 1) code &= 0x7fU >> character.size();
+  for (size_t i = 1; i < character.size(); ++i) code = code << 6 | (byte_at(character, i) & 0x3f);
+  return std::ranges::none_of(
+      kHidden, [code](const auto& range) { return range.first <= code && code <= range.second; });
+}
+
 void append_character(std::string& out, uint32_t code) {
   const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
   constexpr std::array<uint32_t, 4> kLeads = {0, 0xc0, 0xe0, 0xf0};
@@ -124,6 +136,21 @@ std::string_view utf8_prefix(std::string_view text, size_t max_bytes) {
 std::string escape_line(std::string_view text) { return escape_controls(text, false); }
 
 std::string escape_text(std::string_view text) { return escape_controls(text, true); }
+
+std::string printable_text(std::string_view text, size_t max_bytes, std::string_view also) {
+  std::string out;
+  while (!text.empty()) {
+    const size_t length = character_length(text);
+    const std::string_view character = text.substr(0, std::max<size_t>(length, 1));
+    if (character.size() > max_bytes) break;
+    const bool stays =
+        length != 0 && is_printable_character(character) && also.find(character) == also.npos;
+    out += stays ? character : "?";
+    max_bytes -= character.size();
+    text.remove_prefix(character.size());
+  }
+  return out;
+}
 
 std::string_view skip_space(std::string_view text) {
   while (true) {

@@ -22,6 +22,11 @@ std::string escape_line(std::string_view text);
 // Like escape_line(), but keeps newlines and tabs. Valid JSON keeps its meaning, apart from DEL.
 std::string escape_text(std::string_view text);
 
+// Returns at most `max_bytes` bytes of valid UTF-8 for a message. Text in any language stays. A
+// question mark replaces each control, invisible or reordering character, each malformed byte, and
+// each ASCII character of `also`.
+std::string printable_text(std::string_view text, size_t max_bytes, std::string_view also = "");
+
 // These remove ASCII white space, and the invisible characters that come with copied text:
 // no-break, zero-width and ideographic spaces and the byte order mark.
 std::string_view skip_space(std::string_view text);  // at the start

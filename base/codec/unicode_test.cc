@@ -53,5 +53,12 @@ TEST(Unicode, TextFilesAreDecoded) {
   EXPECT_THAT(error("\xff\xfe\x3d"), testing::HasSubstr("ends inside a character"));
 }
 
+TEST(PrintableText, KeepsEveryLanguageAndHidesNothing) {
+  EXPECT_EQ(printable_text("\uc11c\uc6b8 caf\u00e9", 64), "\uc11c\uc6b8 caf\u00e9");
+  EXPECT_EQ(printable_text("\uc11c\uc6b8", 5), "\uc11c");
+  EXPECT_EQ(printable_text("\x1b[\u009b\u00a0\u200b\u2028\xff\"", 64, "\""),
+            std::string("?[") + std::string(6, '?'));
+}
+
 }  // namespace
 }  // namespace shoal

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/codec/unicode.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
 
@@ -17,10 +18,8 @@ bool has_log(const Task& task) {
 // What a node says, as a part of one line.
 std::string told(std::string text) {
   constexpr size_t kMost = 300;
-  if (text.size() > kMost) text.resize(kMost);
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, ' ');
-  return text;
+  std::ranges::replace(text, '\n', ' ');
+  return printable_text(text, kMost);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/codec/unicode.h"
 #include "base/types/ip.h"
 
 namespace shoal {
@@ -58,17 +59,7 @@ Error refusal(std::string_view text) {
 
 std::string quoted_for_error(std::string_view text) {
   constexpr size_t kMaxShown = 100;
-  constexpr std::string_view kHexDigits = "0123456789abcdef";
-  std::string out = "\"";
-  for (const char c : text.substr(0, kMaxShown)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= ' ' && byte <= '~') {
-      out += c;
-    } else {
-      out += {'\\', 'x', kHexDigits[byte / 16], kHexDigits[byte % 16]};
-    }
-  }
-  return out + "\"";
+  return "\"" + printable_text(escape_line(utf8_prefix(text, kMaxShown)), SIZE_MAX) + "\"";
 }
 
 Result<std::string> whole_image_name(std::string_view text) {

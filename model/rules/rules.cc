@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/codec/unicode.h"
 #include "model/container/long_names.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/policy/rules.h"
@@ -63,11 +64,7 @@ Status check_families(const NetworkSpec& spec) {
 }  // namespace
 
 std::string printable(std::string_view text) {
-  std::string result;
-  for (const char c : text.substr(0, kMaxNameLength)) {
-    result += c >= ' ' && c != '"' && c < 0x7f ? c : '?';
-  }
-  return result + (text.size() > kMaxNameLength ? "..." : "");
+  return printable_text(text, kMaxNameLength, "\"") + (text.size() > kMaxNameLength ? "..." : "");
 }
 
 std::string folded(std::string_view name) {

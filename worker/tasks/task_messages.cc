@@ -2,15 +2,15 @@
 
 #include <algorithm>
 
+#include "base/codec/unicode.h"
+
 namespace shoal::worker {
 
 std::string task_message_of(std::string_view text) {
-  std::string out(text.substr(0, TaskCore::kMostMessage));
+  std::string out(utf8_prefix(text, TaskCore::kMostMessage));
   std::replace_if(
       out.begin(), out.end(), [](char c) { return c == '\n' || c == '\t'; }, ' ');
-  std::replace_if(
-      out.begin(), out.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
-  return out;
+  return printable_text(out, out.size());
 }
 
 std::string why_failed(const TaskId& id, const TaskContainer& container) {

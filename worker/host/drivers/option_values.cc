@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/codec/unicode.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -20,9 +22,7 @@ bool is_ifname(std::string_view name, size_t longest) {
 }  // namespace
 
 std::string told_option(std::string_view text) {
-  std::string out;
-  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c != '"' && c < 0x7f ? c : '?';
-  return "\"" + out + "\"";
+  return "\"" + printable_text(text, kToldText, "\"") + "\"";
 }
 
 Error bad_option(std::string_view key, std::string_view value, const std::string& rule) {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/codec/json.h"
+#include "base/codec/unicode.h"
 #include "worker/host/plugins/messages.h"
 
 namespace shoal::worker::plugin {
@@ -17,9 +18,7 @@ inline constexpr size_t kMaxText = 4096;  // bytes of one string in a response
 
 // Shortens a plugin's text, and replaces its unprintable characters.
 inline std::string told(std::string_view text) {
-  std::string out;
-  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c < 0x7f ? c : '?';
-  return text.size() > kToldText ? out + "..." : out;
+  return printable_text(text, kToldText) + (text.size() > kToldText ? "..." : "");
 }
 
 inline Error wrong(const std::string& what) { return data_loss("invalid response: " + what); }

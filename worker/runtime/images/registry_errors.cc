@@ -4,6 +4,7 @@
 #include <initializer_list>
 
 #include "base/codec/text.h"
+#include "base/codec/unicode.h"
 #include "base/types/error_reason.h"
 
 namespace shoal::worker {
@@ -27,7 +28,7 @@ std::string safe_detail(std::string_view complaint, const containers::RegistryAu
   bool in_query = false;  // A URL's query may hold a user name or a signature.
   for (const char c : complaint) {
     in_query = c == '?' || (in_query && c != '"' && c != ' ');
-    if (!in_query) detail += c >= ' ' && c <= '~' ? c : '?';
+    if (!in_query) detail += c;
   }
   // A registry may echo what it was sent.
   const std::string basic =
@@ -35,7 +36,7 @@ std::string safe_detail(std::string_view complaint, const containers::RegistryAu
   for (const std::string& secret : {auth.password(), auth.identity_token(), basic}) {
     if (!secret.empty() && complaint.find(secret) != complaint.npos) return "";
   }
-  return " (" + detail + ")";
+  return " (" + printable_text(detail, detail.size()) + ")";
 }
 
 }  // namespace
