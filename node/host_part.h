@@ -54,6 +54,9 @@ class HostPart final : public diagnose::ObservedHost {
   // The daemon has restored all its endpoints. The names of an earlier daemon then expire.
   void finish_restoring(worker::InheritedNamesExpiry::WorkerView worker);
   worker::dns::DnsCounters dns_counters() const override { return dns_->counters(); }
+  void list_failing_names(std::function<void(Result<worker::dns::FailingNames>)> done) override {
+    dns_->list_failing_names(std::move(done));
+  }
   const std::vector<ZonedIp>& configured_upstreams() const override {
     return configured_upstreams_;
   }

@@ -37,6 +37,16 @@ inline Finding note_finding(std::string code, FindingText text) {
   return make_finding(Finding::NOTE, std::move(code), std::move(text));
 }
 
+// `service` is empty for a standalone container. finding.proto explains the other two.
+inline Finding about_service(Finding finding, const std::string& service,
+                             std::string compose_change = "", std::string compose_preface = "") {
+  if (service.empty()) return finding;
+  finding.add_services(service);
+  finding.set_compose_change(std::move(compose_change));
+  finding.set_compose_preface(std::move(compose_preface));
+  return finding;
+}
+
 inline Hop make_hop(Hop::Result result, std::string name, std::string detail) {
   Hop hop;
   hop.set_result(result);

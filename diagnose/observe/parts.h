@@ -27,6 +27,8 @@ class ObservedHost {
   virtual worker::LocalNetworks& networks() = 0;
   virtual worker::Sandboxes& sandboxes() = 0;
   virtual worker::dns::DnsCounters dns_counters() const = 0;
+  // Calls `done` on any thread.
+  virtual void list_failing_names(std::function<void(Result<worker::dns::FailingNames>)> done) = 0;
   // The upstreams that the configuration names now. If there are none, resolv.conf's are used.
   virtual const std::vector<ZonedIp>& configured_upstreams() const = 0;
 };

@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <random>
 
 #include "diagnose/observe/trace/probes.h"
 #include "diagnose/observe/trace/trace.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/dns/codec/build.h"
+#include "worker/dns/policy/failed_lookups.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -84,7 +84,7 @@ class DnsQuestion {
 
   ZonedIp server_;
   worker::dns::Question question_;
-  uint16_t id_ = static_cast<uint16_t>(std::random_device()());
+  uint16_t id_ = worker::dns::kDiagnosisQueryId;
   UniqueFd fd_;
   DnsReply reply_;
 };

@@ -334,6 +334,15 @@ void ResolverClient::take_counters() {
   });
 }
 
+void ResolverClient::list_failing_names(std::function<void(Result<dns::FailingNames>)> done) {
+  if (!fed_) return done(dns::FailingNames());
+  part_->post(resolver_request(ListFailingNames()),
+              [done = std::move(done)](const Result<Payload>& reply) {
+                if (!reply) return done(reply.error());
+                done(decode<dns::FailingNames>(reply->bytes));
+              });
+}
+
 dns::DnsCounters ResolverClient::counters() {
   std::unique_lock lock(counters_->mutex);
   if (!fed_ || counters_->unanswered != 0) return counters_->total;

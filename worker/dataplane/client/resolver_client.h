@@ -52,6 +52,8 @@ class ResolverClient {
   void when_current(std::function<void()> done);
   // Waits briefly for the process. The counters continue across its restarts.
   dns::DnsCounters counters();
+  // Calls `done` on any thread.
+  void list_failing_names(std::function<void(Result<dns::FailingNames>)> done);
 
   // The daemon has restored all its endpoints. Adopted sandboxes that it did not claim are stopped.
   void finish_restoring();

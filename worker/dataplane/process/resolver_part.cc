@@ -117,6 +117,10 @@ Result<Payload> ResolverPart::answer(const TakeCounters& /*take*/, const Fds& /*
   return Payload{encode(dns::combine(taken_, before, std::minus<>()))};
 }
 
+Result<Payload> ResolverPart::answer(const ListFailingNames& /*list*/, const Fds& /*fds*/) {
+  return Payload{encode(server_->failing_names())};
+}
+
 Status ResolverPart::start(ResolverSandbox sandbox, UniqueFd udp, UniqueFd tcp) {
   const std::string key = sandbox.key;
   stop(key);

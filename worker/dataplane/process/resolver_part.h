@@ -45,6 +45,7 @@ class ResolverPart final : public Part {
   Result<Payload> answer(const ListSandboxes& list, const Fds& fds);
   Result<Payload> answer(const ListNames& list, const Fds& fds);
   Result<Payload> answer(const TakeCounters& take, const Fds& fds);
+  Result<Payload> answer(const ListFailingNames& list, const Fds& fds);
   Status start(ResolverSandbox sandbox, UniqueFd udp, UniqueFd tcp);
   void stop(const std::string& key);
   void clear();

@@ -64,8 +64,11 @@ struct ListNames {};
 // The reply is a DnsCounters, which counts from the previous TakeCounters.
 struct TakeCounters {};
 
-using ResolverRequest =
-    std::variant<ChangeResolver, UpstreamSockets, ListSandboxes, ListNames, TakeCounters>;
+// The reply is a FailingNames.
+struct ListFailingNames {};
+
+using ResolverRequest = std::variant<ChangeResolver, UpstreamSockets, ListSandboxes, ListNames,
+                                     TakeCounters, ListFailingNames>;
 
 template <>
 struct Codec<ZonedIp> {

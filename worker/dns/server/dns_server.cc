@@ -121,9 +121,19 @@ class DnsServer::Impl final : public QueryHandler {
     return out;
   }
 
+  FailingNames failing_names() const {
+    FailingNames out;
+    for (const auto& [key, number] : numbers_) {
+      std::vector<std::string> names = sandboxes_.at(number).lookups.failing(clock_.now());
+      if (!names.empty()) out[key] = std::move(names);
+    }
+    return out;
+  }
+
  private:
   struct Sandbox {
     View view;
+    FailedLookups lookups;
     std::shared_ptr<UdpListener> udp;
     std::shared_ptr<TcpListener> tcp;
     std::shared_ptr<Forwarding> own;  // with upstreams of its own
@@ -148,10 +158,11 @@ class DnsServer::Impl final : public QueryHandler {
   }
 
   size_t handle_query(const Client& client, ByteView packet, std::span<uint8_t> out) override {
-    const Sandbox& sandbox = sandboxes_.at(client.sandbox);
+    Sandbox& sandbox = sandboxes_.at(client.sandbox);
     size_t size = 0;
     switch (resolver_.handle(packet, client.transport, sandbox.view, out, query_, size)) {
       case Disposition::kReply:
+        sandbox.lookups.note(out.first(size), clock_);
         return size;
       case Disposition::kDrop:
         return 0;
@@ -184,6 +195,7 @@ class DnsServer::Impl final : public QueryHandler {
   void send(const ReplyToClient& reply) {
     const auto sandbox = sandboxes_.find(reply.client.sandbox);
     if (sandbox == sandboxes_.end()) return;
+    sandbox->second.lookups.note(reply.packet, clock_);
     if (reply.client.transport == Transport::kUdp) {
       sandbox->second.udp->send(reply.client, reply.packet);
     } else {
@@ -249,5 +261,7 @@ void DnsServer::set_upstreams(std::vector<UpstreamAddress> upstreams) {
 void DnsServer::follow_resolv_conf(std::string path) { impl_->follow_resolv_conf(std::move(path)); }
 
 DnsCounters DnsServer::counters() const { return impl_->counters(); }
+
+FailingNames DnsServer::failing_names() const { return impl_->failing_names(); }
 
 }  // namespace shoal::worker::dns

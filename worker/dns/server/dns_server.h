@@ -24,6 +24,7 @@
 #include "base/runtime/strand.h"
 #include "base/types/id.h"
 #include "worker/dns/names/name_table.h"
+#include "worker/dns/policy/failed_lookups.h"
 #include "worker/dns/policy/forwarder.h"
 #include "worker/dns/policy/resolver.h"
 #include "worker/dns/server/netns_sockets.h"
@@ -79,6 +80,7 @@ class DnsServer {
   void follow_resolv_conf(std::string path);
 
   DnsCounters counters() const;
+  FailingNames failing_names() const;
 
  private:
   class Impl;
