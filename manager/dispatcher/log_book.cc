@@ -15,6 +15,10 @@ bool has_log(const Task& task) {
   return !task.node_id.empty() && !task.status.container.empty() && !is_retired(task);
 }
 
+bool wants_lines_of(const LogBook::Wanted& wanted, const Task& task) {
+  return wanted.tail != 0U && (!task.is_over() || task.status.at >= wanted.since);
+}
+
 // What a node says, as a part of one line.
 std::string told(std::string text) {
   constexpr size_t kMost = 300;
@@ -72,6 +76,7 @@ void LogBook::look(ReaderId id, Instant now) {
   std::map<NodeId, ReadLogs> reads;
   std::vector<TaskId> fresh;
   for (const Task* task : tasks_of(reader)) {
+    if (store_.node(task->node_id) == nullptr && !wants_lines_of(reader.wanted, *task)) continue;
     if (!has_log(*task) || !reader.asked.insert(task->id).second) continue;
     fresh.push_back(task->id);
     reads[task->node_id].tasks.push_back({task->id, task->status.container, {}});
@@ -177,15 +182,18 @@ void LogBook::miss(uint64_t errand, const std::string& why, Instant now) {
   const ReaderId id = sent.reader;
   Reader& reader = readers_.at(id);
   const NodeId& node = sent.errand.node;
+  const bool removed = store_.node(node) == nullptr;
   if (reader.missing.insert(node).second) {
     const size_t tasks = sent.errand.read.tasks.size();
     std::string notice = "node " + store_.node_name(node) + " ";
-    notice += why.empty() ? "is not responding" : "cannot read its logs (" + told(why) + ")";
+    notice += removed       ? "was removed from the cluster"
+              : why.empty() ? "is not responding"
+                            : "cannot read its logs (" + told(why) + ")";
     notice += ": the logs of " + std::to_string(tasks) + (tasks == 1 ? " task" : " tasks") +
               " on that node are missing";
     effects_.news.push_back({id, {}, std::move(notice)});
   }
-  if (reader.wanted.follow) {
+  if (reader.wanted.follow && !removed) {
     sent.waits = true;
     sent.held = false;
     sent.deadline = now + kLogAgain;

@@ -111,6 +111,17 @@ TEST_F(LogBookTest, ANodeThatSaysNothingIsNamedAndTheRestIsRead) {
   EXPECT_THAT(effects.ended, SizeIs(1));
 }
 
+TEST_F(LogBookTest, ARemovedNodeIsNamedAsSuchAndNotAskedAgain) {
+  read(true, "t2");
+  const auto errands = sent();
+  apply(RemoveNode{id_of<NodeId>("h2")});
+  book_.unsent(errands.at("h2").errand, at_);
+  const auto effects = book_.take_effects();
+  ASSERT_THAT(effects.news, SizeIs(1));
+  EXPECT_THAT(effects.news[0].notice, HasSubstr("was removed from the cluster"));
+  EXPECT_EQ(book_.next_deadline(), Instant::max());
+}
+
 TEST_F(LogBookTest, AReaderWhoDoesNotReadCostsNobodyHisPlace) {
   read(false, "t1");
   const auto errands = sent();
