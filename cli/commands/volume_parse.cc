@@ -41,7 +41,9 @@ void add_volume_commands(CLI::App& app, Output& output,
   auto [remove, removed] =
       leaf(VolumeRemoveCommand(), "rm", "Remove one or more volumes and their data");
   remove->add_option("VOLUME", removed->volumes, "Volume name")->required();
-  remove->add_flag("-f,--force", removed->force, "Ignore volumes that do not exist");
+  remove->add_flag(
+      "-f,--force", removed->force,
+      "Ignore volumes that do not exist, and forget a volume whose plugin was uninstalled");
 
   auto [prune, pruned] =
       leaf(VolumePruneCommand(), "prune", "Remove all unused local volumes, including named ones");
