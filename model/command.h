@@ -99,6 +99,13 @@ enum class ScheduleStep : uint8_t {
   kStart,    // The leader starts a run, and leaves the spec as it is.
   kEnd,      // The leader ends the run, likewise.
 };
+// What an update does to Service::stopped. All but kKeep need version 12.
+enum class RunState : uint8_t {
+  kKeep,
+  kStop,  // This and the next one leave the spec as it is.
+  kStart,
+  kStartAndUpdate,
+};
 struct UpdateService {
   ServiceId id;
   uint64_t spec_version = 0;  // that the new spec was made from; 0: any
@@ -117,6 +124,7 @@ struct UpdateService {
   // For kStart and kEnd: the Service::version and the time on which the leader based its decision.
   uint64_t decided_on = 0;
   WallTime decided_at{};
+  RunState run_state = RunState::kKeep;
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {

@@ -215,6 +215,8 @@ struct Service {
   uint64_t spec_version_before_files = 0;
   Unknown unknown;
   std::optional<ScheduleState> schedule{};
+  bool stopped = false;   // No task is to run. The slots keep their history and their data.
+  WallTime started_at{};  // The restart policy does not apply to a task that ended before this.
 
   // None: no task runs it any more.
   const TaskSpec* task_of(uint64_t number) const {

@@ -104,6 +104,11 @@ bool concerns_eviction(const Operation& operation) {
   return set != nullptr && set->settings.eviction_hold.has_value();
 }
 
+bool stops_or_starts(const Operation& operation) {
+  const auto* update = std::get_if<UpdateService>(&operation);
+  return update != nullptr && update->run_state != RunState::kKeep;
+}
+
 bool marks_stand_ins(const Operation& operation) {
   const auto* change = std::get_if<ChangeTasks>(&operation);
   const auto is_marked = [](const PlacedTask& task) { return !task.stands_in_for.empty(); };
@@ -151,9 +156,10 @@ bool says_more_than_sentences(const Operation& operation) {
 // Version 11 brought slot records, evictions that can be undone, the eviction hold, and schedules.
 // It also brought the runtimes of services, which an older leader would not place correctly.
 // Version 12 brought node conditions and task reasons that their messages do not imply.
-// It also brought the tasks that stand in for a held node.
+// It also brought the tasks that stand in for a held node, and stopped services.
 uint32_t version_of(const Operation& operation) {
   if (says_more_than_sentences(operation) || marks_stand_ins(operation)) return kConditionsVersion;
+  if (stops_or_starts(operation)) return kConditionsVersion;
   const ServiceSpec* const spec = service_spec_in(operation);
   if (spec != nullptr && !spec->task.runtime.empty()) return kRuntimesVersion;
   if (has_schedule(operation)) return kSchedulesVersion;

@@ -17,7 +17,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
                  worker::ImageSupply& supply, const ExternalContext& external,
                  const AddDiagnostics& add_diagnostics)
     : cluster_(cluster) {
-  add_lifecycle_routes(routes_, node);
+  add_lifecycle_routes(routes_, node, external);
   add_container_routes(routes_, runtime);
   add_container_set_routes(routes_, runtime);
   add_container_control_routes(routes_, runtime);

@@ -1,6 +1,9 @@
 // The routes of the calls that change or report the node's membership in a cluster.
 #include "api/backend/lifecycle.h"
+#include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "base/runtime/strand.h"
+#include "worker/overlay/worker.h"
 
 namespace shoal::api {
 namespace {
@@ -23,9 +26,18 @@ void send_backup(const StreamPtr& stream, const std::shared_ptr<control::BackupC
   });
 }
 
+control::StatusResponse with_stacks(const Parts& parts, control::StatusResponse status) {
+  if (parts.worker == nullptr) return status;
+  std::set<std::string> stacks;
+  for (const auto& [id, view] : parts.worker->catalogue().services()) {
+    if (!view->stack.empty() && stacks.insert(view->stack).second) status.add_stacks(view->stack);
+  }
+  return status;
+}
+
 }  // namespace
 
-void add_lifecycle_routes(Routes& routes, Lifecycle& node) {
+void add_lifecycle_routes(Routes& routes, Lifecycle& node, const ExternalContext& context) {
   routes.add(rpc::kInit,
              [&node](const auto& request, const auto& reply) { node.init(request, reply); });
   routes.add(rpc::kJoin,
@@ -36,7 +48,14 @@ void add_lifecycle_routes(Routes& routes, Lifecycle& node) {
   routes.add(rpc::kUnlock, [&node](const auto& request, const auto& reply) {
     node.unlock(request.unlock_key(), reply);
   });
-  routes.add(rpc::kStatus, [&node](const auto&, const auto& reply) { node.status(reply); });
+  routes.add(rpc::kStatus, [&node, context](const auto& request, const auto& reply) {
+    if (!request.with_stacks()) return node.status(reply);
+    node.status([context, reply](const Result<control::StatusResponse>& status) {
+      if (!status) return reply(status.error());
+      context.strand.post(
+          [context, reply, known = *status] { reply(with_stacks(context.parts, known)); });
+    });
+  });
   routes.add(rpc::kRestore,
              [&node](const auto& request, const auto& reply) { node.restore(request, reply); });
   routes.add_stream(rpc::kBackup, [&node](const auto&, const StreamPtr& stream) {

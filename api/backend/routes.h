@@ -85,7 +85,7 @@ struct ExternalContext {
 };
 
 // Each function is in the file of its name. The second argument must outlive `routes`.
-void add_lifecycle_routes(Routes& routes, Lifecycle& node);
+void add_lifecycle_routes(Routes& routes, Lifecycle& node, const ExternalContext& context);
 void add_container_routes(Routes& routes, worker::Containers& runtime);
 void add_container_set_routes(Routes& routes, worker::Containers& runtime);
 void add_container_control_routes(Routes& routes, worker::Containers& runtime);

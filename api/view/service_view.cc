@@ -60,6 +60,7 @@ std::string replicas_text(const control::ServiceState& state) {
   const auto share = [](uint32_t part, uint32_t all) {
     return std::to_string(part) + "/" + std::to_string(all);
   };
+  if (state.service().stopped()) return share(state.running(), 0) + " (stopped)";
   if (spec.mode() == services::REPLICATED_JOB || spec.mode() == services::GLOBAL_JOB) {
     uint32_t at_once = state.wanted() - std::min(state.wanted(), state.completed());
     if (spec.most_concurrent() != 0) at_once = std::min(at_once, spec.most_concurrent());

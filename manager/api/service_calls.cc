@@ -197,6 +197,11 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
   const control::Request request{now.request_id, now.retried_since};
   const auto build = [this, call, request]() -> Result<Command> {
     const auto& asked = request_of<shoal::control::UpdateServiceRequest>(*call);
+    if (asked.run_state() != shoal::control::RUN_STATE_UNSPECIFIED) {
+      const bool stop = asked.run_state() == shoal::control::RUN_STATE_STOP;
+      return control::set_run_state(replica_.store(), asked.service(),
+                                    stop ? RunState::kStop : RunState::kStart, draw());
+    }
     control::ServiceChange wanted{asked.service(), asked.spec_version(), {}};
     wanted.credentials = SHOAL_TRY(wire::credentials_in(asked));
     wanted.run_job_again = asked.run_job_again();

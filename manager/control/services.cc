@@ -113,6 +113,7 @@ ServiceView view_of(const Store& store, const Service& service) {
   if (service.schedule && !service.schedule->running) {
     out.wanted = static_cast<uint32_t>(slots_of_run.size());
   }
+  if (service.stopped) out.wanted = service.is_job() ? out.completed : 0;
   if (service.is_job() && idle && out.completed < out.wanted && has_ended(store, service, nodes)) {
     out.given_up = out.wanted - out.completed;
   }
@@ -293,6 +294,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // By the try before: the same again changes nothing, and is answered with the service.
     op = {found->id, 0, found->spec, false};
   }
+  if (found->stopped) op.run_state = RunState::kStartAndUpdate;
   op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
@@ -300,6 +302,13 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   SHOAL_TRY(check_port_totals(store, next, found));
   SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
   return propose(store, std::move(op), draw);
+}
+
+Result<Command> set_run_state(const Store& store, std::string_view service, RunState state,
+                              Draw draw) {
+  const Service* found = SHOAL_TRY(store.find_service(service));
+  return propose(store, UpdateService{.id = found->id, .spec = found->spec, .run_state = state},
+                 draw);
 }
 
 Result<Command> remove_service_once(const Store& store, const Request& request,

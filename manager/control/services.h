@@ -31,6 +31,8 @@ struct ServiceChange {
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);
+Result<Command> set_run_state(const Store& store, std::string_view service, RunState state,
+                              Draw draw);
 Result<Command> remove_service_once(const Store& store, const Request& request,
                                     std::string_view service, Draw draw);
 

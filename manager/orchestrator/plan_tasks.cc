@@ -213,6 +213,22 @@ bool depends_on_others(const Service& service, const Slot& slot, bool begun) {
          service.spec.task.restart.window != Duration();
 }
 
+// The ended tasks of a stopped service stay, with their logs and their slots' addresses.
+ServicePlan plan_stop(std::span<const Task* const> tasks, const Surroundings& around) {
+  ServicePlan plan;
+  plan.interim = true;
+  for (const Task* task : tasks) {
+    if (task->desired == TaskState::kRemove) {
+      const bool gone = task->is_over() && !around.retains(*task);
+      if (gone || task->node_id.empty()) plan.forget.push_back(task->id);
+    } else if (!task->is_over() && (is_wanted(*task) || task->revocable)) {
+      const bool unstarted = is_pending(*task) || task->desired == TaskState::kReady;
+      (unstarted ? plan.remove : plan.stop).push_back(task->id);
+    }
+  }
+  return plan;
+}
+
 }  // namespace
 
 bool stops_first(const Service& service) {
@@ -225,6 +241,7 @@ bool stops_first(const Service& service) {
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now) {
   const std::vector<const Task*> ordered = oldest_first(tasks);
+  if (service.stopped) return plan_stop(ordered, around);
   ServicePlan plan = plan_adoption(service, ordered, around);
   plan.needs_all_slots = around.parked.narrow && !plan.adopt.empty();
   if (!plan.adopt.empty() || plan_returns(service, ordered, around, now, plan)) return plan;
@@ -260,6 +277,7 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
 SlotDigest digest_slot(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now) {
   const std::vector<const Task*> ordered = oldest_first(tasks);
+  if (service.stopped) return {SlotKind{.acts = plan_stop(ordered, around).changes_anything()}, {}};
   ServicePlan plan = plan_adoption(service, ordered, around);
   if (!plan.adopt.empty() || plan_returns(service, ordered, around, now, plan)) {
     return {std::nullopt, plan.look_again};

@@ -97,6 +97,12 @@ bool was_stopped_by_update(const Service& service, const Slot& slot, const Task&
          task.status.at < service.updated_at + kMaxStopTime;
 }
 
+// A task that a stop has caught may end only after the service was started again.
+bool ended_before_start(const Service& service, const Task& task) {
+  if (task.created_at >= service.started_at) return false;
+  return !is_wanted(task) || (task.is_over() && task.status.at <= service.started_at);
+}
+
 // swarmkit dates a restart at the failure that caused it, which is before the restart delay.
 // A ready task is created at that time. After a rejection, the next task is created only later.
 bool restarted_within_window(const Restart& policy, const Slot& slot, const Task& task,
@@ -126,7 +132,7 @@ uint32_t count_restarts(const Service& service, const Slot& slot, const Task& la
 
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
   const Task* last = last_to_end(service, slot);
-  if (last == nullptr) return NextStart();
+  if (last == nullptr || ended_before_start(service, *last)) return NextStart();
   // Neither a rebalance nor the move of a task that never started is a restart.
   const bool rebalanced = !last->move_to.empty() && !is_wanted(*last);
   if ((last == slot.unaccepted || rebalanced) && last->revision == service.revision) {

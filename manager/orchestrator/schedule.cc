@@ -67,7 +67,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
                            WallTime now) {
   SchedulePlan out;
   const std::optional<Cron> cron = parse_schedule(service.spec);
-  if (!cron) return out;
+  if (!cron || service.stopped) return out;
   const std::string& name = service.spec.name;
   if (!store.check_version(kSchedulesVersion)) {
     out.warnings.push_back(

@@ -79,6 +79,25 @@ Result<Service> with_run_step(const Store& store, const Service& before, const U
   return after;
 }
 
+// Like a run, a stop or a start leaves the spec's version and the previous spec alone.
+Service with_run_state(const Store& store, Service service, RunState state, WallTime now) {
+  service.stopped = state == RunState::kStop;
+  if (service.stopped) {
+    if (service.schedule) service.schedule->running = false;
+    return service;
+  }
+  service.started_at = now;
+  if (state != RunState::kStart || !service.is_job() || service.schedule) return service;
+  std::set<uint64_t> used;
+  for (const Task* task : store.tasks_of(service.id)) {
+    if (task->desired <= TaskState::kRunning && !task->is_over()) return service;
+    used.insert(task->revision);
+  }
+  set_task(service, service.spec.task, true);
+  std::erase_if(service.former, [&](const auto& item) { return !used.contains(item.first); });
+  return service;
+}
+
 // New credentials replace no task. They resume a paused update, which may have failed without them.
 Service with_credentials(Service service, const RegistryCredentials& credentials, WallTime now,
                          uint64_t index) {
@@ -275,6 +294,15 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     after.version = context.index;
     return Plan{after, {{after, false}}};
   }
+  Plan same_spec{*before, {}};
+  Service switched;
+  if (op.run_state != RunState::kKeep) {
+    switched = with_run_state(*this, *before, op.run_state, context.now);
+    switched.version = context.index;
+    same_spec = Plan{switched, {{switched, false}}};
+    if (op.run_state != RunState::kStartAndUpdate) return same_spec;
+    before = &switched;
+  }
   const std::string name = "service \"" + before->spec.name + "\"";
   if (op.spec_version != 0 && op.spec_version != before->spec_version &&
       !joins_file_update(*before, op)) {
@@ -289,7 +317,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
   if (spec == before->spec && !op.new_revision && !op.automatic) {
     const auto& given = op.registry_credentials;
-    if (!given || given == credentials_for(*before, spec.task.image)) return Plan{*before, {}};
+    if (!given || given == credentials_for(*before, spec.task.image)) return same_spec;
     const Service after = with_credentials(*before, *given, context.now, context.index);
     return Plan{after, {{after, false}}};
   }

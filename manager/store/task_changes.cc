@@ -45,6 +45,7 @@ Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& context) c
   if (found == nullptr)
     return not_found("no such service: " + printable(op.service.str()))
         .because(ErrorReason::kNoSuchService);
+  if (found->stopped) return conflict("service \"" + found->spec.name + "\" was stopped");
   if (found->revision == op.revision) return result;
   return conflict("service \"" + found->spec.name + "\" is now at revision " +
                   std::to_string(found->revision) + " of its task spec, not " +

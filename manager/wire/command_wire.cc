@@ -110,6 +110,7 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_new_revision(op.new_revision);
   message->set_automatic(op.automatic);
   message->set_schedule(static_cast<uint32_t>(op.schedule));
+  message->set_run_state(static_cast<uint32_t>(op.run_state));
   message->set_decided_on(op.decided_on);
   message->set_decided_at(op.decided_at.nanoseconds);
   message->set_rollback_message(op.rollback_message);
@@ -353,6 +354,10 @@ Result<Operation> read(const store::UpdateService& message) {
     return invalid_argument("unknown step of a schedule");
   }
   op.schedule = static_cast<ScheduleStep>(message.schedule());
+  if (message.run_state() > static_cast<uint32_t>(RunState::kStartAndUpdate)) {
+    return invalid_argument("unknown run state of a service");
+  }
+  op.run_state = static_cast<RunState>(message.run_state());
   op.decided_on = message.decided_on();
   op.decided_at = {message.decided_at()};
   op.slots = SHOAL_TRY(from_wire(message.slots()));

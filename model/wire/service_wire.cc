@@ -363,6 +363,8 @@ services::Service to_wire(const Service& service) {
   out.set_created_at(service.created_at.nanoseconds);
   out.set_updated_at(service.updated_at.nanoseconds);
   out.set_version(service.version);
+  out.set_stopped(service.stopped);
+  out.set_started_at(service.started_at.nanoseconds);
   out.set_files_index(service.files_index);
   out.set_spec_version_before_files(service.spec_version_before_files);
   if (const auto& schedule = service.schedule) {
@@ -394,6 +396,8 @@ Result<Service> from_wire(const services::Service& service) {
   for (const auto& credentials : service.registry_credentials()) {
     out.registry_credentials.push_back(SHOAL_TRY(from_wire(credentials)));
   }
+  out.stopped = service.stopped();
+  out.started_at = {service.started_at()};
   out.files_index = service.files_index();
   out.spec_version_before_files = service.spec_version_before_files();
   if (const auto& schedule = service.schedule(); service.has_schedule()) {
