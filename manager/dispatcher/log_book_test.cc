@@ -114,7 +114,7 @@ TEST_F(LogBookTest, ANodeThatSaysNothingIsNamedAndTheRestIsRead) {
 TEST_F(LogBookTest, ARemovedNodeIsNamedAsSuchAndNotAskedAgain) {
   read(true, "t2");
   const auto errands = sent();
-  apply(RemoveNode{id_of<NodeId>("h2")});
+  apply(RemoveNode{id_of<NodeId>("h2"), true});
   book_.unsent(errands.at("h2").errand, at_);
   const auto effects = book_.take_effects();
   ASSERT_THAT(effects.news, SizeIs(1));
