@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "model/container/project.h"
+#include "model/project_services.h"
 #include "model/settings/service_labels.h"
 
 namespace shoal::manager {
@@ -30,8 +30,7 @@ bool is_scratch_path(const std::string& path) {
 }
 
 bool is_project_server(const ServiceSpec& spec) {
-  return spec.mode == ServiceMode::kReplicated && spec.labels.contains(kComposeProjectLabel) &&
-         spec.labels.contains(kStackLabel);
+  return spec.mode == ServiceMode::kReplicated && is_of_project(spec.labels);
 }
 
 bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container) {

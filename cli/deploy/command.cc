@@ -10,6 +10,7 @@
 #include "cli/client/terminal/painter.h"
 #include "cli/deploy/images.h"
 #include "cli/deploy/plan/addresses.h"
+#include "cli/deploy/plan/data_facts.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/survey.h"
 #include "cli/deploy/takeover.h"
@@ -96,9 +97,7 @@ class Deployment {
   Result<std::set<std::string>> disabled_services() const {
     std::set<std::string> names;
     const auto is_absent = [&](const auto& service) {
-      const std::string prefix = project_.name + "_";
-      return service.second.stack() == project_.name && service.first.starts_with(prefix) &&
-             project_.entry("services", service.first.substr(prefix.size())).is_null();
+      return service.second.stack() == project_.name && !is_in_project(project_, service.first);
     };
     if (std::ranges::none_of(facts_.services, is_absent)) return names;
     const std::set<std::string> keys = SHOAL_TRY(compose_.all_services());

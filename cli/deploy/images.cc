@@ -208,6 +208,7 @@ class ServiceImage {
       image.volumes.push_back(volume.first);
     }
     const std::vector<std::string> test = texts_at(*config, "config.Healthcheck.Test");
+    image.health_check = at(*config, "config.Healthcheck");
     image.has_health_check = !test.empty() && test.front() != "NONE";
     const std::string architecture = text_at(*config, "architecture");
     if (!architecture.empty()) image.platforms = {"linux/" + architecture};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/text.h"
+#include "cli/deploy/plan/order.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
 
@@ -37,6 +38,8 @@ class Writer {
     }
     for (const auto& [name, file] : facts.files) file_ids_[name] = text_at(file, "ID");
   }
+
+  const Facts& facts() const { return facts_; }
 
   Status create_networks() {
     for (const auto& [name, network] : plan_.stack.networks) {
@@ -199,6 +202,7 @@ class Rollout {
       return true;
     }
     progress.answered = cluster_.now();
+    if (seen && progress.watch) order_.observe(service, *seen, cluster_.now());
     Watch::Verdict verdict =
         !seen ? Watch::Verdict{State::kFailed, "cannot be followed: " + seen.error().message, {}}
         : progress.watch ? progress.watch->look(*seen, cluster_.now())
@@ -217,7 +221,9 @@ class Rollout {
     for (const Dependency& dependency : service.dependencies) {
       const State state = progress_[dependency.key].state;
       if (state == State::kFailed && dependency.required) return state;
-      if (state == State::kWaiting) worst = state;
+      if (state == State::kWaiting && !order_.may_pass(service, dependency, cluster_.now())) {
+        worst = state;
+      }
     }
     return worst;
   }
@@ -234,12 +240,14 @@ class Rollout {
       return {State::kWaiting, "waiting for its earlier run to end", {}};
     }
     const ServiceStep& step = plan_.services.at(service.key);
-    if (const Status sent = writer_.send_service(service, step, before); !sent) {
+    const Service labelled = order_.with_grace(service, writer_.facts());
+    if (const Status sent = writer_.send_service(labelled, step, before); !sent) {
       return {State::kFailed, "was not accepted: " + sent.error().message, {}};
     }
     const Watch::Options options{
         .sent = step.action != Action::kKeep,
-        .expects_failures = std::ranges::any_of(service.dependencies, &Dependency::only_started),
+        .expects_failures = order_.grace_of(service) != Duration() ||
+                            std::ranges::any_of(service.dependencies, &Dependency::only_started),
         .timeout = timeout_};
     progress.watch.emplace(before, options, cluster_.now());
     return {};
@@ -260,6 +268,7 @@ class Rollout {
   const Duration timeout_;
   Outcome outcome_;
   Writer writer_;
+  StartOrder order_{plan_};
   std::map<std::string, Progress> progress_;  // by the service's key
   std::map<std::string, size_t> line_of_;
   std::vector<std::string> lines_;

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "model/project_services.h"
 #include "model/rules/file_rules.h"
 #include "model/spec/mount_rules.h"
 #include "model/wire/common_wire.h"
@@ -47,7 +48,7 @@ std::set<std::string> storage_of(const Project& project, const Facts& facts) {
   for (const auto& [node, survey] : facts.surveys) {
     for (const Value& volume : items_at(survey, "Shoal.Volumes")) {
       const std::string name = text_at(volume, "Name");
-      if (name.starts_with(project.name + "_")) names.insert(name);
+      if (name.starts_with(manager::project_name_prefix(project.name))) names.insert(name);
     }
   }
   return names;

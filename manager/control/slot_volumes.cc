@@ -7,6 +7,7 @@
 #include "manager/orchestrator/slot_homes.h"
 #include "model/container/project.h"
 #include "model/project_data.h"
+#include "model/project_services.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -94,7 +95,7 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
 
 std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project) {
   constexpr size_t kMaxRecords = 1024;
-  const std::string prefix = project + "_";
+  const std::string prefix = project_name_prefix(project);
   std::vector<const SlotRecord*> out;
   for (auto it = store.slot_records().lower_bound({prefix, 0});
        it != store.slot_records().end() && it->second.service.starts_with(prefix); ++it) {

@@ -7,6 +7,7 @@
 #include "model/container/project.h"
 #include "model/node_conditions.h"
 #include "model/policy/match.h"
+#include "model/project_services.h"
 #include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
 #include "model/weight.h"
@@ -40,6 +41,11 @@ bool awaits_successor(const Store& store, const Task& task) {
 bool is_backend(const Store& store, const Task& task) {
   if (is_unstoppable(store, task)) return !task.revocable && awaits_successor(store, task);
   return is_serving(task.status) && !is_leaving(store, task);
+}
+
+bool awaits_health(const Store& store, const Task& task) {
+  return task.status.state == TaskState::kStarting && task.status.reason == TaskReason::kNone &&
+         !is_stopping(task.status) && !is_leaving(store, task);
 }
 
 std::vector<Ip> ips_of(const Endpoint& endpoint) {
@@ -84,11 +90,13 @@ void ServiceViews::begin(Instant now) {
 }
 
 void ServiceViews::load(const Task& task) {
-  if (!is_unstoppable(store_, task) && !is_backend(store_, task)) return;
+  if (!is_unstoppable(store_, task) && !is_backend(store_, task) && !awaits_health(store_, task)) {
+    return;
+  }
   const auto told = told_.find(task.service_id);
   if (told == told_.end() || store_.service(task.service_id) == nullptr || leads_to(task)) return;
   News nobody;
-  renew_backend(task.id, told->second, nobody);
+  renew_backends({task.id}, told->second, nobody);
 }
 
 void ServiceViews::clear() {
@@ -103,6 +111,10 @@ void ServiceViews::note_task(const Task& task, bool removed) {
   }
   const auto told = told_.find(task.service_id);
   if (told == told_.end()) return;
+  const bool starts = told->second.of_project && !removed && awaits_health(store_, task);
+  if (starts != told->second.starting.contains(task.id)) {
+    changed_[task.service_id].tasks.insert(task.id);
+  }
   const auto& unstoppable = told->second.unstoppable;
   for (auto old = unstoppable.lower_bound({task.slot, TaskId()});
        old != unstoppable.end() && old->first == task.slot; ++old) {
@@ -124,7 +136,10 @@ void ServiceViews::note(const Change& change) {
   } else if (const auto* node = std::get_if<Node>(&change.object)) {
     // Its weight may be another, or a shutdown or a hang may have begun or ended.
     for (const Task* there : store_.tasks_of_node(node->id)) {
-      if (!leads_to(*there) && !is_serving(there->status)) continue;
+      if (!leads_to(*there) && !is_serving(there->status) &&
+          there->status.state != TaskState::kStarting) {
+        continue;
+      }
       changed_[there->service_id].tasks.insert(there->id);
     }
   }
@@ -165,21 +180,22 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
   }
   const bool fresh = before == told_.end();
   Told& told = fresh ? told_[id] : before->second;
+  const bool was_of_project = told.of_project;
   if ((fresh || changed.service) && (renew_service(*service, told, news) || fresh)) {
     news.services.insert(id);
   }
-  if (fresh) {
-    for (const Task* task : store_.tasks_of(id)) renew_backend(task->id, told, news);
-  } else {
-    for (const TaskId& task : changed.tasks) {
-      if (renew_backend(task, told, news)) news.backends[id].insert(task);
-    }
+  std::set<TaskId> tasks = changed.tasks;
+  if (fresh || was_of_project != told.of_project) {
+    for (const Task* task : store_.tasks_of(id)) tasks.insert(task->id);
   }
+  tasks = renew_backends(std::move(tasks), told, news);
+  if (!fresh && !tasks.empty()) news.backends[id].merge(tasks);
   if (news.services.contains(id) || news.backends.contains(id)) told.at = now;
 }
 
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
   told.spec_version = service.spec_version;
+  told.of_project = is_of_project(service.spec.labels);
   std::vector<ServicePort> host_ports = ports_of(service, PublishMode::kHost);
   if (service.spec.labels != told.labels || host_ports != told.host_ports) {
     for (const Task* task : store_.tasks_of(service.id)) {
@@ -215,13 +231,29 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
   return differs;
 }
 
+std::set<TaskId> ServiceViews::renew_backends(std::set<TaskId> ids, Told& told, News& news) const {
+  const bool had_none = told.healthy.empty();
+  for (const TaskId& id : ids) {
+    told.healthy.erase(id);
+    told.starting.erase(id);
+    const Task* const task = told.of_project ? store_.task(id) : nullptr;
+    if (task == nullptr) continue;
+    if (is_backend(store_, *task)) told.healthy.insert(id);
+    if (awaits_health(store_, *task)) told.starting.insert(id);
+  }
+  if (had_none != told.healthy.empty()) ids.insert(told.starting.begin(), told.starting.end());
+  std::erase_if(ids, [&](const TaskId& id) { return !renew_backend(id, told, news); });
+  return ids;
+}
+
 bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const {
   ServiceView::Backends& backends = told.view.backends;
   const auto place = backends.find(id);
   const bool was = place != backends.end();
   const Task* task = store_.task(id);
   if (task != nullptr && is_unstoppable(store_, *task)) told.unstoppable.emplace(task->slot, id);
-  if (task == nullptr || !is_backend(store_, *task)) {
+  const bool is_needed = told.healthy.empty() && told.starting.contains(id);
+  if (task == nullptr || (!is_needed && !is_backend(store_, *task))) {
     if (!was) return false;
     news.left.push_back(id);
     backends.erase(place);

@@ -7,6 +7,9 @@
 // A task whose node cannot stop it stays a backend until a successor has run. The node is not told
 // to stop a backend, so after a repair the task leaves in the usual order.
 //
+// While a service of `shoal deploy` has no healthy task, its starting tasks are backends, as in
+// Compose. Its clients would otherwise be refused, so this loses no request.
+//
 // Pure, as the Dispatcher that it is a part of.
 #pragma once
 
@@ -76,6 +79,10 @@ class ServiceViews {
     Instant at;
     // The slots and IDs of the tasks that their nodes cannot stop. They follow their successors.
     std::set<std::pair<uint32_t, TaskId>> unstoppable;
+    bool of_project = false;
+    // These two are kept only for a project's service.
+    std::set<TaskId> healthy;
+    std::set<TaskId> starting;
   };
 
   // To be looked at.
@@ -89,6 +96,8 @@ class ServiceViews {
   void renew(const ServiceId& id, const Changed& changed, Instant now, News& news);
   // Whether this changed the view.
   bool renew_service(const Service& service, Told& told, News& news) const;
+  // Returns the tasks whose backends changed, which may include other starting tasks.
+  std::set<TaskId> renew_backends(std::set<TaskId> ids, Told& told, News& news) const;
   bool renew_backend(const TaskId& id, Told& told, News& news) const;
   Instant due(const ServiceId& id) const;
   // Omits the IPv6 address if tasks of `spec`, which may be null, have none on that network.

@@ -9,6 +9,7 @@
 #include "manager/orchestrator/port_swaps.h"
 #include "manager/orchestrator/restart_policy.h"
 #include "model/container/project.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 namespace {
@@ -65,10 +66,21 @@ bool has_succeeded(const Service& service, const Task& task) {
          service.spec.labels.contains(kComposeProjectLabel);
 }
 
+// Returns true for an early exit within the update's grace period, if the task is tried again.
+bool is_excused(const Service& service, const Task& task) {
+  if (!ended_early(task, config_of(service))) return false;
+  const Duration grace = update_grace(service);
+  const Restart& policy = service.spec.task.restart;
+  return grace != Duration() && task.status.at < service.update.started_at + grace &&
+         is_of_update(service, task) && task.status.state != TaskState::kRejected &&
+         !has_succeeded(service, task) && policy.condition != RestartCondition::kNone &&
+         (policy.most_attempts == 0 || task.attempt < policy.most_attempts);
+}
+
 const Task* first_failure(const Service& service, const Slot& slot) {
   const auto found = std::ranges::find_if(slot.over, [&](const Task* task) {
     return is_of_update(service, *task) && ended_early(*task, config_of(service)) &&
-           !has_succeeded(service, *task);
+           !has_succeeded(service, *task) && !is_excused(service, *task);
   });
   return found == slot.over.end() ? nullptr : *found;
 }
@@ -92,12 +104,13 @@ const Task* direct_successor(const Service& service, const Slot& slot) {
 // that ran, or else its first failure. Later restarts must not prolong the update.
 const Task* first_outcome(const Service& service, const Slot& slot) {
   const auto found = std::ranges::find_if(slot.tasks, [&](const Task* task) {
-    return is_of_update(service, *task) && task->status.running_at != WallTime();
+    return is_of_update(service, *task) && task->status.running_at != WallTime() &&
+           !is_excused(service, *task);
   });
   if (found != slot.tasks.end()) return *found;
   // Failures while the old task still served do not end the turn of the task that replaces it.
   const Task* direct = direct_successor(service, slot);
-  if (direct == nullptr) return first_failure(service, slot);
+  if (direct == nullptr || is_excused(service, *direct)) return first_failure(service, slot);
   return direct->is_over() ? direct : nullptr;
 }
 
@@ -224,7 +237,11 @@ class Updater {
     if (outcome != nullptr && !stopping) {
       const bool ran = outcome->status.running_at != WallTime();
       const WallTime since = ran ? outcome->status.running_at : outcome->status.at;
-      if (!added && is_ahead(plan_, since + how_.delay, now_)) {
+      // While failures do not stop the update, a task must prove itself before the next slot's
+      // turn.
+      const bool on_trial = !outcome->is_over() && update_grace(service_) != Duration();
+      const Duration rest = on_trial ? std::max(how_.delay, how_.monitor) : how_.delay;
+      if (!added && is_ahead(plan_, since + rest, now_)) {
         busy_ += slot.weight;
         resting_ += slot.weight;
       }
@@ -253,7 +270,7 @@ class Updater {
     const Task* last = slot.last;
     const bool ended = last != nullptr && last->revision == service_.revision && last->is_over();
     const std::optional<NextStart> next = next_start(service_, slot, now_);
-    return next && (!ended || next->at <= now_);
+    return next && (!ended || next->at <= now_ || is_excused(service_, *last));
   }
 
   void assess_unreplaced(const Slot& slot) {

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "base/types/backoff.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 namespace {
@@ -29,6 +30,13 @@ Duration restart_delay(const Restart& policy, const Slot& slot, const Task& last
   }
   const Task& before = *slot.over[count - 2];
   return std::max(policy.delay, kRejectionBackoff.after(last.created_at - before.status.at));
+}
+
+// Docker delays a restart noticeably only if the container has run for less than 10 seconds.
+bool restarts_promptly(const Service& service, const TaskStatus& ended) {
+  return ended.running_at != WallTime() &&
+         ended.at - ended.running_at >= std::chrono::seconds(10) &&
+         service.spec.labels.contains(kPromptRestartLabel);
 }
 
 // A task that never ran was started no later than it ended.
@@ -161,7 +169,8 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   }
   // A global service that returns to a node uses up no attempt.
   const bool counts = exited || !service.is_global();
-  return NextStart{after(restart_delay(policy, slot, *last)),
+  const bool prompt = restarts_promptly(service, last->status);
+  return NextStart{after(prompt ? Duration() : restart_delay(policy, slot, *last)),
                    counts ? last->attempt + 1 : last->attempt};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/container/project.h"
+#include "model/project_services.h"
 #include "model/rules/rules.h"
 
 namespace shoal::policy {
@@ -76,6 +77,13 @@ std::vector<ServiceId> ServiceIndex::match(const PeerRule& rule, const ServiceId
   if (own != services_.end() && !own->second.stack.empty()) {
     std::vector<ServiceId> in_stack = find_names(stacks_.at(own->second.stack), pattern);
     if (!in_stack.empty()) return in_stack;
+    // `shoal deploy` abbreviates a long name.
+    const std::string& stack = own->second.stack;
+    const std::string name = manager::project_service_name(stack, rule.name);
+    if (name.size() <= stack.size() + rule.name.size()) {
+      in_stack = find_names(stacks_.at(stack), folded(name_in_stack(name, stack)));
+      if (!in_stack.empty()) return in_stack;
+    }
   }
   return find_names(full_names_, pattern);
 }

@@ -8,6 +8,10 @@ from upgrade_test import ReleasedLab
 SERVICES = {"rows": server("rows:/data"), "files": server("files:/data"), "cache": server(":/data"),
             "bound": server("/srv/shop/data:/data"),
             "placed": server("/srv/placed:/data", constraint="node.hostname==h2")}
+# Later releases translate this service differently. Its check passes only after 31 seconds.
+SERVICES["checked"] = {**server("checked:/data"), "deploy": {}, "networks": {"default": None},
+                       "extra_hosts": ["host=host-gateway"], "environment": {"UNSET": None},
+                       "healthcheck": {"test": ["CMD", "true"], "interval": "31s"}}
 NAMES = [f"shop_{key}" for key in SERVICES]
 
 
@@ -37,6 +41,14 @@ class DeployUpgrade(ReleasedLab, ProjectTest):
             self.crash(name)
             self.assertEqual(self.inside(name, "hostname"), self.inside(name, "cat /data/rows"))
 
+    def expect_new_rules_with_the_next_change(self):
+        self.assertNotIn("StartPeriod", self.shoal("service", "inspect", "shop_checked"))
+        changed = {**SERVICES, "checked": {**SERVICES["checked"], "working_dir": "/data"}}
+        for kept in (len(NAMES) - 1, len(NAMES)):
+            output = self.deploy("shop", **changed)
+            self.assertEqual(output.count("keep     service"), kept, output)
+        self.assertIn("StartPeriod", self.shoal("service", "inspect", "shop_checked"))
+
     def test_the_project_keeps_its_tasks_its_data_and_its_hostnames(self):
         self.deploy("shop", **SERVICES)
         for name in NAMES:
@@ -59,6 +71,7 @@ class DeployUpgrade(ReleasedLab, ProjectTest):
         self.lead("h2", BIN)
         self.expect_no_change("h2")
         self.expect_same_servers_after_a_crash()
+        self.expect_new_rules_with_the_next_change()
 
 
 if __name__ == "__main__":

@@ -28,6 +28,16 @@ nft::Table arrival_table(const ReturnTables& tables, std::span<const MapElement>
   arrive.rules.push_back(
       Rule().is(kIifname, tables.ifname).set_from(kMark, gate).set_from(kCtZone, zone));
   out.chains.push_back(std::move(arrive));
+  if (tables.v4 && tables.named) {
+    // The task's own NAT rules come first.
+    out.chains.push_back({"named",
+                          Hook{kNat, kPrerouting, kDstnat + 10},
+                          {Rule()
+                               .is(kIifname, tables.ifname)
+                               .is(daddr(Family::kV4), *tables.v4)
+                               .protocol(kTcp)
+                               .dnat(Family::kV4, nft::Value(*tables.named))}});
+  }
   // As it is of nat, two connections that differ in their zone alone get different ports of the
   // client here.
   out.chains.push_back({"admit",

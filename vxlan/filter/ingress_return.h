@@ -5,6 +5,7 @@
 //       arrive   by the sender's MAC, a packet's mark: the gate's number. And its own connection
 //                tracking zone: a client may use one port of its own for connections to two nodes,
 //                which here would be one
+//       named    DNATs TCP to the address of the task's own name, on which its server may listen
 //       admit    sees the first packet of a connection: what came through no gate is dropped, as
 //                tasks have nothing to say to each other here; else the connection has the mark too
 //       back     answers carry the mark, by which they are routed. Those of TCP mostly have it from
@@ -64,6 +65,7 @@ struct ReturnTables {
   std::string ifname;    // of the task's interface on the ingress network
   std::optional<Ip> v4;  // its addresses there
   std::optional<Ip> v6;
+  std::optional<Ip> named{};  // the IPv4 address that its service's name has inside the task
 
   friend bool operator==(const ReturnTables&, const ReturnTables&) = default;
 };

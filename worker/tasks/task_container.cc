@@ -3,9 +3,11 @@
 #include <chrono>
 #include <sstream>
 
+#include "model/container/name_rules.h"
 #include "model/container/project.h"
 #include "model/generic_resources.h"
 #include "model/port.h"
+#include "model/project_services.h"
 #include "model/rules/rules.h"
 #include "model/spec/host_ports.h"
 
@@ -71,6 +73,30 @@ void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
     outward->mutable_spec()->add_ports(mapping);
   }
   *spec.mutable_networks(0)->mutable_spec()->mutable_names() = spec.names();
+}
+
+// As in Compose, the names of a project's service resolve to the task itself inside that task. It
+// can therefore listen on them, and its health check never tests another task. With the endpoint
+// mode dnsrr, the names keep listing all replicas.
+void link_own_names(containers::ContainerSpec& spec, const AssignedTask& task,
+                    const Catalogue& catalogue) {
+  if (!manager::is_of_project(task.service_labels)) return;
+  const ServiceView* const view = catalogue.service(task.task.service_id);
+  if (view != nullptr && (view->networks.empty() || view->networks.front().vips.empty())) return;
+  for (containers::Attachment& attachment : *spec.mutable_networks()) {
+    if (attachment.endpoint_id().empty()) continue;
+    const manager::Endpoint& own = catalogue.endpoints().at(EndpointId(attachment.endpoint_id()));
+    std::vector<std::string> names = {task.service_name};
+    for (const manager::NetworkUse& use : task.spec.networks) {
+      if (use.network == own.network_id)
+        names.insert(names.end(), use.aliases.begin(), use.aliases.end());
+    }
+    names.resize(std::min(names.size(), kMostNameSettings));
+    for (const std::string& name : names) {
+      const std::string link = own.spec.name + ":" + name;
+      if (parse_link(link)) attachment.mutable_spec()->mutable_names()->add_links(link);
+    }
+  }
 }
 
 // They replace the service's variables of the same names.
@@ -146,6 +172,7 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
     if (label != task.service_labels.end()) labels.insert({label->first, label->second});
   }
   add_networks(spec, task, catalogue);
+  link_own_names(spec, task, catalogue);
   return spec;
 }
 

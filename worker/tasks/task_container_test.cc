@@ -201,5 +201,16 @@ TEST_F(TaskContainerTest, SaysWhyItIsNotHealthyYet) {
   EXPECT_EQ(task_of(news)->second.unready, "");
 }
 
+TEST_F(TaskContainerTest, OnlyATaskOfAProjectResolvesItsNamesToItself) {
+  for (manager::Endpoint& endpoint : news_.endpoints) endpoint.spec.name = "web.2.id";
+  task_.spec.networks[0].aliases = {"www"};
+  task_.service_labels["com.docker.stack.namespace"] = "shop";
+  EXPECT_EQ(make()->networks(0).spec().names().links_size(), 0);
+  task_.service_labels["com.docker.compose.project"] = "shop";
+  EXPECT_THAT(make()->networks(0).spec().names().links(),
+              ElementsAre("web.2.id:web", "web.2.id:www"));
+  EXPECT_THAT(make()->networks(1).spec().names().links(), ElementsAre("web.2.id:web"));
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -7,6 +7,7 @@
 
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/facts.h"
+#include "model/project_services.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::cli::deploy {
@@ -70,7 +71,10 @@ void compare_members(const Value& before, const Value& after, std::vector<std::s
       }
     } else if (key == "Labels") {
       for (const std::string& name : changed_keys(old_value, new_value)) {
-        add(name == kImageLabel ? "image" : "label " + name);
+        if (name == manager::kUpdateGraceLabel) continue;  // It applied to one update only.
+        add(name == manager::kPromptRestartLabel ? "restart policy"
+            : name == kImageLabel                ? "image"
+                                                 : "label " + name);
       }
     } else if (key == "Mode") {
       add(mode_change(old_value, new_value));

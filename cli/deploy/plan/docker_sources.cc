@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "cli/deploy/plan/draft.h"
+#include "model/project_services.h"
 #include "model/spec/mount_rules.h"
 
 namespace shoal::cli::deploy {
@@ -35,7 +36,7 @@ std::optional<std::string> source_in(const Value& docker, const std::string& sta
   for (const Value& container : items_at(docker, "Containers")) {
     const std::optional<Replica> replica = replica_of(container, stack);
     if (!replica) continue;
-    const std::string service = joined({stack, "_", replica->service});
+    const std::string service = manager::project_service_name(stack, replica->service);
     for (const std::string& target : texts_at(container, "AnonymousMounts")) {
       if (name == joined({name_for_path(service, clean_path(target)), ".", replica->number})) {
         return entry_at(container, "Compose.Anonymous", target);

@@ -23,6 +23,7 @@ inline constexpr char kConstraintsPath[] = "TaskTemplate.Placement.Constraints";
 inline constexpr char kPlatformsPath[] = "TaskTemplate.Placement.Platforms";
 inline constexpr char kNetworksPath[] = "TaskTemplate.Networks";
 inline constexpr char kPortsPath[] = "EndpointSpec.Ports";
+inline constexpr Duration kDefaultHealthInterval = std::chrono::seconds(30);  // Docker's
 
 // Returns the key of the label that has the address of a published port.
 inline std::string bind_label(uint32_t port) {
@@ -65,6 +66,7 @@ struct Image {
   std::vector<std::string> volumes;
   bool has_health_check = false;
   std::vector<std::string> platforms;  // "linux/amd64"
+  Value health_check{};                // in the image's configuration
 };
 
 // The image that a server with data has last run, if this node has another one of the same name.

@@ -128,7 +128,7 @@ constexpr KeyRow kKeyRows[] = {
      "Settings of the overlay"},
     {"networks", "driver", kHonored, "Only `bridge` and `overlay`, which both become an overlay"},
     {"networks", "driver_opts", kHonored,
-     "Options of the overlay. A bridge's options are refused, except for its name"},
+     "Options of the overlay. A bridge's options are refused, except for its name and defaults"},
     {"networks.ipam", "driver options config", kHonored, kSame},
     {"networks.ipam.config", "subnet gateway ip_range aux_addresses", kHonored, kSame},
     {"volumes", "name external labels driver driver_opts", kHonored, kSame},

@@ -194,7 +194,12 @@ void translate_volume(Draft& draft, const ProjectMount& from, const std::string&
   };
   copy_pairs(at(definition, "labels"), "VolumeOptions.Labels");
   copy_pairs(at(from.item, "volume.labels"), "VolumeOptions.Labels");
-  copy_pairs(at(definition, "driver_opts"), "VolumeOptions.DriverConfig.Options");
+  // Unset variables leave options empty. If all are, the local driver creates a plain volume.
+  const auto is_set = [](const auto& option) { return !option.second.text().empty(); };
+  if (names_volume_plugin(text_at(definition, "driver")) ||
+      std::ranges::any_of(members_at(definition, "driver_opts"), is_set)) {
+    copy_pairs(at(definition, "driver_opts"), "VolumeOptions.DriverConfig.Options");
+  }
   if (!volume.external) put_entry(mount, "VolumeOptions.Labels", kStackLabel, draft.stack.name);
   const std::string driver = text_at(definition, "driver");
   if (!driver.empty()) put(mount, "VolumeOptions.DriverConfig.Name", driver);

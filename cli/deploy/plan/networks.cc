@@ -5,6 +5,7 @@
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
+#include "model/rules/rules.h"
 #include "model/settings/service_codecs.h"
 
 namespace shoal::cli::deploy {
@@ -13,6 +14,16 @@ namespace {
 constexpr std::string_view kBridgeOption = "com.docker.network.bridge.";
 // The managers accept fewer, so a larger range need not be expanded.
 constexpr uint32_t kMaxPortRange = 4096;
+
+// Returns whether a bridge's option only asks for what an overlay does anyway.
+bool is_harmless_bridge_option(std::string_view name, const std::string& value) {
+  if (name == "host_binding_ipv4") return value == "0.0.0.0";
+  if (name == "gateway_mode_ipv4" || name == "gateway_mode_ipv6") return value == "nat";
+  const Result<bool> set = parse_bool("", value);
+  if (name == "enable_icc" || name == "enable_ip_masquerade") return set && *set;
+  if (name == "default_bridge" || name == "inhibit_ipv4") return set && !*set;
+  return name == "name";
+}
 
 Result<Value> network_request(Stack& stack, const std::string& name, const Value& definition) {
   const std::string driver = text_at(definition, "driver");
@@ -34,7 +45,7 @@ Result<Value> network_request(Stack& stack, const std::string& name, const Value
   for (const auto& [key, value] : members_at(definition, "driver_opts")) {
     if (!key.starts_with(kBridgeOption)) {
       put_entry(request, "Options", key, value.text());
-    } else if (key == joined({kBridgeOption, "name"})) {
+    } else if (is_harmless_bridge_option(key.substr(kBridgeOption.size()), value.text())) {
       stack.ignored.insert(key);
     } else {
       return invalid_argument("an overlay has no option " + key + "; remove the option");
@@ -123,8 +134,7 @@ Status define_network(Draft& draft, const std::string& name, const Value& defini
   return ok_status();
 }
 
-std::set<std::string> aliases_on(const Draft& draft, const std::string& network,
-                                 const Value& endpoint) {
+std::set<std::string> aliases_on(Draft& draft, const std::string& network, const Value& endpoint) {
   std::set<std::string> aliases = {draft.service.key, text_at(draft.source, "container_name"),
                                    text_at(draft.source, "hostname")};
   for (std::string& alias : texts_at(endpoint, "aliases")) aliases.insert(std::move(alias));
@@ -136,6 +146,11 @@ std::set<std::string> aliases_on(const Draft& draft, const std::string& network,
     }
   }
   aliases.erase("");
+  std::erase_if(aliases, [&draft](const std::string& alias) {
+    if (manager::check_endpoint_spec({.name = "task", .aliases = {alias}})) return false;
+    draft.warn("the name " + alias + " does not resolve, because it is not a valid hostname");
+    return true;
+  });
   return aliases;
 }
 
@@ -202,6 +217,10 @@ std::string bind_port(Draft& draft, uint32_t port, std::set<std::string> address
     addresses.insert(given);
   }
   if (addresses == std::set<std::string>{"0.0.0.0", "::"}) return "";
+  if (addresses == std::set<std::string>{"127.0.0.1", "::1"}) {
+    draft.warn("ports: a port has one address, so " + std::to_string(port) + " is not open on ::1");
+    addresses.erase("::1");
+  }
   if (addresses.size() > 1) {
     draft.refuse("ports", "port " + std::to_string(port) +
                               " is published on several addresses; keep one, or use other ports");
@@ -214,7 +233,8 @@ std::string bind_port(Draft& draft, uint32_t port, std::set<std::string> address
 }  // namespace
 
 void translate_networks(Draft& draft) {
-  const std::string mode = text_at(draft.source, "network_mode");
+  std::string mode = text_at(draft.source, "network_mode");
+  if (mode == "default") mode = "bridge";
   if (settings::is_predefined_network(mode)) {
     draft.append(kNetworksPath, Value::object({{"Target", mode}}));
     if (mode == "host") draft.host_ties.emplace_back("the host's network");

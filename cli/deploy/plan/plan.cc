@@ -102,7 +102,7 @@ class Planner {
       step.action = Action::kCreate;
       return;
     }
-    step.changes = differences(deployed_spec(*deployed), service.spec);
+    step.changes = differences(spec_with_names(*deployed, facts_), service.spec);
     if (!image.pending.empty() && std::ranges::count(step.changes, "image") == 0) {
       step.changes.push_back("perhaps the image, once it is " + image.pending);
     }
@@ -166,15 +166,6 @@ class Planner {
   FileComparison comparison_of(const FileName& name) const {
     const auto found = facts_.comparisons.find(name);
     return found == facts_.comparisons.end() ? FileComparison() : found->second;
-  }
-
-  // Returns the spec with the names of its networks, as the translation has them.
-  Value deployed_spec(const Deployed& deployed) const {
-    const auto name_of = [&](const std::string& id) {
-      const Value* const network = find_item(facts_.networks, "Id", id);
-      return network == nullptr ? id : text_at(*network, "Name");
-    };
-    return with_ids(deployed.spec(), name_of, [](const FileName&) { return std::string(); });
   }
 
   void note_lost_policy(const Service& service, const Value& before) {

@@ -1,5 +1,10 @@
 #include "cli/deploy/plan/project.h"
 
+#include <cctype>
+
+#include "model/container/long_names.h"
+#include "model/rules/file_rules.h"
+
 namespace shoal::cli::deploy {
 namespace {
 
@@ -21,9 +26,12 @@ const Value& Project::entry(std::string_view section, std::string_view key) cons
 }
 
 std::string Project::name_of(std::string_view section, const std::string& key) const {
-  std::string given = text_at(entry(section, key), "name");
-  if (!given.empty()) return given;
-  return is_external(entry(section, key)) ? key : name + "_" + key;
+  std::string full = text_at(entry(section, key), "name");
+  if (full.empty()) full = is_external(entry(section, key)) ? key : name + "_" + key;
+  if (section == "services" || section == "networks") return short_form_of(full);
+  if (section == "volumes" || !is_endpoint_name(full)) return full;
+  const bool ends_well = std::isalnum(static_cast<unsigned char>(full.back())) != 0;
+  return ends_well && full.size() <= manager::kMaxFileName ? full : abbreviate_name(full);
 }
 
 std::string Project::image_of(const std::string& service) const {

@@ -35,7 +35,8 @@ struct Project {
 
   // Returns the member `key` of a section such as "volumes", or null. A key may contain dots.
   const Value& entry(std::string_view section, std::string_view key) const;
-  // Returns the name that a service, network, volume, secret or config has on the cluster.
+  // Returns the name that a service, network, volume, secret or config has on the cluster. A name
+  // that the managers would refuse for its length is abbreviated.
   std::string name_of(std::string_view section, const std::string& key) const;
   // Returns the image that the service names, or else the one that Compose builds for it.
   std::string image_of(const std::string& service) const;

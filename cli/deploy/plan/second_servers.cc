@@ -4,6 +4,7 @@
 
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
+#include "model/project_services.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -35,7 +36,7 @@ bool is_new_server(const Service& service, const Facts& facts) {
 
 // The service may have been renamed together with its project.
 bool is_same_server(const Service& service, const std::string& name, const Deployed& other) {
-  if (name == joined({other.stack(), "_", service.key})) return true;
+  if (name == manager::project_service_name(other.stack(), service.key)) return true;
   for (const char* key : {"Command", "Args"}) {
     const std::string path = joined({kContainerPath, ".", key});
     if (texts_at(service.spec, path) != texts_at(other.spec(), path)) return false;

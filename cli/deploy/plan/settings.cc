@@ -7,6 +7,7 @@
 #include "base/runtime/duration.h"
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
+#include "model/project_services.h"
 #include "model/settings/access_flags.h"
 #include "model/settings/field.h"
 #include "model/settings/service_labels.h"
@@ -96,6 +97,13 @@ Result<Value> as_generic_resources(const Value& value) {
   return out;
 }
 
+// Compose also takes the words of `restart`.
+Result<Value> as_restart_condition(const Value& value) {
+  const std::string word = value.text();
+  if (word == "always" || word == "unless-stopped") return Value("any");
+  return word == "no" ? Value("none") : value;
+}
+
 Result<Value> as_namespace(const Value& value) {
   const std::string mode = value.text();
   if (mode == "host") return value;
@@ -164,7 +172,7 @@ constexpr SettingRow kTaskSettings[] = {
     {"deploy.placement.preferences", "Placement.Preferences", as_preferences},
     {"deploy.placement.max_replicas_per_node", "Placement.MaxReplicas"}};
 
-constexpr SettingRow kRestartSettings[] = {{"condition", "Condition"},
+constexpr SettingRow kRestartSettings[] = {{"condition", "Condition", as_restart_condition},
                                            {"delay", "Delay", as_nanoseconds},
                                            {"max_attempts", "MaxAttempts"},
                                            {"window", "Window", as_nanoseconds}};
@@ -240,6 +248,10 @@ void translate_labels(Draft& draft) {
   // With this label, a task that exits with 0 does not fail an update.
   put_entry(spec, "Labels", kComposeProjectLabel, draft.stack.name);
   put_entry(spec, "Labels", kImageLabel, draft.project.image_of(draft.service.key));
+  if (draft.service.name != joined({draft.stack.name, "_", draft.service.key})) {
+    put_entry(spec, "Labels", manager::kServiceKeyLabel, draft.service.key);
+    draft.service.decisions.push_back("has the shortened name " + draft.service.name);
+  }
   // These labels record an operator's action, and have no further effect if they stay.
   for (const char* key :
        {manager::kReleaseLabel, manager::kDataNodesLabel, manager::kHostnamesLabel}) {
@@ -341,6 +353,34 @@ bool is_routed_by_traefik(const Value& spec) {
          entry_at(spec, "Labels", "traefik.enable") != "false";
 }
 
+// An update and a deployment wait for the first check. With a start period of one interval, that
+// check comes after 5 seconds, and a failing task still becomes unhealthy when it would have.
+void hasten_rare_health_check(Draft& draft) {
+  // An early check might pass on a database's temporary server, and start a dependent too soon.
+  if (conditions_of_dependents(draft).contains("service_healthy")) return;
+  const auto time = [&draft](const std::string& key) {
+    const uint64_t own = number_at(at(draft.service.spec, kContainerPath), "Healthcheck." + key);
+    return static_cast<int64_t>(own != 0 ? own : number_at(draft.image.health_check, key));
+  };
+  if (time("StartPeriod") != 0) return;
+  int64_t period = has_health_check(draft) ? time("Interval") : 0;
+  // A manager that lacks the image keeps the choice of the one that had it.
+  if (!draft.image.inspected && draft.deployed != nullptr) {
+    period = static_cast<int64_t>(
+        number_at(at(draft.deployed->spec(), kContainerPath), "Healthcheck.StartPeriod"));
+  }
+  if (Duration(period) <= kDefaultHealthInterval) return;
+  draft.set_in_container("Healthcheck.StartPeriod", period);
+}
+
+void shorten_outages(Draft& draft) {
+  if (draft.keeps_released_rules || draft.service.is_job()) return;
+  hasten_rare_health_check(draft);
+  if (at(draft.source, "deploy.restart_policy.delay").is_null()) {
+    put_entry(draft.service.spec, "Labels", manager::kPromptRestartLabel, "true");
+  }
+}
+
 void choose_update_policy(Draft& draft) {
   constexpr int64_t kMonitorNanoseconds = 5'000'000'000;
   Value& spec = draft.service.spec;
@@ -397,6 +437,7 @@ void translate_settings(Draft& draft) {
 
 void choose_policies(Draft& draft) {
   choose_restart_policy(draft);
+  shorten_outages(draft);
   if (!draft.service.is_job()) return choose_update_policy(draft);
   draft.service.decisions.emplace_back("runs to completion in each deployment");
   for (const char* key : {"deploy.update_config", "deploy.rollback_config"}) {

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/codec/option_text.h"
+#include "cli/deploy/plan/differences.h"
 #include "cli/deploy/plan/draft.h"
 #include "cli/deploy/plan/keys.h"
+#include "cli/deploy/plan/second_servers.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
 #include "model/rules/service_rules.h"
@@ -95,10 +97,18 @@ bool runs_service(const Draft& draft, const Value& container) {
 
 // Two servers must not open the same data.
 void refuse_running_containers(const std::vector<Draft>& drafts, const Facts& facts, Stack& stack) {
+  const bool is_deployed = std::ranges::any_of(
+      facts.services, [&](const auto& service) { return service.second.stack() == stack.name; });
   const auto refuse = [&](const std::string& node, const std::string& program) {
-    stack.refusals.insert(joined({"the project still runs in containers on ", facts.hostname(node),
-                                  "; stop them there with `", program, " compose -p ", stack.name,
-                                  " stop`, which keeps their data"}));
+    // For a deployed project, `shoal compose stop` stops the services.
+    const std::string command =
+        is_deployed && program == "shoal"
+            ? joined({"shoal stop $(shoal ps -q -f label=com.docker.compose.project=", stack.name,
+                      " -f label=com.docker.compose.oneoff)"})
+            : joined({program, " compose -p ", stack.name, " stop"});
+    stack.refusals.insert(
+        joined({"the project still runs in containers on ", facts.hostname(node),
+                "; stop them there with `", command, "`, which keeps their data"}));
   };
   for (const Value& container : facts.containers) {
     const std::string state = text_at(container, "State");
@@ -131,6 +141,50 @@ void add_in_order(std::vector<Draft>& drafts, Stack& stack) {
   }
 }
 
+// The services with the keys in `released` get the rules of 0.4.0.
+Stack translate_with(const Project& project, const Facts& facts,
+                     const std::set<std::string>& released) {
+  Stack stack;
+  stack.name = project.name;
+  check_keys(project, stack);
+  std::vector<Draft> drafts;
+  for (const auto& [key, source] : members_at(project.model, "services")) {
+    const std::string name = project.name_of("services", key);
+    drafts.push_back(
+        {project, facts, stack, source, facts.service(name), facts.images.at(key), {key, name}});
+    Draft& draft = drafts.back();
+    draft.keeps_released_rules = released.contains(key);
+    if (draft.deployed != nullptr && draft.deployed->stack() != stack.name) {
+      draft.refuse("", "service " + name + " exists outside this stack; choose another name");
+    }
+    for (const auto step :
+         {translate_settings, translate_image, translate_dependencies, translate_mounts,
+          translate_files, translate_networks, translate_ports, choose_policies}) {
+      step(draft);
+    }
+  }
+  place_services(drafts);
+  for (Draft& draft : drafts) {
+    keep_identity(draft);
+    if (const Status valid = check_spec(draft); !valid) draft.refuse("", valid.error().message);
+  }
+  refuse_running_containers(drafts, facts, stack);
+  add_in_order(drafts, stack);
+  return stack;
+}
+
+// `former` and `current` are the translations by the rules of 0.4.0 and by those of today. The
+// former stays if the service is unchanged, or if only the new rules would replace its tasks.
+bool needs_released_rules(Value deployed, const Value& former, const Value& current) {
+  migrate::drop_entry(deployed, "Labels", kDirectoryLabel);
+  const auto keeps_tasks = [&deployed](const Value& spec) {
+    Value changed = deployed;
+    put(changed, "TaskTemplate", at(spec, "TaskTemplate"));
+    return differences(deployed, changed).empty();
+  };
+  return differences(deployed, former).empty() || (keeps_tasks(former) && !keeps_tasks(current));
+}
+
 }  // namespace
 
 bool Service::is_job() const {
@@ -157,33 +211,31 @@ Value with_ids(Value spec, const std::function<std::string(const std::string&)>&
   return spec;
 }
 
+Value spec_with_names(const Deployed& deployed, const Facts& facts) {
+  const auto name_of = [&](const std::string& id) {
+    const Value* const network = find_item(facts.networks, "Id", id);
+    return network == nullptr ? id : text_at(*network, "Name");
+  };
+  return with_ids(deployed.spec(), name_of, [](const FileName&) { return std::string(); });
+}
+
 Stack translate(const Project& project, const Facts& facts) {
-  Stack stack;
-  stack.name = project.name;
-  check_keys(project, stack);
-  std::vector<Draft> drafts;
-  for (const auto& [key, source] : members_at(project.model, "services")) {
-    const std::string name = project.name_of("services", key);
-    drafts.push_back(
-        {project, facts, stack, source, facts.service(name), facts.images.at(key), {key, name}});
-    Draft& draft = drafts.back();
-    if (draft.deployed != nullptr && draft.deployed->stack() != stack.name) {
-      draft.refuse("", "service " + name + " exists outside this stack; choose another name");
-    }
-    for (const auto step :
-         {translate_settings, translate_image, translate_dependencies, translate_mounts,
-          translate_files, translate_networks, translate_ports, choose_policies}) {
-      step(draft);
+  Stack current = translate_with(project, facts, {});
+  std::set<std::string> released;
+  for (const Service& service : current.services) {
+    if (facts.service(service.name) != nullptr) released.insert(service.key);
+  }
+  if (released.empty()) return current;
+  const Stack former = translate_with(project, facts, released);
+  for (const Service& service : current.services) {
+    const auto old = std::ranges::find(former.services, service.key, &Service::key);
+    if (!released.contains(service.key) || old == former.services.end()) continue;
+    if (!needs_released_rules(spec_with_names(*facts.service(service.name), facts), old->spec,
+                              service.spec)) {
+      released.erase(service.key);
     }
   }
-  place_services(drafts);
-  for (Draft& draft : drafts) {
-    keep_identity(draft);
-    if (const Status valid = check_spec(draft); !valid) draft.refuse("", valid.error().message);
-  }
-  refuse_running_containers(drafts, facts, stack);
-  add_in_order(drafts, stack);
-  return stack;
+  return released.empty() ? current : translate_with(project, facts, released);
 }
 
 }  // namespace shoal::cli::deploy

@@ -67,7 +67,11 @@ std::set<std::string> files_to_read(const Project& project);
 std::set<std::string> variables_to_read(const Project& project);
 bool needs_survey(const Project& project, const Facts& facts);
 
+// A service that 0.4.0 has deployed keeps that release's translation until its next change.
 Stack translate(const Project& project, const Facts& facts);
+
+// Returns the deployed spec with the names of its networks, as the translation has them.
+Value spec_with_names(const Deployed& deployed, const Facts& facts);
 
 // Returns the spec with the result of `network` for the target of each network, and the result of
 // `file` as the ID of each secret and config.

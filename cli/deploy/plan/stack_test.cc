@@ -3,6 +3,8 @@
 #include "base/template/template.h"
 #include "cli/deploy/fakes/test_project.h"
 #include "cli/deploy/plan/differences.h"
+#include "model/policy/match.h"
+#include "model/project_services.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::cli::deploy {
@@ -271,6 +273,96 @@ TEST(ComposeTranslation, LeavesObjectsOfOthersAlone) {
   facts.networks = {json_of(R"({"Name": "shop_default", "Scope": "swarm", "Internal": true})")};
   EXPECT_THAT(translate(project, facts).refusals,
               Contains(HasSubstr("another value for internal")));
+}
+
+TEST(ComposeTranslation, ChecksEarlyOnlyIfTheCheckIsRareAndNoDependentTrustsIt) {
+  const Project project = project_with(R"({"inherits": {}, "trusted": {},
+      "rare": {"healthcheck": {"interval": "1m"}}, "often": {"healthcheck": {"interval": "30s"}},
+      "own": {"healthcheck": {"start_period": "2s"},
+              "depends_on": {"trusted": {"condition": "service_healthy"}}}})");
+  Facts facts = empty_cluster(project);
+  for (auto& [key, image] : facts.images) {
+    image.has_health_check = true;
+    image.health_check = json_of(R"({"Interval": 300000000000})");
+  }
+  for (const bool has_image : {true, false}) {
+    const Stack stack = translate(project, facts);
+    EXPECT_THAT(stack.refusals, IsEmpty());
+    for (const auto& [key, period_s] : {std::pair("inherits", 300U),
+                                        {"trusted", 0U},
+                                        {"rare", 60U},
+                                        {"often", 0U},
+                                        {"own", 2U}}) {
+      const Value& container = at(service_in(stack, key).spec, kContainerPath);
+      EXPECT_EQ(number_at(container, "Healthcheck.StartPeriod") / 1'000'000'000, period_s)
+          << key << has_image;
+    }
+    add_deployed(stack, facts);
+    for (auto& [key, image] : facts.images) image = {.pin = image.pin};
+  }
+}
+
+TEST(ComposeTranslation, ANewRuleWaitsForAChangeThatReplacesTheTasks) {
+  Project project =
+      project_with(R"({"a": {"healthcheck": {"test": ["CMD", "true"], "interval": "1m"}}})");
+  Facts facts = empty_cluster(project);
+  Stack released = translate(project, facts);
+  Value& spec = released.services[0].spec;
+  migrate::drop_entry(spec, "TaskTemplate.ContainerSpec.Healthcheck", "StartPeriod");
+  migrate::drop_entry(spec, "Labels", "restarts-promptly");
+  add_deployed(released, facts);
+  const auto changes = [&] {
+    return differences(spec, translate(project, facts).services[0].spec);
+  };
+  EXPECT_THAT(changes(), IsEmpty());
+  put(project.model, "services.a.scale", 2);
+  EXPECT_THAT(changes(), ElementsAre("replicas 1 to 2"));
+  put(project.model, "services.a.user", "5");
+  EXPECT_THAT(changes(), testing::IsSupersetOf({"health check", "restart policy"}));
+  released.services[0] = translate(project, facts).services[0];
+  add_deployed(released, facts);
+  EXPECT_THAT(changes(), IsEmpty());
+}
+
+TEST(ComposeTranslation, AcceptsHarmlessForms) {
+  const Stack stack = translated(project_with(
+      R"({
+      "a": {"deploy": {"restart_policy": {"condition": "always"}}, "network_mode": "default",
+            "volumes": [{"type": "volume", "source": "data", "target": "/data"}]},
+      "b": {"deploy": {"restart_policy": {"condition": "no"}}, "networks": {"back": null},
+            "ports": [{"target": 80, "published": "80", "host_ip": "127.0.0.1"},
+                      {"target": 80, "published": "80", "host_ip": "::1"}]}})",
+      {{"volumes", json_of(R"({"data": {"driver_opts": {"type": "", "o": "", "device": ""}}})")},
+       {"networks", json_of(R"({"back": {"driver_opts":
+           {"com.docker.network.bridge.enable_icc": "true"}}})")}}));
+  EXPECT_THAT(stack.refusals, IsEmpty());
+  EXPECT_EQ(stored(stack, "a", "TaskTemplate.RestartPolicy.Condition"), "any");
+  EXPECT_EQ(stored(stack, "b", "TaskTemplate.RestartPolicy.Condition"), "none");
+  EXPECT_EQ(entry_at(service_in(stack, "b").spec, "Labels", bind_label(80)), "127.0.0.1");
+}
+
+TEST(ComposeTranslation, AbbreviatesLongNamesButNotThoseOfVolumes) {
+  Project project = project_with(R"({"first": {"networks": {"default": null}},
+      "second": {"configs": [{"source": "greeting"}],
+                 "volumes": [{"type": "volume", "source": "data", "target": "/data"}]}})",
+                                 {{"configs", json_of(R"({"greeting": {"content": "hello"}})")}});
+  project.name = std::string(70, 'p');
+  const Stack stack = translated(project);
+  EXPECT_THAT(stack.refusals, IsEmpty());
+  EXPECT_NE(stack.services[0].name, stack.services[1].name);
+  EXPECT_EQ(stack.services[0].name, manager::project_service_name(project.name, "first"));
+  EXPECT_THAT(stack.services[0].name, StartsWith(manager::project_name_prefix(project.name)));
+  EXPECT_EQ(stack.networks.begin()->first.size(), 63);
+  EXPECT_THAT(stored(stack, "first", kNetworksPath), HasSubstr(R"("first")"));
+  EXPECT_THAT(stored(stack, "second", "Mounts"), HasSubstr(project.name + "_data"));
+
+  policy::ServiceIndex index;
+  const manager::ServiceId first(node_id(1));
+  const manager::ServiceId second(node_id(2));
+  index.add(first, stack.services[0].name, project.name);
+  index.add(second, stack.services[1].name, project.name);
+  EXPECT_THAT(index.match({.kind = policy::PeerKind::kService, .name = "first"}, second),
+              ElementsAre(first));
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "model/container/project.h"
 #include "model/project_data.h"
+#include "model/project_services.h"
 #include "model/services.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/bind_source.h"
@@ -70,7 +71,7 @@ StorageWriter describe_writer(const Container& container) {
   } else if (!one_off.empty() && !container.project.empty()) {
     out.kind = one_off == "True" ? StorageWriter::Kind::kOneOff : StorageWriter::Kind::kCompose;
     out.project = label(kComposeProjectLabel);
-    out.service = out.project + "_" + label("com.docker.compose.service");
+    out.service = manager::project_service_name(out.project, label(manager::kServiceKeyLabel));
   }
   out.command = command_without_init(container.process.args);
   out.env = container.process.env;

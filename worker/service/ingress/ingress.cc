@@ -177,7 +177,8 @@ IngressState Ingress::state_of(const manager::Network& network) {
   services_.set_network(network.id);
   const IngressPorts::Revision seen = std::exchange(revision_, ports_.revision(network.id));
   if (is_new || seen.attachments != revision_.attachments) {
-    endpoints_->set_local(ports_.attachments(network.id), manager::ingress_endpoint_name(self_));
+    endpoints_->set_local(ports_.attachments(network.id), manager::ingress_endpoint_name(self_),
+                          ports_.catalogue());
   }
   if (is_new || seen.peers != revision_.peers) {
     for (const auto& [node, ipv4_only] : endpoints_->set_remote(ports_.peers())) {

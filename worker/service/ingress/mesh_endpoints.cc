@@ -17,6 +17,25 @@ vxlan::IngressGate ingress_gate_of(const std::vector<Ip>& ips, const Mac& mac) {
   return {first_of_family(ips, Family::kV4).value_or(ips.front()), mac};
 }
 
+// Returns the task's address on its first network, if it links its service's names to itself
+// (worker/tasks/task_container.cc). No other task has links.
+std::optional<Ip> named_address(const manager::Endpoint& attached, const Catalogue& catalogue) {
+  if (attached.spec.names.links.empty()) return std::nullopt;
+  const auto own = catalogue.endpoints().find(attached.id);
+  if (own == catalogue.endpoints().end()) return std::nullopt;
+  const ServiceView* const view = catalogue.service(own->second.service_id);
+  if (view == nullptr) return std::nullopt;
+  for (const ServiceView::Network& network : view->networks) {
+    for (const auto& [id, other] : catalogue.endpoints()) {
+      if (other.task_id != own->second.task_id || other.network_id != network.id) continue;
+      for (const Prefix& address : other.addresses) {
+        if (address.ip.is_v4()) return address.ip;
+      }
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 void MeshEndpoints::count(const Claim& claim, bool present) {
@@ -38,7 +57,7 @@ void MeshEndpoints::count(const Claim& claim, bool present) {
 }
 
 void MeshEndpoints::set_local(std::span<const Attachment* const> attachments,
-                              const std::string& gate) {
+                              const std::string& gate, const Catalogue& catalogue) {
   std::optional<vxlan::IngressGate> own;
   std::vector<Claim> claims;
   SharedList<IngressTask> tasks;
@@ -52,10 +71,10 @@ void MeshEndpoints::set_local(std::span<const Attachment* const> attachments,
       continue;
     }
     for (const Ip& ip : ips) claims.emplace_back(ip, endpoint.mac);
-    tasks.push_back(
-        {endpoint.id,
-         each->space,
-         {each->ifname, first_of_family(ips, Family::kV4), first_of_family(ips, Family::kV6)}});
+    tasks.push_back({endpoint.id,
+                     each->space,
+                     {each->ifname, first_of_family(ips, Family::kV4),
+                      first_of_family(ips, Family::kV6), named_address(endpoint, catalogue)}});
   }
   for (const Claim& claim : claims) count(claim, true);
   for (const Claim& claim : std::exchange(local_claims_, std::move(claims))) count(claim, false);

@@ -12,6 +12,7 @@
 
 #include "worker/sandbox/state/attachments.h"
 #include "worker/service/ingress/ingress_state.h"
+#include "worker/session/catalogue.h"
 
 namespace shoal::worker {
 
@@ -20,7 +21,8 @@ class MeshEndpoints {
   explicit MeshEndpoints(const NetworkId& network) : network_(network) {}
 
   // `attachments` are this node's on the network. The one named `gate` is its ingress endpoint.
-  void set_local(std::span<const Attachment* const> attachments, const std::string& gate);
+  void set_local(std::span<const Attachment* const> attachments, const std::string& gate,
+                 const Catalogue& catalogue);
   // `remotes` may be on any network. Returns the nodes whose ingress endpoints changed, each with
   // whether it now has one without an IPv6 address.
   std::map<NodeId, bool> set_remote(const SharedList<RemoteEndpoint>& remotes);

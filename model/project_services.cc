@@ -1,0 +1,35 @@
+#include "model/project_services.h"
+
+#include <charconv>
+
+#include "model/container/project.h"
+
+namespace shoal::manager {
+
+bool is_of_project(const Labels& service_labels) {
+  return service_labels.contains(kComposeProjectLabel) && service_labels.contains(kStackLabel);
+}
+
+std::string project_service_name(const std::string& project, const std::string& key) {
+  return short_form_of(project + "_" + key);
+}
+
+std::string project_name_prefix(const std::string& project) {
+  constexpr size_t kKeptByAbbreviation = 46;
+  return (project + "_").substr(0, kKeptByAbbreviation);
+}
+
+Duration update_grace(const Service& service) {
+  if (service.update.state != UpdateState::kUpdating || !service.previous) return {};
+  if (service.spec.labels.empty()) return {};
+  const auto label = service.spec.labels.find(kUpdateGraceLabel);
+  if (label == service.spec.labels.end()) return {};
+  const std::string& text = label->second;
+  const auto earlier = service.previous->labels.find(label->first);
+  if (earlier != service.previous->labels.end() && earlier->second == text) return {};
+  uint16_t seconds = 0;
+  (void)std::from_chars(text.data(), text.data() + text.size(), seconds);
+  return std::chrono::seconds(seconds);
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,29 @@
+// Defines how the services of `shoal deploy` differ from those of a stack file, for the command and
+// for the daemons. The labels have no prefix "shoal.", because older managers would warn of them.
+#pragma once
+
+#include <string>
+
+#include "model/services.h"
+
+namespace shoal::manager {
+
+// A service whose name is abbreviated has its key in the project's file in this label.
+inline constexpr char kServiceKeyLabel[] = "com.docker.compose.service";
+// The value is "SECONDS@VERSION". The update that sets a new value retries its failed tasks for so
+// long, because a service that they need is still starting.
+inline constexpr char kUpdateGraceLabel[] = "deployed-with-grace";
+// With this label, a task that has run for a while is restarted without the delay, as in Docker.
+inline constexpr char kPromptRestartLabel[] = "restarts-promptly";
+
+bool is_of_project(const Labels& service_labels);
+
+// Returns PROJECT_KEY, or its abbreviation if that is too long for a service.
+std::string project_service_name(const std::string& project, const std::string& key);
+// Returns the text with which all of these names begin.
+std::string project_name_prefix(const std::string& project);
+
+// Returns the period of kUpdateGraceLabel if it applies to the running update, and otherwise zero.
+Duration update_grace(const Service& service);
+
+}  // namespace shoal::manager

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""Projects that start under Compose also start with `shoal deploy`."""
+import search_path  # noqa: F401
+from lab import main, wait_until
+from projects import IDLE, ProjectTest, server
+
+PAGE = "mkdir -p /www; echo hello >/www/index.html"
+AFTER_DB = {"db": {"condition": "service_started"}}
+
+
+def runs(script, *mounts, **settings):
+    return {**server(*mounts), "command": ["sh", "-c", f"{script}; {IDLE[-1]}"],
+            "networks": {"default": None}, **settings}
+
+
+def check(script, interval="300ms"):
+    return {"test": ["CMD-SHELL", script], "interval": interval, "retries": 200}
+
+
+class Startup(ProjectTest):
+    HOSTS = 2
+
+    def test_a_server_listens_on_its_long_name_and_clients_reach_it(self):
+        key = "consumer-of-the-queue-for-orders-that-were-returned"
+        services = {key: runs(f"{PAGE}; httpd -h /www -p {key}:80",
+                              healthcheck=check(f"wget -qO- {key}", "1h"),
+                              ports=[{"target": 80, "published": "8080"}]),
+                    "client": runs("true")}
+        self.deploy("a-shop-that-we-host", **services)
+        for address in (key, *(f"{self.lab.address(host)}:8080" for host in self.hosts)):
+            wait_until(lambda: self.inside("a-shop-that-we-host_client",
+                                           f"timeout 2 wget -qO- {address}; true") == "hello",
+                       f"{address} answers")
+        self.assertEqual(self.deploy("a-shop-that-we-host", **services).count("keep     "), 2)
+
+    def test_a_dependent_makes_its_dependency_healthy(self):
+        self.deploy("set",
+                    db=runs("nc -l -p 80 -e mkdir /ready", healthcheck=check("test -d /ready")),
+                    setup=runs("until nc db 80; do sleep 0.2; done", depends_on=AFTER_DB))
+
+    def test_a_release_outlasts_the_start_of_its_database(self):
+        patient = {"update_config": {"monitor": "2s"}, "restart_policy": {"delay": "1s"}}
+        for seconds in ("0", "5"):
+            self.deploy("shop", db=runs(f"sleep {seconds}; {PAGE}; httpd -h /www", "data:/data"),
+                        app=runs("timeout 1 wget -qO- db || exit 1", depends_on=AFTER_DB,
+                                 environment={"RELEASE": seconds}, deploy=patient))
+        self.assertEqual(self.inside("shop_app", "echo $RELEASE"), "5")
+
+
+if __name__ == "__main__":
+    main()
