@@ -3,6 +3,7 @@
 import search_path  # noqa: F401
 from lab import main, wait_until
 from projects import IDLE, ProjectTest, server
+from underlay import Underlay
 
 PAGE = "mkdir -p /www; echo hello >/www/index.html"
 AFTER_DB = {"db": {"condition": "service_started"}}
@@ -17,7 +18,7 @@ def check(script, interval="300ms"):
     return {"test": ["CMD-SHELL", script], "interval": interval, "retries": 200}
 
 
-class Startup(ProjectTest):
+class Startup(Underlay, ProjectTest):
     HOSTS = 2
 
     def test_a_server_listens_on_its_long_name_and_clients_reach_it(self):
@@ -27,7 +28,7 @@ class Startup(ProjectTest):
                               ports=[{"target": 80, "published": "8080"}]),
                     "client": runs("true")}
         self.deploy("a-shop-that-we-host", **services)
-        for address in (key, *(f"{self.lab.address(host)}:8080" for host in self.hosts)):
+        for address in (key, *(f"{self.address(host)}:8080" for host in self.hosts)):
             wait_until(lambda: self.inside("a-shop-that-we-host_client",
                                            f"timeout 2 wget -qO- {address}; true") == "hello",
                        f"{address} answers")
