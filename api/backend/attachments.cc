@@ -62,6 +62,7 @@ Result<worker::AttachRequest> from_wire(const control::AttachRequest& request) {
   spec.clear_ports();
   out.spec = SHOAL_TRY(manager::wire::from_wire(spec));
   out.spec.ports = SHOAL_TRY(read_ports(request.spec().ports()));
+  out.for_task = request.for_task();
   if (!request.endpoint_id().empty()) {
     out.endpoint_id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));
   }

@@ -26,6 +26,7 @@ struct AttachRequest {
   EndpointOwner owner;  // set for a container of another runtime
   // As LocalEndpoint::handed_over. It needs an owner and an overlay, and `space` is left empty.
   bool handed_over = false;
+  bool for_task = false;
 };
 
 struct Attached {

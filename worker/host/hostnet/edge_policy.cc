@@ -36,10 +36,11 @@ void add_published_limits(const HostEndpoint& endpoint, AllowLists& lists,
   }
   for (const PortBinding& each : policy.ports) {
     const Ip& at = each.host_ip;
-    const bool relayed = each.protocol == PortProtocol::kTcp && !each.is_routed() && at.is_v6() &&
+    const bool relayed = each.protocol != PortProtocol::kSctp && !each.is_routed() && at.is_v6() &&
                          (at.is_unspecified() || at.is_loopback());
     for (uint32_t port = each.host.first; relayed && port <= each.host.last; ++port) {
-      vxlan::add_limited_port(vxlan::nft::kTcp, static_cast<uint16_t>(port), list, out);
+      vxlan::add_limited_port(static_cast<uint8_t>(each.protocol), static_cast<uint16_t>(port),
+                              list, out);
     }
   }
 }

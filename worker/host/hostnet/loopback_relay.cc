@@ -19,8 +19,10 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "base/runtime/system_ports.h"
 #include "base/runtime/thread_start.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/host/hostnet/datagram_relay.h"
 #include "worker/host/hostnet/descriptor_lease.h"
 
 namespace shoal::worker {
@@ -32,7 +34,7 @@ constexpr size_t kChunk = 256U << 10;  // of one splice(2)
 constexpr int kTurns = 16;
 constexpr int kEvents = 64;
 constexpr size_t kDescriptorsPerConnection = 6;  // two sockets and two pipes
-constexpr uint64_t kMappedV4 = 0xffffULL << 32;  // ::ffff:0.0.0.0
+constexpr int kExpiryMilliseconds = 10'000;
 
 // One way of a connection.
 struct Way {
@@ -89,31 +91,27 @@ Moved move_once(Way& way) {
   return moved;
 }
 
-bool is_to_loopback(const UniqueFd& fd) {
+bool is_relayed(const LoopbackRelay::Listener& listener, const UniqueFd& fd) {
   sockaddr_in6 local{};
   socklen_t size = sizeof local;
   return getsockname(fd.get(), reinterpret_cast<sockaddr*>(&local), &size) == 0 &&
-         IN6_IS_ADDR_LOOPBACK(&local.sin6_addr) != 0;
+         relays_address(listener, local.sin6_addr);
+}
+
+bool start_listening(int fd, PortProtocol protocol) {
+  const int one = 1;
+  if (protocol == PortProtocol::kUdp) {
+    return setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &one, sizeof one) == 0;
+  }
+  // Or connections that have ended keep the port from its next holder for a minute.
+  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+  return listen(fd, kBacklog) == 0;
 }
 
 // Closed as if nobody had listened.
 void refuse(UniqueFd fd) {
   const linger at_once{1, 0};
   setsockopt(fd.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
-}
-
-UniqueFd begin_connect(const Ip& to, uint16_t port) {
-  UniqueFd fd(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  sockaddr_in6 address{};
-  address.sin6_family = AF_INET6;
-  address.sin6_port = htons(port);
-  const Ip mapped = to.is_v6() ? to : Ip::from_number(Family::kV6, kMappedV4 + to.number());
-  std::memcpy(&address.sin6_addr, mapped.bytes().data(), sizeof address.sin6_addr);
-  const int off = 0;  // whatever net.ipv6.bindv6only says
-  setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  const int done = connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
-  if (done != 0 && errno != EINPROGRESS) return {};
-  return fd;
 }
 
 }  // namespace
@@ -144,11 +142,8 @@ class LoopbackRelay::Impl {
     drop(id);
     for (Listener& listener : listeners) {
       const int fd = listener.socket->get();
-      // Or connections that have ended keep the port from its next holder for a minute.
-      const int one = 1;
-      setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
       const int flags = fcntl(fd, F_GETFL);
-      if (fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0 || listen(fd, kBacklog) != 0 ||
+      if (fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0 || !start_listening(fd, listener.protocol) ||
           !watch(fd, EPOLLIN)) {
         log::warn("host_plane", "cannot relay a published port on [::1] error={}",
                   std::strerror(errno));
@@ -166,6 +161,7 @@ class LoopbackRelay::Impl {
     for (const int fd : served.mapped()) {
       epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr);
       listeners_.erase(fd);
+      datagrams_.drop(fd);
     }
     std::set<Connection*> ended;
     for (const auto& [fd, connection] : connections_) {
@@ -186,7 +182,9 @@ class LoopbackRelay::Impl {
     std::array<epoll_event, kEvents> events{};
     while (!stopping_) {
       // Only what still has something to move is looked at without an event.
-      const int count = epoll_wait(epoll_.get(), events.data(), kEvents, busy_.empty() ? -1 : 0);
+      const int idle = datagrams_.empty() ? -1 : kExpiryMilliseconds;
+      const int count = epoll_wait(epoll_.get(), events.data(), kEvents, busy_.empty() ? idle : 0);
+      const Instant now = SystemClock().now();
       std::set<int> ready = std::exchange(busy_, {});
       for (int i = 0; i < count; ++i) {
         const int fd = events.at(static_cast<size_t>(i)).data.fd;
@@ -194,10 +192,11 @@ class LoopbackRelay::Impl {
           run_jobs();
         } else if (const auto listener = listeners_.find(fd); listener != listeners_.end()) {
           accept_from(listener->second.first, listener->second.second);
-        } else {
+        } else if (!datagrams_.from_server(fd, now)) {
           ready.insert(fd);
         }
       }
+      datagrams_.expire(now);
       // pump() closes and opens sockets, so a number may belong to another connection afterwards.
       std::vector<std::pair<int, std::weak_ptr<Connection>>> due;
       for (const int fd : ready) {
@@ -222,18 +221,20 @@ class LoopbackRelay::Impl {
   }
 
   void accept_from(const EndpointId& id, const Listener& listener) {
+    if (listener.protocol == PortProtocol::kUdp)
+      return datagrams_.from_client(listener, SystemClock().now());
     UniqueFd client(
         accept4(listener.socket->get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!client.valid()) return;
     // Both of a connection's sockets lead to it.
-    if (!is_to_loopback(client) || connections_.size() >= 2 * kMostConnections) {
+    if (!is_relayed(listener, client) || connections_.size() >= 2 * kMostConnections) {
       return refuse(std::move(client));
     }
     auto connection = std::make_shared<Connection>();
     connection->endpoint = id;
     connection->lease = DescriptorLease::acquire(DescriptorUse::kRelay, kDescriptorsPerConnection);
     if (!connection->lease) return refuse(std::move(client));
-    connection->untried = listener.to;
+    connection->untried = listener.to.addresses;
     connection->port = listener.port;
     auto& [out, back] = connection->ways;
     if (!make_pipe(out) || !make_pipe(back) || !connect_next(connection)) {
@@ -250,7 +251,7 @@ class LoopbackRelay::Impl {
     UniqueFd server;
     while (!server.valid()) {
       if (untried.empty()) return false;
-      server = begin_connect(untried.front(), connection->port);
+      server = begin_relay_connect(untried.front(), connection->port, SOCK_STREAM);
       untried.erase(untried.begin());
     }
     connections_.erase(connection->server.get());
@@ -305,6 +306,7 @@ class LoopbackRelay::Impl {
 
   UniqueFd epoll_;
   UniqueFd wake_;
+  DatagramRelay datagrams_{epoll_.get()};
   bool stopping_ = false;
   std::map<int, std::pair<EndpointId, Listener>> listeners_;
   std::map<EndpointId, std::vector<int>> sockets_of_;  // the keys of each endpoint in listeners_

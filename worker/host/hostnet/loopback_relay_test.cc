@@ -69,7 +69,7 @@ class LoopbackRelayTest : public testing::Test {
     std::vector<LoopbackRelay::Listener> listeners;
     for (auto& [socket, port] : reservations_.loopback_sockets(kId)) {
       // The server does not listen on the first address, so each connection has to try both.
-      listeners.push_back({std::move(socket), {Ip::v4({127, 0, 0, 2}), kLoopback}, port});
+      listeners.push_back({std::move(socket), {{Ip::v4({127, 0, 0, 2}), kLoopback}}, port});
     }
     EXPECT_EQ(listeners.size(), 1U);
     relay_->serve(kId, std::move(listeners));

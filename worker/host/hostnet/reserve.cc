@@ -216,7 +216,7 @@ Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding
     if (holder.empty() && dual_stack) holder = PortClaim::find_holder(v4);
     if (!holder.empty()) return already_published(told(binding, binding.host.first), holder);
   }
-  const bool loopback = binding.protocol == PortProtocol::kTcp && binding.host_ip.is_v6() &&
+  const bool loopback = binding.host_ip.is_v6() &&
                         (binding.host_ip.is_unspecified() || binding.host_ip.is_loopback());
   const PortRange ephemeral =
       holding.use == DescriptorUse::kBulkPort ? ephemeral_ports() : PortRange();
@@ -235,6 +235,8 @@ Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding
     if (is_ephemeral) max_ephemeral = ephemeral.size() - ephemeral.size() / 4;
     Held held = keep(std::move(fd), binding.protocol, holding.use, max_ephemeral);
     held.port = static_cast<uint16_t>(binding.port.first + (port - binding.host.first));
+    held.protocol = binding.protocol;
+    held.v6 = binding.host_ip.is_v6();
     held.loopback = loopback;
     holding.sockets.push_back(std::move(held));
   }
@@ -363,12 +365,13 @@ bool Reservations::lacks_sockets(const EndpointId& id) const {
 }
 
 std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> Reservations::loopback_sockets(
-    const EndpointId& id) const {
+    const EndpointId& id, PortProtocol protocol, bool any_address) const {
   std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> out;
   const auto found = held_.find(id);
   if (found == held_.end()) return out;
   for (const Held& held : found->second->sockets) {
-    if (held.loopback && held.socket != nullptr) out.emplace_back(held.socket, held.port);
+    if (held.protocol != protocol || held.socket == nullptr) continue;
+    if (any_address ? held.v6 : held.loopback) out.emplace_back(held.socket, held.port);
   }
   return out;
 }

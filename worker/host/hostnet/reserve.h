@@ -68,9 +68,11 @@ class Reservations {
   // Returns whether a port of `id` is unreserved for lack of descriptors.
   bool lacks_sockets(const EndpointId& id) const;
 
-  // Of the endpoint's TCP ports that ::1 is among: the socket, shared, and the endpoint's port.
+  // Returns the shared socket and the endpoint's port for each port that is bound to ::1 or ::, or
+  // with `any_address` to any IPv6 address.
   std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> loopback_sockets(
-      const EndpointId& id) const;
+      const EndpointId& id, PortProtocol protocol = PortProtocol::kTcp,
+      bool any_address = false) const;
 
  private:
   struct Held {
@@ -80,6 +82,8 @@ class Reservations {
     Lack lack = Lack::kNothing;
     std::optional<DescriptorLease> lease;
     uint16_t port = 0;  // of the endpoint
+    PortProtocol protocol = PortProtocol::kTcp;
+    bool v6 = false;
     bool loopback = false;
   };
   struct Holding {

@@ -51,7 +51,7 @@ void HostKernelAdapter::host_routes(std::function<void(Result<std::vector<Prefix
 }
 
 void HostPortsAdapter::take(const EndpointId& id, std::string owner,
-                            std::vector<PortRequest> requests, const std::vector<Ip>& to,
+                            std::vector<PortRequest> requests, const RelayTarget& to,
                             std::function<void(Result<std::vector<PortBinding>>)> done) {
   thread_.post([this, id, to, owner = std::move(owner), requests = std::move(requests),
                 done = std::move(done)] {
@@ -62,7 +62,7 @@ void HostPortsAdapter::take(const EndpointId& id, std::string owner,
 }
 
 void HostPortsAdapter::take_again(const EndpointId& id, std::string owner,
-                                  std::vector<PortBinding> bindings, const std::vector<Ip>& to,
+                                  std::vector<PortBinding> bindings, const RelayTarget& to,
                                   std::function<void(Status)> done) {
   thread_.post([this, id, to, owner = std::move(owner), bindings = std::move(bindings),
                 done = std::move(done)] {
@@ -76,18 +76,20 @@ void HostPortsAdapter::leave_unbound(const EndpointId& id) {
   thread_.post([this, id] { reservations_.leave_unbound(id); });
 }
 
-void HostPortsAdapter::relay(const EndpointId& id, const std::vector<Ip>& to) {
+void HostPortsAdapter::relay(const EndpointId& id, const RelayTarget& to) {
   thread_.post([this, id, to] {
     relay_->drop(id);
     serve_loopback(id, to);
   });
 }
 
-void HostPortsAdapter::serve_loopback(const EndpointId& id, const std::vector<Ip>& to) {
-  if (to.empty()) return;
+void HostPortsAdapter::serve_loopback(const EndpointId& id, const RelayTarget& to) {
+  if (to.addresses.empty()) return;
   std::vector<LoopbackRelay::Listener> listeners;
-  for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
-    listeners.push_back({std::move(socket), to, port});
+  for (const PortProtocol protocol : {PortProtocol::kTcp, PortProtocol::kUdp}) {
+    for (auto& [socket, port] : reservations_.loopback_sockets(id, protocol, to.any_address)) {
+      listeners.push_back({std::move(socket), to, port, protocol});
+    }
   }
   if (!listeners.empty()) relay_->serve(id, std::move(listeners));
 }

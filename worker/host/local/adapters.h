@@ -43,17 +43,17 @@ class HostPortsAdapter final : public HostPorts {
       : strand_(strand), relay_(std::move(relay)) {}
 
   void take(const EndpointId& id, std::string owner, std::vector<PortRequest> requests,
-            const std::vector<Ip>& to,
+            const RelayTarget& to,
             std::function<void(Result<std::vector<PortBinding>>)> done) override;
   void take_again(const EndpointId& id, std::string owner, std::vector<PortBinding> bindings,
-                  const std::vector<Ip>& to, std::function<void(Status)> done) override;
+                  const RelayTarget& to, std::function<void(Status)> done) override;
   void leave_unbound(const EndpointId& id) override;
-  void relay(const EndpointId& id, const std::vector<Ip>& to) override;
+  void relay(const EndpointId& id, const RelayTarget& to) override;
   void rename(const EndpointId& id, const std::string& owner) override;
   void release(const EndpointId& id) override;
 
  private:
-  void serve_loopback(const EndpointId& id, const std::vector<Ip>& to);
+  void serve_loopback(const EndpointId& id, const RelayTarget& to);
 
   Strand& strand_;
   std::unique_ptr<LoopbackRelay> relay_;

@@ -112,7 +112,7 @@ class Gwbridge final : public WaysOut {
   struct Publication {
     NamespaceRef space;
     std::vector<std::string> bindings;
-    std::vector<Ip> relayed;  // where [::1] leads
+    RelayTarget relayed;  // where [::1] leads
     // The ID that HostPorts knows. A CNI runtime asks each network of a container for the same
     // ports, so those endpoints share one reservation until the last of them leaves.
     EndpointId reservation;

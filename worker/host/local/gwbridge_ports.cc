@@ -156,7 +156,7 @@ void Gwbridge::relay_ports(const std::string& key) {
   if (publishers == publishers_.end()) return;
   const manager::Endpoint* const out = way_out(key);
   if (out == nullptr) return;
-  const std::vector<Ip> to = relayed_to(*out);
+  const RelayTarget to = relayed_to(*out);
   for (const EndpointId& id : publishers->second) {
     Publication& publication = published_.at(id);
     if (publication.relayed == to) continue;

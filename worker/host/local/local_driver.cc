@@ -79,6 +79,13 @@ Result<NetworkId> LocalNetworks::validate(AttachRequest& request) const {
                             "use another bridge network");
   }
   SHOAL_TRY(read_request(*found, request));
+  // The relay bypasses policies, and a task's policy can change at any time.
+  const bool lacks_v6 =
+      !found->spec.ipv6 || manager::options_disable_ipv6(request.spec.driver_options);
+  if (request.for_task && lacks_v6 && !is_plugin(found->spec.driver)) {
+    const Ip default_ip = book_->driver(found->id).publishes_at(*found);
+    SHOAL_TRY(plan_ports(request.spec.ports, {found->spec.name, false, default_ip, true}));
+  }
   request.network = found->id.str();
   return found->id;
 }
@@ -119,8 +126,9 @@ void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager
   const Driver& driver = book_->driver(network.id);
   const Status possible = driver.may_publish(network);
   if (!possible) return done(possible.error());
-  auto requests =
-      plan_ports(endpoint.spec.ports, ground_of(network, driver.publishes_at(network), endpoint));
+  PublishGround ground = ground_of(network, driver.publishes_at(network), endpoint);
+  ground.may_relay = own_relay_target(endpoint).any_address;
+  auto requests = plan_ports(endpoint.spec.ports, ground);
   if (!requests) return done(requests.error());
   for (const PortBinding& binding : take_routed(*requests, driver.is_routed(network, Family::kV4),
                                                 driver.is_routed(network, Family::kV6))) {
@@ -132,7 +140,7 @@ void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager
   }
   ports_.host_ports.take(
       endpoint.id, owner_text(endpoint.spec.name, network.spec.name), *requests,
-      relayed_to(endpoint),
+      own_relay_target(endpoint),
       lifetime_.guard([endpoint, done](const Result<std::vector<PortBinding>>& taken) {
         if (!taken) return done(taken.error());
         manager::Endpoint published = endpoint;

@@ -74,7 +74,7 @@ class FakeHostPorts final : public HostPorts {
   explicit FakeHostPorts(FakeLoop& loop) : loop_(loop) {}
 
   void take(const EndpointId& id, std::string, std::vector<PortRequest> requests,
-            const std::vector<Ip>&,
+            const RelayTarget&,
             std::function<void(Result<std::vector<PortBinding>>)> done) override {
     Result<std::vector<PortBinding>> answer = std::vector<PortBinding>();
     for (const PortRequest& request : requests) {
@@ -91,17 +91,17 @@ class FakeHostPorts final : public HostPorts {
     loop_.post([done, answer] { done(answer); });
   }
   void take_again(const EndpointId& id, std::string, std::vector<PortBinding> bindings,
-                  const std::vector<Ip>&, std::function<void(Status)> done) override {
+                  const RelayTarget&, std::function<void(Status)> done) override {
     held[id] = std::move(bindings);
     const Status answer = error ? Status(*error) : ok_status();
     loop_.post([done, answer] { done(answer); });
   }
   void leave_unbound(const EndpointId&) override {}
-  void relay(const EndpointId& id, const std::vector<Ip>& to) override { relayed[id] = to; }
+  void relay(const EndpointId& id, const RelayTarget& to) override { relayed[id] = to; }
   void rename(const EndpointId&, const std::string&) override {}
   void release(const EndpointId& id) override { held.erase(id); }
 
-  std::map<EndpointId, std::vector<Ip>> relayed;
+  std::map<EndpointId, RelayTarget> relayed;
   std::map<EndpointId, std::vector<PortBinding>> held;
   std::optional<Error> error;
 

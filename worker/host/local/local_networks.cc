@@ -157,7 +157,7 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
     ++*left;
     if (!local.record.owner.empty()) ports_.host_ports.leave_unbound(id);
     ports_.host_ports.take_again(
-        id, owner_text(local.record), bindings_of(endpoint), relayed_to(endpoint),
+        id, owner_text(local.record), bindings_of(endpoint), own_relay_target(endpoint),
         lifetime_.guard([one_less](const Status& taken) {
           if (!taken)
             log::warn(kLog, "cannot reserve a published port again error={}",

@@ -46,13 +46,13 @@ class HostPorts {
   // As Reservations::leave_unbound().
   virtual void leave_unbound(const EndpointId& id) = 0;
   virtual void take(const EndpointId& id, std::string owner, std::vector<PortRequest> requests,
-                    const std::vector<Ip>& to,
+                    const RelayTarget& to,
                     std::function<void(Result<std::vector<PortBinding>>)> done) = 0;
   virtual void take_again(const EndpointId& id, std::string owner,
-                          std::vector<PortBinding> bindings, const std::vector<Ip>& to,
+                          std::vector<PortBinding> bindings, const RelayTarget& to,
                           std::function<void(Status)> done) = 0;
   // What `id` has is relayed to another address from now on.
-  virtual void relay(const EndpointId& id, const std::vector<Ip>& to) = 0;
+  virtual void relay(const EndpointId& id, const RelayTarget& to) = 0;
   virtual void rename(const EndpointId& id, const std::string& owner) = 0;
   virtual void release(const EndpointId& id) = 0;
 };

@@ -50,11 +50,17 @@ std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint) {
   return out;
 }
 
-std::vector<Ip> relayed_to(const manager::Endpoint& endpoint) {
+RelayTarget relayed_to(const manager::Endpoint& endpoint) {
   std::vector<Ip> out;
   for (const Family family : {Family::kV6, Family::kV4}) {
     if (const Ip* const to = address_of(endpoint, family)) out.push_back(*to);
   }
+  return {std::move(out)};
+}
+
+RelayTarget own_relay_target(const manager::Endpoint& endpoint) {
+  RelayTarget out = relayed_to(endpoint);
+  out.any_address = address_of(endpoint, Family::kV6) == nullptr && !endpoint.spec.policy.published;
   return out;
 }
 

@@ -21,7 +21,10 @@ std::vector<PortBinding> bindings_of(const manager::Endpoint& endpoint);
 // All of them, as they are asked for at the endpoint's own address.
 std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint);
 // Returns the addresses that the relay of [::1] tries, IPv6 first.
-std::vector<Ip> relayed_to(const manager::Endpoint& endpoint);
+RelayTarget relayed_to(const manager::Endpoint& endpoint);
+// The same for the ports of the endpoint itself. Without an IPv6 address, it has bindings of IPv6
+// other than [::1] only if its mappings name them, and those are relayed too.
+RelayTarget own_relay_target(const manager::Endpoint& endpoint);
 std::vector<vxlan::PortForward> forwards_of(const manager::Endpoint& endpoint);
 
 }  // namespace shoal::worker

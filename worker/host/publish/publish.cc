@@ -28,7 +28,8 @@ Result<std::vector<Ip>> host_ips(const std::string& text, const PortSpec& spec,
     return out;
   }
   const Ip ip = spec.host_ip.value_or(ground.default_ip);
-  if (ip.is_v4() ? !ground.has_v4 : !ground.has_v6) {
+  const bool relayed = ground.may_relay && ground.has_v4 && spec.protocol != PortProtocol::kSctp;
+  if (ip.is_v4() ? !ground.has_v4 : !ground.has_v6 && !relayed) {
     const std::string family = ip.is_v4() ? "IPv4" : "IPv6";
     return invalid_port(text, "the host address is " + ip.str() + ", but the endpoint has no " +
                                   family + " address on network " + quote_input(ground.network) +
@@ -93,8 +94,12 @@ Result<std::vector<PortRequest>> plan_ports(const std::vector<std::string>& spec
     }
     std::vector<Ip> ips = SHOAL_TRY(host_ips(text, spec, ground));
     PortRequest request{spec.protocol, std::move(ips), spec.host, spec.port};
-    request.also_loopback6 =
-        spec.protocol == PortProtocol::kTcp && is_on_every_address(spec, ground) && !ground.has_v6;
+    // A wide range of UDP ports, as media servers have, would need too many more descriptors.
+    constexpr size_t kMaxRelayedUdpPorts = 32;
+    const bool few_udp =
+        spec.protocol == PortProtocol::kUdp && spec.port.size() <= kMaxRelayedUdpPorts;
+    request.also_loopback6 = (spec.protocol == PortProtocol::kTcp || few_udp) &&
+                             is_on_every_address(spec, ground) && !ground.has_v6;
     if (request.host) {
       SHOAL_TRY(claim_fixed(taken, request, text));
       out.push_back(std::move(request));

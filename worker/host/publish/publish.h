@@ -63,6 +63,15 @@ struct PublishGround {
   Ip default_ip;  // 0.0.0.0: both families
   bool has_v4 = false;
   bool has_v6 = false;
+  bool may_relay = false;  // An IPv6 address that a mapping names may be relayed to IPv4.
+};
+
+// Says where the relay passes on what the kernel cannot forward (hostnet/loopback_relay.h).
+struct RelayTarget {
+  std::vector<Ip> addresses;  // They are tried in turn, because a server may use one family only.
+  bool any_address = false;   // If false, only clients of [::1] are relayed.
+
+  friend bool operator==(const RelayTarget&, const RelayTarget&) = default;
 };
 
 // kInvalidArgument: the network leads nowhere, an address whose family the endpoint lacks, two

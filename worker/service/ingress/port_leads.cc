@@ -169,7 +169,7 @@ void PortLeads::relay(const Key& key) {
   const EndpointId id = key.holding(Family::kV6);
   std::vector<LoopbackRelay::Listener> listeners;
   for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
-    listeners.push_back({std::move(socket), {Ip::v4({127, 0, 0, 1})}, port});
+    listeners.push_back({std::move(socket), {std::vector{Ip::v4({127, 0, 0, 1})}}, port});
   }
   if (listeners.empty()) return;
   if (relay_ == nullptr) {
