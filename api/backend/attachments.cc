@@ -150,7 +150,19 @@ worker::ContainerNetworks Attachments::for_containers() {
         strand_.post([this, fixed = std::move(fixed)] {
           if (parts_.local != nullptr) parts_.local->set_fixed_addresses(fixed);
         });
-      }};
+      },
+      std::bind_front(&Attachments::set_share, this)};
+}
+
+void Attachments::set_share(const std::string& id, const worker::EndpointShare& share,
+                            const Done<common::Endpoint>& done) {
+  strand_.post([this, id, share, done] {
+    if (!parts_.require_running() || parts_.local == nullptr) return done(stopping_error());
+    parts_.local->set_share(EndpointId(id), share, [this, done](const auto& endpoint) {
+      if (!endpoint) return done(endpoint.error());
+      parts_.after_name_files([done, endpoint] { done(manager::wire::to_wire(*endpoint)); });
+    });
+  });
 }
 
 Result<common::Endpoint> Attachments::find_endpoint(const std::string& network,

@@ -33,6 +33,8 @@ class Attachments {
   worker::ContainerNetworks for_containers();
 
  private:
+  void set_share(const std::string& id, const worker::EndpointShare& share,
+                 const Done<common::Endpoint>& done);
   // `deadline`: when the caller stops waiting.
   void attach(control::AttachRequest request, rpc::Deadline deadline,
               Done<control::AttachResponse> done);

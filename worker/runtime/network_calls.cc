@@ -91,4 +91,10 @@ Status NetworkCalls::rename_endpoint(const std::string& id, const std::string& n
   return !renamed && renamed.error().code == ErrorClass::kNotFound ? ok_status() : renamed;
 }
 
+Result<common::Endpoint> NetworkCalls::set_share(const std::string& id, EndpointShare share) const {
+  NetworkAnswer<Result<common::Endpoint>> answer;
+  networks_.set_share(id, std::move(share), answer.taker());
+  return answer.wait(stopping_);
+}
+
 }  // namespace shoal::worker

@@ -17,6 +17,7 @@
 #include "base/types/result.h"
 #include "proto/control.pb.h"
 #include "worker/sandbox/naming/project_member.h"
+#include "worker/sandbox/network_order.h"
 
 namespace shoal::worker {
 
@@ -51,6 +52,8 @@ struct ContainerNetworks {
   std::function<void(ProjectMember)> report_project{};
   // Takes the fixed addresses of all containers. It must not block, and precedes later attaches.
   std::function<void(std::set<Ip>)> report_fixed{};
+  // Gives this host's endpoint with that ID another share of its container's settings.
+  std::function<void(std::string id, EndpointShare, Done<common::Endpoint>)> set_share{};
 };
 
 class NetworkCalls {
@@ -73,6 +76,7 @@ class NetworkCalls {
   bool is_same_network(const std::string& one, const std::string& other) const;
   // An endpoint that no longer exists needs no name.
   Status rename_endpoint(const std::string& id, const std::string& name) const;
+  Result<common::Endpoint> set_share(const std::string& id, EndpointShare share) const;
 
  private:
   const ContainerNetworks networks_;

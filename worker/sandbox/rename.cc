@@ -1,4 +1,4 @@
-// Renames attached endpoints; see sandboxes.h.
+// Renames and edits attached endpoints; see sandboxes.h.
 #include "base/runtime/log.h"
 #include "model/container/name_rules.h"
 #include "worker/sandbox/sandboxes.h"
@@ -35,6 +35,27 @@ void Sandboxes::rename(const EndpointId& id, const std::string& name,
     operation->may_have_happened = true;
     slot(operation->scope).driver->rename(endpoint->record.endpoint, name, persist);
   });
+}
+
+void Sandboxes::amend(const EndpointId& id, const std::function<void(Attachment&)>& edit,
+                      const std::function<void(Result<Attachment>)>& done) {
+  SandboxEndpoint* const endpoint = find_attached(id);
+  if (endpoint == nullptr) return done(not_found("this host has no endpoint " + id.str()));
+  edit(endpoint->record);
+  const Attachment record = endpoint->record;
+  const OperationPtr operation = begin(endpoint->scope, done);
+  operation->may_have_happened = true;
+  const Status synced = sync(operation->scope, record.space);
+  // The edit is in effect even if the disk is full, so the caller must continue from it.
+  const auto finish = step(operation, [=, this](const Status& saved) {
+    if (!saved || !synced) {
+      log::warn("sandbox", "cannot apply a change of an endpoint endpoint={} name={} error={}",
+                id.str(), record.endpoint.spec.name, (saved ? synced : saved).error().message);
+    }
+    end(operation);
+    done(record);
+  });
+  slot(operation->scope).store->save_endpoint(record, finish);
 }
 
 void Sandboxes::redirect_links(Scope scope, const NetworkId& network, const std::string& from,

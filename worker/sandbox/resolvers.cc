@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "worker/sandbox/naming/default_bridge.h"
+#include "worker/sandbox/network_order.h"
 
 namespace shoal::worker {
 namespace {
@@ -16,6 +17,26 @@ auto search_order(const SandboxResolvers::Member& member) {
   const bool ingress = member.network != nullptr && member.network->spec.ingress;
   return std::tuple(member.endpoint->scope, ingress, record.endpoint.created_at,
                     record.ifname.empty(), record.ifname.size(), std::string_view(record.ifname));
+}
+
+// Returns the networks in the order in which they answer for a name. Overlays always come first.
+std::vector<NetworkId> lookup_order(std::vector<SandboxResolvers::Member> members) {
+  const auto rank = [](const SandboxResolvers::Member& member) {
+    const Attachment& record = member.endpoint->record;
+    const bool internal = member.network != nullptr && member.network->spec.internal;
+    const bool has_gateways = member.endpoint->scope == Scope::kLocal && !internal;
+    return std::pair(
+        member.endpoint->scope,
+        NetworkRank{record.endpoint.spec.gateway_priority, internal,
+                    has_gateways && record.endpoint.addresses.size() > 1, record.network_name});
+  };
+  if (std::ranges::any_of(members, [](const auto& each) { return each.endpoint->record.ranked; })) {
+    std::ranges::sort(members, std::less(), rank);
+  }
+  std::vector<NetworkId> out;
+  out.reserve(members.size());
+  for (const auto& each : members) out.push_back(each.endpoint->record.endpoint.network_id);
+  return out;
 }
 
 // Returns this host's addresses on the first bridge that leads out, or else `otherwise`.
@@ -67,14 +88,13 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
     resolvers_.erase(key);
   }
   if (members.empty()) return ok_status();
-  std::vector<NetworkId> networks;
+  std::vector<NetworkId> networks = lookup_order(members);
   bool may_forward = shared;  // The runtime's resolver decides what may leave the host.
   SpaceNames names;
   names.servers = name_servers_of(members);
   names.hosts = std::move(linked);
   for (const auto& [endpoint, network] : members) {
     resolver.scopes.at(static_cast<size_t>(endpoint->scope)) = true;
-    networks.push_back(endpoint->record.endpoint.network_id);
     if (names.resolver.project.empty()) names.resolver.project = endpoint->record.project;
     if (network == nullptr) continue;
     may_forward = may_forward || !network->spec.internal;

@@ -102,6 +102,10 @@ class Sandboxes {
   // Renames an attached endpoint in its driver, on disk and in DNS. Its interface stays as it is.
   void rename(const EndpointId& id, const std::string& name,
               const std::function<void(Status)>& done);
+  // Edits an attached endpoint's record, calls sync() and persists the result. `edit` must not
+  // change a field that EndpointTable indexes.
+  void amend(const EndpointId& id, const std::function<void(Attachment&)>& edit,
+             const std::function<void(Result<Attachment>)>& done);
   // Makes this host's links to the endpoint name `from` on that network refer to `to`.
   void redirect_links(Scope scope, const NetworkId& network, const std::string& from,
                       const std::string& to);

@@ -22,9 +22,11 @@ bool Gwbridge::is_external(const EndpointId& id) const {
 
 const Gwbridge::Publication* Gwbridge::find_twin(const EndpointId& id,
                                                  const std::string& key) const {
-  if (!is_external(id)) return nullptr;
   const EndpointTable& table = ports_.sandboxes.table();
-  const std::vector<std::string>& asked = table.find(id)->record.endpoint.spec.ports;
+  const SandboxEndpoint* const own = table.find(id);
+  // An endpoint that is already attached takes the ports over from one that is about to leave.
+  if (own == nullptr || (!is_external(id) && !own->attached())) return nullptr;
+  const std::vector<std::string>& asked = own->record.endpoint.spec.ports;
   for (const SandboxEndpoint* other : table.in_namespace(key, Scope::kOverlay)) {
     const manager::Endpoint& endpoint = other->record.endpoint;
     const auto found = published_.find(endpoint.id);
@@ -85,7 +87,8 @@ void Gwbridge::publish_again(const EndpointId& id, const NamespaceRef& space, st
                              const std::vector<std::string>& bindings) {
   if (published_.contains(id)) return;
   const std::string key = space_key(space);
-  if (const Publication* const twin = find_twin(id, key)) {
+  const Publication* const twin = find_twin(id, key);
+  if (twin != nullptr && twin->bindings == bindings) {
     add_publication(id, *twin);
     return;
   }
@@ -161,7 +164,7 @@ void Gwbridge::relay_ports(const std::string& key) {
     Publication& publication = published_.at(id);
     if (publication.relayed == to) continue;
     publication.relayed = to;
-    ports_.host_ports.relay(id, to);
+    ports_.host_ports.relay(publication.reservation, to);
   }
 }
 

@@ -330,20 +330,6 @@ void LocalNetworks::refresh_kernel(std::function<void(const HostPass&)> done) {
                           }));
 }
 
-const SandboxEndpoint* LocalNetworks::way_out(const EndpointTable::List& endpoints,
-                                              std::optional<Family> family) const {
-  const SandboxEndpoint* out = nullptr;
-  const auto priority = [](const SandboxEndpoint& local) {
-    return local.record.endpoint.spec.gateway_priority;
-  };
-  for (const SandboxEndpoint* each : endpoints) {
-    const SandboxEndpoint& local = *each;
-    if (!leads_out(local.record.endpoint, family)) continue;
-    if (out == nullptr || priority(local) > priority(*out)) out = &local;
-  }
-  return out;
-}
-
 HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
                                       const EndpointTable::List& here) const {
   const bool outranked = gwbridge_.has_leg(space_key(local.record.space));

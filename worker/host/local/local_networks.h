@@ -25,6 +25,7 @@
 #include "worker/host/local/swarm_networks.h"
 #include "worker/host/local/workload_policies.h"
 #include "worker/host/plugins/plugins.h"
+#include "worker/sandbox/network_order.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::worker {
@@ -84,6 +85,10 @@ class LocalNetworks final : private NetworkDriver {
   // reserved here too.
   void rename_endpoint(const EndpointId& id, const std::string& name,
                        const std::function<void(Status)>& done);
+  // Gives any attached endpoint of this host another share, and returns the endpoint as it is then.
+  // After a failure, the endpoint may publish no port. One endpoint's calls must not overlap.
+  void set_share(const EndpointId& id, const EndpointShare& share,
+                 const std::function<void(Result<manager::Endpoint>)>& done);
   // Keeps the default bridge in the kernel for Gwbridge::kLinger, unless its subnet collides.
   // Containers on any network expect the host at its gateway address.
   void keep_default_bridge(const std::function<void()>& done);
@@ -157,6 +162,14 @@ class LocalNetworks final : private NetworkDriver {
   // Frees the name, the addresses and the host ports of an endpoint. It is idempotent.
   void free_lease(const EndpointId& id);
 
+  // The steps of set_share() (local_shares.cc).
+  void publish_share(const Attachment& record, std::vector<std::string> ports, bool by_gwbridge,
+                     const Done<manager::Endpoint>& done);
+  void release_ports(const EndpointId& id, bool by_gwbridge);
+  // As Sandboxes::amend(), but also waits for the kernel.
+  void amend(const EndpointId& id, const std::function<void(Attachment&)>& edit,
+             const Done<Attachment>& done);
+
   // Networks that every host has (local_predefined.cc).
   Status predefine(const LocalRecords& records, const EndpointRecords& attachments,
                    const std::vector<Prefix>& routes);
@@ -212,8 +225,7 @@ class LocalNetworks final : private NetworkDriver {
   void note_networks();
   // Recomputes the desired kernel state of the local endpoints in a namespace.
   void update_wanted(const NamespaceRef& space);
-  // Of those on networks that lead out the one of the highest gateway priority, the first of
-  // equals; null when there is none. `family`: of those that have it.
+  // Returns the endpoint that carries the default route of `family`, or null if none can.
   const SandboxEndpoint* way_out(const EndpointTable::List& endpoints,
                                  std::optional<Family> family = {}) const;
   // `here`: all endpoints of its namespace.

@@ -91,6 +91,36 @@ control::AttachRequest request_of(const containers::Container& record, const Att
   return request;
 }
 
+EndpointShare share_of(const containers::Container& record, const Attachments& all, size_t index) {
+  const common::EndpointSpec spec = request_of(record, all, index, 0).spec();
+  EndpointShare out;
+  out.ports.assign(spec.ports().begin(), spec.ports().end());
+  out.hosts.assign(spec.names().hosts().begin(), spec.names().hosts().end());
+  out.ranked = record.ranks_networks();
+  for (const common::Endpoint& endpoint : record.status().endpoints()) {
+    std::ranges::copy(endpoint.ports(), std::back_inserter(out.earlier_bindings));
+  }
+  return out;
+}
+
+// Returns the network that publishes a container's ports in Docker's order. All overlays use one
+// gateway endpoint, so the first of them stands for the others.
+size_t best_publisher(const Attachments& all, const NetworkCalls& networks, size_t otherwise) {
+  std::vector<std::tuple<int64_t, bool, NetworkRank, size_t>> candidates;
+  size_t first_overlay = all.size();
+  for (size_t i = 0; i < all.size(); ++i) {
+    const Result<FoundNetwork> found = networks.find_network(all[i].network());
+    if (!found || !found->publishes) continue;
+    const bool overlay = found->driver == "overlay";
+    if (overlay) first_overlay = std::min(first_overlay, i);
+    candidates.emplace_back(-int64_t{all[i].spec().gateway_priority()}, overlay,
+                            NetworkRank{0, false, found->gateways.size() > 1, found->name},
+                            overlay ? first_overlay : i);
+  }
+  if (candidates.empty()) return otherwise;
+  return std::get<size_t>(*std::min_element(candidates.begin(), candidates.end()));
+}
+
 }  // namespace
 
 // The names' files of its namespace are the container's, which has them mounted.
@@ -117,7 +147,7 @@ Status ContainerEndpoints::link_names(const ContainerPtr& of, uint32_t pid) cons
 // What each network is asked for. The first attachment keeps the container's ports and names of
 // the host; they go to the first network that can have them. Where none can, a container that has
 // run does without, and a new one is refused by its first network.
-Attachments ContainerEndpoints::share_out(Attachments all, bool has_run) {
+Attachments ContainerEndpoints::share_out(Attachments all, bool has_run, bool ranked) {
   const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
     if (all.size() == 1 && !has_run) return 0;
     for (size_t i = 0; i < all.size(); ++i) {
@@ -133,6 +163,8 @@ Attachments ContainerEndpoints::share_out(Attachments all, bool has_run) {
   const bool has_gateway = !chosen && std::ranges::any_of(first.spec().names().hosts(), is_gateway);
   size_t with_ports = has_ports ? first_that(&FoundNetwork::publishes) : 0;
   if (with_ports == all.size()) with_ports = first_that(&FoundNetwork::is_plugin);
+  if (has_ports && ranked && all.size() > 1)
+    with_ports = best_publisher(all, networks_, with_ports);
   const size_t with_gateway = has_gateway ? first_that(&FoundNetwork::has_host) : 0;
   all[0].mutable_spec()->clear_ports();
   for (size_t i = 0; i < all.size(); ++i) {
@@ -144,6 +176,59 @@ Attachments ContainerEndpoints::share_out(Attachments all, bool has_run) {
     hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_gateway), hosts.end());
   }
   return all;
+}
+
+Status ContainerEndpoints::set_shares(const ContainerPtr& of, const Attachments& shared,
+                                      const containers::Container& before) {
+  std::unique_lock lock(table_.mutex());
+  const auto endpoints = of->record.status().endpoints();
+  lock.unlock();
+  // One endpoint must release the ports before another can reserve them.
+  for (const bool gaining : {false, true}) {
+    for (int i = 0; i < endpoints.size() && static_cast<size_t>(i) < shared.size(); ++i) {
+      EndpointShare share = share_of(before, shared, static_cast<size_t>(i));
+      if (gaining != (std::ssize(share.ports) > endpoints[i].spec().ports_size())) continue;
+      Result<common::Endpoint> changed = networks_.set_share(endpoints[i].id(), std::move(share));
+      if (!changed && !gaining && changed.error().code == ErrorClass::kNotFound) continue;
+      if (!changed) return changed.error();
+      const std::lock_guard writing(table_.mutex());
+      *of->record.mutable_status()->mutable_endpoints(i) = std::move(*changed);
+    }
+  }
+  return ok_status();
+}
+
+void ContainerEndpoints::reshare(const ContainerPtr& of, const containers::Container& before) {
+  if (is_task_spec(before.spec()) || before.status().endpoints().empty()) return;
+  const Attachments all = attachments_of(of->spec());
+  Status moved = set_shares(of, share_out(all, true, before.ranks_networks()), before);
+  // The best network may bind another address, on which a port is in use.
+  if (!moved && before.ranks_networks())
+    moved = set_shares(of, share_out(all, true, false), before);
+  if (moved) return;
+  log::warn(kLog, "cannot move a container's ports to another network id={} name={} error={}",
+            of->id(), of->spec().name(), moved.error().message);
+}
+
+// Two overlays publish through the same gateway endpoint. If the next one shares the ports before
+// the first one leaves, their connections survive.
+void ContainerEndpoints::hand_ports_over(const containers::Container& record, size_t leaving) {
+  Attachments rest = attachments_of(record.spec());
+  const auto& endpoints = record.status().endpoints();
+  const auto is_overlay = [&](size_t index) {
+    const Result<FoundNetwork> found = networks_.find_network(rest[index].network());
+    return found && found->driver == "overlay";
+  };
+  const common::Endpoint& old = endpoints[static_cast<int>(leaving)];
+  if (is_task_spec(record.spec()) || old.ports().empty() || !is_overlay(leaving)) return;
+  take_out(rest, leaving);
+  rest = share_out(std::move(rest), true, record.ranks_networks());
+  for (size_t i = 0; i < rest.size(); ++i) {
+    const int at = static_cast<int>(i < leaving ? i : i + 1);
+    if (at >= endpoints.size() || rest[i].spec().ports().empty() || !is_overlay(i)) continue;
+    // reshare() follows, and tries again.
+    std::ignore = networks_.set_share(endpoints[at].id(), share_of(record, rest, i));
+  }
 }
 
 // Keeps what `inspect` shows of the networks, so that a list of containers
@@ -181,7 +266,8 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
     const std::lock_guard lock(table_.mutex());
     has_run = of->record.status().started_at() != 0;
   }
-  wanted = share_out(std::move(wanted), has_run || may_lack_ports(of->spec()));
+  const bool ranked = of->record.ranks_networks() && wanted.size() > 1;
+  wanted = share_out(std::move(wanted), has_run || may_lack_ports(of->spec()), ranked);
   SHOAL_TRY(link_names(of, pid));
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
@@ -196,10 +282,13 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
     endpoints.push_back(std::move(*attached->mutable_endpoint()));
   }
   note_networks(of);
-  const std::lock_guard lock(table_.mutex());
+  std::unique_lock lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
   records_.report_claims(*of);
-  return ok_status();
+  if (!ranked) return ok_status();
+  const containers::Container attached = of->record;
+  lock.unlock();
+  return set_shares(of, wanted, attached);
 }
 
 void ContainerEndpoints::detach_all(const ContainerPtr& of) {
@@ -271,8 +360,9 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   } else if (const uint32_t pid = before.status().pid(); pid != 0) {
     // The link goes with the last endpoint, and the record may list endpoints that are gone.
     SHOAL_TRY(link_names(of, pid));
-    control::AttachRequest own =
-        request_of(before, share_out(all, true), static_cast<size_t>(index), pid);
+    // Ports that another endpoint has stay there until reshare() moves them.
+    const Attachments shared = share_out(all, true, reconnects && before.ranks_networks());
+    control::AttachRequest own = request_of(before, shared, static_cast<size_t>(index), pid);
     own.set_ifname(request.ifname());
     response = SHOAL_TRY(networks_.attach_one(std::move(own), deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {
@@ -286,6 +376,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
     *(reconnects ? status.mutable_endpoints(index) : status.add_endpoints()) = response.endpoint();
   }
   lock.unlock();
+  reshare(of, before);
   note_networks(of);
   lock.lock();
   emit_network_changes(before, of->record);
@@ -308,8 +399,12 @@ Result<control::DetachResponse> ContainerEndpoints::disconnect(
       // Networks know whether the one that is named otherwise is this endpoint's.
       control::DetachRequest own = request;
       own.set_endpoint(before.status().endpoints(at).id());
-      const auto detached = networks_.detach_one(std::move(own));
-      if (!detached && detached.error().code != ErrorClass::kNotFound) return detached;
+      if (meant) hand_ports_over(before, i);
+      auto detached = networks_.detach_one(std::move(own));
+      if (!detached && detached.error().code != ErrorClass::kNotFound) {
+        reshare(of, before);
+        return detached;
+      }
       meant = meant || detached.ok();
     }
     if (!meant) continue;
@@ -318,6 +413,7 @@ Result<control::DetachResponse> ContainerEndpoints::disconnect(
     of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
     if (attached) of->record.mutable_status()->mutable_endpoints()->DeleteSubrange(at, 1);
     lock.unlock();
+    reshare(of, before);
     note_networks(of);
     lock.lock();
     emit_network_changes(before, of->record);

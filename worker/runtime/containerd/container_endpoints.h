@@ -35,7 +35,12 @@ class ContainerEndpoints {
  private:
   Status link_names(const ContainerPtr& of, uint32_t pid) const;
   std::vector<containers::Attachment> share_out(std::vector<containers::Attachment> all,
-                                                bool has_run);
+                                                bool has_run, bool ranked);
+  Status set_shares(const ContainerPtr& of, const std::vector<containers::Attachment>& shared,
+                    const containers::Container& before);
+  // Moves the ports and "host-gateway" to the endpoints that should have them now.
+  void reshare(const ContainerPtr& of, const containers::Container& before);
+  void hand_ports_over(const containers::Container& record, size_t leaving);
   void note_networks(const ContainerPtr& of);
 
   const RuntimePlaces& places_;

@@ -38,6 +38,7 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   containers::ContainerSpec& spec = *record.mutable_spec();
   const std::string project = project_of(spec.labels());
   store_policy(spec, record);
+  record.set_ranks_networks(!is_task_spec(spec));
   inherit(*image.config, spec);
   record.set_image_digest(image.image.id());
   record.mutable_image_ports()->Assign(image.config->exposed.begin(), image.config->exposed.end());

@@ -232,9 +232,7 @@ bool has_settings(const manager::Endpoint& endpoint) {
          !spec.link_local.empty();
 }
 
-}  // namespace
-
-Bytes encode_attachment(const Attachment& attachment) {
+Bytes encode_unranked(const Attachment& attachment) {
   ByteWriter out;
   const bool owned = !attachment.owner.empty();
   const manager::PolicyText& policy = attachment.endpoint.spec.policy;
@@ -255,7 +253,7 @@ Bytes encode_attachment(const Attachment& attachment) {
   return encode_frame(owned ? kOwnedEndpointKind : kEndpointKind, out.view());
 }
 
-Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
+Result<Attachment> decode_unranked(ByteView file, const std::string& path) {
   Result<Bytes> frame = decode_frame(kEndpointKind, file, path);
   bool owned = !frame && frame.error().code == ErrorClass::kUnimplemented;
   if (owned) frame = decode_frame(kOwnedEndpointKind, file, path);
@@ -279,6 +277,22 @@ Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   if (!in.done()) get_link_local(in, out.endpoint.spec);
   if (!in.done()) get_zones(in, out.endpoint.spec);
   if (!in.done()) return data_loss(path + kImpossible);
+  return out;
+}
+
+}  // namespace
+
+Bytes encode_attachment(const Attachment& attachment) {
+  const Bytes file = encode_unranked(attachment);
+  return attachment.ranked ? encode_frame(kRankedEndpointKind, file) : file;
+}
+
+Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
+  Result<Attachment> out = decode_unranked(file, path);
+  if (out || out.error().code != ErrorClass::kUnimplemented) return out;
+  const Bytes inner = SHOAL_TRY(decode_frame(kRankedEndpointKind, file, path));
+  out = decode_unranked(inner, path);
+  if (out) out->ranked = true;
   return out;
 }
 

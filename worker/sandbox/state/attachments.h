@@ -72,6 +72,9 @@ struct Attachment {
 
   // The stack or Compose project of any container (model/container/project.h); may be empty.
   std::string project{};
+  // The networks of its namespace have Docker's order (network_order.h), not that of their
+  // attaches.
+  bool ranked = false;
 
   // The ingress endpoint has no namespace either, but it is never handed over.
   bool is_gate() const { return space.is_host() && !handed_over; }
@@ -105,6 +108,9 @@ inline constexpr FrameKind kProjectEndpointKind{kEndpointKind.magic, 3, kEndpoin
 // Format 4 is for a record with a network policy, which an older shoald would not enforce. It
 // begins with the policy, and continues like format 3.
 inline constexpr FrameKind kPolicyEndpointKind{kEndpointKind.magic, 4, kEndpointKind.noun,
+                                               kEndpointKind.remedy};
+// Format 5 is for a ranked record. It holds a whole file of another format.
+inline constexpr FrameKind kRankedEndpointKind{kEndpointKind.magic, 5, kEndpointKind.noun,
                                                kEndpointKind.remedy};
 Bytes encode_attachment(const Attachment& attachment);
 Result<Attachment> decode_attachment(ByteView file, const std::string& path);
