@@ -96,6 +96,10 @@ class Exchange {
   // These block while the client does not read.
   Status write(std::string_view bytes);
   Status write_json_line(const Value& json);
+  // These respond with a JSON array, which becomes a stream once it is long. The output filter gets
+  // each item separately.
+  Status add_list_item(const Value& item);
+  Status end_list();
   // Answers 101 if the client asked for an upgrade, and a 200 without a length otherwise. The
   // connection is closed when the handler returns.
   Result<Hijacked> hijack(std::string_view content_type);

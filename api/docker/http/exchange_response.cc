@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 #include <ctime>
+#include <utility>
 
 #include "api/docker/http/exchange_state.h"
 #include "api/http/status_codes.h"
@@ -82,6 +83,33 @@ Status send_whole_response(Exchange::State& state, std::string_view bytes) {
   return state.connection.send(bytes, kResponseStallTimeout);
 }
 
+Status send_response(Exchange::State& state, unsigned status, std::string_view content_type,
+                     std::string_view body) {
+  state.skip_received_body();
+  const bool has_body = status != 204 && status != 304;
+  std::string bytes = response_head(state, status, has_body ? content_type : "");
+  if (has_body) append_header(bytes, "Content-Length", std::to_string(body.size()));
+  end_head(state, bytes);
+  if (has_body && !is_head_request(state)) bytes += body;
+  Status sent = send_whole_response(state, bytes);
+  state.response = sent ? ResponseState::kComplete : ResponseState::kBroken;
+  return sent;
+}
+
+Status send_response_chunk(Exchange::State& state, std::string_view bytes) {
+  if (state.response != ResponseState::kStreaming) return unavailable("the stream is not open");
+  // A client that reads quickly never makes a write wait, so the write has to look itself.
+  if (state.connection.is_stopping()) return unavailable("the daemon is stopping");
+  // An empty chunk would end the stream.
+  if (bytes.empty() || is_head_request(state)) return ok_status();
+  if (state.parser.head().http_1_0) return send_to_stream(state, bytes);
+  std::array<char, 16> size{};
+  std::string chunk(size.data(), std::to_chars(size.begin(), size.end(), bytes.size(), 16).ptr);
+  chunk.reserve(chunk.size() + bytes.size() + 4);
+  chunk.append("\r\n").append(bytes).append("\r\n");
+  return send_to_stream(state, chunk);
+}
+
 }  // namespace
 
 void Exchange::make_read_only(OutputFilter filter) { state_.filter = std::move(filter); }
@@ -108,15 +136,7 @@ Status Exchange::respond(unsigned status, std::string_view content_type, std::st
     filtered = SHOAL_TRY(state_.filter(body));
     body = filtered;
   }
-  state_.skip_received_body();
-  const bool has_body = status != 204 && status != 304;
-  std::string bytes = response_head(state_, status, has_body ? content_type : "");
-  if (has_body) append_header(bytes, "Content-Length", std::to_string(body.size()));
-  end_head(state_, bytes);
-  if (has_body && !is_head_request(state_)) bytes += body;
-  Status sent = send_whole_response(state_, bytes);
-  state_.response = sent ? ResponseState::kComplete : ResponseState::kBroken;
-  return sent;
+  return send_response(state_, status, content_type, body);
 }
 
 Status Exchange::fail(unsigned status, std::string_view message) {
@@ -137,22 +157,27 @@ bool Exchange::has_responded() const { return state_.response != ResponseState::
 
 Status Exchange::write(std::string_view bytes) {
   if (state_.response == ResponseState::kHijacked) return send_to_stream(state_, bytes);
-  if (state_.response != ResponseState::kStreaming) return unavailable("the stream is not open");
-  // A client that reads quickly never makes a write wait, so the write has to look itself.
-  if (state_.connection.is_stopping()) return unavailable("the daemon is stopping");
-  // An empty chunk would end the stream.
-  if (bytes.empty() || is_head_request(state_)) return ok_status();
-  std::string filtered;
-  if (state_.filter) {
-    filtered = SHOAL_TRY(state_.filter(bytes));
-    bytes = filtered;
-  }
-  if (state_.parser.head().http_1_0) return send_to_stream(state_, bytes);
-  std::array<char, 16> size{};
-  std::string chunk(size.data(), std::to_chars(size.begin(), size.end(), bytes.size(), 16).ptr);
-  chunk.reserve(chunk.size() + bytes.size() + 4);
-  chunk.append("\r\n").append(bytes).append("\r\n");
-  return send_to_stream(state_, chunk);
+  if (!state_.filter || bytes.empty()) return send_response_chunk(state_, bytes);
+  return send_response_chunk(state_, SHOAL_TRY(state_.filter(bytes)));
+}
+
+Status Exchange::add_list_item(const Value& item) {
+  constexpr size_t kChunkBytes = 256U << 10;
+  std::string text = item.json();
+  if (state_.filter) text = SHOAL_TRY(state_.filter(text));
+  if (text.ends_with('\n')) text.pop_back();
+  std::string& unsent = state_.unsent_list;
+  unsent.append(unsent.empty() && !has_responded() ? "[" : ",").append(text);
+  if (unsent.size() < kChunkBytes) return ok_status();
+  if (!has_responded()) SHOAL_TRY(begin_stream("application/json"));
+  return send_response_chunk(state_, std::exchange(unsent, {}));
+}
+
+Status Exchange::end_list() {
+  std::string& unsent = state_.unsent_list;
+  if (has_responded()) return send_response_chunk(state_, unsent + "]\n");
+  unsent += unsent.empty() ? "[]\n" : "]\n";
+  return send_response(state_, 200, "application/json", unsent);
 }
 
 Status Exchange::write_json_line(const Value& json) { return write(json.json() + "\n"); }

@@ -53,6 +53,7 @@ struct Exchange::State {
 
   Response response = Response::kNone;
   std::vector<std::pair<std::string, std::string>> response_headers;
+  std::string unsent_list;
   bool keep_alive = false;
   std::vector<std::string> notices;
   bool audited = false;  // One of its calls is in the audit trail.

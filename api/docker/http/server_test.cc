@@ -9,9 +9,13 @@
 #include <filesystem>
 #include <future>
 
+#include "api/docker/read_only/routes.h"
+#include "api/docker/routes.h"
+#include "base/codec/json.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "proto/containers.pb.h"
+#include "proto/control.pb.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -96,6 +100,47 @@ class ServerTest : public testing::Test {
   HeldBackend backend_;
   std::unique_ptr<Server> server_;
 };
+
+// No lab has this many nodes. long_lists_test.py covers the other lists with a real daemon.
+struct CrowdedBackend final : rpc::Handler {
+  static constexpr size_t kObjects = 3000;
+
+  void handle(std::shared_ptr<rpc::Call> call) override {
+    for (size_t i = 0; i < kObjects; ++i) {
+      if (call->method == rpc::kFindNodes.id) {
+        static_cast<control::ListNodesResponse*>(call->response)->add_nodes()->set_id("n");
+      } else if (call->method == rpc::kFindTasks.id) {
+        auto* const listed = static_cast<control::ListTasksResponse*>(call->response)->add_tasks();
+        listed->mutable_task()->mutable_status()->set_message("sesame");
+      }
+    }
+    call->done(ok_status());
+  }
+  void open(std::shared_ptr<rpc::Stream> stream) override { stream->finish(ok_status()); }
+  void after(std::function<void()> work) override { work(); }
+};
+
+TEST_F(ServerTest, BothSocketsListThousandsOfNodesAndTasks) {
+  static CrowdedBackend crowded;  // It must outlive the server.
+  for (const bool read_only : {false, true}) {
+    server_.reset();
+    server_ = *Server::open(path(), directory_ + "/spool",
+                            read_only ? make_read_only_router(make_router()) : make_router());
+    server_->start(crowded);
+    for (const std::string list : {"/nodes", "/tasks"}) {
+      const UniqueFd client = request("GET " + list + " HTTP/1.0\r\n\r\n");
+      receive(client, "\r\n\r\n");
+      std::string body(16U << 20, ' ');
+      const ssize_t size = recv(client.get(), body.data(), body.size(), MSG_WAITALL);
+      ASSERT_GT(size, 0) << list;
+      body.resize(static_cast<size_t>(size));
+      const auto parsed = parse_json(body);
+      ASSERT_TRUE(parsed && parsed->is_array()) << list;
+      EXPECT_EQ(parsed->get_array().size(), CrowdedBackend::kObjects) << list;
+      EXPECT_EQ(body.find("sesame") != body.npos, list == "/tasks" && !read_only) << list;
+    }
+  }
+}
 
 TEST_F(ServerTest, AnUploadReachesTheBackendThroughAPipe) {
   const UniqueFd client =

@@ -161,23 +161,14 @@ Status list_tasks(Exchange& exchange) {
   if (!list) return list.error();
   TaskDocuments documents(exchange, *list);
   // Each task repeats its service's template, so the list is sent in chunks.
-  constexpr size_t kChunkBytes = 256U << 10;
-  std::string body = "[";
-  const char* separator = "";
   for (const control::ListedTask& listed : list->tasks()) {
     const std::string state =
         cli::docker_desired_state(listed.task(), documents.is_job_task(listed.task()));
     if (!containers || (!desired.empty() && !desired.contains(state))) continue;
     const Value document = SHOAL_TRY(documents.document(listed));
-    body.append(std::exchange(separator, ",")).append(document.json());
-    if (body.size() < kChunkBytes) continue;
-    if (!exchange.has_responded()) SHOAL_TRY(exchange.begin_stream("application/json"));
-    SHOAL_TRY(exchange.write(body));
-    body.clear();
+    SHOAL_TRY(exchange.add_list_item(document));
   }
-  body += "]\n";
-  return exchange.has_responded() ? exchange.write(body)
-                                  : exchange.respond(200, "application/json", body);
+  return exchange.end_list();
 }
 
 Status inspect_task(Exchange& exchange) {
