@@ -83,6 +83,7 @@ Result<worker::ExternalUpdate> read_update(const external::UpdateExternalRequest
   if (!request.netns().empty()) SHOAL_TRY(check_netns_path(request.netns()));
   if (request.has_netns()) out.netns = request.netns();
   if (request.has_names()) out.names = SHOAL_TRY(read_names(request.names()));
+  out.disable_ipv6 = request.disable_ipv6();
   if (request.has_reference()) {
     out.reference =
         SHOAL_TRY(manager::wire::text(request.reference(), "the reference", kMaxReference));

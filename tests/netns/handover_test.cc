@@ -39,6 +39,8 @@ class Handover : public ::testing::Test {
     for (const std::string& command :
          {"ip link set " + name_ + " name eth0",
           std::string("sysctl -qw net.ipv6.conf.all.disable_ipv6=1"),
+          std::string(
+              "sysctl -qw net.ipv6.conf.eth0.disable_ipv6=0 net.ipv6.conf.lo.disable_ipv6=0"),
           std::string("ip link set lo up"), std::string("ip address add 10.0.1.1/24 dev eth0"),
           std::string("ip link set eth0 up")}) {
       lab_.in("e1", command);

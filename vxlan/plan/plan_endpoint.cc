@@ -234,14 +234,13 @@ class EndpointPlanner {
     return old_port_ == nullptr ? desired_.mtu : old_port_->mtu;
   }
 
-  // VPN clients write net.ipv6.conf.all.disable_ipv6, which reaches the loopback too. For a
-  // handed-over endpoint, dockerd may have written it.
+  // VPN clients write net.ipv6.conf.all.disable_ipv6, which reaches the loopback too. An older
+  // dockerd writes it as well, but enables IPv6 on the interface before it sets that up.
   bool workload_disabled_ipv6() const {
     const auto is_off = [](const Link* link) {
       return link != nullptr && link->inet6 && link->inet6->disabled;
     };
-    return !handed_over_ && old_inside_->up && is_off(old_inside_) &&
-           is_off(observed_.inside.find(kLoopbackName));
+    return old_inside_->up && is_off(old_inside_) && is_off(observed_.inside.find(kLoopbackName));
   }
 
   // Returns the change to an interface that exists. The change leaves the workload's settings
@@ -285,13 +284,6 @@ class EndpointPlanner {
     if (!configured) {
       change.mac.reset();
       change.inet6.reset();
-    }
-    // dockerd disables IPv6 on the loopback too, and the container could not reach its own address.
-    const Link* const loopback = observed_.inside.find(kLoopbackName);
-    if (change.inet6 && !change.inet6->disabled && loopback != nullptr && loopback->inet6 &&
-        loopback->inet6->disabled) {
-      add(Place::kEndpoint,
-          SetLink{.name = loopback->name, .index = loopback->index, .inet6 = Inet6Config{}});
     }
     if (!change.empty()) add(Place::kEndpoint, std::move(change));
     if (!configured) return;

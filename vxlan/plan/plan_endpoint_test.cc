@@ -166,10 +166,10 @@ class HandedOver : public EndpointPlan {
   Plan plan(bool in_container) const {
     return plan_handover(wanted_, kernel_.observe(), in_container);
   }
-  // Does what dockerd does on a network without `--ipv6`, except for setting the link up.
+  // Does what dockerd does, except for adding the IPv6 address and setting the link up.
   void configure() {
     kernel_.inside.links[0].name = "eth0";
-    eth0().inet6 = Inet6Config{true, true};
+    eth0().inet6 = Inet6Config{false, true};
     kernel_.inside.addresses = {{"eth0", wanted_.addresses[0]}};
     kernel_.add(Place::kEndpoint, {.name = "lo", .inet6 = Inet6Config{true, true}});
   }
@@ -193,13 +193,18 @@ TEST_F(HandedOver, IsCompletedOnlyOnceItIsUpInTheContainer) {
   eth0().up = true;
   EXPECT_THAT(explained(plan(false)), IsEmpty());
   const Plan rest = plan(true);
-  ASSERT_THAT(
-      explained(rest),
-      ElementsAre(HasSubstr("set lo: IPv6 on"), HasSubstr("set eth0: IPv6 on"),
-                  "add the address fd01::7/64 to eth0", "add the route to 10.0.2.0/24 dev eth0"));
+  ASSERT_THAT(explained(rest), ElementsAre("add the address fd01::7/64 to eth0",
+                                           "add the route to 10.0.2.0/24 dev eth0"));
   EXPECT_TRUE(std::get<PutRoute>(rest.back().action).fallback);
   kernel_.apply(rest);
   EXPECT_THAT(explained(plan(true)), IsEmpty());
+}
+
+TEST_F(HandedOver, Ipv6StaysOffIfTheContainerHasDisabledIt) {
+  configure();
+  eth0().up = true;
+  eth0().inet6 = Inet6Config{true, true};
+  EXPECT_THAT(explained(plan(true)), ElementsAre("add the route to 10.0.2.0/24 dev eth0"));
 }
 
 TEST_F(HandedOver, ANewMtuWaitsUntilTheInterfaceIsFound) {

@@ -137,6 +137,21 @@ class Plugin(PluginTest, TranscriptTest):
             f"[{self.settings(self.d1, name, 'dual')['GlobalIPv6Address']}]" for name in names))
         self.has_endpoints("dual", "client", "fixed", *names)
 
+    @slow
+    def test_a_container_that_disables_ipv6_has_no_address_and_no_record(self):
+        self.shared("both", "--ipv6", "--subnet", "10.33.0.0/24", "--subnet", "fd33::/64")
+        self.serve(self.d1, "off", "both", "--sysctl", "net.ipv6.conf.all.disable_ipv6=1")
+        self.serve(self.d1, "on", "both")
+        self.serve(self.d2, "client", "both")
+        for restarted in (False, True):
+            if restarted:
+                self.lab("restart", "h1")
+            self.reaches(self.d2, "client", "off", "on")
+            for name in ("off", "on"):
+                addresses = self.d1("exec", name, "ip", "address").stdout
+                records = self.d2("exec", "client", "nslookup", f"{name}.", check=False).stdout
+                self.assertEqual(["fd33:" in addresses, "fd33:" in records], [name == "on"] * 2)
+
     def test_mistakes_are_explained(self):
         self.overlay("real", "--subnet", "10.32.0.0/24")
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "closed")
