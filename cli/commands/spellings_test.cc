@@ -134,6 +134,7 @@ TEST(Suggestions, ATypingErrorNamesTheNearestWord) {
 
 TEST(Suggestions, ADistantWordGetsNone) {
   EXPECT_EQ(error_of("frobnicate"), "unknown command \"frobnicate\"");
+  EXPECT_NE(error_of("run --gpus all box").find("--runtime nvidia"), std::string::npos);
   EXPECT_EQ(error_of("ps --frobnicate"), "unknown flag: --frobnicate");
   EXPECT_EQ(error_of("ps -aZ"), "unknown flag: -Z");
   EXPECT_LT(error_of(std::string(100'000, 'x')).size(), 100U);

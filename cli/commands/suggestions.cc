@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/codec/nearest.h"
+#include "model/container/gpu_remedy.h"
 #include "model/settings/option_values.h"
 
 namespace shoal::cli {
@@ -90,6 +91,7 @@ std::string unknown_command(const CLI::App& group, const std::string& word) {
 
 std::string unknown_flag(const CLI::App& command, const std::string& flag) {
   const std::string typed = flag.substr(0, kMaxWordBytes);
+  if (typed == "--gpus") return kGpuRefusal;
   if (is_docker_only(command, typed)) {
     return "Docker's flag " + typed + " is not supported by \"" + command.get_name() + "\"";
   }

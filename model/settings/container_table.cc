@@ -1,5 +1,6 @@
 #include "model/settings/container_table.h"
 
+#include "model/container/gpu_remedy.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/service_shapes.h"
 #include "model/spec/container_checks.h"
@@ -317,8 +318,7 @@ constexpr Setting kContainerRows[] = {
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.VolumeDriver",
      .flag = "--volume-driver", .help = "Volume driver"},
     {.field = "sent_json", .codec = &kRefused, .json = "HostConfig.DeviceRequests",
-     .refusal = "device requests, such as --gpus, are not supported: pass the device files with "
-                "--device"},
+     .refusal = kGpuRefusal},
     {.field = "sent_json", .codec = &kRefused, .json = "HostConfig.StorageOpt",
      .refusal = "storage options are not supported, because Shoal sets no disk quotas: use a "
                 "read-only root file system and a tmpfs with a size", .if_zero = kOmit},

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <set>
 
+#include "model/container/gpu_remedy.h"
 #include "model/quote.h"
 #include "model/spec/container_checks.h"
 #include "model/spec/mount_rules.h"
@@ -50,6 +51,10 @@ Status add_security_option(const std::string& text, SecurityOptions& out) {
 
 Status check_device(const containers::Device& device, bool privileged) {
   const std::string& inside = device.container_path();
+  if (!device.host_path().starts_with('/') && device.host_path().find('=') != std::string::npos) {
+    return invalid_argument("invalid device " + quote_input(device.host_path()) + ": " +
+                            kGpuRefusal);
+  }
   if (!device.host_path().starts_with('/') || (!inside.empty() && !inside.starts_with('/'))) {
     return invalid_argument(
         "invalid device path " +

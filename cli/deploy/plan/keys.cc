@@ -15,7 +15,9 @@ constexpr char kSame[] = "As on one host";
 constexpr char kByCompose[] = "Compose applies it";
 constexpr char kAsInStack[] = "As in a stack file";
 constexpr char kNoSetting[] = "a service has no such setting; remove the key";
-constexpr char kNoGpus[] = "GPU requests are not supported; list the device files under devices";
+constexpr char kNoGpus[] =
+    "GPU requests are not supported; add the vendor's runtime to shoald.toml, and use it as in "
+    "`runtime: nvidia` with the variable `NVIDIA_VISIBLE_DEVICES=all`";
 constexpr char kWindows[] = "It applies only to Windows";
 constexpr char kNoModels[] = "Docker's model runner and providers are not supported; use an image";
 constexpr char kUpdateKeys[] = "parallelism delay failure_action monitor max_failure_ratio order";

@@ -303,7 +303,10 @@ void translate_devices(Draft& draft) {
   for (const Value& item : items_at(draft.source, "devices")) {
     const Result<containers::Device> device = read_device(item);
     if (!device || !device->host_path().starts_with('/')) {
-      draft.refuse("devices", "expected the path of a device file, because CDI is not supported");
+      draft.refuse("devices",
+                   "expected the path of a device file, because CDI is not supported; for a GPU, "
+                   "add the vendor's runtime to shoald.toml, and use it as in `runtime: nvidia` "
+                   "with the variable `NVIDIA_VISIBLE_DEVICES=all`");
       continue;
     }
     draft.append(joined({kContainerPath, ".Devices"}),
