@@ -60,6 +60,7 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   const auto snapshot = SHOAL_TRY(containerd_.call(kPrepareSnapshot, prepare));
   const std::string& user = spec.user().empty() ? image.config->user : spec.user();
   std::vector<containerd::Mount> rootfs(snapshot.mounts().begin(), snapshot.mounts().end());
+  SHOAL_TRY(add_dockerenv(rootfs));
   const std::string passwd = SHOAL_TRY(read_in_image(rootfs, "etc/passwd"));
   const std::string group = SHOAL_TRY(read_in_image(rootfs, "etc/group"));
   process.user = SHOAL_TRY(resolve_user(user, passwd, group));

@@ -15,7 +15,7 @@ namespace {
 using archives::Change;
 
 constexpr std::string_view kRuntimeMountPoints[] = {
-    "/dev", "/proc", "/sys", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf"};
+    "/dev", "/proc", "/sys", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf", kDockerEnvFile};
 
 // An opaque directory hides the image's directory of the same name.
 bool is_opaque_directory(const UniqueFd& directory) {

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <sstream>
 
+#include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "worker/runtime/containerd/host_files.h"
 
@@ -87,6 +88,16 @@ Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs,
     SHOAL_TRY(prepared);
     return root;
   });
+}
+
+Status add_dockerenv(const std::vector<containerd::Mount>& rootfs) {
+  if (rootfs.size() != 1) return internal_error("containerd returned no overlay for the container");
+  // A container of an image without layers has a bind mount instead of an overlay.
+  std::string upper = rootfs[0].source();
+  for (const std::string& option : rootfs[0].options()) {
+    if (option.starts_with("upperdir=")) upper = option.substr(option.find('=') + 1);
+  }
+  return write_file_atomic(upper + kDockerEnvFile, "", 0755, Outlives::kProcess);
 }
 
 Result<std::string> read_in_image(const std::vector<containerd::Mount>& rootfs,

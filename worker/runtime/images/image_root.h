@@ -23,4 +23,9 @@ Result<UniqueFd> open_image_root(
 Result<std::string> read_in_image(const std::vector<containerd::Mount>& rootfs,
                                   const std::string& path);
 
+// Programs test for this empty file to learn that they run in a container.
+inline constexpr char kDockerEnvFile[] = "/.dockerenv";
+// Creates that file in the writable layer of a container that is not mounted yet.
+Status add_dockerenv(const std::vector<containerd::Mount>& rootfs);
+
 }  // namespace shoal::worker

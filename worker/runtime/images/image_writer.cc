@@ -11,6 +11,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/image_root.h"
 
 namespace shoal::worker {
 namespace {
@@ -168,10 +169,17 @@ Result<Blob> ImageWriter::store_changes(const std::vector<containerd::Mount>& ro
     if (option.starts_with("upperdir=")) upper = option.substr(option.find('=') + 1);
     if (option.starts_with("lowerdir=")) lower = option.substr(option.find('=') + 1);
   }
+  // A layer on top of both sides keeps /.dockerenv out of the image. It goes with the snapshot.
+  const std::string mask = std::filesystem::path(upper).replace_filename("shoal-mask");
+  if (std::error_code absent; !std::filesystem::exists(mask + kDockerEnvFile, absent)) {
+    SHOAL_TRY(make_directories(mask));
+    SHOAL_TRY(write_file_atomic(mask + kDockerEnvFile, "", 0600, Outlives::kProcess));
+  }
+  if (!lower.empty()) lower = ":" + lower;
   containerd::DiffRequest request;
   request.set_media_type(kLayerType);
-  if (!lower.empty()) *request.add_left() = read_only_layers(lower);
-  *request.add_right() = read_only_layers(lower.empty() ? upper : upper + ":" + lower);
+  *request.add_left() = read_only_layers(mask + lower);
+  *request.add_right() = read_only_layers(mask + ":" + upper + lower);
   const auto diff = call(kComputeDiff, request, Containerd::kUnpackTime);
   if (!diff) return diff.error().wrap("cannot read the container's changes");
   return Blob{kLayerType, diff->diff().digest(), diff->diff().size()};
