@@ -166,6 +166,41 @@ class Builds(BuildTest):
         self.assertLess(peak() - before, 64 * MIB)
         self.assertEqual(self.lab.on("h1", "ls", incoming).stdout, "")
 
+    def test_dockerenv_is_in_the_container_but_not_among_its_changes(self):
+        self.docker("run", "--name", "marked", "--network=none", "--read-only", "-u", "7",
+                    "busybox", "cat", "/.dockerenv")
+        self.addCleanup(self.docker, "rm", "marked")
+        self.assertEqual(self.docker("diff", "marked").stdout, "")
+        self.docker("commit", "marked", "marked:1")
+        self.assertNotIn(b".dockerenv", self.api.request("GET", "/images/marked:1/get").body)
+
+    def test_a_refused_gpu_names_the_runtime(self):
+        for client in (self.docker, self.shoal):
+            refused = client("create", "--gpus=all", "busybox", check=False)
+            self.assertIn("--runtime nvidia", refused.stderr)
+        refused = self.shoal("create", "--device=example.com/gpu=all", "busybox", check=False)
+        self.assertIn("--runtime nvidia", refused.stderr)
+
+    @slow
+    def test_a_trigger_copies_from_an_image(self):
+        self.built("FROM scratch\nCOPY Dockerfile /tool", t="localhost/tools")
+        self.built("FROM busybox\nONBUILD COPY --from=localhost/tools /tool /", t="triggers")
+        self.built("FROM triggers\nRUN test -s /tool", networkmode="none")
+
+    @slow
+    def test_newer_syntax_builds_or_names_buildkit(self):
+        self.built("FROM busybox\nCOPY --link Dockerfile /f\nRUN test -s /f", networkmode="none")
+        for step in ("RUN <<END\necho one\nEND", "COPY <<END /f\none\nEND",
+                     "COPY --parents Dockerfile /", "ADD --exclude=a Dockerfile /",
+                     "RUN --network=none true", "RUN --security=insecure true",
+                     "ENV A=${PATH%/bin}", "ENV A=${PATH:?unset}", "ADD --unpack Dockerfile /"):
+            with self.subTest(step):
+                last = self.build(f"FROM busybox\n{step}", networkmode="none")[-1]
+                self.assertRegex(str(last), "Successfully built|docker buildx create")
+        failed = self.build("FROM busybox\nRUN false", networkmode="none")[-1]
+        self.assertNotIn("BuildKit", failed["error"])
+        self.assert_nothing_is_left()
+
     def test_a_commit_has_the_files_and_settings(self):
         self.docker("run", "--name", "source", "--network=none", "-e", "TIER=gold", "-l", "a=b",
                     "--expose=80", "busybox", "sh", "-c", "echo kept >/note; rm /bin/vi")

@@ -46,6 +46,7 @@ struct PlannedStage {
   bool has_only_layers = true;  // Each step is a RUN, COPY or ADD without a key.
   bool has_run = false;
   bool is_mounted = false;
+  bool has_here_documents = false;
   int64_t start_interval = 0;
 };
 
@@ -74,6 +75,11 @@ std::string take_step_flag(std::string_view& text) {
     flag += text.front();
   }
   return flag;
+}
+
+// This flag of COPY and ADD lets BuildKit reuse more layers. The step works without it.
+bool is_link_flag(const std::string& flag) {
+  return flag == "--link" || flag == "--link=true" || flag == "--link=false";
 }
 
 // Removes the flag of HEALTHCHECK that buildah refuses, and returns its value.
@@ -155,7 +161,8 @@ class BuildPlanner {
     const std::string& keyword = instruction.keyword;
     BuildScope& scope = stages_.empty() ? global_ : stages_.back().scope;
     const bool expands = keyword == "arg" || expands_variables(keyword);
-    const size_t bytes = expands ? scope.expanded_bytes(instruction.rest) : 0;
+    const size_t bytes =
+        expands ? scope.expanded_bytes(instruction.rest + " " + instruction.documents) : 0;
     if (bytes > kMaxInstructionBytes) {
       return invalid_argument("the instruction expands to more than 1 MiB");
     }
@@ -227,12 +234,14 @@ class BuildPlanner {
       if (cached_steps_.contains(base)) stage.cached_steps = cached_steps_.at(base);
     }
     SHOAL_TRY(charge(stage.scope.bytes() + stage.from.size()));
+    in_trigger_ = true;
     for (const std::string& trigger : triggers) {
       SHOAL_TRY(for_each_instruction(trigger, [this](const DockerfileInstruction& each) -> Status {
         if (each.keyword != "from" && each.keyword != "onbuild") return add(each);
         return invalid_argument("this instruction is not allowed as an ONBUILD trigger");
       }));
     }
+    in_trigger_ = false;
     return ok_status();
   }
 
@@ -243,6 +252,7 @@ class BuildPlanner {
       return ok_status();
     }
     if (!stage.has_run) stage.identity = build_key_of(stage.identity + keyword + instruction.rest);
+    stage.has_here_documents |= !instruction.documents.empty();
     PlannedStep step{.text = instruction.source};
     if (expands_variables(keyword)) {
       step.key = stage.scope.fingerprint(instruction.rest + " " + instruction.documents);
@@ -291,7 +301,7 @@ class BuildPlanner {
         flags.append(" ").append(kFromFlag).append(SHOAL_TRY(source_name(from)));
       } else if (is_run && flag.find('$') != flag.npos) {
         return invalid_argument("only --mount may have variables: write the other flags out");
-      } else {
+      } else if (is_run || !is_link_flag(flag)) {
         flags += before.substr(0, before.size() - rest.size());
         step.key += flag;
       }
@@ -304,10 +314,13 @@ class BuildPlanner {
   Status replace_sources(const PlannedStage& stage, const DockerfileInstruction& instruction,
                          PlannedStep& step) const {
     std::string_view rest = instruction.rest;
+    std::string flags;
     while (skip_space(rest).starts_with("--")) {
-      if (take_step_flag(rest).starts_with("--from=")) return ok_status();
+      const std::string_view before = rest;
+      const std::string flag = take_step_flag(rest);
+      if (flag.starts_with("--from=")) return ok_status();
+      if (!is_link_flag(flag)) flags += before.substr(0, before.size() - rest.size());
     }
-    const std::string flags = instruction.rest.substr(0, instruction.rest.size() - rest.size());
     std::vector<std::string> words = copy_arguments(rest);
     if (words.size() < 2 || !inputs_.replace_sources) return ok_status();
     const std::string arguments = boost::json::serialize(boost::json::array{"/", words.back()});
@@ -336,6 +349,8 @@ class BuildPlanner {
   Result<std::string> source_name(const std::string& from) {
     if (const PlannedStage* const stage = use_stage(from)) return stage->name;
     if (from == "scratch" || inputs_.images.contains(from)) return from;
+    const bool is_index = from.find_first_not_of("0123456789") == from.npos;
+    if (in_trigger_ && !is_index && inputs_.add_image) return inputs_.add_image(from);
     return invalid_argument("cannot find the stage " + quoted_for_error(from) +
                             ": define it earlier, with FROM IMAGE AS NAME");
   }
@@ -366,6 +381,7 @@ class BuildPlanner {
 
   Status write_steps(const PlannedStage& stage) {
     SHOAL_TRY(stage.mounts_are_valid);
+    plan_.has_here_documents |= stage.has_here_documents;
     for (const RunMount& mount : stage.mounts) {
       if (mount.type == "secret" || mount.type == "ssh") {
         warn("This build gets no secrets and no SSH agent, so their optional mounts are absent.");
@@ -402,6 +418,7 @@ class BuildPlanner {
   size_t instructions_ = 0;
   size_t mounts_ = 0;
   size_t bytes_ = 0;
+  bool in_trigger_ = false;
 };
 
 boost::json::object& object_member(boost::json::object& object, std::string_view name) {

@@ -40,6 +40,8 @@ struct BuildInputs {
   // (wildcard_sources.h).
   std::function<Result<std::vector<std::string>>(const std::vector<std::string>&)>
       replace_sources{};
+  // Adds an image that a trigger names to `images`, and returns its key there.
+  std::function<Result<std::string>(const std::string& name)> add_image{};
 };
 
 struct BuildPlan {
@@ -47,6 +49,7 @@ struct BuildPlan {
   std::vector<RunMount> mounts;
   std::string warnings;        // lines for the build's output
   int64_t start_interval = 0;  // as in BuildBase
+  bool has_here_documents = false;
 };
 
 // `dockerfile` comes from pin_base_images(). Fails with kInvalidArgument if it exceeds a limit, or

@@ -138,6 +138,22 @@ TEST_F(BuildPlanning, OtherMountsAreRefusedIfTheirStageIsNeeded) {
   }
 }
 
+TEST_F(BuildPlanning, ATriggerCopiesFromAnImageUnlessAStageHasItsName) {
+  inputs.images["parent"].triggers = {"COPY --from=tools a b"};
+  inputs.add_image = [](const std::string& name) { return "id-of-" + name; };
+  EXPECT_THAT(planned("FROM parent"), HasSubstr("--from=id-of-tools a b"));
+  EXPECT_THAT(planned("FROM base AS tools\nFROM parent"), HasSubstr("--from=tools a b"));
+  EXPECT_THAT(planned("FROM base AS a\nONBUILD RUN --mount=from=tools,dst=/t b\nFROM a"),
+              HasSubstr("from=id-of-tools b"));
+}
+
+TEST_F(BuildPlanning, LinkIsDroppedAndHereDocumentsCountInNeededStages) {
+  EXPECT_THAT(planned("FROM base\nCOPY --link --chown=1 a b"), HasSubstr("COPY --chown=1 a b"));
+  const std::string stage = "FROM base\nRUN a 3<<E\n E\nFROM text\nE\n";
+  EXPECT_TRUE(plan_build(stage, inputs)->has_here_documents);
+  EXPECT_FALSE(plan_build(stage + "FROM base", inputs)->has_here_documents);
+}
+
 TEST_F(BuildPlanning, InputIsBounded) {
   const std::string large = "FROM base\nENV A=x\n" + repeated("ENV A=$A$A\n", 16);
   inputs.images["parent"].triggers.assign(4096, "USER a");
@@ -153,6 +169,11 @@ TEST_F(BuildPlanning, InputIsBounded) {
                       {large + repeated("USER a\n", 4096), "4096 instructions"},
                       {large + repeated("RUN --mount=dst=/a b\n", 1025), "1024 mounts"},
                       {large + "RUN --mount=dst=/$A b", "16 KiB"},
+                      {large + "COPY <<E /f\n" + repeated("$A\n", 17) + "E", "1 MiB"},
+                      {large + repeated("ADD <<E /f\n$A$A\nE\n", 200), "16 MiB"},
+                      {large + "RUN a <<<E\nENV A=$A$A$A\nE", "128 KiB"},
+                      {large + "RUN a ' <<E '\nENV A=$A$A$A\nE", "128 KiB"},
+                      {large + "ONBUILD USER <<E\nENV A=$A$A$A\nE", "128 KiB"},
                       {large + "RUN " + repeated("<<A ", 257), "256 here-documents"},
                       {large + "RUN " + std::string(65532, 'x'), "65535 bytes"},
                       {"FROM parent", "4096 instructions"},

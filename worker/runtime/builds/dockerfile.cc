@@ -93,19 +93,35 @@ std::string take_instruction(std::string_view& text, char escape) {
   return joined;
 }
 
-// Takes the here-documents of an instruction, whose lines may look like instructions.
+// Takes a word of the shell, with its quotes.
+std::string_view take_shell_word(std::string_view& text) {
+  take_prefix(text, text.find_first_not_of(kBlanks));
+  size_t end = 0;
+  for (char quote = 0; end < text.size(); ++end) {
+    const char c = text[end];
+    if (quote == 0 && kBlanks.find(c) != kBlanks.npos) break;
+    if (c == '\\' && quote != '\'') ++end;
+    if (quote == 0 ? c == '"' || c == '\'' : c == quote) quote = quote == 0 ? c : '\0';
+  }
+  return take_prefix(text, end);
+}
+
+// Takes the here-documents of an instruction, whose lines may look like instructions. The rules
+// must be Docker's, because a line that only buildah takes for an instruction escapes the limits.
 Result<std::string_view> take_here_documents(const std::string& keyword,
                                              std::string_view instruction, std::string_view& text,
                                              size_t& searches) {
-  if (keyword != "run" && keyword != "copy" && keyword != "add" && keyword != "onbuild") {
-    return std::string_view();
-  }
+  const std::string step =
+      keyword == "onbuild" ? to_lowercase(take_dockerfile_field(instruction)) : keyword;
+  if (step != "run" && step != "copy" && step != "add") return std::string_view();
   std::string_view rest = text;
   while (!instruction.empty()) {
-    std::string word(take_dockerfile_field(instruction));
-    if (!word.starts_with("<<")) continue;
-    word.erase(0, word.find_first_not_of("<-"));
-    std::erase_if(word, [](char c) { return c == '"' || c == '\''; });
+    std::string word(take_shell_word(instruction));
+    word.erase(0, word.find_first_not_of("0123456789"));  // a file descriptor
+    if (!word.starts_with("<<") || word.find('<', 2) != word.npos) continue;
+    const bool strips_tabs = word.starts_with("<<-");
+    word.erase(0, strips_tabs ? 3 : 2);
+    std::erase_if(word, [](char c) { return c == '"' || c == '\'' || c == '\\'; });
     if (word.empty() || word.find_first_not_of("0123456789") == word.npos || word.ends_with(')')) {
       continue;  // This is a shift in the shell's arithmetic.
     }
@@ -114,7 +130,10 @@ Result<std::string_view> take_here_documents(const std::string& keyword,
     }
     // Without its last line, it is only text that looks like one.
     for (std::string_view ahead = rest; !ahead.empty();) {
-      if (trim_space(take_line(ahead)) == word) rest = std::exchange(ahead, {});
+      std::string_view line = take_line(ahead);
+      if (strips_tabs) take_prefix(line, line.find_first_not_of('\t'));
+      if (line.ends_with('\r')) line.remove_suffix(1);
+      if (line == word) rest = std::exchange(ahead, {});
     }
   }
   return take_prefix(text, text.size() - rest.size());

@@ -17,6 +17,10 @@ using BuildVariables = std::map<std::string, std::string>;
 inline constexpr size_t kMaxInstructionBytes = 1U << 20;  // with its variables expanded
 inline constexpr size_t kMaxBuildVariables = 4096;        // of one stage
 
+inline constexpr char kBuildKitRemedy[] =
+    "to use BuildKit, run `docker buildx create --name NAME`, set BUILDX_BUILDER=NAME, and build "
+    "with --load";
+
 struct DockerfileInstruction {
   std::string spelling;   // the keyword as it is written
   std::string keyword;    // in lower case

@@ -20,6 +20,7 @@
 #include "worker/runtime/builds/build_context.h"
 #include "worker/runtime/builds/build_runtime.h"
 #include "worker/runtime/builds/cache_from.h"
+#include "worker/runtime/builds/newer_syntax.h"
 #include "worker/runtime/builds/wildcard_sources.h"
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/images/archive_writer.h"
@@ -232,7 +233,9 @@ class ImageBuild {
       return known;
     };
     inputs_.replace_sources = std::bind_front(&ImageBuild::add_contexts, this);
+    inputs_.add_image = [this](const std::string& name) { return pin(name, ""); };
     const BuildPlan plan = SHOAL_TRY(plan_build(dockerfile, inputs_, cached_steps_));
+    if (plan.has_here_documents) SHOAL_TRY(check_here_documents(buildah_, call_));
     if (!plan.warnings.empty()) output_(plan.warnings);
     start_interval_ = plan.start_interval;
     if (!plan.mounts.empty()) SHOAL_TRY(cache_.provide_mounts(plan.mounts, inputs_, call_.work));
@@ -261,6 +264,9 @@ class ImageBuild {
     const std::string& platform = stage_platform.empty() ? request_.platform() : stage_platform;
     std::string& digits = pinned_[name + " " + platform];
     if (!digits.empty()) return digits;
+    if (pinned_.size() > kMaxBaseImages) {
+      return invalid_argument("the Dockerfile and its triggers use more than 256 images");
+    }
     const auto local = store_.find(name);
     if (!local && local.error().code != ErrorClass::kNotFound) return local.error();
     const bool suits =
@@ -361,7 +367,7 @@ class ImageBuild {
     const auto built = buildah_.run(arguments, call);
     // If this fails, the endpoint goes away with its namespace.
     if (netns.valid()) (void)networks.detach_one(detach);
-    return built ? ok_status() : Status(built.error());
+    return built ? ok_status() : Status(explain_newer_syntax(built.error()));
   }
 
   // The layers of base images stay as they are stored, so that the images share them.

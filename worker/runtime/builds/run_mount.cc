@@ -9,6 +9,7 @@
 #include "base/tar/confined.h"
 #include "model/container/image_name.h"
 #include "model/settings/option_values.h"
+#include "worker/runtime/builds/dockerfile.h"
 #include "worker/runtime/images/image_config.h"
 
 namespace shoal::worker {
@@ -51,8 +52,7 @@ Status set_mount_option(RunMount& mount, const std::string& key, const std::stri
   }
   if (key == "required" && SHOAL_TRY(parse_bool(key, value))) {
     return invalid_argument("a required " + mount.type +
-                            " mount needs BuildKit: build with a builder from `docker buildx "
-                            "create`");
+                            " mount needs BuildKit: " + kBuildKitRemedy);
   }
   if (key != "sharing") return ok_status();
   const std::string sharing = to_lowercase(value);
