@@ -41,7 +41,7 @@ set(suites control_socket demotion dns_upstreams
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
     evictions withdrawals fixed_addresses ipv6_sysctl name_precedence policy_guide policy_pairs
-    image_supply oci_runtime sites site_lines manager_addresses
+    image_supply registries oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules
     docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project
     guestbook)
@@ -51,6 +51,7 @@ list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
+    docker_build_inputs long_lists
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
     forwarded_session)

@@ -2,7 +2,8 @@
 
 usage: registry_proxy.py DIRECTORY
 
-Each request adds a line `METHOD PATH` to DIRECTORY/requests. Other files there steer the proxy:
+Each request adds a line `METHOD PATH` to DIRECTORY/requests. DIRECTORY/logins gets the host of
+each request with credentials, and DIRECTORY/ranges each Range. Other files there steer the proxy:
 
     cut       The proxy removes it, and breaks the download of a blob above 100 kB halfway.
     short     Every such download breaks halfway.
@@ -13,6 +14,9 @@ Each request adds a line `METHOD PATH` to DIRECTORY/requests. Other files there 
     damage    Such a blob has a wrong byte.
     spent     A GET of a manifest has status 429, as when Docker Hub's quota is used up.
     no-head   A HEAD request has status 405.
+    away      Once `cut` is gone, every request has status 503.
+    password  A request needs a password. If the file names a host, blobs are redirected to it.
+    upload    The answer to the method in the file names localhost:5001 for the rest of an upload.
     tokens    As on Docker Hub, a request needs a bearer token, and blobs are redirected to another
               host, which refuses a request that carries the token. If the file is not empty, only
               the login USER:PASSWORD in it gets a token. A token is valid for two requests of curl.
@@ -35,6 +39,15 @@ serials, uses_left = itertools.count(), {}
 
 def steered(name):
     return (DIRECTORY / name).exists()
+
+
+def text_of(name):
+    return (DIRECTORY / name).read_text() if steered(name) else ""
+
+
+def note(name, *words):
+    with open(DIRECTORY / name, "a", encoding="ascii") as log:
+        print(*words, file=log)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -67,6 +80,12 @@ class Handler(BaseHTTPRequestHandler):
         if self.path.startswith("http://"):
             self.path = "/" + self.path.split("/", 3)[3]
         token = self.headers["Authorization"]
+        if token:
+            note("logins", self.headers["Host"])
+        if steered("away") and not steered("cut"):
+            return self.answer(503)
+        if steered("password") and not token:
+            return self.answer(401, WWW_Authenticate='Basic realm="test"')
         if self.path.startswith("/token"):
             return self.issue_token()
         if self.path.startswith("/storage/"):
@@ -75,10 +94,10 @@ class Handler(BaseHTTPRequestHandler):
             if uses_left.get(token, 0) <= 0:
                 return self.answer(401, WWW_Authenticate=CHALLENGE)
             uses_left[token] -= 1
-        with open(DIRECTORY / "requests", "a", encoding="ascii") as log:
-            print(self.command, self.path, file=log)
-        if steered("tokens") and "/blobs/" in self.path:
-            return self.answer(307, Location=f"http://localhost:5001/storage{self.path}")
+        note("requests", self.command, self.path)
+        storage = "localhost:5001" if steered("tokens") else text_of("password")
+        if storage and "/blobs/sha256" in self.path:
+            return self.answer(307, Location=f"http://{storage}/storage{self.path}")
         if self.command == "HEAD" and steered("no-head"):
             return self.answer(405)
         if self.command == "GET" and "/manifests/" in self.path and steered("spent"):
@@ -86,7 +105,15 @@ class Handler(BaseHTTPRequestHandler):
                                                  "message": "the quota is used up"}]})
         return self.forward(self.path)
 
-    do_HEAD = do_GET
+    do_HEAD = do_POST = do_PATCH = do_PUT = do_GET
+
+    def body(self):
+        if "Transfer-Encoding" not in self.headers:
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        chunks = []
+        while chunk := self.rfile.read(int(self.rfile.readline(), 16) + 2)[:-2]:
+            chunks.append(chunk)
+        return b"".join(chunks)
 
     def forward(self, path):
         registry = http.client.HTTPConnection("127.0.0.1", 5000)
@@ -95,7 +122,10 @@ class Handler(BaseHTTPRequestHandler):
             if (status := int((DIRECTORY / "range").read_text())) != 200:
                 self.answer(status)
                 return
-        registry.request(self.command, path, headers=headers)
+        if "Range" in headers:
+            note("ranges", headers["Range"])
+        headers.pop("Transfer-Encoding", None)
+        registry.request(self.command, path, self.body() or None, headers)
         answer = registry.getresponse()
         body = answer.read()
         delays = (DIRECTORY / "busy").read_text().splitlines() if steered("busy") else []
@@ -104,8 +134,9 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(429, Retry_After=delays[0])
             return
         self.send_response_only(answer.status)
-        for header in answer.getheaders():
-            self.send_header(*header)
+        for name, value in answer.getheaders():
+            elsewhere = name == "Location" and text_of("upload") == self.command
+            self.send_header(name, value.replace("127.0.0.1", "localhost") if elsewhere else value)
         self.end_headers()
         self.wfile.write(body[:len(body) // 2])
         if len(body) > 100_000:

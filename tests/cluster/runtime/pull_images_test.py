@@ -30,7 +30,9 @@ channel.unary_unary("/shoal.containers.Containers/PullImage")(
 """
 
 
-class PullImagesTest(ImagesTest):
+class RegistryTest(ImagesTest):
+    """The host has a registry on port 5000, and registry_proxy.py on port 5001."""
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -109,6 +111,8 @@ class PullImagesTest(ImagesTest):
                                                            "amd64": f"{repository}:here"})
         return name.replace(":5000", ":5001")
 
+
+class PullImagesTest(RegistryTest):
     def test_a_pull_fetches_each_manifest_once_and_none_of_a_current_image(self):
         self.steer("tokens")
         name, api = self.push_list("metered"), Api(self.lab.env("h1")["DOCKER_SOCKET"])

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <set>
 
 #include "base/runtime/events.h"
 #include "base/runtime/until.h"
@@ -92,17 +93,24 @@ void report_deleted_layers(const ImageCatalog& before, const std::string& id,
 
 Result<ImageCatalog> read_catalog(Images& store, const std::vector<ImageUser>& users) {
   std::map<std::string, images::ImageSummary> by_id;
+  std::set<std::string> incomplete;
   for (const containerd::Image& record : SHOAL_TRY(store.names().list())) {
     const std::string id = record_id(record);
     if (id.empty()) continue;
     if (!by_id.contains(id)) {
       auto image = summary_without_names(store, record);
-      // Another client has removed the image since it was listed.
-      if (!image && image.error().code == ErrorClass::kNotFound) continue;
+      if (!image && image.error().code == ErrorClass::kNotFound) incomplete.insert(id);
       if (!image && concerns_all_images(image.error())) return image.error();
       by_id[id] = image ? std::move(*image) : summary_of_record(record);
     }
     add_record_names(record, by_id[id]);
+  }
+  if (!incomplete.empty()) {
+    // A blob is also missing if another client has removed the image since it was listed.
+    for (const containerd::Image& record : SHOAL_TRY(store.names().list())) {
+      incomplete.erase(record_id(record));
+    }
+    for (const std::string& removed : incomplete) by_id.erase(removed);
   }
   for (const ImageUser& user : users) {
     const auto used = by_id.find(user.image_id);

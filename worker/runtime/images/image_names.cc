@@ -1,10 +1,12 @@
 #include "worker/runtime/images/image_names.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
+#include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_writer.h"
 
 namespace shoal::worker {
@@ -12,6 +14,8 @@ namespace {
 
 constexpr std::string_view kImageIdPrefix = "sha256:";
 constexpr size_t kMinIdDigits = 4;
+// A record REPOSITORY@DIGEST has this label if no user asked for that name.
+constexpr char kEarlierDigestLabel[] = "shoal.earlier-digest";
 
 bool has_repository_digest(const containerd::Image& image, const ImageReference& wanted) {
   if (wanted.digest.empty()) return false;
@@ -50,17 +54,28 @@ ptrdiff_t count_keepers(const ImageRecords& all, const containerd::Image& like) 
 containerd::Image renamed_record(containerd::Image record, const std::string& name) {
   record.set_name(name);
   record.mutable_labels()->erase(image_label::kOrigin);
+  record.mutable_labels()->erase(kEarlierDigestLabel);
   return record;
 }
 
-// Returns the record that keeps an image whose last name is about to move.
-containerd::Image record_to_keep(containerd::Image record, const ImageRecords& all) {
-  const std::string by_digest = record_digest_name(record);
-  if (by_digest.empty() || record_named(all, by_digest) != nullptr) {
-    return renamed_record(record, dangling_name(record_id(record)));
+// Returns the record that keeps the digest or the image of `old` when `next` takes its name.
+std::optional<containerd::Image> record_to_keep(containerd::Image old,
+                                                const containerd::Image& next,
+                                                const ImageRecords& all) {
+  const std::string id = record_id(old);
+  if (id.empty()) return std::nullopt;
+  const bool moves = id != record_id(next);
+  const std::string by_digest = record_digest_name(old);
+  // The platforms of one index share its digest, which must keep finding this host's image.
+  const bool is_native = platform_warning(record_label(old, image_label::kPlatform)).empty();
+  const bool loses_digest = by_digest != record_digest_name(next) || (moves && is_native);
+  if (loses_digest && !by_digest.empty() && record_named(all, by_digest) == nullptr) {
+    old.set_name(by_digest);
+    (*old.mutable_labels())[kEarlierDigestLabel] = "true";
+    return old;
   }
-  record.set_name(by_digest);
-  return record;
+  if (!moves || count_keepers(all, old) != 1) return std::nullopt;
+  return renamed_record(std::move(old), dangling_name(id));
 }
 
 }  // namespace
@@ -95,6 +110,13 @@ std::string record_digest_name(const containerd::Image& record) {
 
 bool is_received(const containerd::Image& record) {
   return record.labels().contains(image_label::kReceived);
+}
+
+bool is_earlier_digest(const ImageRecords& all, const containerd::Image& record) {
+  return record.labels().contains(kEarlierDigestLabel) && record_tag_name(record).empty() &&
+         std::ranges::any_of(all, [&record](const containerd::Image& each) {
+           return record_id(each) == record_id(record) && !record_tag_name(each).empty();
+         });
 }
 
 Result<containerd::Image> find_record(const ImageRecords& all, const std::string& reference) {
@@ -181,11 +203,10 @@ Status ImageNames::bind_locked(const containerd::Image& record, const ImageRecor
     return count_keepers(all, record) == 0 ? put(record) : ok_status();
   }
   if (const containerd::Image* const old = record_named(all, record.name())) {
-    if (is_received(record) && !is_received(*old)) return ok_status();
-    const std::string old_id = record_id(*old);
-    if (!old_id.empty() && old_id != id && count_keepers(all, *old) == 1) {
-      SHOAL_TRY(put(record_to_keep(*old, all)));
-    }
+    const bool is_registry_tag =
+        !record_tag_name(*old).empty() && !record_digest_name(*old).empty();
+    if (is_received(record) && !is_received(*old) && !is_registry_tag) return ok_status();
+    if (const auto kept = record_to_keep(*old, record, all)) SHOAL_TRY(put(*kept));
   }
   SHOAL_TRY(put(record));
   const containerd::Image* const dangling = record_named(all, dangling_name(id));
@@ -215,17 +236,24 @@ Status ImageNames::note_push(const containerd::Image& record, const std::string&
   pushed.mutable_labels()->erase(image_label::kReceived);
   (*pushed.mutable_labels())[image_label::kDigest] = digest;
   (*pushed.mutable_labels())[image_label::kOrigin] = origin;
-  return put(pushed);
+  return bind_locked(pushed, all);
 }
 
 Result<ImageNames::Removed> ImageNames::remove(const ImageRemoval& request,
                                                const std::vector<ImageUser>& users) {
   const std::lock_guard lock(mutex_);
   const ImageRecords all = SHOAL_TRY(list());
-  const containerd::Image matched = SHOAL_TRY(find_record(all, request.reference));
+  // Without Docker's rules, earlier digests do not count as names, and go with the image.
+  const bool counts_all = request.docker_rules || request.reference.find('@') != std::string::npos;
+  ImageRecords counted;
+  for (const containerd::Image& record : all) {
+    if (counts_all || !is_earlier_digest(all, record)) *counted.Add() = record;
+  }
+  const containerd::Image matched = SHOAL_TRY(find_record(counted, request.reference));
   const std::string id = record_id(matched);
   RemovalPlan plan =
-      SHOAL_TRY(plan_removal(request, id, names_of_image(all, id), matched.name(), users));
+      SHOAL_TRY(plan_removal(request, id, names_of_image(counted, id), matched.name(), users));
+  if (plan.deletes_image) plan.names = names_of_image(all, id);
   if (plan.deletes_image && !request.force && request.pinned_by.contains(id)) {
     return conflict("conflict: unable to delete " + request.reference +
                     " (must be forced) - service " + request.pinned_by.at(id) +

@@ -2,7 +2,8 @@
 //
 // containerd collects an image when its last record goes. An image whose last name moves to
 // another image therefore gets a new record first: REPOSITORY@DIGEST if it came from a registry,
-// and otherwise its ID (dangling_name()). It stays until a user removes or prunes it.
+// and otherwise its ID (dangling_name()). It stays until a user removes or prunes it. A tag's
+// earlier digest gets such a record even if the image keeps a name, because services pin digests.
 //
 // Thread rule: any thread that may block. Changes run one at a time.
 #pragma once
@@ -30,6 +31,8 @@ std::string record_tag_name(const containerd::Image& record);
 std::string record_digest_name(const containerd::Image& record);
 // Returns whether the record came from a manager. Every other record belongs to the host's users.
 bool is_received(const containerd::Image& record);
+// Returns whether the record only keeps an earlier digest of an image that still has a tag.
+bool is_earlier_digest(const ImageRecords& all, const containerd::Image& record);
 
 // `reference` is a name, an ID or the start of an ID. A name with a digest matches any image of
 // that repository with that digest, whatever its tag. Fails with kNotFound in Docker's words.
@@ -54,7 +57,7 @@ class ImageNames {
   Result<ImageRecords> list() const;
   // Creates or replaces the record of that name. The caller holds the image's content by a lease.
   // A dangling name is not stored for an image that has another name.
-  // A received record never replaces one of a user, and is then dropped.
+  // A received record replaces one of a user only if a registry has that, and is otherwise dropped.
   Status bind(const containerd::Image& record);
   // Gives another whole name to the image that `reference` finds, and returns the image's ID.
   Result<std::string> tag(const std::string& reference, const std::string& name);

@@ -25,15 +25,45 @@ std::string_view go_architecture(std::string_view name) {
   return name == "i386" ? "386" : name;
 }
 
+struct CpuLevel {
+  std::string_view architecture;
+  int level = 0;  // 82 for the variant v8.2, and -1 for a variant that is not a version
+
+  friend bool operator==(const CpuLevel&, const CpuLevel&) = default;
+};
+
+CpuLevel cpu_level_of(const ImagePlatform& platform) {
+  const std::string_view name = go_architecture(platform.architecture);
+  if (name == "armhf") return {"arm", 70};
+  if (name == "armel") return {"arm", 60};
+  std::string_view variant = platform.variant;
+  if (variant.empty() && name == "arm") return {name, 70};
+  if (variant.empty()) return {name, name == "arm64" ? 80 : 10};
+  if (variant.starts_with('v')) variant.remove_prefix(1);
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  const bool has_minor = variant.size() == 3 && variant[1] == '.' && is_digit(variant[2]);
+  if ((variant.size() != 1 && !has_minor) || !is_digit(variant[0])) return {name, -1};
+  return {name, (variant[0] - '0') * 10 + (has_minor ? variant[2] - '0' : 0)};
+}
+
 // A higher rank is a better match, and 0 is no match.
 int match_rank(const ImagePlatform& image, const ImagePlatform& host) {
+  constexpr int kSameArchitecture = 100;  // above every level
   if (!image.os.empty() && image.os != host.os) return 0;
   if (image.architecture.empty()) return 1;
-  if (go_architecture(image.architecture) != host.architecture) return 0;
-  if (!host.variant.empty() && image.variant == host.variant) return 4;
-  // Every CPU of the architecture can run the baseline variant.
-  const bool baseline = image.variant.empty() || image.variant == "v1" || image.variant == "v8";
-  return baseline ? 3 : 2;
+  const CpuLevel needs = cpu_level_of(image);
+  const CpuLevel has = cpu_level_of(host);
+  if (needs.architecture != has.architecture) {
+    const bool is_32_bit = (has.architecture == "amd64" && needs.architecture == "386") ||
+                           (has.architecture == "arm64" && needs.architecture == "arm");
+    return is_32_bit ? std::max(needs.level, 0) : 0;
+  }
+  if (needs == has && !host.variant.empty() && image.variant == host.variant) {
+    return 2 * kSameArchitecture;
+  }
+  // ARMv9.0 branched from ARMv8.5.
+  const int newest = has.level >= 90 && needs.level < 90 ? has.level - 5 : has.level;
+  return needs.level >= 0 && needs.level <= newest ? kSameArchitecture + needs.level : 0;
 }
 
 }  // namespace
@@ -44,6 +74,16 @@ ImagePlatform host_platform() {
 #else
   return {"linux", "amd64", ""};
 #endif
+}
+
+ImagePlatform newest_host_platform() {
+  ImagePlatform platform = host_platform();
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("sse4.2")) platform.variant = "v2";
+  if (__builtin_cpu_supports("avx2")) platform.variant = "v3";
+  if (__builtin_cpu_supports("avx512vl")) platform.variant = "v4";
+#endif
+  return platform;
 }
 
 std::string platform_text(const ImagePlatform& platform) {
@@ -72,7 +112,7 @@ Result<ImagePlatform> parse_platform(std::string_view text) {
   }
   for (const std::string& part : parts) {
     if (part.empty() ||
-        part.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != part.npos) {
+        part.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-.") != part.npos) {
       return refusal(quoted_for_error(part) + " is an invalid component");
     }
   }
@@ -91,12 +131,14 @@ Result<ImagePlatform> parse_platform(std::string_view text) {
 }
 
 bool suits_platform(const ImagePlatform& image, const ImagePlatform& wanted) {
-  return match_rank(image, wanted) > 0;
+  // As in Docker, a configuration may omit the variant that its index names.
+  return match_rank(image, wanted) > 0 ||
+         (image.variant.empty() && match_rank(image, {wanted.os, wanted.architecture, ""}) > 0);
 }
 
 bool is_platform(const ImagePlatform& image, const ImagePlatform& wanted) {
-  const bool baseline = wanted.variant.empty() || wanted.variant == "v1" || wanted.variant == "v8";
-  return match_rank(image, wanted) >= (baseline ? 3 : 4);
+  if (image.architecture == "arm" && image.variant.empty()) return false;
+  return match_rank(image, wanted) > 0 && cpu_level_of(image) == cpu_level_of(wanted);
 }
 
 Status check_image_platform(const std::string& name, const ImagePlatform& image,

@@ -14,6 +14,8 @@
 namespace shoal::worker {
 
 ImagePlatform host_platform();
+// Adds the newest variant that this CPU runs, for an image that has no baseline variant.
+ImagePlatform newest_host_platform();
 // For example "linux/amd64" or "linux/arm/v7". Empty if the image names no architecture.
 std::string platform_text(const ImagePlatform& platform);
 // Reads OS[/ARCHITECTURE[/VARIANT]] or ARCHITECTURE, in any case. This host supplies the missing
@@ -44,7 +46,8 @@ bool is_image_index(std::string_view text);
 std::string manifest_media_type(std::string_view text);
 // Leaves out attestations, which are not images. Fails with kInvalidArgument.
 Result<std::vector<IndexEntry>> parse_image_index(std::string_view text);
-// Returns the entry that suits `host` best, or nothing if `host` can run none.
+// Returns the entry that suits `host` best, or nothing if `host` can run none. The order is
+// that of containerd's platforms.Only(): the same variant, older ones, and then 32-bit ones.
 std::optional<IndexEntry> choose_entry(const std::vector<IndexEntry>& entries,
                                        const ImagePlatform& host);
 

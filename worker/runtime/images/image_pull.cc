@@ -24,6 +24,9 @@ using containers::PullProgress;
 constexpr int kMaxPullAttempts = 5;
 // The delay doubles with each attempt.
 constexpr std::chrono::milliseconds kFirstPullDelay{500};
+constexpr std::chrono::milliseconds kMaxPullDelay{5000};
+// Docker's delays add up to this, so a registry that has answered may be away for as long.
+constexpr std::chrono::seconds kMaxRegistryOutage{50};
 // A download that receives nothing for this long is ended and retried.
 constexpr std::chrono::minutes kStallTime{2};
 // This is well within the life of the writer's lease.
@@ -76,9 +79,18 @@ class ImagePull {
   // fails quickly. Afterwards (`answered`), the registry may also be restarting.
   Result<std::string> with_retries(const std::function<Result<std::string>()>& request,
                                    bool answered) const {
-    for (int attempt = 1;; ++attempt) {
+    std::chrono::milliseconds delay = kFirstPullDelay;
+    std::chrono::steady_clock::time_point outage_ends;
+    uint64_t max_bytes = 0;
+    for (int attempt = 1;; ++attempt, delay = std::min(2 * delay, kMaxPullDelay)) {
       auto result = request();
-      if (result || attempt == kMaxPullAttempts || access_.stop.stop_requested()) return result;
+      if (result || access_.stop.stop_requested()) return result;
+      const auto now = std::chrono::steady_clock::now();
+      if (answered && (attempt == 1 || last_bytes_ > max_bytes)) {
+        outage_ends = now + kMaxRegistryOutage;
+        max_bytes = last_bytes_;
+      }
+      if (attempt >= kMaxPullAttempts && now >= outage_ends) return result;
       const Error& error = result.error();
       if (is_rate_limit(error)) return result;
       if (answered ? error.code != ErrorClass::kUnavailable : !is_transient_registry_error(error)) {
@@ -90,8 +102,7 @@ class ImagePull {
       report_(progress);
       std::mutex mutex;
       std::unique_lock lock(mutex);
-      std::condition_variable_any().wait_for(
-          lock, access_.stop, kFirstPullDelay * (1 << (attempt - 1)), [] { return false; });
+      std::condition_variable_any().wait_for(lock, access_.stop, delay, [] { return false; });
     }
   }
 
@@ -131,6 +142,7 @@ class ImagePull {
         return invalid_argument("the image's manifest lists are nested too deeply");
       const auto entries = SHOAL_TRY(parse_image_index(text));
       std::optional<IndexEntry> entry = choose_entry(entries, wanted);
+      if (!entry && !access_.platform) entry = choose_entry(entries, newest_host_platform());
       for (const IndexEntry& each : entries) {
         if (each.manifest.digest == preferred) entry = each;
       }
@@ -191,8 +203,6 @@ class ImagePull {
   // Returns what RegistryReader::download() does. Layers that an earlier attempt completed are not
   // downloaded again.
   Result<std::string> download(RegistryReader& reader, const ImageDocuments& image) {
-    std::error_code ignored;
-    std::filesystem::remove_all(directory_ + "/layout", ignored);
     std::vector<Blob> layers;
     uint64_t max_bytes = reader.needs_policy_check() ? kSpareBytesWithPolicy : kSpareBytes;
     for (const Blob& layer : image.manifest.layers) {

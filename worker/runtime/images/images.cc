@@ -297,7 +297,9 @@ Result<Images::Found> Images::find(const std::string& reference) {
 
 Result<std::vector<containers::Image>> Images::list() {
   std::vector<containers::Image> out;
-  for (const containerd::Image& record : SHOAL_TRY(names_.list())) {
+  const ImageRecords all = SHOAL_TRY(names_.list());
+  for (const containerd::Image& record : all) {
+    if (is_earlier_digest(all, record)) continue;
     containers::Image& image = out.emplace_back(image_of(record));
     if (const auto config = config_of(image.id())) set_build_time(image, **config);
   }

@@ -14,11 +14,11 @@
 #include "base/runtime/program.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
-#include "model/quote.h"
 #include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_policy.h"
+#include "worker/runtime/images/login_guard.h"
 #include "worker/runtime/images/registry_errors.h"
-#include "worker/runtime/images/registry_http.h"
+#include "worker/runtime/images/registry_rules.h"
 
 namespace shoal::worker {
 namespace {
@@ -26,7 +26,6 @@ namespace {
 // A request for this repository shows whether a registry answers. It need not exist.
 constexpr char kProbeRepository[] = "/shoal/login-check";
 
-constexpr std::chrono::seconds kMaxPingTime{15};  // as in Docker
 // Go's runtime prints this prefix when an allocation fails.
 constexpr std::string_view kGoCrash = "fatal error: ";
 
@@ -62,30 +61,6 @@ std::string memory_limit_flag() {
   return "--data=" + std::to_string(std::min(wanted, own.rlim_cur));
 }
 
-// skopeo follows a redirect of /v2/, and sends the login wherever the last host's challenge says.
-// Fails with kPermissionDenied if that is another host, and with kUnavailable if it is unknown.
-Status check_login_stays(const RegistrySettings& settings, const std::string& host,
-                         RegistryAccess access) {
-  const bool has_login = has_credentials(credentials_for(host, access)) || host_has_login(host);
-  // A host that uses mirrors or blocks the registry may be unable or forbidden to reach it.
-  if (!has_login || host == kDockerHub || host_reroutes_registry(host)) return ok_status();
-  // registries.conf may declare the registry insecure, and this request has no credentials.
-  access.insecure = access.insecure || host_configures_registry(host);
-  RegistryHttp http(settings, SHOAL_TRY(parse_image_reference(host + kProbeRepository)), access);
-  const Result<std::string> other =
-      http.foreign_challenger(std::min<Duration>(access.timeout, kMaxPingTime), access.stop);
-  if (!other) {
-    return unavailable("the login was not sent to registry " + host +
-                       ", because the check for a redirect to another host failed (" +
-                       other.error().message + "): try again")
-        .because(ErrorReason::kRegistryConnectionBroken);
-  }
-  if (other->empty()) return ok_status();
-  return permission_denied("registry " + host + " redirects to " + quote_input(*other) +
-                           ", which asks for a login, but a login is sent only to its own "
-                           "registry: if you trust that host, use its name instead");
-}
-
 }  // namespace
 
 containers::RegistryAuth credentials_for(const std::string& host, const RegistryAccess& access) {
@@ -104,11 +79,12 @@ RegistrySettings Registries::settings_for(const std::string& host,
 
 Result<std::string> Registries::skopeo(const std::string& host, std::vector<std::string> arguments,
                                        const RegistryAccess& access,
+                                       const std::function<Status()>& guard,
                                        const std::function<bool()>& keep_going) const {
   const auto start = std::chrono::steady_clock::now();
   // If the check cannot be made, skopeo runs without a login. It then gets a public image, or finds
   // out why the registry is unreachable.
-  const Status checked = check_login_stays(settings_, host, access);
+  const Status checked = guard();
   if (!checked && (checked.error().code != ErrorClass::kUnavailable || arguments[0] == "login")) {
     return checked.error();
   }
@@ -141,7 +117,8 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   command.push_back(arguments.front());
   const containers::RegistryAuth auth = credentials_for(host, access);
   const std::string side = push ? "--dest-" : copy ? "--src-" : "--";
-  if (!checked) {
+  // Only skopeo knows a login that root has stored, so a push with that could not be checked.
+  if (!checked || (push && !has_credentials(auth) && host != kDockerHub)) {
     command.push_back(side + "no-creds");
   } else if (has_credentials(auth)) {
     command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
@@ -186,7 +163,8 @@ Status Registries::check_login(const std::string& server, const RegistryAccess& 
     return invalid_argument("a login needs a user name and a password");
   }
   // With valid credentials in its file, `skopeo login` only checks them. It cannot check a token.
-  if (!by_token && skopeo(host, {"login", host}, login)) return ok_status();
+  const auto guard = [&] { return check_read_keeps_login(settings_, *probe, login); };
+  if (!by_token && skopeo(host, {"login", host}, login, guard)) return ok_status();
   // `skopeo login` does not say why it failed.
   const auto answer = manifest(probe->repository, remaining_access(login, start));
   if (!answer && answer.error().code != ErrorClass::kNotFound) {
@@ -204,17 +182,19 @@ Status Registries::check_login(const std::string& server, const RegistryAccess& 
 Result<std::string> Registries::manifest(const std::string& reference,
                                          const RegistryAccess& access) const {
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const auto guard = [&] { return check_read_keeps_login(settings_, image, access); };
   std::string text =
-      SHOAL_TRY(skopeo(image.registry, {"inspect", "--raw", skopeo_source(image)}, access));
+      SHOAL_TRY(skopeo(image.registry, {"inspect", "--raw", skopeo_source(image)}, access, guard));
   if (image.digest.empty() || digest_of(text) == image.digest) return text;
   return data_loss("registry " + image.registry + " sent a manifest that does not match " +
                    image.digest);
 }
 
-Result<std::string> Registries::config(const std::string& reference,
+Result<std::string> Registries::config(const std::string& reference, const std::string& id,
                                        const RegistryAccess& access) const {
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
-  return skopeo(image.registry, {"inspect", "--config", "--raw", skopeo_source(image)}, access);
+  return skopeo(image.registry, {"inspect", "--config", "--raw", skopeo_source(image)}, access,
+                [&] { return check_read_keeps_login(settings_, image, access, {id}); });
 }
 
 Status Registries::download(const ImageDownload& image, const RegistryAccess& access,
@@ -232,7 +212,10 @@ Status Registries::download(const ImageDownload& image, const RegistryAccess& ac
       skopeo_source(name),
       "oci:" + image.directory + "/layout:image"};
   if (!image.check_policy) arguments.insert(arguments.begin() + 1, "--insecure-policy");
-  SHOAL_TRY(skopeo(name.registry, std::move(arguments), access, keep_going));
+  const auto guard = [&] {
+    return check_read_keeps_login(settings_, name, access, image.sample_blobs);
+  };
+  SHOAL_TRY(skopeo(name.registry, std::move(arguments), access, guard, keep_going));
   return ok_status();
 }
 
@@ -240,18 +223,31 @@ Result<std::string> Registries::upload(const std::string& directory, const std::
                                        const RegistryAccess& access) const {
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
   const std::string digest_file = directory + "/pushed";
-  SHOAL_TRY(skopeo(
-      image.registry,
-      {"copy", "--quiet", "--digestfile=" + digest_file, "dir:" + directory, skopeo_source(image)},
-      access));
+  const std::vector<std::string> arguments = {"copy", "--quiet", "--digestfile=" + digest_file,
+                                              "dir:" + directory, skopeo_source(image)};
+  const auto guard = [&]() -> Status {
+    if (!has_credentials(credentials_for(image.registry, access))) return ok_status();
+    if (host_reroutes_registry(image.registry)) {
+      // Only skopeo knows whether the registry is blocked, and the check must not upload to one.
+      const auto listed = skopeo(image.registry, {"list-tags", "docker://" + image.repository},
+                                 access, [] { return Status(unavailable("no login is needed")); });
+      if (!listed && listed.error().code == ErrorClass::kPermissionDenied) return listed.error();
+    }
+    const std::string text = SHOAL_TRY(read_file(directory + "/manifest.json"));
+    const std::string id = SHOAL_TRY(parse_image_manifest(text)).config.digest;
+    return check_push_keeps_login(settings_, image, access, id,
+                                  directory + "/" + id.substr(id.find(':') + 1));
+  };
+  SHOAL_TRY(skopeo(image.registry, arguments, access, guard));
   return read_file(digest_file);
 }
 
 Result<std::vector<std::string>> Registries::tags(const std::string& reference,
                                                   const RegistryAccess& access) const {
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
-  const std::string text =
-      SHOAL_TRY(skopeo(image.registry, {"list-tags", "docker://" + image.repository}, access));
+  const auto guard = [&] { return check_read_keeps_login(settings_, image, access); };
+  const std::string text = SHOAL_TRY(
+      skopeo(image.registry, {"list-tags", "docker://" + image.repository}, access, guard));
   if (text.size() >= kMaxImageDocumentBytes) {
     return resource_exhausted("the list of tags is too large (the limit is 4 MiB): name one tag");
   }

@@ -46,6 +46,7 @@ struct ImageDownload {
   std::string manifest_type;  // of the image's own manifest
   std::string directory;
   bool check_policy = true;
+  std::vector<std::string> sample_blobs{};  // These digests show where the registry redirects.
 };
 
 struct ResolvedImage {
@@ -69,8 +70,9 @@ class Registries {
 
   // Returns the manifest or manifest list that `reference` names, byte for byte.
   Result<std::string> manifest(const std::string& reference, const RegistryAccess& access) const;
-  // Returns the configuration of the image whose own manifest `reference` names.
-  Result<std::string> config(const std::string& reference, const RegistryAccess& access) const;
+  // Returns the configuration `id` of the image whose own manifest `reference` names.
+  Result<std::string> config(const std::string& reference, const std::string& id,
+                             const RegistryAccess& access) const;
   // Downloads this host's image to `directory`/blobs/sha256, except for the blobs that already
   // have a file there. Incomplete blobs are in `directory`/layout. `keep_going` is called about
   // five times a second, and ends the download by returning false.
@@ -86,9 +88,10 @@ class Registries {
                                         const RegistryAccess& access) const;
 
  private:
-  // Runs skopeo with `arguments`, which start with its subcommand.
+  // Runs skopeo with `arguments`, which start with its subcommand. `guard` makes a check of
+  // login_guard.h.
   Result<std::string> skopeo(const std::string& host, std::vector<std::string> arguments,
-                             const RegistryAccess& access,
+                             const RegistryAccess& access, const std::function<Status()>& guard,
                              const std::function<bool()>& keep_going = {}) const;
 
   RegistrySettings settings_;

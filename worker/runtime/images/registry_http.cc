@@ -22,7 +22,6 @@ namespace {
 
 constexpr int kHttpOk = 200;
 constexpr int kHttpUnauthorized = 401;
-constexpr int kHttpTooManyRequests = 429;
 constexpr int kMaxRegistryRedirects = 10;  // as in Go
 constexpr size_t kMaxHeaderBytes = 64U << 10;
 constexpr size_t kMaxTokenBytes = 64U << 10;
@@ -59,6 +58,22 @@ std::string url_host(const std::string& url) {
   std::string host = ascii_lower(url_origin(url).substr(url.find("://") + 3));
   if (host.ends_with(url.starts_with("https://") ? ":443" : ":80")) host.erase(host.rfind(':'));
   return host;
+}
+
+// Resolves the Location of the answer to a request for `url`.
+std::string absolute_location(const std::string& url, const std::string& location) {
+  if (location.starts_with("//")) return url.substr(0, url.find("//")) + location;
+  if (location.starts_with('/')) return url_origin(url) + location;
+  if (location.find(':') < location.find_first_of("/?")) return location;
+  const std::string path = url.substr(0, url.find('?'));
+  return (location.starts_with('?') ? path : path.substr(0, path.rfind('/') + 1)) + location;
+}
+
+std::string upload_options(const RegistryRequest& request) {
+  if (request.method.empty()) return "";
+  return curl_option("request", request.method) + curl_option("header", "Expect:") +
+         curl_option("header", "Content-Type: application/octet-stream") +
+         curl_option("data-binary", request.upload.empty() ? "" : "@" + request.upload);
 }
 
 std::string challenge_parameter(const std::string& challenge, const std::string& name) {
@@ -126,8 +141,8 @@ Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
 class RegistryHttp::Call {
  public:
   Call(Endpoint& endpoint, std::chrono::steady_clock::time_point deadline,
-       const std::stop_token& stop)
-      : endpoint_(endpoint), deadline_(deadline), stop_(stop) {}
+       const std::stop_token& stop, bool is_probe = false)
+      : endpoint_(endpoint), deadline_(deadline), stop_(stop), is_probe_(is_probe) {}
 
   // Does not answer a challenge.
   Result<RegistryAnswer> send(const RegistryRequest& request) {
@@ -154,7 +169,8 @@ class RegistryHttp::Call {
       endpoint_.authorization = basic_authorization();
       return follow(request);
     }
-    answer = request_token(challenge);
+    if (request.only_with_password) return answer;
+    answer = request_token(challenge, request.method.empty() ? ":pull" : ":pull,push");
     if (!answer || answer->status != kHttpOk) return answer;
     std::string token = string_in_body(*answer, "/token");
     if (token.empty()) token = string_in_body(*answer, "/access_token");
@@ -169,9 +185,9 @@ class RegistryHttp::Call {
     return "Basic " + to_base64(as_bytes(auth.username() + ":" + auth.password()));
   }
 
-  Result<RegistryAnswer> request_token(const std::string& challenge) const {
+  Result<RegistryAnswer> request_token(const std::string& challenge, const char* actions) const {
     const containers::RegistryAuth& auth = endpoint_.auth;
-    std::vector<std::string> fields = {"scope=repository:" + endpoint_.repository + ":pull"};
+    std::vector<std::string> fields = {"scope=repository:" + endpoint_.repository + actions};
     const std::string service = challenge_parameter(challenge, "service");
     if (!service.empty()) fields.push_back("service=" + service);
     std::string config;
@@ -194,21 +210,28 @@ class RegistryHttp::Call {
         endpoint_.scheme + (endpoint_.host == kDockerHub ? "registry-1.docker.io" : endpoint_.host);
     std::string url = origin + "/v2/";
     if (!request.path.empty()) url += endpoint_.repository + "/" + request.path;
+    if (!request.url.empty()) url = request.url;
+    const auto is_own = [&] {
+      return url.starts_with(endpoint_.scheme) && url_host(url) == url_host(origin);
+    };
     for (int redirects = 0;; ++redirects) {
-      std::string config = curl_option("header", kAcceptManifests);
-      const bool is_own = url.starts_with(endpoint_.scheme) && url_host(url) == url_host(origin);
-      if (is_own && !endpoint_.authorization.empty()) {
+      std::string config = curl_option("header", kAcceptManifests) + upload_options(request);
+      if (is_own() && !endpoint_.authorization.empty()) {
         config += curl_option("header", "Authorization: " + endpoint_.authorization);
       }
       RegistryAnswer answer = SHOAL_TRY(curl(url, config, request));
-      if (!is_own) answer.other_host = url_host(url);
-      if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
-      const std::string& location = answer.headers["location"];
-      if (location.starts_with("//")) {
-        url = url.substr(0, url.find("//")).append(location);
-      } else {
-        url = location.starts_with('/') ? url_origin(url).append(location) : location;
+      if (!is_own()) answer.other_host = url_host(url);
+      std::string& location = answer.headers["location"];
+      if (location.empty()) return answer;
+      url = location = absolute_location(url, location);
+      if (!url.starts_with("https://") && !url.starts_with("http://")) {
+        return unavailable("the registry refers to an address that is not HTTPS");
       }
+      if (is_probe_ && !is_own()) {
+        answer.other_host = url_host(url);
+        return answer;
+      }
+      if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
     }
   }
 
@@ -271,6 +294,7 @@ class RegistryHttp::Call {
   Endpoint& endpoint_;
   const std::chrono::steady_clock::time_point deadline_;
   const std::stop_token& stop_;
+  const bool is_probe_;
 };
 
 RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReference& image,
@@ -295,6 +319,21 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
 
 bool RegistryHttp::answers(Duration timeout, const std::stop_token& stop) {
   return Call(endpoints_.front(), std::chrono::steady_clock::now() + timeout, stop).send({}).ok();
+}
+
+bool RegistryHttp::is_up(Duration timeout, const std::stop_token& stop) {
+  const auto answer =
+      Call(endpoints_.front(), std::chrono::steady_clock::now() + timeout, stop).send({});
+  return answer && answer->status < kHttpServerError;
+}
+
+Result<RegistryAnswer> RegistryHttp::probe(const RegistryRequest& request, Duration timeout,
+                                           const std::stop_token& stop) {
+  Endpoint& endpoint = endpoints_.back();
+  if (request.only_with_password && endpoint.authorization.starts_with("Bearer ")) {
+    endpoint.authorization.clear();
+  }
+  return Call(endpoint, std::chrono::steady_clock::now() + timeout, stop, true).run(request);
 }
 
 Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,

@@ -21,6 +21,8 @@
 namespace shoal::worker {
 
 inline constexpr int kHttpPartialContent = 206;
+inline constexpr int kHttpTooManyRequests = 429;
+inline constexpr int kHttpServerError = 500;
 
 struct RegistryRequest {
   std::string path;  // below the repository, such as "manifests/latest"; empty for /v2/
@@ -29,6 +31,11 @@ struct RegistryRequest {
   std::string file{};
   int64_t file_bytes = 0;
   int64_t offset = 0;  // The body should begin there. If it does, the answer has status 206.
+  // For a step of an upload:
+  std::string method{};
+  std::string url{};                // replaces `path`
+  std::string upload{};             // a file with the body
+  bool only_with_password = false;  // A challenge for a token is not answered.
 };
 
 struct RegistryAnswer {
@@ -57,6 +64,12 @@ class RegistryHttp {
 
   // Returns whether the first mirror, or else the registry, gives any answer for /v2/.
   bool answers(Duration timeout, const std::stop_token& stop);
+  // Is stricter: the answer must not be a server's error.
+  bool is_up(Duration timeout, const std::stop_token& stop);
+  // Returns the registry's own answer, with any status and an absolute Location. If that has
+  // another origin, `other_host` names it, and it gets no request.
+  Result<RegistryAnswer> probe(const RegistryRequest& request, Duration timeout,
+                               const std::stop_token& stop);
   // Requests /v2/ without credentials. Returns the HOST[:PORT] outside the registry's domain that
   // asks for them after a redirect, or else an empty string. Fails if the answer shows neither.
   Result<std::string> foreign_challenger(Duration timeout, const std::stop_token& stop);

@@ -50,8 +50,9 @@ Status download_blob(RegistryHttp& http, const Blob& blob, const std::string& di
   std::error_code error;
   if (std::filesystem::exists(complete, error)) return ok_status();
   const std::string partial = directory + "/layout/" + complete.filename().string();
-  int64_t size = 0;
-  for (int requests = 1;; ++requests) {
+  const uintmax_t earlier = std::filesystem::file_size(partial, error);
+  int64_t size = error ? 0 : static_cast<int64_t>(earlier);
+  for (int requests = 1; size == 0 || size != blob.size; ++requests) {
     const int64_t before = size;
     size = SHOAL_TRY(download_rest(http, blob, partial, before, access));
     if (size == blob.size) break;
@@ -208,7 +209,7 @@ Result<std::string> RegistryReader::config(const std::string& manifest_text) {
     text = std::move(answer->body);
   } else {
     const std::string own = name_with(digest_of(manifest_text));
-    text = SHOAL_TRY(registries_->config(own, limited(access_.timeout)));
+    text = SHOAL_TRY(registries_->config(own, digest, limited(access_.timeout)));
   }
   registries_->documents().add(text);
   return text;
@@ -225,16 +226,27 @@ Result<std::string> RegistryReader::download(const std::string& manifest_text,
     const Status done = download_blobs(*http_, layers, directory, access, keep_going);
     if (done) return digest;
     if (is_rate_limit(done.error())) return done.error();
+    const RegistryAccess brief = limited(access_.timeout);
+    if (!http_->is_up(brief.timeout, brief.stop)) {
+      failures_while_up_ = 0;
+    } else if (!correct_sizes(*http_, layers, directory, brief) && ++failures_while_up_ > 1) {
+      // The first failure may have come just before the registry returned.
+      http_.reset();
+    }
     // The caller retries after this class of error.
-    if (!correct_sizes(*http_, layers, directory, limited(access_.timeout))) http_.reset();
     return unavailable("the download from registry " + image_.registry + " failed (" +
                        done.error().message + ")");
   }
+  std::error_code ignored;
+  std::filesystem::remove_all(directory + "/layout", ignored);
+  std::vector<std::string> samples = {SHOAL_TRY(parse_image_manifest(manifest_text)).config.digest};
+  if (!layers.empty()) samples.push_back(std::ranges::max(layers, {}, &Blob::size).digest);
   SHOAL_TRY(
       registries_->download({.reference = name_with(needs_policy_check_ ? image_.digest : digest),
                              .manifest_type = manifest_media_type(manifest_text),
                              .directory = directory,
-                             .check_policy = needs_policy_check_},
+                             .check_policy = needs_policy_check_,
+                             .sample_blobs = samples},
                             access, keep_going));
   if (!needs_policy_check_) return digest;
   const std::string index = SHOAL_TRY(read_file(directory + "/layout/index.json"));

@@ -3,7 +3,8 @@
 // fetched at most once.
 //
 // It uses RegistryHttp. skopeo takes over where the host's rules need it (registry_rules.h), and
-// after any failure except status 429 or too large an answer, so errors are those of Registries.
+// after any failure except status 429 or too large an answer, so errors are those of Registries. It
+// cannot resume a layer, so a download stays with RegistryHttp while the registry is away.
 //
 // Thread rule: one thread that may block.
 #pragma once
@@ -57,6 +58,7 @@ class RegistryReader {
   RegistryAccess access_;
   std::chrono::steady_clock::time_point deadline_;
   std::optional<RegistryHttp> http_;
+  int failures_while_up_ = 0;  // of downloads, since the registry was last away
   bool needs_policy_check_ = false;
   bool uses_hosts_login_ = false;  // Only skopeo knows that login, whose quota must be spent.
   std::optional<Blob> target_;

@@ -142,6 +142,29 @@ bool host_configures_registry(const std::string& host) {
   });
 }
 
+// A false positive would expose a login, so only the plain spelling counts.
+bool declares_insecure(std::string_view conf, const std::string& host) {
+  std::string text(conf);
+  std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '\r'; });
+  std::ranges::replace(text, '\'', '"');
+  text = "\n" + text;
+  const std::string location = "\nlocation=\"" + host + "\"";
+  bool found = false;
+  for (size_t at = 0; (at = text.find("\n[[registry]]", at)) != text.npos; ++at) {
+    const std::string table = text.substr(at, text.find("\n[", at + 1) - at);
+    if (table.find(location) == table.npos) continue;
+    if (table.find("\ninsecure=true") == table.npos) return false;
+    found = true;
+  }
+  return found;
+}
+
+bool host_declares_insecure(const std::string& host) {
+  std::string all;
+  for (const std::string& path : registries_conf_paths()) all += text_or_nothing(path) + "\n";
+  return declares_insecure(all, host);
+}
+
 // Each table is judged by itself, together with the tables of its mirrors.
 bool may_reroute_registry(std::string_view conf, const std::string& host) {
   std::istringstream lines{std::string(conf)};

@@ -21,6 +21,9 @@ bool host_configures_registry(const std::string& host);
 // Returns whether such a file may also keep skopeo from contacting the registry itself.
 bool may_reroute_registry(std::string_view conf, const std::string& host);
 bool host_reroutes_registry(const std::string& host);
+// Returns whether such a file has tables for exactly this registry, and all call it insecure.
+bool declares_insecure(std::string_view conf, const std::string& host);
+bool host_declares_insecure(const std::string& host);
 
 // Returns whether root may have stored a login for the registry (containers-auth.json(5)).
 bool host_has_login(const std::string& host);

@@ -123,12 +123,47 @@ TEST(ImagePlatform, TheBaselineVariantOfTheHostIsChosen) {
   EXPECT_THAT(platform_warning("linux/s390x"), testing::HasSubstr("(linux/s390x)"));
 }
 
+TEST(ImagePlatform, AnEntryIsChosenAsInContainerd) {
+  // Each row has the wanted platform, the choice, and the index.
+  const std::vector<std::vector<std::string>> rows = {
+      {"arm64", "arm/v7", "amd64", "arm/v6", "arm/v7"},
+      {"arm64", "arm64/v8", "arm/v8", "arm64/v9", "arm64/v8"},
+      {"arm64/v9", "arm64/v8.5", "arm64", "arm64/v8.6", "arm64/v8.5"},
+      {"amd64", "386", "amd64/v2", "386", "arm64"},
+      {"amd64/v3", "amd64/v2", "386", "amd64", "amd64/v2", "amd64/v4"},
+      {"arm", "arm/v7", "arm/v5", "arm/v8", "arm/v7"},
+      {"arm/v6", "arm/v5", "arm", "arm/v7", "arm/v5"},
+      {"armhf", "arm/7", "armel", "arm/7"},
+      {"ppc64le/power9", "ppc64le/power9", "ppc64le/power10", "ppc64le/power9"},
+      {"arm/v5", "", "arm/v6", "arm64"},
+      {"386", "", "amd64"}};
+  for (const std::vector<std::string>& row : rows) {
+    std::vector<IndexEntry> entries;
+    for (size_t i = 2; i < row.size(); ++i) {
+      entries.push_back({{"", row[i], 0}, *parse_platform("linux/" + row[i]), {}});
+    }
+    const auto chosen = choose_entry(entries, *parse_platform("linux/" + row[0]));
+    EXPECT_EQ(chosen.value_or(IndexEntry()).manifest.digest, row[1]) << row[0];
+  }
+  EXPECT_TRUE(suits_platform({"linux", "arm", ""}, {"linux", "arm", "v6"}));
+  EXPECT_FALSE(suits_platform({"linux", "arm", "v7"}, {"linux", "arm", "v6"}));
+}
+
 TEST(ImagePolicy, ATransportsRuleWinsOverTheDefault) {
   const char* policy = R"({"default": [{"type": "reject"}], "transports": {
       "docker-archive": {"": [{"type": "insecureAcceptAnything"}]}}})";
   EXPECT_TRUE(check_unsigned_allowed(policy, "docker-archive"));
   EXPECT_FALSE(check_unsigned_allowed(policy, "oci-archive"));
   EXPECT_FALSE(check_unsigned_allowed("{", "docker-archive"));
+}
+
+TEST(RegistryRules, OnlyItsOwnTableMakesARegistryInsecure) {
+  const std::string table = "[[registry]]\nlocation = 'a:1'\n";
+  EXPECT_TRUE(declares_insecure(table + "insecure = true", "a:1"));
+  EXPECT_FALSE(declares_insecure(table + "insecure = true", "a"));
+  EXPECT_FALSE(declares_insecure(table + "# insecure = true", "a:1"));
+  EXPECT_FALSE(declares_insecure(table + "[[registry.mirror]]\ninsecure = true", "a:1"));
+  EXPECT_FALSE(declares_insecure(table + "insecure = true\n" + table, "a:1"));
 }
 
 TEST(RegistryRules, TheMostSpecificScopeOfThePolicyDecides) {

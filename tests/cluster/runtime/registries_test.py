@@ -1,0 +1,132 @@
+"""Registries whose tags move, that restart, or that name other hosts."""
+import base64
+import json
+import time
+
+import search_path  # noqa: F401
+from containers import main
+from docker_api import Api
+from lab import slow, wait_until
+from pull_images_test import RegistryTest
+from registry import PASSWORD, USER
+
+PROXY = "127.0.0.1:5001"
+LOGIN = {"X-Registry-Auth": base64.urlsafe_b64encode(
+    json.dumps({"username": USER, "password": PASSWORD}).encode())}
+
+
+class Registries(RegistryTest):
+    def setUp(self):
+        super().setUp()
+        self.api = Api(self.lab.env("h1")["DOCKER_SOCKET"])
+        self.steer("logins")
+
+    def upload(self, name):
+        """Pushes a new image with the login, and returns the output."""
+        self.shoal("load", "-i", self.archive(f"{name}:1", name))
+        return self.api.request("POST", f"/images/{name}/push", None, LOGIN, tag=1).body.decode()
+
+    def assert_login_reached_only(self, host):
+        self.assertEqual(set((self.files / "logins").read_text().split()), {host})
+
+    def test_a_digest_outlasts_every_change_of_its_tag(self):
+        name = self.push("app:1", "pinned")
+        self.push("app:here", "pinned")
+        pins = []
+        for other in ("s390x", "riscv64", "ppc64le"):
+            self.registry.push_list("app:1", {"amd64": "app:here", other: "app:here"})
+            self.shoal("pull", name)
+            pins.append(f"{self.registry.address}/app@{self.registry.digest('app:1')}")
+        self.shoal("push", name)
+        pins.append(f"{self.registry.address}/app@{self.registry.digest('app:1')}")
+        self.assertEqual(list(self.images()), [name])
+        self.shoal("tag", name, "second:1")
+        self.shoal("pull", self.push("app:1", "newer"))
+        self.assertCountEqual(self.api("GET", "/images/second:1/json")["RepoDigests"], pins)
+        self.assertEqual(self.version(pins[0]), "pinned")
+        self.shoal("rmi", name, "second:1")
+        self.assertEqual(self.api("GET", "/images/json"), [])
+
+    @slow
+    def test_a_layer_resumes_after_an_outage(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        for each in ("cut", "away", "ranges"):
+            self.steer(each)
+        pull = self.start("pull", name)
+        wait_until(lambda: not (self.files / "cut").exists(), "the layer has broken off")
+        time.sleep(25)
+        (self.files / "away").unlink()
+        self.assertEqual(pull.wait(timeout=60), 0)
+        self.assertIn("bytes=", (self.files / "ranges").read_text())
+        self.assertEqual(self.version(name), "1")
+
+    @slow
+    def test_a_pull_gives_up_on_a_registry_that_stays_away(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        self.steer("cut")
+        self.steer("away")
+        self.assertNotEqual(self.start("pull", name).wait(timeout=120), 0)
+        wait_until(lambda: not self.work_files(), "the partial layer is removed")
+
+    def test_a_push_to_another_upload_host_is_refused(self):
+        for scheme in ("password", "tokens"):
+            self.steer(scheme)
+            for method in ("POST", "PATCH"):
+                self.steer("upload", method)
+                output = self.upload(f"{PROXY}/{scheme}")
+                self.assert_login_reached_only(PROXY)
+                self.assertRegex(output, "localhost:5001.* for uploads")
+            (self.files / "upload").unlink()
+            self.assertIn("digest: sha256:", self.upload(f"{PROXY}/{scheme}"))
+            (self.files / scheme).unlink()
+
+    @slow
+    def test_relative_addresses_are_the_remedy(self):
+        self.steer("password")
+        self.steer("upload", "POST")
+        config = self.registry.directory / "config.yml"
+        self.addCleanup(self.registry.start)
+        self.addCleanup(self.registry.stop)
+        self.addCleanup(config.write_text, config.read_text())
+        config.write_text(config.read_text().replace('"addr"', '"relativeurls": true, "addr"'))
+        self.registry.stop()
+        self.registry.start()
+        self.assertIn("digest: sha256:", self.upload(f"{PROXY}/relative"))
+        self.assert_login_reached_only(PROXY)
+
+    @slow
+    def test_a_password_does_not_follow_a_redirect_to_a_subdomain(self):
+        (self.files / "hosts").write_text("127.0.0.1 localhost files.localhost\n")
+        self.lab.on("h1", "mount", "--bind", self.files / "hosts", "/etc/hosts")
+        self.addCleanup(self.lab.on, "h1", "umount", "/etc/hosts")
+        self.push("app:1", "redirected")
+        self.steer("password", "files.localhost:5001")
+        pushed = self.upload("localhost:5001/sub")
+        self.steer("no-head")  # This leaves the pull to skopeo.
+        pulled = self.api.request("POST", "/images/create", None, LOGIN,
+                                  fromImage="localhost:5001/app:1").body.decode()
+        self.assert_login_reached_only("localhost:5001")
+        for output in (pushed, pulled):
+            self.assertIn("only to its own registry", output)
+
+    @slow
+    def test_a_blocked_registry_gets_no_upload(self):
+        conf = self.etc / "registries.conf.d/blocked.conf"
+        self.addCleanup(conf.unlink)
+        conf.write_text(f'[[registry]]\nlocation = "{PROXY}"\nblocked = true\n')
+        self.steer("requests")
+        self.assertIn("forbids", self.upload(f"{PROXY}/blocked"))
+        self.assertEqual((self.files / "requests").read_text(), "")
+
+    def test_an_image_without_its_configuration_is_listed_and_a_pull_repairs_it(self):
+        name = self.push("app:1", "repaired")
+        self.shoal("pull", name)
+        self.ctr("content", "rm", self.api("GET", f"/images/{name}/json")["Id"])
+        self.lab("restart", "h1")
+        self.assertEqual([each["RepoTags"] for each in self.api("GET", "/images/json")], [[name]])
+        self.shoal("pull", name)
+        self.assertEqual(self.version(name), "repaired")
+
+
+if __name__ == "__main__":
+    main()
