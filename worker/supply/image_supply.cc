@@ -54,8 +54,13 @@ std::optional<OfferedImage> choose_offer(const std::vector<OfferedImage>& offers
                                          const containerd::Image* own) {
   std::vector<TagClaim> claims;
   claims.reserve(offers.size() + 1);
+  // A manager runs its own image even if another one has since pulled a namesake.
+  const bool has_original = std::ranges::any_of(offers, [](const OfferedImage& each) {
+    return !each.offer.registry_tag() && each.offer.named_by() == each.sources.front()->id();
+  });
   for (const OfferedImage& each : offers) {
-    claims.push_back({each.sources.front()->id(), {each.offer.named_at(), each.offer.named_by()}});
+    const int64_t named_at = has_original && each.offer.registry_tag() ? 0 : each.offer.named_at();
+    claims.push_back({each.sources.front()->id(), {named_at, each.offer.named_by()}});
   }
   if (own != nullptr) {
     claims.push_back({"", decode_receipt(record_label(*own, image_label::kReceived))});

@@ -76,7 +76,7 @@ Result<ImageDocuments> verify_offer(const std::string& key, const supply::Offer&
   if (at != std::string::npos && key.substr(at + 1) != offer.manifest_digest()) {
     // containerd does not keep manifest lists, so the node relies on the manager's record.
     if (key.substr(at + 1) != offer.digest()) return data_loss("the image has another digest");
-    if (!choose_entry({{.platform = image.config.platform}}, host_platform())) {
+    if (!choose_entry({{.platform = image.config.platform}}, newest_host_platform())) {
       return not_found("the manager has the image only for " +
                        platform_text(image.config.platform) + ": let this node reach the registry");
     }

@@ -153,6 +153,15 @@ TEST_F(SupplyTest, ALookupWaitsForAFollowerThatDoesNotKnowTheTaskYet) {
   EXPECT_EQ(lookup.failures, "manager h2: gone");
 }
 
+TEST_F(SupplyTest, AManagersOwnImageWinsOverANamesakeThatAnotherPulledLater) {
+  first_->offer("built", 1);
+  second_->offer("pulled", 2);
+  (*second_->offers.mutable_offers())[kSuppliedTag].set_registry_tag(true);
+  EXPECT_EQ(look_up().offers.at(kSuppliedTag).offer.id(), "built");
+  first_->offer("built", 1, "h2");
+  EXPECT_EQ(look_up().offers.at(kSuppliedTag).offer.id(), "pulled");
+}
+
 TEST_F(SupplyTest, AReceivedTagMovesOnlyForward) {
   hold_copy("second", {2, "h1"});
   first_->afterwards = unavailable("gone");

@@ -9,6 +9,7 @@
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
 #include "worker/runtime/images/registry_errors.h"
+#include "worker/runtime/images/registry_reader.h"
 #include "worker/supply/image_supply.h"
 
 namespace shoal::worker {
@@ -16,6 +17,8 @@ namespace {
 
 // The managers are asked if a registry has not answered within this time.
 constexpr Duration kSilentRegistry = std::chrono::seconds(10);
+constexpr char kRefusedByRegistry[] =
+    "a manager has the image, but the registry has refused this service's login";
 
 bool is_by_digest(const std::string& reference) { return reference.find('@') != std::string::npos; }
 bool is_by_tag(const std::string& reference) {
@@ -59,6 +62,10 @@ class ImageFetch {
 
   Status fetch_missing() {
     if (manager::is_image_id(key_)) return fetch_by_id();
+    if (const auto own = managers_own_image()) {
+      SHOAL_TRY(receive_if_allowed(*own));
+      return follow_tag();
+    }
     std::stop_source cancel_pull;
     std::optional<OfferedImage> offered;
     // A registry that does not answer would hold up the task for minutes.
@@ -89,14 +96,71 @@ class ImageFetch {
     }
     if (!lookup.offers.contains(key_)) return ok_status();
     const OfferedImage& newer = lookup.offers.at(key_);
-    if (!newer.offer.registry_tag() && !newer.offer.from_registry()) return receive(newer);
-    // This image belongs to the registry, which decides first whether the node may have it.
+    if (!newer.offer.registry_tag()) return receive_if_allowed(newer);
     const Status pulled = pull({});
-    if (pulled) return ok_status();
-    return may_take(newer) ? receive(newer) : pull_error(pulled.error());
+    return pulled ? pulled : pull_error(pulled.error());
+  }
+
+  // Updates a tag that this node has pulled or pushed.
+  Status refresh(Images::Found& found) {
+    if (const auto own = managers_own_image(); own && is_from_other_manager(*own)) {
+      return own->offer.id() == found.image.id() ? ok_status() : receive_if_allowed(*own);
+    }
+    const Status refreshed = with_each_login(image_, [&](containers::RegistryAuth auth) {
+      if (found.pulled_by) *found.pulled_by->mutable_auth() = std::move(auth);
+      return images_.refresh(found);
+    });
+    if (!refreshed) {
+      log::warn("tasks", "cannot check for a newer image, using the local one image={} error={}",
+                image_.reference, refreshed.error().message);
+    }
+    return ok_status();
   }
 
  private:
+  // Returns the image that a user has built, loaded or tagged under this tag on a manager.
+  std::optional<OfferedImage> managers_own_image() {
+    if (!manager::is_tag_key(key_)) return std::nullopt;
+    const auto lookup = supply_.look_up({key_});
+    if (lookup && lookup->offers.contains(key_) && !lookup->offers.at(key_).offer.registry_tag()) {
+      return lookup->offers.at(key_);
+    }
+    if (!lookup || !lookup->failures.empty()) {
+      log::info("tasks", "some managers were not asked for their own image image={} error={}",
+                image_.reference, lookup ? lookup->failures : lookup.error().message);
+    }
+    return std::nullopt;
+  }
+
+  // The other managers may still have copies of an image whose tag this one has since pulled.
+  bool is_from_other_manager(const OfferedImage& image) const {
+    return std::ranges::any_of(supply_.ports().managers(), [&image](const auto& source) {
+      return source->id() == image.offer.named_by();
+    });
+  }
+
+  // If the image belongs to the registry, that decides first whether the node may have it.
+  Status receive_if_allowed(const OfferedImage& image) {
+    if (!image.offer.from_registry()) return receive(image);
+    const Status asked = with_each_login(image_, [&](containers::RegistryAuth auth) {
+      const RegistryAccess access{std::move(auth), false, kSilentRegistry, images_.stop_token()};
+      return note_refusal(describe_target(images_.registries(), key_, access));
+    });
+    if (asked || (may_take(image) && asked.error().code != ErrorClass::kPermissionDenied)) {
+      return receive(image);
+    }
+    if (!may_take(image)) failures_ = kRefusedByRegistry;
+    return pull_error(asked.error());
+  }
+
+  template <typename Answer>
+  Status note_refusal(const Result<Answer>& answer) {
+    if (answer || answer.error().code == ErrorClass::kUnauthenticated) {
+      supply_.set_refused(pull_id(), !answer);
+    }
+    return answer ? ok_status() : Status(answer.error());
+  }
+
   Status fetch_by_id() {
     if (const auto offered = find_offer()) return receive(*offered);
     return not_found("No such image: " + key_ + ": no reachable manager has it, so build or load " +
@@ -115,11 +179,7 @@ class ImageFetch {
     };
     return with_each_login(image_, [&](containers::RegistryAuth auth) -> Status {
       *request.mutable_auth() = std::move(auth);
-      const auto pulled = images_.pull(request, note_answer, cancel);
-      if (pulled || pulled.error().code == ErrorClass::kUnauthenticated) {
-        supply_.set_refused(pull_id(), !pulled);
-      }
-      return pulled ? ok_status() : Status(pulled.error());
+      return note_refusal(images_.pull(request, note_answer, cancel));
     });
   }
 
@@ -146,7 +206,7 @@ class ImageFetch {
     if (image.offer.registry_tag()) {
       failures_ = "a manager has pulled this tag, but supplies it only to a pinned service";
     } else if (!may_take(image)) {
-      failures_ = "a manager has the image, but the registry has refused this service's login";
+      failures_ = kRefusedByRegistry;
     }
     return may_take(image) ? std::optional(image) : std::nullopt;
   }
@@ -216,14 +276,7 @@ Result<std::string> fetch_task_image(ImageSupply& supply, const TaskImage& image
   } else if (image.refresh && found->received) {
     SHOAL_TRY(ImageFetch(supply, image).follow_tag());
   } else if (image.refresh && found->pulled_by) {
-    const Status refreshed = with_each_login(image, [&](containers::RegistryAuth auth) {
-      *found->pulled_by->mutable_auth() = std::move(auth);
-      return images.refresh(*found);
-    });
-    if (!refreshed) {
-      log::warn("tasks", "cannot check for a newer image, using the local one image={} error={}",
-                image.reference, refreshed.error().message);
-    }
+    SHOAL_TRY(ImageFetch(supply, image).refresh(*found));
   }
   return std::string();
 }

@@ -2,8 +2,9 @@
 //
 // A pinned image is pulled by its digest, and only if it is missing. For an image that is not
 // pinned, the first task of each revision also asks the registry whether the tag was pushed again.
-// An image that cannot be pulled, or that is named by its ID, comes from a manager. A tag that came
-// from a manager is checked against the managers instead of the registry.
+// An image that cannot be pulled, or that is named by its ID, comes from a manager. So does a tag
+// that a user has set on a manager, because the registry may have another image of that name. A tag
+// that came from a manager is checked against the managers instead of the registry.
 //
 // Thread rule: the functions that read the catalogue run on its strand. The others block.
 #pragma once

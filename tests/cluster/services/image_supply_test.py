@@ -46,6 +46,15 @@ class Supply(SupplyTest):
         self.assertEqual(self.transfers("h2", second), [(1, len(self.layer("two", MEGABYTE)))])
         self.assertEqual(self.image_ids("h3") & {first, second, own}, {first, own})
 
+    def test_the_managers_image_wins_over_a_namesake_in_a_registry(self):
+        for host in ("h2", "h3"):
+            name = Registry(self.lab, host, self.addCleanup).push(
+                f"docker-archive:{self.archive('x:1', 'namesake')}", "shared:1")
+        self.shoal("pull", name, host="h3")
+        self.shoal("load", "-i", self.archive(name, "built"))
+        self.create("shared", name, "--mode", "global")
+        self.expect_release("shared", "built", *self.hosts)
+
     def test_a_service_that_is_pinned_to_an_id_keeps_its_image_through_prunes(self):
         old = self.load("app", "old")
         self.create("app", old, "--replicas", "0", "--label", "com.docker.stack.image=shop-app",
