@@ -99,6 +99,23 @@ void link_own_names(containers::ContainerSpec& spec, const AssignedTask& task,
   }
 }
 
+// Compose names a container PROJECT-SERVICE-NUMBER, and other containers may connect to that name.
+void add_compose_name(containers::ContainerSpec& spec, const AssignedTask& task) {
+  const manager::Labels& labels = task.service_labels;
+  if (!manager::is_of_project(labels)) return;
+  const std::string& project = labels.at(kComposeProjectLabel);
+  if (!task.service_name.starts_with(project + "_")) return;
+  const std::string name = project + "-" + task.service_name.substr(project.size() + 1) + "-" +
+                           std::to_string(task.task.slot);
+  if (task.task.slot == 0 || !is_host_name(name)) return;
+  for (containers::Attachment& attachment : *spec.mutable_networks()) {
+    if (attachment.endpoint_id().empty()) continue;
+    const bool is_declared = std::ranges::count(task.spec.networks, NetworkId(attachment.network()),
+                                                &manager::NetworkUse::network) != 0;
+    if (is_declared) attachment.mutable_spec()->add_aliases(name);
+  }
+}
+
 // They replace the service's variables of the same names.
 void add_resource_variables(containers::ContainerSpec& spec,
                             const manager::GenericResources& assigned) {
@@ -173,6 +190,7 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
   }
   add_networks(spec, task, catalogue);
   link_own_names(spec, task, catalogue);
+  add_compose_name(spec, task);
   return spec;
 }
 

@@ -109,6 +109,15 @@ TEST_F(TaskContainerTest, SecretsComeWithItsStartAndNotWithItsSpec) {
   EXPECT_TRUE(catalogue.files().empty());
 }
 
+TEST_F(TaskContainerTest, OnlyATaskOfAProjectHasTheNameOfComposesContainer) {
+  task_.service_name = "my_shop_web_v2";
+  task_.service_labels["com.docker.stack.namespace"] = "my_shop";
+  EXPECT_EQ(make()->networks(0).spec().aliases_size(), 0);
+  task_.service_labels["com.docker.compose.project"] = "my_shop";
+  EXPECT_THAT(make()->networks(1).spec().aliases(), ElementsAre("my_shop-web_v2-2"));
+  EXPECT_EQ(make()->networks(2).spec().aliases_size(), 0) << "the ingress network has no names";
+}
+
 TEST_F(TaskContainerTest, GenericResourcesBecomeVariables) {
   spec_.add_env("DOCKER_RESOURCE_SSD=forged");
   task_.task.generic_resources = {{"nvidia-gpu", 0, "a"}, {"nvidia-gpu", 0, "b"}, {"ssd", 3, ""}};

@@ -20,6 +20,11 @@ bool Draft::has_own_placement() const {
   return is_global() || !members_at(source, "deploy.placement").empty();
 }
 
+bool Draft::has_health_check() const {
+  const auto test = texts_at(service.spec, joined({kContainerPath, ".Healthcheck.Test"}));
+  return test.empty() ? image.has_health_check : test.front() != "NONE";
+}
+
 void Draft::refuse(const std::string& key, const std::string& why) {
   stack.refusals.insert(joined({"services.", service.key, key.empty() ? "" : ".", key, ": ", why}));
 }

@@ -48,6 +48,7 @@ struct Draft {
   bool has_slots() const { return !is_global() && !service.is_job(); }
   // Returns whether the file places the tasks itself, under `deploy`.
   bool has_own_placement() const;
+  bool has_health_check() const;
 
   void refuse(const std::string& key, const std::string& why);
   void warn(const std::string& text);
@@ -61,9 +62,15 @@ void translate_mounts(Draft& draft);
 void translate_files(Draft& draft);
 void translate_networks(Draft& draft);
 void translate_ports(Draft& draft);
+void unset_variables(Draft& draft);
+void tie_to_host(Draft& draft);
 void choose_policies(Draft& draft);
 void place_services(std::vector<Draft>& drafts);
 void keep_identity(Draft& draft);
+void note_caveats(Draft& draft);
+
+// Returns items of `volumes` for the secrets and configs whose files the managers cannot store.
+Value::Array files_to_bind(const Draft& draft);
 
 // Mounts a read-only file of this host as a secret. Returns false if it must stay a bind.
 bool mount_as_secret(Draft& draft, const std::string& path, const std::string& target);

@@ -89,23 +89,65 @@ Result<uint32_t> mode_of(const Value& use) {
   return parse_unsigned("mode", mode.text(), mode.as<std::string>() == nullptr ? 10 : 8);
 }
 
+std::string target_of_use(const Value& use) {
+  return text_at(use, text_at(use, "target").empty() ? "source" : "target");
+}
+
+// Compose binds a file, which may therefore be empty, large or a directory.
+bool must_be_bound(const Draft& draft, const FileKind& kind, const Value& definition) {
+  const auto found = draft.facts.host_files.find(text_at(definition, "file"));
+  if (found == draft.facts.host_files.end() || is_external(definition) ||
+      !text_at(definition, "template_driver").empty()) {
+    return false;
+  }
+  const Result<HostFile>& file = found->second;
+  if (!file) return file.error().code == ErrorClass::kInvalidArgument;
+  return file->data.empty() || (&kind == &kSecret && file->data.size() > manager::kMaxSecret);
+}
+
+// 0.4.0 has let every user read a file, and the service may have come to rely on that.
+bool would_lose_access(const Draft& draft, const FileName& name, const HostFile& file) {
+  if (draft.deployed == nullptr || (file.mode & kDefaultMode) == kDefaultMode) return false;
+  const Value* const use = find_item(items_at(draft.deployed->spec(), name.first->uses),
+                                     name.first->name_key, name.second);
+  return use != nullptr && number_at(*use, "File.Mode") == kDefaultMode;
+}
+
+Value with_access_of(const HostFile& file, const std::string& target) {
+  return Value::object({{"Name", target},
+                        {"UID", std::to_string(file.uid)},
+                        {"GID", std::to_string(file.gid)},
+                        {"Mode", file.mode}});
+}
+
 void translate_file_use(Draft& draft, const FileKind& kind, const Value& use) {
   const std::string key = text_at(use, "source");
+  const Value& definition = draft.project.entry(kind.section, key);
+  if (must_be_bound(draft, kind, definition)) return;
   const FileName name{&kind, draft.project.name_of(kind.section, key)};
-  if (const Status defined = define_file(draft, name, draft.project.entry(kind.section, key));
-      !defined) {
+  if (const Status defined = define_file(draft, name, definition); !defined) {
     draft.stack.refusals.insert(joined({kind.section, ".", key, ": ", defined.error().message}));
+  }
+  std::set<std::string>& caveats = draft.service.caveats;
+  const auto file = draft.facts.host_files.find(text_at(definition, "file"));
+  const auto is_given = [&use](const char* member) { return !at(use, member).is_null(); };
+  if (file == draft.facts.host_files.end()) {
+    if (!is_external(definition)) caveats.insert(joined({kind.section, ": they are read-only"}));
+  } else if (std::ranges::any_of(std::array{"uid", "gid", "mode"}, is_given)) {
+    caveats.insert(joined({kind.section, ": uid, gid and mode apply to a file too"}));
+  } else if (file->second && !draft.keeps_released_rules &&
+             !would_lose_access(draft, name, *file->second)) {
+    return use_file(draft, name, with_access_of(*file->second, target_of_use(use)));
   }
   const Result<uint32_t> mode = mode_of(use);
   if (!mode) return draft.refuse(kind.section, mode.error().message);
-  const auto text_or = [&](const char* member, const std::string& otherwise) {
-    return text_at(use, member).empty() ? otherwise : text_at(use, member);
+  const auto id = [&use](const char* member) {
+    return text_at(use, member).empty() ? "0" : text_at(use, member);
   };
-  use_file(draft, name,
-           Value::object({{"Name", text_or("target", key)},
-                          {"UID", text_or("uid", "0")},
-                          {"GID", text_or("gid", "0")},
-                          {"Mode", *mode}}));
+  use_file(
+      draft, name,
+      Value::object(
+          {{"Name", target_of_use(use)}, {"UID", id("uid")}, {"GID", id("gid")}, {"Mode", *mode}}));
 }
 
 }  // namespace
@@ -159,13 +201,25 @@ bool mount_as_secret(Draft& draft, const std::string& path, const std::string& t
   if (const Status added = add_file(draft, name, {}, file.data); !added) {
     draft.refuse("volumes", added.error().message);
   }
-  use_file(draft, name,
-           Value::object({{"Name", target},
-                          {"UID", std::to_string(file.uid)},
-                          {"GID", std::to_string(file.gid)},
-                          {"Mode", file.mode}}));
+  use_file(draft, name, with_access_of(file, target));
   draft.service.decisions.push_back("gets a copy of " + path + ", as a secret");
   return true;
+}
+
+Value::Array files_to_bind(const Draft& draft) {
+  Value::Array items;
+  for (const FileKind* kind : {&kSecret, &kConfig}) {
+    for (const Value& use : items_at(draft.source, kind->section)) {
+      const Value& definition = draft.project.entry(kind->section, text_at(use, "source"));
+      if (!must_be_bound(draft, *kind, definition)) continue;
+      items.push_back(
+          Value::object({{"type", "bind"},
+                         {"source", at(definition, "file")},
+                         {"target", manager::absolute_target(kind->kind, target_of_use(use))},
+                         {"read_only", true}}));
+    }
+  }
+  return items;
 }
 
 void translate_files(Draft& draft) {

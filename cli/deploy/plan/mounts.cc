@@ -71,6 +71,7 @@ MountsByTarget collect_mounts(Draft& draft, const std::string& key, int depth) {
   }
   Value::Array items = items_at(source, "volumes");
   for (const std::string& text : texts_at(source, "tmpfs")) items.push_back(tmpfs_item(text));
+  if (depth == 0) std::ranges::copy(files_to_bind(draft), std::back_inserter(items));
   for (const Value& item : items) mounts[clean_path(text_at(item, "target"))] = {item, key};
   return mounts;
 }

@@ -222,7 +222,8 @@ void add_line(std::string& text, std::string verb, const std::string& rest) {
   text += joined({"  ", verb, rest, "\n"});
 }
 
-void add_service_lines(std::string& text, const Service& service, const ServiceStep& step,
+// Returns whether it has shown the decisions.
+bool add_service_lines(std::string& text, const Service& service, const ServiceStep& step,
                        bool all_decisions) {
   const char* verb = step.action == Action::kKeep       ? "keep"
                      : step.action == Action::kCreate   ? "create"
@@ -240,9 +241,24 @@ void add_service_lines(std::string& text, const Service& service, const ServiceS
   };
   if (!all_decisions && step.action != Action::kCreate &&
       std::ranges::all_of(step.changes, is_routine)) {
-    return;
+    return false;
   }
   for (const std::string& decision : service.decisions) add_line(text, "", "  " + decision);
+  return true;
+}
+
+// Returns the caveats of the services whose decisions it has shown.
+std::string add_services(std::string& text, const Plan& plan, bool all_decisions) {
+  std::map<std::string, std::vector<std::string>> keys;
+  for (const Service& service : plan.stack.services) {
+    if (!add_service_lines(text, service, plan.services.at(service.key), all_decisions)) continue;
+    for (const std::string& caveat : service.caveats) keys[caveat].push_back(service.key);
+  }
+  std::string caveats = keys.empty() ? "" : "These settings work differently on a cluster:\n";
+  for (const auto& [caveat, services] : keys) {
+    caveats += joined({"  ", caveat, " (", shortened(services), ")\n"});
+  }
+  return caveats;
 }
 
 }  // namespace
@@ -284,14 +300,13 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
                joined({kind->noun, " ", name.second}));
     }
   }
-  for (const Service& service : stack.services) {
-    add_service_lines(text, service, plan.services.at(service.key), all_decisions);
-  }
+  const std::string caveats = add_services(text, plan, all_decisions);
   for (const Orphan& orphan : plan.orphans) {
     add_line(text, plan.prunes ? "remove" : "leave",
              joined({orphan.noun, " ", orphan.name,
                      plan.prunes ? "" : ", which the project no longer has (see --prune)"}));
   }
+  text += caveats;
   if (!stack.ignored.empty()) {
     text += "These keys have no meaning on a cluster: " + listed(stack.ignored) + "\n";
   }

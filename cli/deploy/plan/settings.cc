@@ -345,11 +345,6 @@ void choose_restart_policy(Draft& draft) {
   }
 }
 
-bool has_health_check(const Draft& draft) {
-  const auto test = texts_at(draft.service.spec, joined({kContainerPath, ".Healthcheck.Test"}));
-  return test.empty() ? draft.image.has_health_check : test.front() != "NONE";
-}
-
 bool is_routed_by_traefik(const Value& spec) {
   const auto configures = [](const auto& label) { return label.first.starts_with("traefik."); };
   return std::ranges::any_of(members_at(spec, "Labels"), configures) &&
@@ -366,7 +361,7 @@ void hasten_rare_health_check(Draft& draft) {
     return static_cast<int64_t>(own != 0 ? own : number_at(draft.image.health_check, key));
   };
   if (time("StartPeriod") != 0) return;
-  int64_t period = has_health_check(draft) ? time("Interval") : 0;
+  int64_t period = draft.has_health_check() ? time("Interval") : 0;
   // A manager that lacks the image keeps the choice of the one that had it.
   if (!draft.image.inspected && draft.deployed != nullptr) {
     period = static_cast<int64_t>(
@@ -387,7 +382,7 @@ void shorten_outages(Draft& draft) {
 void choose_update_policy(Draft& draft) {
   constexpr int64_t kMonitorNanoseconds = 5'000'000'000;
   Value& spec = draft.service.spec;
-  const bool serves = has_health_check(draft) || !items_at(spec, kPortsPath).empty() ||
+  const bool serves = draft.has_health_check() || !items_at(spec, kPortsPath).empty() ||
                       !conditions_of_dependents(draft).empty() || is_routed_by_traefik(spec);
   // Two tasks on the host's network would compete for its ports.
   const bool must_be_alone = draft.has_writable_mount ||

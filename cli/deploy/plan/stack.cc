@@ -157,15 +157,16 @@ Stack translate_with(const Project& project, const Facts& facts,
     if (draft.deployed != nullptr && draft.deployed->stack() != stack.name) {
       draft.refuse("", "service " + name + " exists outside this stack; choose another name");
     }
-    for (const auto step :
-         {translate_settings, translate_image, translate_dependencies, translate_mounts,
-          translate_files, translate_networks, translate_ports, choose_policies}) {
+    for (const auto step : {translate_settings, translate_image, translate_dependencies,
+                            translate_mounts, translate_files, translate_networks, translate_ports,
+                            unset_variables, tie_to_host, choose_policies}) {
       step(draft);
     }
   }
   place_services(drafts);
   for (Draft& draft : drafts) {
     keep_identity(draft);
+    note_caveats(draft);
     if (const Status valid = check_spec(draft); !valid) draft.refuse("", valid.error().message);
   }
   refuse_running_containers(drafts, facts, stack);

@@ -26,6 +26,8 @@ struct Service {
   Value spec;  // It names networks, secrets and configs, and has none of their IDs.
   std::vector<Dependency> dependencies;
   std::vector<std::string> decisions;  // for the user
+  // Each names a setting, and says how it works differently than on one host.
+  std::set<std::string> caveats{};
 
   bool is_job() const;
   bool runs_at_deployment() const;  // It is a job without a schedule.

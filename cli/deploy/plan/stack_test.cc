@@ -44,7 +44,7 @@ TEST(ComposeTranslation, ConvertsEachSetting) {
   const std::vector<std::array<const char*, 3>> expected = {
       {"app", "Command", R"([""])"},
       {"app", "Args", R"(["sh","-c","echo $HOME"])"},
-      {"app", "Env", R"(["BRACES={{\"{\"}}{{\"{\"}}{{\"{\"}}x}}}","EMPTY=","N=5"])"},
+      {"app", "Env", R"(["BRACES={{\"{\"}}{{\"{\"}}{{\"{\"}}x}}}","EMPTY=","N=5","UNSET"])"},
       {"app", "User", "5:6"},
       {"app", "Dir", "/srv"},
       {"app", "Labels", R"({"com.docker.stack.namespace":"all","tier":"back"})"},
