@@ -125,7 +125,12 @@ struct UpdateService {
   uint64_t decided_on = 0;
   WallTime decided_at{};
   RunState run_state = RunState::kKeep;
+
+  // These two need kEarlierSpecVersion.
+  bool keeps_earlier = false;  // The service begins to keep Service::earlier.
+  bool to_earlier = false;     // The rollback returns to that spec.
 };
+inline constexpr uint32_t kEarlierSpecVersion = 12;
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
   ServiceId id;

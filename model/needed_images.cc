@@ -45,6 +45,7 @@ std::string image_key(const TaskSpec& task) {
 void NeededImages::add(const Service& service) {
   add(service, service.spec.task);
   if (service.previous) add(service, service.previous->task);
+  if (service.earlier) add(service, service.earlier->task);
   for (const auto& [revision, task] : service.former) add(service, task);
 }
 

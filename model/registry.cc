@@ -46,6 +46,7 @@ void update_credentials(Service& service, const std::optional<RegistryCredential
   if (all.empty()) return;
   std::set<std::string> needed = {image_registry(service.spec.task.image)};
   if (service.previous) needed.insert(image_registry(service.previous->task.image));
+  if (service.earlier) needed.insert(image_registry(service.earlier->task.image));
   for (const auto& [revision, task] : service.former) needed.insert(image_registry(task.image));
   std::erase_if(all, [&](const auto& each) { return !needed.contains(each.registry); });
 }

@@ -208,7 +208,7 @@ struct Service {
   WallTime created_at;
   WallTime updated_at;
   uint64_t version = 0;
-  // At most one for each registry that `spec`, `previous` or `former` pulls from.
+  // At most one for each registry that `spec`, `previous`, `earlier` or `former` pulls from.
   std::vector<RegistryCredentials> registry_credentials;
   uint64_t files_index = 0;  // the newest TaskFile::rollout_index that the service has followed
   // If only new versions of files caused the last change, the `spec_version` before it; else 0.
@@ -217,6 +217,11 @@ struct Service {
   std::optional<ScheduleState> schedule{};
   bool stopped = false;   // No task is to run. The slots keep their history and their data.
   WallTime started_at{};  // The restart policy does not apply to a task that ended before this.
+  std::optional<ServiceSpec> earlier{};  // the release before `previous`; a rollback keeps it
+
+  const std::optional<ServiceSpec>& rollback_target(bool to_earlier) const {
+    return to_earlier ? earlier : previous;
+  }
 
   // None: no task runs it any more.
   const TaskSpec* task_of(uint64_t number) const {

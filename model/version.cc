@@ -157,7 +157,11 @@ bool says_more_than_sentences(const Operation& operation) {
 // It also brought the runtimes of services, which an older leader would not place correctly.
 // Version 12 brought node conditions and task reasons that their messages do not imply.
 // It also brought the tasks that stand in for a held node, and stopped services.
+// It also brought the earlier specs of services.
 uint32_t version_of(const Operation& operation) {
+  if (const auto* op = std::get_if<UpdateService>(&operation)) {
+    if (op->keeps_earlier || op->to_earlier) return kEarlierSpecVersion;
+  }
   if (says_more_than_sentences(operation) || marks_stand_ins(operation)) return kConditionsVersion;
   if (stops_or_starts(operation)) return kConditionsVersion;
   const ServiceSpec* const spec = service_spec_in(operation);

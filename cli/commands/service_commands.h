@@ -31,6 +31,7 @@ struct ServiceUpdateCommand {
   bool force = false;     // new tasks, although nothing changes
   bool rollback = false;  // to the spec before
   bool detach = false;
+  bool earlier = false;  // The rollback goes one release further back.
 };
 struct ServiceScaleCommand {
   std::vector<std::pair<std::string, uint32_t>> services;

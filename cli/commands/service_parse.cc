@@ -63,6 +63,8 @@ class Builder {
         service_, "rollback", "Roll back a service to its previous configuration");
     rollback->rollback = true;
     add_service(back, rollback->service);
+    back->add_flag("--earlier", rollback->earlier,
+                   "Return to the release before the one that the last update replaced");
     add_following(back, rollback->detach);
 
     auto [scale, scaled] =

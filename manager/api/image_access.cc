@@ -13,7 +13,8 @@ NeededImages needed_images(const Store& store) {
     // The store keeps a revision for as long as the service's history has a task of it.
     Service live{.spec = service->spec,
                  .spec_version = service->spec_version,
-                 .previous = service->previous};
+                 .previous = service->previous,
+                 .earlier = service->earlier};
     if (!service->former.empty()) {
       for (const Task* task : store.tasks_of(service->id)) {
         const auto former = service->former.find(task->revision);

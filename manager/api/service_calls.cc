@@ -102,6 +102,7 @@ void add_task_details(const Store& store, const std::vector<control::TaskView>& 
     services::Service& added = *response.add_services();
     added = wire::to_wire(*service);
     added.clear_previous();
+    added.clear_earlier();
   }
 }
 
@@ -205,13 +206,14 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     control::ServiceChange wanted{asked.service(), asked.spec_version(), {}};
     wanted.credentials = SHOAL_TRY(wire::credentials_in(asked));
     wanted.run_job_again = asked.run_job_again();
+    wanted.to_earlier = asked.to_earlier();
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
     const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
-    if (std::get<UpdateService>(command.operation).rollback && stored->previous) {
-      SHOAL_TRY(
-          control::check_network_labels(store, *stored->previous, stored, summarize_container));
+    const std::optional<ServiceSpec>& back = stored->rollback_target(wanted.to_earlier);
+    if (std::get<UpdateService>(command.operation).rollback && back) {
+      SHOAL_TRY(control::check_network_labels(store, *back, stored, summarize_container));
     }
     if (wanted.spec) {
       SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));

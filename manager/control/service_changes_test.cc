@@ -1,8 +1,10 @@
 // The rules of Swarm that service commands follow once all managers have kServiceUpdatesVersion.
 #include "manager/control/services.h"
 #include "manager/dispatcher/task_reports.h"
+#include "manager/store/earlier_spec.h"
 #include "manager/store/store_fixture.h"
 #include "model/ingress.h"
+#include "model/needed_images.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager::control {
@@ -82,6 +84,53 @@ TEST_F(ServiceChangesTest, AnAutomaticRollbackDropsTheFailedSpec) {
   EXPECT_EQ(app().update.state, UpdateState::kRollingBack);
   EXPECT_EQ(app().update.message, "a task failed");
   EXPECT_EQ(update(std::nullopt).error().code, ErrorClass::kConflict);
+}
+
+TEST_F(ServiceChangesTest, TheEarlierReleaseOutlastsScalingAndFailedHotfixes) {
+  set_manager_version(kEarlierSpecVersion);
+  const auto go_back = [this](uint64_t since) {
+    return update_service_once(store_, {"request", since}, {"app", 0, {}, {}, false, true},
+                               {now_, rng_});
+  };
+  create(spec_with("first"));
+  ServiceSpec second = spec_with("second");
+  apply(update(second));
+  EXPECT_EQ(go_back(0).error().code, ErrorClass::kConflict);
+  second.replicas = 3;
+  apply(update(second));
+  apply(update(spec_with("withdrawn")));
+  apply(update(std::nullopt));
+  for (const char* hotfix : {"broken", "still-broken"}) {
+    const Result<Command> command = update(spec_with(hotfix));
+    EXPECT_EQ(version_of(command->operation) == kEarlierSpecVersion, app().previous.has_value());
+    apply(command);
+    ASSERT_TRUE(run(UpdateService{.id = id_, .rollback = true, .automatic = true}).answer.ok());
+  }
+  EXPECT_NE(update(std::nullopt).error().message.find("--earlier app`"), std::string::npos);
+  NeededImages needed;
+  needed.add(app());
+  EXPECT_NE(needed.find(image_key("first")), nullptr);
+
+  const uint64_t since = store_.applied_index();
+  apply(go_back(0));
+  apply(go_back(since));  // The answer was lost.
+  EXPECT_EQ(app().spec.task.image, "first");
+  EXPECT_FALSE(app().earlier);
+  apply(update(std::nullopt));
+  EXPECT_EQ(app().spec.task.image, "second");
+}
+
+TEST(EarlierSpec, ALabelChangeForgetsAReplacedSecret) {
+  Service service;
+  service.spec.task.files.emplace_back().kind = FileKind::kSecret;
+  service.previous = service.spec;
+  ++service.spec.task.files[0].data_version;
+  ServiceSpec next = service.spec;
+  next.labels["rotated"] = "1";
+  EXPECT_FALSE(earlier_spec_after(service, {.keeps_earlier = true}, next));
+  next.task.image = "hotfix";
+  EXPECT_TRUE(earlier_spec_after(service, {.keeps_earlier = true}, next));
+  EXPECT_FALSE(earlier_spec_after(service, {}, next));  // as an older manager applies it
 }
 
 TEST_F(ServiceChangesTest, ARequestedRollbackCanBeUndone) {

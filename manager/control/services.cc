@@ -265,7 +265,10 @@ Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw) {
   const Service* found = SHOAL_TRY(store.find_service(change.service));
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
-  const std::optional<ServiceSpec>& target = change.spec ? change.spec : found->previous;
+  op.to_earlier = op.rollback && change.to_earlier;
+  op.keeps_earlier = !op.rollback && found->previous && store.check_version(kEarlierSpecVersion);
+  const std::optional<ServiceSpec>& back = found->rollback_target(op.to_earlier);
+  const std::optional<ServiceSpec>& target = change.spec ? change.spec : back;
   const ScheduleStep schedule =
       target ? schedule_step(store, *found, *target, op.rollback) : ScheduleStep::kNone;
   // Docker's clients ask for a run with each deployment.
@@ -281,7 +284,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     pin_files(store, found, op.spec.task, found->is_job() && change.run_job_again);
   }
   if (store.check_version(kServiceUpdatesVersion)) {
-    const TaskSpec& task = op.rollback && found->previous ? found->previous->task : op.spec.task;
+    const TaskSpec& task = op.rollback && back ? back->task : op.spec.task;
     // The tasks of earlier runs stay as history, so each run of a job needs its own revision.
     op.new_revision = found->is_job() && (change.run_job_again || task != found->spec.task);
     if (op.rollback) op.rollback_message = "manually requested rollback";
@@ -297,7 +300,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   if (found->stopped) op.run_state = RunState::kStartAndUpdate;
   op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);
-  const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
+  const ServiceSpec& next = op.rollback && back ? *back : op.spec;
   op.ingress_vip = gets_ingress_vip(store, next);
   SHOAL_TRY(check_port_totals(store, next, found));
   SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
@@ -329,8 +332,9 @@ bool needs_ingress(const Store& store, const Command& command) {
   if (const auto* create = std::get_if<CreateService>(&command.operation)) spec = &create->spec;
   if (const auto* update = std::get_if<UpdateService>(&command.operation)) {
     const Service* service = store.service(update->id);
-    const bool back = update->rollback && service != nullptr && service->previous;
-    spec = back ? &*service->previous : &update->spec;
+    const bool back =
+        update->rollback && service != nullptr && service->rollback_target(update->to_earlier);
+    spec = back ? &*service->rollback_target(update->to_earlier) : &update->spec;
   }
   return store.ingress() == nullptr && spec != nullptr &&
          std::any_of(spec->ports.begin(), spec->ports.end(),
@@ -350,6 +354,7 @@ std::vector<ServiceView> list_services(const Store& store, bool with_previous) {
   for (const Service* service : store.services()) {
     out.push_back(view_of(store, *service));
     out.back().service.former.clear();
+    out.back().service.earlier.reset();
     if (!with_previous) out.back().service.previous.reset();
   }
   return out;

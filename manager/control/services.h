@@ -28,6 +28,7 @@ struct ServiceChange {
   std::optional<ServiceSpec> spec;                 // none: the one before
   std::optional<RegistryCredentials> credentials;  // none: the stored ones stay
   bool run_job_again = false;                      // even if its task spec stays the same
+  bool to_earlier = false;                         // without a spec: to Service::earlier
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);

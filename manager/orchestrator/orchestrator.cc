@@ -327,7 +327,9 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   const Service* service = store_.service(id);
   if (service == nullptr) return plan_removed(id, tracked, now);
   if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
-    if (*due <= now) return Operation(file_update_of(*service));
+    UpdateService update = file_update_of(*service);
+    update.keeps_earlier = service->previous && store_.check_version(kEarlierSpecVersion);
+    if (*due <= now) return Operation(std::move(update));
     agenda_.wake_at(id, *due);
   }
   if (slots.may_have_surplus(service->spec.replicas)) {

@@ -28,7 +28,9 @@ std::vector<const Store::NetworkState*> Store::allocating_networks(
   } else if (const auto* update = std::get_if<UpdateService>(&operation)) {
     const Service* const found = service(update->id);
     if (!update->rollback) add_networks(update->spec);
-    if (update->rollback && found != nullptr && found->previous) add_networks(*found->previous);
+    if (update->rollback && found != nullptr && found->rollback_target(update->to_earlier)) {
+      add_networks(*found->rollback_target(update->to_earlier));
+    }
   } else if (const Service* const found = service(std::get<ChangeTasks>(operation).service)) {
     add_networks(found->spec);
     if (found->has_ingress()) out.push_back(find_state(ingress_));

@@ -135,6 +135,7 @@ std::set<FileVersion> pinned_versions(const Store& store) {
   for (const Service* service : store.services()) {
     add(service->spec.task);
     if (service->previous) add(service->previous->task);
+    if (service->earlier) add(service->earlier->task);
     for (const auto& former : service->former) {
       if (std::ranges::all_of(former.second.files, is_known)) continue;
       const auto runs_it = [&former](const Task* task) {

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/types/error_reason.h"
+#include "manager/store/earlier_spec.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
@@ -310,10 +311,8 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
                     " was changed by another request; inspect it and try again")
         .because(ErrorReason::kOutOfSequence);
   }
-  if (op.rollback && !before->previous) {
-    return conflict(name + " does not have a previous spec to roll back to");
-  }
-  ServiceSpec spec = op.rollback ? *before->previous : op.spec;
+  if (op.rollback) SHOAL_TRY(check_rollback_target(*before, op.to_earlier));
+  ServiceSpec spec = op.rollback ? *before->rollback_target(op.to_earlier) : op.spec;
   if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
   if (spec == before->spec && !op.new_revision && !op.automatic) {
     const auto& given = op.registry_credentials;
@@ -336,6 +335,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   after.ports = SHOAL_TRY(publish(spec, before));
   set_task(after, spec.task, op.new_revision);
   after.previous = before->spec;
+  after.earlier = earlier_spec_after(*before, op, spec);
   after.spec = spec;
   after.schedule = updated_schedule(*before, after, op.schedule, context.now);
   note_pins(*this, *before, op, after);

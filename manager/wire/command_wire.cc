@@ -109,6 +109,8 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_ingress_vip(op.ingress_vip);
   message->set_new_revision(op.new_revision);
   message->set_automatic(op.automatic);
+  message->set_keeps_earlier(op.keeps_earlier);
+  message->set_to_earlier(op.to_earlier);
   message->set_schedule(static_cast<uint32_t>(op.schedule));
   message->set_run_state(static_cast<uint32_t>(op.run_state));
   message->set_decided_on(op.decided_on);
@@ -350,6 +352,8 @@ Result<Operation> read(const store::UpdateService& message) {
   op.ingress_vip = message.ingress_vip();
   op.new_revision = message.new_revision();
   op.automatic = message.automatic();
+  op.keeps_earlier = message.keeps_earlier();
+  op.to_earlier = message.to_earlier();
   if (message.schedule() > static_cast<uint32_t>(ScheduleStep::kEnd)) {
     return invalid_argument("unknown step of a schedule");
   }

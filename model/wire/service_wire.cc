@@ -359,6 +359,7 @@ services::Service to_wire(const Service& service) {
     *former.mutable_task() = to_wire(task);
   }
   if (service.previous) *out.mutable_previous() = to_wire(*service.previous);
+  if (service.earlier) *out.mutable_earlier() = to_wire(*service.earlier);
   *out.mutable_update() = to_wire(service.update);
   out.set_created_at(service.created_at.nanoseconds);
   out.set_updated_at(service.updated_at.nanoseconds);
@@ -389,6 +390,7 @@ Result<Service> from_wire(const services::Service& service) {
     out.former.emplace(former.revision(), SHOAL_TRY(from_wire(former.task())));
   }
   if (service.has_previous()) out.previous = SHOAL_TRY(from_wire(service.previous()));
+  if (service.has_earlier()) out.earlier = SHOAL_TRY(from_wire(service.earlier()));
   out.update = SHOAL_TRY(from_wire(service.update()));
   out.created_at = {service.created_at()};
   out.updated_at = {service.updated_at()};

@@ -105,7 +105,11 @@ Status check_update_options(const Exchange& exchange, const services::Service& s
   if (stored.has_previous() || (rollback != "previous" && source != "previous-spec")) {
     return ok_status();
   }
-  return invalid_argument("service " + stored.id() + " does not have a previous spec");
+  const std::string remedy =
+      ": to return to the release before the running one, use `shoal service rollback --earlier " +
+      stored.spec().name() + "`";
+  return invalid_argument("service " + stored.id() + " does not have a previous spec" +
+                          (stored.has_earlier() ? remedy : ""));
 }
 
 Status check_identity(const services::ServiceSpec& stored, const services::ServiceSpec& sent) {

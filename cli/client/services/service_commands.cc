@@ -57,6 +57,13 @@ class Executor {
       request.set_service(service.id());
       request.set_spec_version(service.spec_version());
       request.set_rollback(true);
+      request.set_to_earlier(command.earlier);
+      // An older leader would ignore the flag, and return to the previous spec.
+      if (command.earlier && !service.has_earlier()) {
+        return conflict("service \"" + service.spec().name() +
+                        "\" does not have an earlier spec to roll back to" +
+                        (service.has_previous() ? ": omit --earlier to undo its last change" : ""));
+      }
       const auto changed = SHOAL_TRY(client_.call(kUpdateService, request));
       return follow(changed.service(), command.service, command.detach, true);
     }
