@@ -270,6 +270,7 @@ class RealManager final : public membership::ManagerSteps {
       c.parts.manager = &raw().local_cluster();
       c.parts.registry_credentials =
           std::bind_front(&manager::Manager::registry_credentials, &raw());
+      c.parts.store = std::bind_front(&manager::Manager::store, &raw());
       raw().on_removed([&c] { c.member.roles().on_manager_removed(); });
     });
     c.image_keeper->wake();

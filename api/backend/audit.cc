@@ -68,22 +68,26 @@ struct AuditEntry {
   std::string call;
   std::string object;
   std::string caller;
+  std::function<std::string()> names{};
 
   // An error's message may quote the request, so only its class is logged.
   void write(const Status& status, const std::string& id = "") const {
     write_result(status ? "ok" : to_string(status.error().code), id);
   }
   void write_result(std::string_view result, const std::string& id) const {
+    std::string rest = id.empty() ? caller : caller + " id=" + id;
+    if (const std::string found = names ? names() : ""; !found.empty()) rest += " name=" + found;
     log::audit("served a call call={} object={} result={} {}", call, object.empty() ? "-" : object,
-               result, id.empty() ? caller : caller + " id=" + id);
+               result, rest);
   }
 };
 
 template <typename CallOrStream>
-std::optional<AuditEntry> audit_entry_of(const CallOrStream& call) {
+std::optional<AuditEntry> audit_entry_of(const CallOrStream& call, const AuditNames& names) {
   if (!call.peer || !is_audited(call.method, *call.request)) return std::nullopt;
   return AuditEntry{kAuditedCallNames[static_cast<size_t>(call.method)],
-                    audited_object(*call.request), describe_caller(*call.peer)};
+                    audited_object(*call.request), describe_caller(*call.peer),
+                    names.look_up(*call.request)};
 }
 
 class AuditedStream final : public rpc::Stream {
@@ -117,8 +121,8 @@ class AuditedStream final : public rpc::Stream {
 
 }  // namespace
 
-void audit_call(rpc::Call& call) {
-  std::optional<AuditEntry> entry = audit_entry_of(call);
+void audit_call(rpc::Call& call, const AuditNames& names) {
+  std::optional<AuditEntry> entry = audit_entry_of(call, names);
   if (!entry) return;
   call.peer.reset();  // A route may pass the call on to the backend.
   call.done = [entry = *std::move(entry), response = call.response,
@@ -128,8 +132,9 @@ void audit_call(rpc::Call& call) {
   };
 }
 
-std::shared_ptr<rpc::Stream> audit_stream(std::shared_ptr<rpc::Stream> stream) {
-  std::optional<AuditEntry> entry = audit_entry_of(*stream);
+std::shared_ptr<rpc::Stream> audit_stream(std::shared_ptr<rpc::Stream> stream,
+                                          const AuditNames& names) {
+  std::optional<AuditEntry> entry = audit_entry_of(*stream, names);
   if (!entry) return stream;
   return std::make_shared<AuditedStream>(std::move(stream), *std::move(entry));
 }

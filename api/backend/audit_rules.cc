@@ -31,7 +31,7 @@ std::string without_login(const std::string& name) {
   return bare.substr(bare.rfind('@') + 1);
 }
 
-void collect_names(const google::protobuf::Message& message, std::vector<std::string>& out) {
+void collect_names(const google::protobuf::Message& message, std::vector<AuditedReference>& out) {
   const google::protobuf::Reflection& reflection = *message.GetReflection();
   std::vector<const FieldDescriptor*> fields;
   reflection.ListFields(message, &fields);
@@ -39,28 +39,29 @@ void collect_names(const google::protobuf::Message& message, std::vector<std::st
     const std::string& name = field->name();
     if (field->type() == FieldDescriptor::TYPE_STRING &&
         std::ranges::count(kNamingFields, name) != 0) {
-      out.push_back(without_login(field->is_repeated()
-                                      ? reflection.GetRepeatedString(message, field, 0)
-                                      : reflection.GetString(message, field)));
+      out.push_back({name, without_login(field->is_repeated()
+                                             ? reflection.GetRepeatedString(message, field, 0)
+                                             : reflection.GetString(message, field))});
     } else if (field->is_repeated()) {
       continue;
     } else if (field->type() == FieldDescriptor::TYPE_MESSAGE &&
                std::ranges::count(kEnclosingFields, name) != 0) {
       collect_names(reflection.GetMessage(message, field), out);
     } else if (field->type() == FieldDescriptor::TYPE_ENUM && name == "role") {
-      out.emplace_back(reflection.GetEnumValue(message, field) == common::ROLE_MANAGER ? "manager"
-                                                                                       : "worker");
+      out.push_back({"", reflection.GetEnumValue(message, field) == common::ROLE_MANAGER
+                             ? "manager"
+                             : "worker"});
     } else if (field->type() == FieldDescriptor::TYPE_BOOL &&
                (name == "rotate" || name == "rollback")) {
-      out.push_back(name);
+      out.push_back({"", name});
     }
   }
   if (const auto* process = dynamic_cast<const containers::ExecRequest*>(&message)) {
-    out.push_back(program_of(*process));
+    out.push_back({"", program_of(*process)});
   } else if (const auto* start = dynamic_cast<const agent::TaskExecRequest::Start*>(&message)) {
     containers::ExecRequest command;
-    if (command.ParseFromString(start->process())) out.push_back(program_of(command));
-    if (start->port() != 0) out.push_back(std::to_string(start->port()) + "/tcp");
+    if (command.ParseFromString(start->process())) out.push_back({"", program_of(command)});
+    if (start->port() != 0) out.push_back({"", std::to_string(start->port()) + "/tcp"});
   }
 }
 
@@ -106,17 +107,24 @@ bool is_audited(rpc::MethodId method, const google::protobuf::Message& request) 
   }
 }
 
-std::string audited_object(const google::protobuf::Message& request) {
-  std::vector<std::string> names;
+std::vector<AuditedReference> audited_references(const google::protobuf::Message& request) {
+  std::vector<AuditedReference> names;
   collect_names(request, names);
   // A user may give a join token in place of the address.
-  std::erase_if(names, [](const std::string& name) {
-    return name.empty() || name.find("TKN-") != name.npos;
+  std::erase_if(names, [](const AuditedReference& name) {
+    return name.text.empty() || name.text.find("TKN-") != std::string::npos;
   });
-  names.erase(std::unique(names.begin(), names.end()), names.end());
+  const auto is_same = [](const auto& one, const auto& other) { return one.text == other.text; };
+  names.erase(std::unique(names.begin(), names.end(), is_same), names.end());
   names.resize(std::min(names.size(), kMaxAuditedNames));
+  return names;
+}
+
+std::string audited_object(const google::protobuf::Message& request) {
   std::string out;
-  for (const std::string& name : names) out.append(out.empty() ? "" : ",").append(audit_word(name));
+  for (const AuditedReference& name : audited_references(request)) {
+    out.append(out.empty() ? "" : ",").append(audit_word(name.text));
+  }
   return out;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "proto/rpc/call.h"
 
@@ -14,6 +15,12 @@ bool is_audited(rpc::MethodId method, const google::protobuf::Message& request);
 // Returns the names in a request, separated by commas. Only listed fields count, so a new field
 // cannot put a secret into the log.
 std::string audited_object(const google::protobuf::Message& request);
+// Returns the same names, unencoded.
+struct AuditedReference {
+  std::string field;  // of the request; empty for a word that names no object
+  std::string text;
+};
+std::vector<AuditedReference> audited_references(const google::protobuf::Message& request);
 // Returns the ID of the object in a response, or "".
 std::string audited_id(const google::protobuf::Message& response);
 

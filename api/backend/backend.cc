@@ -16,7 +16,7 @@ namespace shoal::api {
 Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
                  worker::ImageSupply& supply, const ExternalContext& external,
                  const AddDiagnostics& add_diagnostics)
-    : cluster_(cluster) {
+    : cluster_(cluster), audit_names_(runtime, external) {
   add_lifecycle_routes(routes_, node, external);
   add_container_routes(routes_, runtime);
   add_container_set_routes(routes_, runtime);
@@ -52,13 +52,13 @@ void Backend::stop_diagnostics() {
 }
 
 void Backend::handle(std::shared_ptr<rpc::Call> call) {
-  audit_call(*call);
+  audit_call(*call, audit_names_);
   if (const auto& serve = routes_[call->method].unary) return serve(call);
   cluster_.handle(std::move(call));
 }
 
 void Backend::open(std::shared_ptr<rpc::Stream> stream) {
-  stream = audit_stream(std::move(stream));
+  stream = audit_stream(std::move(stream), audit_names_);
   if (const auto& serve = routes_[stream->method].stream) return serve(stream);
   cluster_.open(std::move(stream));
 }

@@ -11,6 +11,7 @@
 
 #include <functional>
 
+#include "api/backend/audit_names.h"
 #include "api/backend/blocking_routes.h"
 #include "api/backend/routes.h"
 #include "model/task_exec_limits.h"
@@ -42,6 +43,7 @@ class Backend final : public rpc::Handler {
 
  private:
   rpc::Handler& cluster_;
+  const AuditNames audit_names_;
   Routes routes_;
   BlockingRoutes agents_{routes_, *this};
   BlockingRoutes diagnoses_{routes_, *this};  // These wait for those of agents_.

@@ -12,6 +12,9 @@
 #include "base/types/result.h"
 #include "model/services.h"
 
+namespace shoal::manager {
+class Store;
+}
 namespace shoal::rpc {
 class Handler;
 }
@@ -42,6 +45,7 @@ struct Parts {
   std::function<std::optional<manager::RegistryCredentials>(const manager::ServiceId&,
                                                             const std::string&)>
       registry_credentials;
+  std::function<const manager::Store&()> store;  // the same for Manager::store()
 
   // The next two may be called only while `local` is set.
   // Returns whether the configuration gives an address for "host-gateway".
