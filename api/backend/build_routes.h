@@ -5,10 +5,24 @@
 
 #include "api/backend/routes.h"
 #include "worker/runtime/builds/buildah.h"
+#include "worker/runtime/builds/deploy_builds.h"
 
 namespace shoal::api {
 
-// Returns the build cache that the routes use.
-std::shared_ptr<worker::Buildah> add_build_routes(Routes& routes, worker::Containers& runtime);
+// The state of this host's builds. Its methods block, and only log their failures.
+struct HostBuilds {
+  using RemoveImages = decltype(worker::DeployBuilds::Removers::images);
+
+  HostBuilds(worker::Containers& runtime, RemoveImages remove);
+  void record(const std::string& series, const std::string& image, const worker::BuildSteps& steps);
+  void remove_old();
+
+  worker::Buildah buildah;
+  worker::DeployBuilds deployed;
+  const RemoveImages remove_images;
+};
+
+void add_build_routes(Routes& routes, worker::Containers& runtime,
+                      const std::shared_ptr<HostBuilds>& builds);
 
 }  // namespace shoal::api

@@ -77,9 +77,14 @@ Result<images::ImageDetails> inspect_stored_image(worker::Containers& runtime,
   return worker::inspect_image(runtime.images(), request.image());
 }
 
-Result<images::TagImageResponse> tag_stored_image(worker::Containers& runtime,
+Result<images::TagImageResponse> tag_stored_image(worker::Containers& runtime, HostBuilds& builds,
                                                   const images::TagImageRequest& request) {
   SHOAL_TRY(runtime.images().tag(request.image(), request.name()));
+  if (!request.built_for().empty()) {
+    const auto built = SHOAL_TRY(runtime.images().find(request.name()));
+    builds.record(request.built_for(), built.image.id(), {});
+    builds.remove_old();
+  }
   return images::TagImageResponse();
 }
 
@@ -175,6 +180,25 @@ Result<containers::RemoveImageResponse> remove_unused_image(worker::Containers& 
       {.reference = id, .force = true, .docker_rules = true, .only_untagged = only_dangling}, {});
 }
 
+// See DeployBuilds::Removers. Nothing is removed unless a quorum confirms what services need.
+Result<std::set<std::string>> remove_old_releases(worker::Containers& runtime,
+                                                  const worker::ImageSupply& supply,
+                                                  const std::set<std::string>& ids) {
+  const worker::ImageRecords records = SHOAL_TRY(runtime.images().names().list());
+  const auto needed = SHOAL_TRY(supply.needed_by_cluster(records));
+  std::set<std::string> remaining;
+  std::set<std::string> tagged;
+  for (const containerd::Image& record : records) {
+    const std::string id = worker::record_id(record);
+    if (ids.contains(id)) remaining.insert(id);
+    if (!worker::record_tag_name(record).empty()) tagged.insert(id);
+  }
+  std::erase_if(remaining, [&](const std::string& id) {
+    return !tagged.contains(id) && !needed.contains(id) && remove_unused_image(runtime, id, true);
+  });
+  return remaining;
+}
+
 struct ImagePrune {
   std::function<bool(const images::ImageSummary&)> spares;
   std::function<bool()> must_stop;  // It is asked before each removal.
@@ -252,7 +276,11 @@ void add_image_routes(Routes& routes, worker::Containers& runtime, worker::Image
   const RuntimeCalls calls(routes, runtime);
   calls.add(rpc::kListImageSummaries, list_image_summaries);
   calls.add(rpc::kInspectImage, inspect_stored_image);
-  calls.add(rpc::kTagImage, tag_stored_image);
+  const auto builds = std::make_shared<HostBuilds>(
+      runtime, std::bind_front(remove_old_releases, std::ref(runtime), std::cref(supply)));
+  calls.add(rpc::kTagImage, [builds](worker::Containers& all, const auto& request) {
+    return tag_stored_image(all, *builds, request);
+  });
   calls.add(rpc::kRemoveImage, [&supply](worker::Containers& all, const auto& request) {
     return remove_stored_image(all, supply, request);
   });
@@ -260,12 +288,13 @@ void add_image_routes(Routes& routes, worker::Containers& runtime, worker::Image
     return prune_node_images(all, supply, request);
   });
   calls.add(rpc::kResolveImage, resolve_in_registry);
-  const auto buildah = add_build_routes(routes, runtime);
+  add_build_routes(routes, runtime, builds);
   const auto measuring = std::make_shared<std::atomic<int>>(0);
   calls.add(rpc::kMeasureDiskUsage, [=](worker::Containers& all, const auto& request) {
     Result<images::DiskUsage> usage =
         conflict("the disk usage is already being measured: try again when that has finished");
-    if (++*measuring <= kMaxDiskMeasurements) usage = measure_disk_usage(all, *buildah, request);
+    if (++*measuring <= kMaxDiskMeasurements)
+      usage = measure_disk_usage(all, builds->buildah, request);
     --*measuring;
     return usage;
   });

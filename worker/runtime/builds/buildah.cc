@@ -63,7 +63,7 @@ Result<std::string> Buildah::run(const std::vector<std::string>& arguments,
                                       "--root=" + directory_ + "/store",
                                       "--runroot=" + call.work + "/run",
                                       arguments.front()};
-  if (arguments.front() != "rm" && arguments.front() != "inspect") {
+  if (!arguments.front().starts_with("rm") && arguments.front() != "inspect") {
     const std::string policy = call.work + "/policy.json";
     SHOAL_TRY(write_file_atomic(policy, kAcceptAllPolicy, 0600, Outlives::kProcess));
     command.push_back("--signature-policy=" + policy);
@@ -156,6 +156,19 @@ Result<std::string> Buildah::with_store(const std::function<Result<std::string>(
 void Buildah::remove_leftovers() {
   const std::lock_guard lock(mutex_);
   tidy_if_idle();
+}
+
+bool Buildah::remove_entries(std::vector<std::string> ids) {
+  const std::lock_guard lock(mutex_);
+  std::error_code error;
+  if (!std::filesystem::exists(directory_ + "/store", error)) return true;
+  const Call call{.work = directory_ + "/trash", .netns = "", .stop = stopping_, .output = {}};
+  if (builds_ > 0 || !make_directories(call.work)) return false;
+  ids.insert(ids.begin(), {"rmi", "--"});
+  // buildah fails for an entry that went with its last child, but still removes the others.
+  (void)run(ids, call);
+  std::filesystem::remove_all(call.work, error);
+  return !stopping_.stop_requested();
 }
 
 void Buildah::tidy_if_idle() {

@@ -55,6 +55,9 @@ class Buildah {
 
   // Removes the working containers and control groups that a killed daemon left.
   void remove_leftovers();
+  // Removes those of the cache entries on which no other one is based. Returns false if a build
+  // runs, which may be using them.
+  bool remove_entries(std::vector<std::string> ids);
   Result<images::BuildCache> measure();
   // Deletes the store unless a build runs or `keep` says so, and returns the bytes freed.
   Result<uint64_t> prune(const std::function<bool(const images::BuildCache&)>& keep);
