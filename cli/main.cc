@@ -7,7 +7,10 @@
 #include <vector>
 
 #include "base/codec/unicode.h"
+#include "cli/client/error_text.h"
 #include "cli/client/execute.h"
+#include "cli/client/remote/ssh_relay.h"
+#include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/services/service_hint.h"
 #include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
@@ -22,16 +25,8 @@ void reserve_standard_streams() {
   }
 }
 
-int run(int argc, char** argv) {
+int run_command(const shoal::cli::Invocation& invocation) {
   using namespace shoal;
-  reserve_standard_streams();
-  const cli::EscapedWarnings escaped_warnings;
-  const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
-  if (const auto* message = std::get_if<cli::Message>(&parsed)) {
-    std::fputs(escape_text(message->text).c_str(), message->exit_code == 0 ? stdout : stderr);
-    return message->exit_code;
-  }
-  const auto& invocation = std::get<cli::Invocation>(parsed);
   cli::set_stdout_is_terminal(isatty(STDOUT_FILENO) != 0);
   cli::Client client(invocation.socket, invocation.timeout_seconds);
   std::string out;
@@ -44,12 +39,34 @@ int run(int argc, char** argv) {
   }
   if (status.ok()) return std::fflush(stdout) == 0 ? code : 1;
   std::fflush(stdout);
-  std::fprintf(stderr, "shoal: %s\n", escape_line(status.error().message).c_str());
+  if (cli::is_tunnel_lost()) return 1;
+  std::fprintf(stderr, "shoal: %s\n",
+               escape_line(cli::error_text(invocation, status.error())).c_str());
   if (status.error().code == ErrorClass::kNotFound) {
     const std::string hint = cli::service_hint(invocation);
     if (!hint.empty()) std::fprintf(stderr, "shoal: %s\n", escape_line(hint).c_str());
   }
   return code != 0 ? code : cli::exit_code(status.error().code);
+}
+
+int run(int argc, char** argv) {
+  using namespace shoal;
+  reserve_standard_streams();
+  if (argc > 1 && argv[1] == std::string(cli::kSshRelayCommand)) {
+    return cli::serve_ssh_relay({argv + 2, argv + argc});
+  }
+  const cli::EscapedWarnings escaped_warnings;
+  const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
+  if (const auto* message = std::get_if<cli::Message>(&parsed)) {
+    std::fputs(escape_text(message->text).c_str(), message->exit_code == 0 ? stdout : stderr);
+    return message->exit_code;
+  }
+  const auto& invocation = std::get<cli::Invocation>(parsed);
+  if (invocation.host.empty()) return run_command(invocation);
+  const Result<int> code = cli::run_over_ssh(invocation, run_command);
+  if (code) return *code;
+  std::fprintf(stderr, "shoal: %s\n", escape_line(code.error().message).c_str());
+  return cli::exit_code(code.error().code);
 }
 
 }  // namespace

@@ -193,7 +193,7 @@ std::string leading_command(const std::vector<std::string>& arguments) {
   for (size_t at = 0; at < arguments.size(); ++at) {
     const std::string& word = arguments[at];
     const std::string name = word.substr(0, word.find('='));
-    if (name != "--socket" && name != "--timeout") return word;
+    if (name != "--socket" && name != "--timeout" && name != "-H" && name != "--host") return word;
     if (name == word) ++at;
   }
   return "";

@@ -19,7 +19,7 @@ namespace shoal::cli {
 Result<std::vector<std::string>> checked_arguments(CLI::App& app,
                                                    const std::vector<std::string>& arguments);
 
-// Returns the first argument after the global flags --socket and --timeout, or an empty string.
+// Returns the first argument after the global flags, or an empty string.
 std::string leading_command(const std::vector<std::string>& arguments);
 
 }  // namespace shoal::cli

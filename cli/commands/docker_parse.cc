@@ -22,8 +22,10 @@ bool is_docker_command(const std::string& name) {
 
 DockerCommand split_docker_command(std::vector<std::string>& arguments) {
   size_t at = 0;
-  while (at < arguments.size() && arguments[at].starts_with("--")) {
-    at += arguments[at] == "--socket" || arguments[at] == "--timeout" ? 2 : 1;
+  while (at < arguments.size() &&
+         (arguments[at].starts_with("--") || arguments[at].starts_with("-H"))) {
+    const std::string& flag = arguments[at];
+    at += flag == "--socket" || flag == "--timeout" || flag == "-H" || flag == "--host" ? 2 : 1;
   }
   if (at >= arguments.size() || !is_docker_command(arguments[at])) return {};
   DockerCommand command{arguments[at],

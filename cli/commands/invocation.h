@@ -198,6 +198,7 @@ struct Invocation {
   // The name of a container command, and the containers that it was given.
   std::string verb;
   std::vector<std::string> containers;
+  std::string host{};  // the value of -H; `socket` is then a path on that host
 };
 
 // Nothing to execute: print `text` (help, version, completion: exit 0; a usage error: stderr, exit

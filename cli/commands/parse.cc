@@ -41,6 +41,9 @@ class Parser : CommandBuilder {
     invocation_.timeout_seconds = kDefaultTimeoutSeconds;
     app_.require_subcommand(1);
     app_.set_version_flag("-v,--version", "shoal version " + version_and_commit());
+    app_.add_option("-H,--host", invocation_.host,
+                    "Use another host's daemon: ssh://[USER@]HOST[:PORT]")
+        ->check([](const std::string& url) { return url.empty() ? "the value is empty" : ""; });
     app_.add_option("--socket", invocation_.socket, "Path of the daemon's socket")
         ->capture_default_str();
     app_.add_option("--timeout", invocation_.timeout_seconds,
@@ -71,7 +74,7 @@ class Parser : CommandBuilder {
     const std::string& typed = app_.get_subcommands().front()->get_name();
     if (is_docker_command(typed)) {
       if (docker.name.empty() || app_.count("--timeout") != 0) {
-        return usage_error("only --socket may precede `stack`, `compose` or `build`");
+        return usage_error("only -H and --socket may precede `stack`, `compose` or `build`");
       }
       invocation_.command = std::move(docker);
     }

@@ -96,13 +96,14 @@ std::string unknown_flag(const CLI::App& command, const std::string& flag) {
     return "Docker's flag " + typed + " is not supported by \"" + command.get_name() + "\"";
   }
   std::string message = "unknown flag: " + typed;
+  if ((typed == "--socket" || typed == "--timeout" || typed == "-H") &&
+      command.get_parent() != nullptr) {
+    return message + "; put this global flag before the command";
+  }
   if (!typed.starts_with("--")) return message;
   std::vector<std::string> names;
   for (const CLI::Option* option : command.get_options({})) {
     names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
-  }
-  if ((typed == "--socket" || typed == "--timeout") && command.get_parent() != nullptr) {
-    return message + "; put this global flag before the command";
   }
   const std::string meant = likely_name(typed.substr(2), names);
   return meant.empty() ? message : message + "; did you mean --" + meant + "?";

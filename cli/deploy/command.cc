@@ -6,11 +6,13 @@
 
 #include "api/view/service_view.h"
 #include "cli/client/filters.h"
+#include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/client/terminal/painter.h"
 #include "cli/deploy/images.h"
 #include "cli/deploy/plan/addresses.h"
 #include "cli/deploy/plan/data_facts.h"
+#include "cli/deploy/remote_binds.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/survey.h"
 #include "cli/deploy/takeover.h"
@@ -58,6 +60,7 @@ class Deployment {
   Status run(const std::string& self) {
     facts_.self = self;
     SHOAL_TRY(read_inputs(compose_, project_, facts_));
+    if (is_remote()) forget_system_files(project_, facts_);
     SHOAL_TRY(read_cluster());
     SHOAL_TRY(inspect_images(client_, project_, facts_));
     // The first plan finds the refusals before a build or a pull takes its time.
@@ -107,6 +110,7 @@ class Deployment {
 
   Result<Plan> checked_plan() {
     Stack stack = translate(project_, facts_);
+    if (is_remote()) check_remote_binds(*fleet_, facts_, stack);
     SHOAL_TRY(compare_files(client_, stack, facts_));
     const std::set<std::string> disabled = SHOAL_TRY(disabled_services());
     const ProjectDirectory directory = identify_directory(compose_.directory());
@@ -141,10 +145,11 @@ class Deployment {
     if (!built.empty()) {
       print("Building " + listed(built) + "\n");
       Painter painter;
-      SHOAL_TRY(compose_.build(built, [&painter](const std::string& line) {
+      SHOAL_TRY(compose_.build(project_, built, [&painter](const std::string& line) {
         if (isatty(STDOUT_FILENO) == 0) return;
         painter.paint(line.empty() ? std::vector<std::string>() : fitted({"  " + line}));
       }));
+      if (project_.has_buildkit) report_built_images(client_, project_, built);
     }
     SHOAL_TRY(pull_images(client_, project_, facts_, [&](const std::string& image) {
       print("Pulling " + image + "\n");

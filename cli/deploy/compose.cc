@@ -15,6 +15,7 @@
 #include "base/runtime/spawn.h"
 #include "base/runtime/standard_streams.h"
 #include "base/runtime/unique_fd.h"
+#include "model/deploy_builds.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -184,9 +185,13 @@ Result<std::map<std::string, std::string>> Compose::variables(
   return values;
 }
 
-Status Compose::build(const std::vector<std::string>& services,
+Status Compose::build(const Project& project, const std::vector<std::string>& services,
                       const std::function<void(const std::string&)>& show) const {
-  Run run{arguments({"build", "--"}), input_, Run::Errors::kInOutput, kBuildTimeout};
+  Run run{arguments({"build"}), input_, Run::Errors::kInOutput, kBuildTimeout};
+  if (!project.has_buildkit) {
+    run.arguments.push_back(joined({"--build-arg=", kDeployBuildArgument, "=", project.name}));
+  }
+  run.arguments.emplace_back("--");
   migrate::append(run.arguments, services);
   run.on_output = [&show](std::string& output) {
     if (output.size() > 2 * kBuildLogBytes) {

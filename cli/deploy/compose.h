@@ -26,7 +26,7 @@ class Compose {
   Result<std::map<std::string, std::string>> variables(const std::set<std::string>& names) const;
   // `show` receives the latest line of the output. After a failure, the end of the output is
   // printed.
-  Status build(const std::vector<std::string>& services,
+  Status build(const Project& project, const std::vector<std::string>& services,
                const std::function<void(const std::string&)>& show) const;
 
   // Relative paths in the project begin here.

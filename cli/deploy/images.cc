@@ -262,4 +262,16 @@ Status pull_images(Client& client, const Project& project, Facts& facts,
   return ok_status();
 }
 
+void report_built_images(Client& client, const Project& project,
+                         const std::vector<std::string>& keys) {
+  for (const std::string& key : keys) {
+    images::TagImageRequest request;
+    request.set_image(project.image_of(key));
+    request.set_name(request.image());
+    request.set_built_for(project.name_of("services", key));
+    // pull_images() reports an image that is missing.
+    (void)client.call(kTagImage, request);
+  }
+}
+
 }  // namespace shoal::cli::deploy

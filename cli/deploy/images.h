@@ -21,4 +21,8 @@ Status inspect_images(Client& client, const Project& project, Facts& facts);
 Status pull_images(Client& client, const Project& project, Facts& facts,
                    const std::function<void(const std::string&)>& announce);
 
+// Tells the daemon which images buildx has built for these services, so that it removes old ones.
+void report_built_images(Client& client, const Project& project,
+                         const std::vector<std::string>& keys);
+
 }  // namespace shoal::cli::deploy

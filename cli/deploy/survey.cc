@@ -105,7 +105,7 @@ Result<std::string> require_manager(Client& client) {
   for (const auto& each : status.managers()) managers.push_back(each.address());
   return conflict("this node is not a manager: copy the project to one" +
                   (managers.empty() ? "" : " (" + shortened(managers) + ")") +
-                  ", and run `shoal deploy` there");
+                  ", and run `shoal deploy` there, or use `shoal -H ssh://USER@MANAGER deploy`");
 }
 
 Status read_objects(Cluster& cluster, const Project& project, Facts& facts) {

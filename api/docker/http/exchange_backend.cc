@@ -110,7 +110,9 @@ Status finish_call(Exchange::State& state, const PendingCall& call, rpc::Deadlin
     Status woken = wait_for_wake(state.connection, call.waker, until);
     if (woken || call.done) continue;
     if (woken.error().code != ErrorClass::kDeadlineExceeded) return woken;
-    return deadline_exceeded("the request timed out, but it may still take effect");
+    return deadline_exceeded(
+        "the request timed out, but it may still take effect; to look for the cause, run `shoal "
+        "doctor`");
   }
   if (!call.notice.empty()) state.notices.push_back(call.notice);
   return call.status;

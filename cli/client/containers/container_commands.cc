@@ -18,6 +18,7 @@
 #include "cli/client/filters.h"
 #include "cli/client/registries/image_pull.h"
 #include "cli/client/registries/registry_commands.h"
+#include "cli/client/remote/ssh_relay.h"
 #include "cli/client/services/service_exec.h"
 #include "cli/client/services/service_log.h"
 #include "cli/client/terminal/session.h"
@@ -49,11 +50,6 @@ const std::vector<Column> kImageColumns = {{"REPOSITORY", "{{.Repository}}"},
 int code_of(const Error& error) {
   if (error.reason == ErrorReason::kCommandNotFound) return kNoSuchCommand;
   return error.reason == ErrorReason::kCommandNotExecutable ? kCannotRun : kNotStarted;
-}
-
-// The daemon opens what this process has open, wherever it lies and whatever it is.
-std::string path_of(int file) {
-  return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(file);
 }
 
 // `spec` is that of a created container, so it includes the host's default driver and options.
@@ -213,9 +209,10 @@ class Executor {
   }
 
   Status operator()(const LoadCommand& command) {
-    const UniqueFd file = SHOAL_TRY(open_input(command.input));
+    UniqueFd file = SHOAL_TRY(open_input(command.input));
     containers::LoadImagesRequest request;
-    request.set_path(path_of(file.get()));
+    OfferedFile offered;
+    request.set_path(SHOAL_TRY(offered.open(std::move(file))));
     const auto response = SHOAL_TRY(client_.call(kLoadImages, request, kTransferSeconds));
     for (const auto& image : response.images()) print_platform_warning(image.platform_warning());
     if (output_.quiet) return ok_status();
@@ -224,9 +221,10 @@ class Executor {
   }
 
   Status operator()(const ImportCommand& command) {
-    const UniqueFd file = SHOAL_TRY(open_input(command.file));
+    UniqueFd file = SHOAL_TRY(open_input(command.file));
     containers::ImportImageRequest request;
-    request.set_path(path_of(file.get()));
+    OfferedFile offered;
+    request.set_path(SHOAL_TRY(offered.open(std::move(file))));
     request.set_name(command.image);
     request.mutable_changes()->Assign(command.changes.begin(), command.changes.end());
     const auto response = SHOAL_TRY(client_.call(kImportImage, request, kTransferSeconds));

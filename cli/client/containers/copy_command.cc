@@ -13,6 +13,7 @@
 #include "base/tar/extract.h"
 #include "base/tar/pack.h"
 #include "base/types/error_reason.h"
+#include "cli/client/remote/ssh_relay.h"
 #include "proto/archives.pb.h"
 
 namespace shoal::cli {
@@ -140,11 +141,11 @@ Status upload_archive(Client& client, archives::PutArchiveRequest request,
   std::signal(SIGPIPE, SIG_IGN);
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) return tar::file_error("create", "a pipe");
-  UniqueFd reader(ends[0]);
+  OfferedFile reader;
   UniqueFd writer(ends[1]);
-  request.set_path("/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(reader.get()));
+  request.set_path(SHOAL_TRY(reader.open(UniqueFd(ends[0]))));
   auto answer = std::async(std::launch::async, [&] {
-    const UniqueFd closed_at_the_end = std::move(reader);
+    const OfferedFile closed_at_the_end = std::move(reader);
     return client.call(kPutArchive, request, kForEver);
   });
   bool refused = false;

@@ -11,6 +11,7 @@
 #include "api/view/system_view.h"
 #include "api/view/values.h"
 #include "cli/client/containers/copy_command.h"
+#include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/events_command.h"
 #include "cli/render/render.h"
 #include "model/port.h"
@@ -44,17 +45,17 @@ class Executor {
     return print(info, info_text(info));
   }
 
-  // As in Docker, the client's version is printed even if the daemon does not answer. The daemon
-  // is behind a unix socket, so it runs on the client's kernel.
+  // As in Docker, the client's version is printed even if the daemon does not answer.
   Status operator()(const VersionCommand& command) {
     utsname kernel{};
     uname(&kernel);
-    const std::string architecture = go_architecture_name(kernel.machine);
+    std::string release = kernel.release;
+    std::string architecture = go_architecture_name(kernel.machine);
     Value document;
     std::string text;
     const auto add = [&](const std::string& part, const std::string& version) {
       Value fields = Value::object({{"Version", version}, {"Os", "linux"}, {"Arch", architecture}});
-      if (part == "Server") fields.set("KernelVersion", std::string(kernel.release));
+      if (part == "Server") fields.set("KernelVersion", release);
       text += (text.empty() ? "" : "\n") + part + ":\n Version:    " + version + "\n";
       if (part == "Client") {
         fields.set("GitCommit", command.client_commit);
@@ -65,6 +66,11 @@ class Executor {
     };
     add("Client", command.client_version);
     const auto status = client_.call(kStatus, {});
+    if (status && is_remote()) {
+      const Value info = info_document(SHOAL_TRY(client_.call(kDescribeSystem, {})));
+      release = info.find("KernelVersion")->text();
+      architecture = go_architecture_name(info.find("Architecture")->text());
+    }
     if (status) add("Server", status->version());
     const Status printed = print(document, text);
     return status ? printed : Status(status.error());

@@ -14,6 +14,9 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/client/remote/ssh_relay.h"
+#include "cli/client/remote/ssh_tunnel.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -90,6 +93,18 @@ Session Session::relayed(UniqueFd input, UniqueFd end, bool tty) {
 Result<Session> Session::open(const Pipes& pipes) {
   Session out;
   out.tty_ = pipes.tty;
+  if (is_remote()) {
+    std::array<int, 2> ends{-1, -1};
+    if (!pipes.stdin.empty() && pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
+      return internal_error(std::string("cannot create a pipe: ") + std::strerror(errno));
+    }
+    out.in_reader_ = UniqueFd(ends[0]);
+    out.in_ = UniqueFd(ends[1]);
+    SshRelay relay = SHOAL_TRY(start_ssh_relay(ends[0], {pipes.stdin, pipes.stdout, pipes.stderr}));
+    out.out_ = std::move(relay.output);
+    out.err_ = std::move(relay.errors);
+    return out;
+  }
   // Both ways: it is there before anybody reads it.
   out.in_ = SHOAL_TRY(open_pipe(pipes.stdin, O_RDWR));
   out.out_ = SHOAL_TRY(open_pipe(pipes.stdout, O_RDONLY));

@@ -44,6 +44,7 @@ class Session {
   Input send_input();
 
   UniqueFd in_;
+  UniqueFd in_reader_;  // prevents SIGPIPE when ssh has ended
   UniqueFd out_;
   UniqueFd err_;
   std::string unsent_;  // input for which the pipe has had no room yet
