@@ -162,7 +162,7 @@ endforeach()
 shoal_cluster_suite(clients ansible)
 # Each pair is a suite and the script that provides its programs.
 foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo
-    deploy_guide:with-new-clients database_guide:with-new-clients)
+    remote_deploy:with-new-clients deploy_guide:with-new-clients database_guide:with-new-clients)
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)
   add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}

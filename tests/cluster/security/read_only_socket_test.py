@@ -176,7 +176,9 @@ class Access(DockerTest):
             shoal("h1", "backup", self.files / "backup")
         with self.audited("ExecInTask", "it,echo"):
             shoal("h1", "service", "exec", "it", "echo", SECRET)
-        with self.audited("CreateExec", self.api("GET", "/containers/it/json")["Id"] + ",echo"):
+        container = self.api("GET", "/containers/it/json")["Id"]
+        with self.audited("CreateExec", container + ",echo") as fields:
+            fields["name"] = "it"
             self.docker("exec", "it", "echo", SECRET)
         with self.audited("RemoveService", "a%20uid%3D7%0A", "not_found", uid="0"):
             shoal("h1", "service", "rm", "a uid=7\n", check=False)
@@ -184,6 +186,13 @@ class Access(DockerTest):
             self.api.request("POST", "/services/create", {"Name": [SECRET]})
         self.assertEqual([line["object"] for line in self.trail()
                           if line["call"] == "CreateService"], ["it", "failed"])
+        for kind, words in (("network", "gone"), ("network", "-d overlay gone"),
+                            ("config", "gone /etc/passwd"), ("container", "--name gone planted ls"),
+                            ("service", "-d --replicas 0 --no-resolve-image --name gone planted")):
+            made = shoal("h1", kind, "create", *words.split()).stdout.strip()
+            self.docker(kind, "rm", made[:12])
+            wait_until(lambda: any(made[:12] in line["object"] and line.get("name") == "gone"
+                                   for line in self.trail()), f"the {kind} is named")
         self.assert_no_secret(json.dumps(self.trail()), "the audit trail")
 
 

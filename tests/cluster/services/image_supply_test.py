@@ -189,20 +189,20 @@ class Supply(SupplyTest):
     @slow
     def test_received_images_go_when_nothing_needs_them(self):
         own = self.load("own", "loaded on h2", host="h2")
-        images = [self.load("old", f"release {number}") for number in range(4)]
+        images = [self.load("old", f"release {number}") for number in range(5)]
         self.create("old", images[0], on="h2")
         self.expect_release("old", "release 0", "h2")
         self.shoal("tag", images[0], REPOSITORY + "kept", host="h2")
-        for number in (1, 2, 3):
+        for number in (1, 2, 3, 4):
             self.shoal("service", "update", "-d", "--image", images[number], "old")
             self.expect_release("old", f"release {number}", "h2")
         self.shoal("container", "prune", "-f", host="h2")
         wait_until(lambda: images[1] not in self.image_ids("h2"), "the oldest release goes", 180)
-        self.assertLessEqual(set(images[2:]), self.image_ids("h2"), "a rollback needs one")
+        self.assertLessEqual(set(images[2:]), self.image_ids("h2"), "rollbacks need two")
 
         self.shoal("create", "--name", "standalone", "--network", "none", images[2], host="h2")
         self.shoal("service", "rm", "old")
-        wait_until(lambda: images[3] not in self.image_ids("h2"), "the last release goes", 180)
+        wait_until(lambda: images[4] not in self.image_ids("h2"), "the last release goes", 180)
         self.assertIn(images[2], self.image_ids("h2"), "a container uses it")
         self.shoal("rm", "standalone", host="h2")
         layer = self.blob("h2", self.layer("release 2"))
