@@ -1,5 +1,6 @@
 // `shoal`: parse, call the daemon, print. Results on stdout, one-sentence errors on stderr.
 #include <fcntl.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -14,6 +15,7 @@
 #include "cli/client/services/service_hint.h"
 #include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
+#include "cli/render/wrap_help.h"
 
 namespace {
 
@@ -58,7 +60,10 @@ int run(int argc, char** argv) {
   const cli::EscapedWarnings escaped_warnings;
   const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
   if (const auto* message = std::get_if<cli::Message>(&parsed)) {
-    std::fputs(escape_text(message->text).c_str(), message->exit_code == 0 ? stdout : stderr);
+    winsize size{};
+    if (message->is_help) ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
+    std::fputs(escape_text(cli::wrap_help(message->text, size.ws_col)).c_str(),
+               message->exit_code == 0 ? stdout : stderr);
     return message->exit_code;
   }
   const auto& invocation = std::get<cli::Invocation>(parsed);

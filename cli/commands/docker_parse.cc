@@ -8,7 +8,8 @@ void add_docker_commands(CLI::App& root) {
   root.add_subcommand("stack", "Run `docker stack` against this daemon")
       ->add_option("ARGUMENT", "Arguments for `docker stack`, such as: deploy -c FILE NAME")
       ->expected(0, -1);
-  root.add_subcommand("compose", "Run Docker Compose against this daemon")
+  root.add_subcommand("compose",
+                      "Run Docker Compose against this daemon, or manage a deployed project")
       ->add_option("ARGUMENT", "Arguments for `docker compose`, such as: up -d")
       ->expected(0, -1);
   root.add_subcommand("build", "Run `docker build` against this daemon")

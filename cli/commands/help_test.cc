@@ -5,6 +5,7 @@
 
 #include "base/codec/option_text.h"
 #include "cli/commands/invocation.h"
+#include "cli/render/wrap_help.h"
 
 namespace shoal::cli {
 namespace {
@@ -28,6 +29,15 @@ void check_help(const std::string& path, bool common) {
   EXPECT_THAT(text, testing::Not(testing::ContainsRegex(" (TEXT|U?INT|FLOAT)[ :=\n]| in \\[")))
       << path;
   EXPECT_TRUE(!common || text.find("\nExamples:\n") != text.npos) << path;
+  const auto letters = [](std::string all) {
+    std::erase_if(all, [](char c) { return c == ' ' || c == '\n' || c == '\\'; });
+    return all;
+  };
+  for (const size_t width : {40U, 80U}) {
+    const std::string wrapped = wrap_help(text, width);
+    for (const std::string& line : split_at(wrapped, '\n')) EXPECT_LE(line.size(), width) << line;
+    EXPECT_EQ(letters(wrapped), letters(text));
+  }
   std::string section;
   for (const std::string& line : split_at(text, '\n')) {
     if (!line.starts_with("  ")) {

@@ -206,6 +206,7 @@ struct Invocation {
 struct Message {
   std::string text;
   int exit_code = 0;
+  bool is_help = false;  // Its lines may be wrapped.
 };
 
 // `arguments` without the program's name. Pure: the environment is not read.

@@ -66,7 +66,7 @@ class Parser : CommandBuilder {
     } catch (const CLI::CallForVersion& version) {
       return Message{std::string(version.what()) + "\n", 0};
     } catch (const CLI::CallForHelp&) {
-      return Message{app_.help(), 0};
+      return Message{app_.help(), 0, true};
     } catch (const CLI::ParseError& error) {
       return usage_error(unknown_.empty() ? sentence_of(error) : unknown_);
     }

@@ -1,6 +1,7 @@
 #include "cli/render/render.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/template/template.h"
 
@@ -84,7 +85,34 @@ Result<std::string> render_custom_table(std::string_view text, const Value::Arra
   return align(lines);
 }
 
+// Puts the length of each number before its digits, so that the texts compare byte by byte.
+std::string natural_key(std::string_view name) {
+  constexpr size_t kMaxDigits = 127;
+  std::string key;
+  while (!name.empty()) {
+    const size_t digits = std::min({name.find_first_not_of("0123456789"), name.size(), kMaxDigits});
+    const size_t zeros = std::min(name.find_first_not_of('0'), digits);
+    if (digits != 0) key += {'\1', static_cast<char>(digits - zeros)};
+    const size_t end = std::max<size_t>(digits, 1);
+    key += name.substr(zeros, end - zeros);
+    name.remove_prefix(end);
+  }
+  return key;
+}
+
 }  // namespace
+
+Value::Array sorted_by(std::string_view field, const Value::Array& rows) {
+  std::multimap<std::string, const Value*> by_key;
+  for (const Value& row : rows) {
+    const Value* const name = row.find(field);
+    by_key.emplace(name == nullptr ? "" : natural_key(name->text()), &row);
+  }
+  Value::Array sorted;
+  sorted.reserve(rows.size());
+  for (const auto& [key, row] : by_key) sorted.push_back(*row);
+  return sorted;
+}
 
 void set_stdout_is_terminal(bool terminal) {
   stdout_controls = terminal ? Controls::kEscape : Controls::kKeep;

@@ -21,6 +21,9 @@ struct Column {
 // Tables always escape the control characters in values. Other templates do so on a terminal.
 void set_stdout_is_terminal(bool terminal);
 
+// Sorts by a field as Docker's client does, with numbers by their value: h2 comes before h10.
+Value::Array sorted_by(std::string_view field, const Value::Array& rows);
+
 // One line per row, columns padded to the widest cell and three spaces, as Docker prints.
 Result<std::string> render_table(const std::vector<Column>& columns, const Value::Array& rows);
 

@@ -16,6 +16,12 @@ Value row(const char* id, const char* name) {
 const Value::Array kRows = {row("abc", "shop"), row("defghi", "x")};
 const std::vector<Column> kColumns = {{"ID", "{{.ID}}"}, {"NAME", "{{.Name}}"}};
 
+TEST(SortedBy, ComparesNumbersByTheirValue) {
+  const Value::Array rows = {row("4", "h10"), row("3", "h003"), row("2", "h2"), row("5", "web"),
+                             row("1", "h")};
+  EXPECT_EQ(*render_list("{{.ID}}", {}, sorted_by("Name", rows)), "1\n2\n3\n4\n5\n");
+}
+
 TEST(Value, Json) {
   Value value;
   value.set("text", "quote\" back\\ tab\t bell\a nul");

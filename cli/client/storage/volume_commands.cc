@@ -43,7 +43,7 @@ class Executor {
       rows.push_back(volume_document(volume));
     }
     const std::string format = output_.quiet ? "{{.Name}}" : output_.format;
-    out_ += SHOAL_TRY(render_list(format, kVolumeColumns, rows));
+    out_ += SHOAL_TRY(render_list(format, kVolumeColumns, sorted_by("Name", rows)));
     return ok_status();
   }
 

@@ -5,6 +5,7 @@ The images "alpine" and "nginx" are imported from Debian's busybox, so nothing i
 import json
 import os
 import shlex
+import shutil
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
@@ -149,6 +150,27 @@ class OneHost(Tutorial):
         script = self.out("completion bash") + """
             COMP_WORDS=(shoal container ls --a) COMP_CWORD=3; _shoal; echo "${COMPREPLY[@]}" """
         self.assertEqual(run("bash", "-c", script).stdout, "--all\n")
+
+    def test_lists_are_sorted_and_tab_completes_their_names(self):
+        names = ["tab1", "tab2", "tab10"]
+        for name in reversed(names):
+            self.enter(f"network create {name}")
+            self.addCleanup(self.enter, f"network rm {name}")
+        self.assertEqual(self.out("network ls -f name=tab --format {{.Name}}").split(), names)
+        scripts = {
+            "bash": "source <(shoal completion bash); COMP_WORDS=(LINE); "
+                    "COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _shoal; echo ${COMPREPLY[@]}",
+            "zsh": "compdef() { }; compadd() { print -- ${(M)@:#tab*} }; "
+                   "source <(shoal completion zsh); words=(LINE); CURRENT=$#words; _shoal",
+            "fish": "shoal completion fish | source; complete --do-complete 'LINE'"}
+        for line, expected in (("network rm a", names), ("network connect --alias a", names),
+                               ("run -d --network", names), ("network connect a", []),
+                               ("-H ssh://h2 network rm", []), ("--socket /none network rm", [])):
+            for shell in filter(shutil.which, scripts):
+                script = scripts[shell].replace("LINE", f"shoal {line} tab")
+                done = self.lab.on("h1", "env", "-C", self.files, f"HOME={self.files}", shell, "-c",
+                                   script)
+                self.assertCountEqual(done.stdout.split(), expected, script + done.stderr)
 
 
 class Swarm(Tutorial):
