@@ -29,6 +29,7 @@
 #include "cli/client/system/docker_client.h"
 #include "cli/client/system/system_commands.h"
 #include "cli/client/terminal/columns.h"
+#include "cli/compose/command.h"
 #include "cli/deploy/command.h"
 #include "cli/diagnose/commands.h"
 #include "cli/migrate/command.h"
@@ -267,7 +268,7 @@ class Executor {
       }
     }
     const bool with_paths = std::ranges::any_of(response.nodes(), has_indirect_paths);
-    return print_list(node_columns(with_paths), rows);
+    return print_list(node_columns(with_paths), sorted_by("Hostname", rows));
   }
 
   Status operator()(const NodeInspectCommand& command) {
@@ -315,7 +316,7 @@ class Executor {
     Value::Array rows;
     for (const auto& network : response.networks())
       rows.push_back(network_row(network, full_ids()));
-    return print_list(kNetworkColumns, rows);
+    return print_list(kNetworkColumns, sorted_by("Name", rows));
   }
 
   Status operator()(const VolumeCommand& command) {
@@ -369,7 +370,7 @@ class Executor {
       rows.push_back(endpoint_row(endpoint, network == networks.end() ? "" : network->second,
                                   host == hostnames.end() ? "" : host->second, full_ids()));
     }
-    return print_list(kEndpointColumns, rows);
+    return print_list(kEndpointColumns, sorted_by("Name", rows));
   }
 
   Status operator()(const EndpointInspectCommand& command) {
@@ -414,6 +415,7 @@ class Executor {
   }
 
   Status operator()(const DockerCommand& command) {
+    if (command.name == "compose") return compose::execute(client_, command, out_, code_);
     return run_docker_client(command, client_.socket());
   }
   Status operator()(const RegistryCommand& command) {

@@ -147,11 +147,13 @@ Result<std::set<std::string>> Compose::all_services() const {
   return std::set<std::string>(lines.begin(), lines.end());
 }
 
-std::string Compose::directory() const {
+std::string Compose::directory() const { return project_directory(command_.files); }
+
+std::string project_directory(const std::vector<std::string>& files) {
   std::error_code error;
   const fs::path here = fs::current_path(error);
   const char* const variable = getenv("COMPOSE_FILE");
-  if (!command_.files.empty()) return (here / command_.files.front()).parent_path();
+  if (!files.empty()) return (here / files.front()).parent_path();
   if (variable != nullptr && *variable != '\0')
     return (here / split_at(variable, ':')[0]).parent_path();
   for (fs::path above = here; above.has_relative_path(); above = above.parent_path()) {

@@ -13,6 +13,9 @@
 
 namespace shoal::cli::deploy {
 
+// `files` are the values of --file.
+std::string project_directory(const std::vector<std::string>& files);
+
 class Compose {
  public:
   // Looks for `docker compose`, and then for `docker-compose`. The error says what to install.

@@ -162,6 +162,7 @@ endforeach()
 shoal_cluster_suite(clients ansible)
 # Each pair is a suite and the script that provides its programs.
 foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo
+    compose_commands:with-new-clients
     remote_deploy:with-new-clients deploy_guide:with-new-clients database_guide:with-new-clients)
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)

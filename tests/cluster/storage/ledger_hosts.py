@@ -85,6 +85,7 @@ class Hosts:
             directory.mkdir(exist_ok=True)
             (directory / "compose.yaml").write_text(text)
             (directory / "model.json").write_text(self.project.model())
+            (directory / "all_profiles.json").write_text(self.project.model(all_profiles=True))
 
     def type(self, host, command, interrupt_after=None, check=False):
         """Runs a command in the project's directory, and returns its exit code and its output.
@@ -133,6 +134,11 @@ class Hosts:
 
     def services(self):
         return {service["Spec"]["Name"]: service for service in self.get("/services")}
+
+    def stopped(self):
+        """Returns the services that `compose stop` has stopped."""
+        return [service["Spec"]["Name"] for service in self.get("/services", status="true")
+                if not service["ServiceStatus"]["DesiredTasks"]]
 
     def drained(self):
         return sorted(node["Description"]["Hostname"] for node in self.get("/nodes")

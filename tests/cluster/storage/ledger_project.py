@@ -34,6 +34,8 @@ MOCK_COMPOSE = """\
 #!/bin/sh
 case "$*" in
   "version --short") echo 2.40.1 ;;
+  --profile=*) cat all_profiles.json ;;
+  --file=/dev/fd/*) COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose "$@" ;;
   *"config --format json") cat model.json ;;
   *) echo 'networks: {default: {name: own_bridge}}' >bridge.yaml
     COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose -f compose.yaml -f bridge.yaml "$@" ;;
@@ -93,7 +95,7 @@ class Project:
         return json.dumps({**name, "services": {self.service: self.server(), "app": app},
                            "volumes": {"data": {}} if self.storage == "named" else {}})
 
-    def model(self):
+    def model(self, all_profiles=False):
         """Returns what `compose config --format json` prints in Compose 2."""
         mount = {"named": {"type": "volume", "source": "data", "volume": {}},
                  "anonymous": {"type": "volume", "volume": {}},
@@ -102,6 +104,9 @@ class Project:
         server = {**self.server(), "volumes": [{**mount, "target": "/data"}],
                   "networks": {"default": None}}
         volumes = {"data": {"name": f"{self.name}_data"}} if self.storage == "named" else {}
-        return json.dumps({"name": self.name, "services": {self.service: server},
+        app = {"image": IMAGE, "command": ["true"], "depends_on": {self.service: {}},
+               "networks": {"default": None}}
+        tools = {"app": app} if all_profiles else {}
+        return json.dumps({"name": self.name, "services": {self.service: server, **tools},
                            "networks": {"default": {"name": f"{self.name}_default"}},
                            "volumes": volumes})

@@ -19,8 +19,8 @@ class CarelessWorld(World):
 
 class Ledger(unittest.TestCase):
     def test_the_data_has_one_writer_and_is_found_from_the_other_manager(self):
-        outcome = play(World, ["bind always", "deploy h2", "run-app h2", "stack-rm h1",
-                               "place worker h1"])
+        outcome = play(World, ["bind always", "deploy h2", "stop h1", "run-app h2",
+                               "run-reader h1", "exec h1", "stack-rm h1", "place worker h1"])
         self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
 
     @slow

@@ -63,6 +63,8 @@ class World:
     def settle(self):
         """Waits until each service runs or gives a reason, and returns the servers that answer."""
         def is_steady(name, service):
+            if name in self.hosts.stopped():
+                return True
             tasks = sorted(self.hosts.get("/tasks", filters={"service": [name]}),
                            key=lambda task: task["CreatedAt"])
             latest = [task["Status"] for task in tasks[-2:]]
@@ -153,8 +155,36 @@ class World:
         if self.is_deployed():
             self.start_with_compose(host, f"run --rm -T -e EXIT_AT_ONCE=1 {self.project.service}")
 
+    def check_reader(self, host, words):
+        """The command may be refused, but must not show a part of the deployed ledger."""
+        if not self.is_deployed():
+            return
+        code, output = self.type(host, f"shoal compose {words} -T {self.project.service} "
+                                       "sh -c 'sed s/^/row:/ /data/rows; true'")
+        if code == 0 and any(f"row:{row}" not in output.split() for row in self.ledger.rows):
+            raise Violation("empty start", f"`compose {words}` does not see every row")
+
+    def do_exec(self, host):
+        self.check_reader(host, "exec")
+
+    def do_run_reader(self, host):
+        """As in Compose, a one-off container gets new anonymous volumes."""
+        if self.project.storage != "anonymous":
+            self.check_reader(host, "run --rm")
+
     def do_stop(self, host):
-        self.type(host, "shoal compose stop")
+        code, _ = self.type(host, "shoal compose stop")
+        if code == 0 and self.is_deployed() and any(
+                server.is_task and server.deployed_name == self.project.deployed_name
+                and not server.is_ending() for server in self.hosts.servers()):
+            raise Violation("false stop", "`compose stop` succeeds, and the server still runs")
+
+    def do_start(self, host, verb="start"):
+        if self.is_deployed() and self.type(host, f"shoal compose {verb}")[0] == 0:
+            self.expect_service()
+
+    def do_restart(self, host):
+        self.do_start(host, "restart")
 
     def do_down(self, host):
         if self.container_holds_ledger():
