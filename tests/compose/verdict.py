@@ -1,0 +1,121 @@
+"""Compares two recordings of a project, and knows which differences Shoal may report instead."""
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from generator import Project, Step
+
+ABSENT = "<absent>"
+TMPFS = "/mnt/memory"
+
+
+@dataclass
+class Difference:
+    steps: list[Step]  # up to the one that shows it
+    service: str
+    fact: str
+    docker: Any
+    shoal: Any
+    restarted: bool  # Shoal has started the service again since the first step.
+
+    @property
+    def step(self) -> Step:
+        return self.steps[-1]
+
+    @property
+    def subject(self) -> str:
+        """Returns the service that the fact is about."""
+        return self.fact.partition(" of ")[2] or self.service
+
+    @property
+    def settings(self) -> dict:
+        return self.step.model["services"].get(self.subject, {})
+
+    def __str__(self) -> str:
+        return f"step {len(self.steps)} ({self.step}): {self.service}: {self.fact}: " \
+            f"Docker {self.docker!r}, Shoal {self.shoal!r}"
+
+
+def differences(project: Project, docker: list[dict], shoal: list[dict]) -> Iterator[Difference]:
+    """If a service runs on only one side, the facts from inside it are left out."""
+    for number, (theirs, ours) in enumerate(zip(docker, shoal), 1):
+        sides = theirs["facts"], ours["facts"]
+        for key in sorted({*sides[0], *sides[1]}):
+            service, _, fact = key.rpartition(": ")
+            values = [side.get(key, ABSENT) for side in sides]
+            # runc gives a tmpfs the mode of its mount point, which exists from the second start on.
+            if fact == f"mode {TMPFS}" and key in sides[0]:
+                values[0] = docker[0]["facts"][key]
+            if values[0] != values[1] and not any(
+                    key not in side and side.get(f"{service}: running") == 0 for side in sides):
+                restarted = any(one["facts"].get(f"{service}: started") for one in shoal[1:number])
+                yield Difference(project.steps[:number], service, fact, *values, restarted)
+
+
+def has_lost_its_layer(each: Difference) -> bool:
+    """The container was restarted, and only the file that it had written is missing."""
+    return each.fact.startswith("layer ") and each.restarted and \
+        each.shoal in re.sub(r"by-\w+ ?", "", each.docker).split(" | ")
+
+
+def is_restarted_without_policy(each: Difference) -> bool:
+    crash = f"crash {each.subject} 3"
+    if str(each.step) == crash:
+        return not each.docker
+    return each.fact == "started" and not each.shoal and crash in map(str, each.steps[-2:])
+
+
+def is_stopped_as_unhealthy(each: Difference) -> bool:
+    if str(each.step) != f"sicken {each.subject}":
+        return False
+    return each.fact == "started" or (each.settings.get("restart") == "no" and not each.shoal)
+
+
+def is_replaced_for_a_file(each: Difference) -> bool:
+    return each.step.detail == "file" and each.fact == "started" and bool(each.shoal)
+
+
+def has_lost_its_tmpfs(each: Difference) -> bool:
+    """The restart is a fact of its own."""
+    return each.fact == f"files {TMPFS}" and each.restarted and not each.shoal
+
+
+def file_of(each: Difference) -> dict:
+    """Returns the settings of the secret or config that the fact is about."""
+    for section in ("secrets", "configs"):
+        for use in each.settings.get(section, ()):
+            if each.fact.endswith(" " + use.get("target", f"/run/secrets/{use['source']}")):
+                return use | each.step.model[section][use["source"]]
+    return {}
+
+
+def has_own_mode(each: Difference) -> bool:
+    return {"file", "mode"} <= set(file_of(each)) and \
+        (each.shoal == "440 33:33" or "Permission denied" in f"{each.docker}{each.shoal}")
+
+
+# Each pair is a difference that may remain, and the line with which the plan must have named it.
+REPORTS: list[tuple[Callable[[Difference], object], str]] = [
+    (has_lost_its_layer, "volumes: files outside .*SERVICE"),
+    (has_lost_its_tmpfs, "volumes: files outside .*SERVICE"),
+    (is_restarted_without_policy, "restart: a failed task is restarted.*SERVICE"),
+    (is_stopped_as_unhealthy, "healthcheck: an unhealthy task is stopped.*SERVICE"),
+    (is_replaced_for_a_file, "update +service SERVICE: .*(secret|config|restart after) "),
+    (has_own_mode, "(secrets|configs): uid, gid and mode apply.*SERVICE"),
+    (lambda each: each.fact.startswith("writable ") and file_of(each) and not each.shoal,
+     "(secrets|configs): they are read-only.*SERVICE"),
+    (lambda each: each.fact.startswith("addresses ") and each.shoal == "1",
+     "endpoint_mode: the name has one virtual IP.*SERVICE"),
+    (lambda each: each.fact == "host", "host-gateway is the node of each task.*SERVICE")]
+
+
+def is_reported(difference: Difference, shoal: list[dict]) -> bool:
+    output = "".join(step["output"] for step in shoal[:len(difference.steps)])
+    return any(applies(difference) and
+               re.search(pattern.replace("SERVICE", rf"\b{difference.subject}\b"), output)
+               for applies, pattern in REPORTS)
+
+
+def unreported(project: Project, docker: list[dict], shoal: list[dict]) -> list[Difference]:
+    return [each for each in differences(project, docker, shoal) if not is_reported(each, shoal)]

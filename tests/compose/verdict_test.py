@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Tests the generator and the comparison without a daemon."""
+import unittest
+
+from engines import Event
+from generator import Project, Step, generate
+from player import event_facts
+from verdict import unreported
+
+MODEL = {"services": {
+    "db": {"environment": {}},
+    "web": {"environment": {}, "depends_on": {"db": {"condition": "service_started"}}}}}
+LOST_FILES = "  volumes: files outside of volumes and binds are lost at each restart (db)\n"
+
+
+def step(action, target="", detail=""):
+    return Step(action, target, detail, MODEL, {})
+
+
+def found(docker, shoal, plan="", second=step("crash", "db", "3")):
+    sides = ([{"facts": {}, "output": plan}, {"facts": facts, "output": ""}]
+             for facts in (docker, shoal))
+    return [each.fact for each in unreported(Project("shop", [step("up"), second]), *sides)]
+
+
+class Comparison(unittest.TestCase):
+    def test_a_changed_missing_or_extra_fact_differs(self):
+        self.assertEqual(found({"db: a": 1, "db: b": 1, "db: same": 1},
+                               {"db: a": 2, "db: c": 1, "db: same": 1}), ["a", "b", "c"])
+
+    def test_a_missing_container_is_one_difference(self):
+        self.assertEqual(found({"db: running": 1, "db: a": 1}, {"db: running": 0}), ["running"])
+
+    def test_a_report_covers_only_its_service_and_its_difference(self):
+        def lost(key, plan=LOST_FILES, started=True):
+            both = {"db: started": started, "web: started": started}
+            return found({key: "by-db", **both}, {key: "", **both}, plan)
+
+        self.assertFalse(lost("db: layer /tmp"))
+        self.assertTrue(lost("db: layer /tmp", plan=""))
+        self.assertTrue(lost("db: layer /tmp", started=False))
+        self.assertTrue(lost("web: layer /tmp"))
+        self.assertTrue(lost("db: files /mnt/filled"))
+
+    def test_a_reported_restart_does_not_cover_an_outage_or_an_ignored_stop(self):
+        plan = "restart: a failed task is restarted (db)"
+        down, up = {"db: running": 0}, {"db: running": 1}
+        self.assertFalse(found(down, up, plan))
+        self.assertTrue(found(up, down, plan))
+        self.assertTrue(found(down, up, plan, step("stop", "db")))
+
+    def test_services_start_in_order_and_stop_in_reverse(self):
+        for action, event, wrong in (("up", "start", False), ("stop", "die", True)):
+            events = [Event(1, event, "db", "0"), Event(2, event, "web", "0")]
+            self.assertEqual(event_facts(step(action), events)["web: out of order with db"], wrong)
+
+
+class Generator(unittest.TestCase):
+    def test_the_seed_decides_the_project(self):
+        self.assertEqual(generate(7).fingerprint(), generate(7).fingerprint())
+        self.assertEqual(len({generate(seed).fingerprint() for seed in range(100)}), 100)
+
+    def test_the_default_seeds_have_every_kind_of_service_and_step(self):
+        text = repr([generate(seed) for seed in range(1, 26)])
+        for word in ("service_healthy", "service_completed_successfully", "NEEDS", "LISTEN",
+                     "'interval': '1m'", "host-gateway", "network_mode", "secrets", "configs",
+                     "scale", "action='sicken'", "action='restart'", "detail='file'"):
+            self.assertTrue(word in text, word)
+
+
+if __name__ == "__main__":
+    unittest.main()
