@@ -59,6 +59,9 @@ Result<uint64_t> parse_cron_item(const CronField& field, std::string_view item) 
       last = SHOAL_TRY(parse_cron_value(field, range.substr(dash + 1)));
     } else if (slash == item.npos) {
       last = first;
+    } else if (field.words.starts_with("sun")) {
+      constexpr uint32_t kSaturday = 6;  // 7 is only another number for Sunday.
+      last = std::max(first, kSaturday);
     }
   }
   if (first > last && range.ends_with("-sun")) last = field.max;

@@ -34,6 +34,13 @@ TEST(Cron, FindsTheNextTimes) {
   }
 }
 
+TEST(Cron, AWeekdayWithAStepEndsOnSaturday) {
+  EXPECT_EQ(first_times("0 0 * * 1/2", 8), first_times("0 0 * * 1,3,5", 8));
+  EXPECT_EQ(first_times("0 0 * * fri/1", 8), first_times("0 0 * * 5,6", 8));
+  EXPECT_EQ(first_times("0 0 * * 1-7/2", 8), first_times("0 0 * * 0,1,3,5", 8));
+  EXPECT_EQ(first_times("0 0 * * 7/2", 8), first_times("@weekly", 8));
+}
+
 TEST(Cron, EitherFieldOfDaysMatchesUnlessOneBeginsWithAStar) {
   EXPECT_THAT(first_times("0 0 20 * mon", 2), ElementsAre("2027-01-18 00:00", "2027-01-20 00:00"));
   EXPECT_THAT(first_times("0 0 */2 * mon", 1), ElementsAre("2027-01-25 00:00"));

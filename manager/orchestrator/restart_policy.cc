@@ -136,6 +136,14 @@ uint32_t count_restarts(const Service& service, const Slot& slot, const Task& la
   return restarts;
 }
 
+// The default policy would repeat a failed run until the next one is due, perhaps for a year.
+bool has_used_default_retries(const Service& service, const Task& last) {
+  constexpr uint32_t kScheduledRetries = 6;  // the default backoffLimit of Kubernetes
+  const Restart& policy = service.spec.task.restart;
+  return service.schedule && policy.condition == RestartCondition::kAny &&
+         policy.most_attempts == 0 && last.attempt >= kScheduledRetries;
+}
+
 }  // namespace
 
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
@@ -163,6 +171,7 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   if (policy.condition == RestartCondition::kNone) return std::nullopt;
   const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
   if (on_failure && last->status.state == TaskState::kComplete) return std::nullopt;
+  if (has_used_default_retries(service, *last)) return std::nullopt;
   if (policy.most_attempts != 0 &&
       count_restarts(service, slot, *last, now) >= policy.most_attempts) {
     return std::nullopt;

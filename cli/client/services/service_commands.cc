@@ -79,7 +79,7 @@ class Executor {
           if (command.force) spec.mutable_task()->set_force(spec.task().force() + 1);
           return apply_registry_flags(flags, request);
         }));
-    return follow(changed, command.service, command.detach, false);
+    return follow(changed, command.service, command.detach, false, command.force);
   }
 
   Status operator()(const ServiceScaleCommand& command) {
@@ -255,10 +255,10 @@ class Executor {
   }
 
   Status follow(const services::Service& service, const std::string& first, bool detach,
-                bool rollback) {
+                bool rollback, bool forced = false) {
     if (!first.empty()) out_ += first + "\n";
     if (detach) return ok_status();
-    return follow_service(client_, output_, service.id(), rollback, out_);
+    return follow_service(client_, output_, service.id(), rollback, out_, forced);
   }
 
   Status print_list(const std::vector<Column>& columns, const Value::Array& rows) {

@@ -21,12 +21,12 @@ Instant steady_now() {
 }  // namespace
 
 Status follow_service(Client& client, const Output& output, const std::string& service,
-                      bool rollback, std::string& out) {
+                      bool rollback, std::string& out, bool forced) {
   std::fputs(escape_text(out).c_str(), stdout);
   std::fflush(stdout);
   out.clear();
   const Interruption interruption;
-  ServiceProgress progress(rollback);
+  ServiceProgress progress(rollback, forced);
   Painter painter;
   control::InspectServiceRequest inspect;
   inspect.set_service(service);

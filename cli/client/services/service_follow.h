@@ -10,8 +10,8 @@
 namespace shoal::cli {
 
 // Prints and clears `out` first. `rollback`: the user asked for a rollback, so that is no failure.
-// Ctrl-C ends the program, but not the update.
+// `forced` is as in ServiceProgress. Ctrl-C ends the program, but not the update.
 Status follow_service(Client& client, const Output& output, const std::string& service,
-                      bool rollback, std::string& out);
+                      bool rollback, std::string& out, bool forced = false);
 
 }  // namespace shoal::cli

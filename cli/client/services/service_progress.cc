@@ -95,19 +95,41 @@ void add_tasks(const control::ServiceState& state, const std::vector<control::Li
 
 }  // namespace
 
-ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& state,
-                                               const std::vector<control::ListedTask>& tasks,
-                                               Instant now) {
+std::optional<ServiceProgress::Picture> ServiceProgress::look_at_schedule(
+    const control::ServiceState& state) {
   const services::Service& service = state.service();
-  const bool job = settings::is_job(service.spec());
   Picture out;
-  if (service.has_schedule()) {
+  if (!forced_) {
     out.lines.push_back(
         (service.schedule().running() ? "job running: next run " : "job scheduled: next run ") +
         next_run_text(service));
     out.done = true;
     return out;
   }
+  if (!run_ && service.schedule().requested() && !service.stopped()) {
+    out.lines.emplace_back(service.schedule().running()
+                               ? "job waiting: its previous run has not ended"
+                               : "job starting");
+    return out;
+  }
+  if (!run_) run_ = service.revision();
+  if (run_ == service.revision() && !service.stopped()) return std::nullopt;
+  out.lines.push_back(
+      "job result unknown: the job was changed or runs again; see `shoal service ps " +
+      service.spec().name() + "`");
+  out.done = true;
+  return out;
+}
+
+ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& state,
+                                               const std::vector<control::ListedTask>& tasks,
+                                               Instant now) {
+  const services::Service& service = state.service();
+  const bool job = settings::is_job(service.spec());
+  if (service.has_schedule()) {
+    if (std::optional<Picture> picture = look_at_schedule(state)) return *picture;
+  }
+  Picture out;
   out.failed = failure_of(service, rollback_);
   const UpdateStatus::State update = service.update().state();
   const bool back = update == UpdateStatus::ROLLING_BACK || update == UpdateStatus::ROLLED_BACK;

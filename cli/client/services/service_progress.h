@@ -18,7 +18,9 @@ inline constexpr uint32_t kMostShownTasks = 20;
 class ServiceProgress {
  public:
   // `rollback`: that it goes back is what was asked for.
-  explicit ServiceProgress(bool rollback) : rollback_(rollback) {}
+  // `forced`: the user has passed --force, which starts a run of a scheduled job.
+  explicit ServiceProgress(bool rollback, bool forced = false)
+      : rollback_(rollback), forced_(forced) {}
 
   struct Picture {
     std::vector<std::string> lines;
@@ -30,8 +32,13 @@ class ServiceProgress {
                Instant now);
 
  private:
+  // Returns nothing while the job's current run is the one that the user has requested.
+  std::optional<Picture> look_at_schedule(const control::ServiceState& state);
+
   const bool rollback_;
-  bool saw_update_ = false;  // Otherwise a completed update is an earlier command's.
+  const bool forced_;
+  std::optional<uint64_t> run_;  // the revision of that run
+  bool saw_update_ = false;      // Otherwise a completed update is an earlier command's.
   std::optional<Instant> stable_since_;
 };
 

@@ -200,6 +200,25 @@ TEST(ServiceProgress, AJobThatWasGivenUpFails) {
   EXPECT_THAT(picture.failed->message, HasSubstr("1 out of 2 tasks did not complete"));
 }
 
+TEST(ServiceProgress, ATrialRunOfAScheduledJobReportsItsOwnResult) {
+  control::ServiceState job = state(1, 0);
+  services::Service& service = *job.mutable_service();
+  service.mutable_spec()->set_mode(services::REPLICATED_JOB);
+  service.mutable_schedule()->set_requested(true);
+  job.set_completed(1);
+  EXPECT_TRUE(ServiceProgress(false).look(job, {}, Instant{0}).done);
+  ServiceProgress trial(false, true);
+  EXPECT_FALSE(trial.look(job, {}, Instant{0}).done) << "that was the previous run";
+  service.mutable_schedule()->set_requested(false);
+  service.set_revision(5);
+  job.set_completed(0);
+  EXPECT_FALSE(trial.look(job, {}, Instant{0}).done);
+  job.set_given_up(1);
+  EXPECT_TRUE(trial.look(job, {}, Instant{0}).failed);
+  service.set_revision(6);
+  EXPECT_THAT(trial.look(job, {}, Instant{0}).lines, ElementsAre(HasSubstr("result unknown")));
+}
+
 TEST(ServiceProgress, AJobIsDoneWhenAllHaveCompleted) {
   control::ServiceState job = state(2, 0);
   job.mutable_service()->mutable_spec()->set_mode(services::REPLICATED_JOB);

@@ -437,7 +437,10 @@ void choose_policies(Draft& draft) {
   choose_restart_policy(draft);
   shorten_outages(draft);
   if (!draft.service.is_job()) return choose_update_policy(draft);
-  draft.service.decisions.emplace_back("runs to completion in each deployment");
+  const std::string schedule = entry_at(draft.service.spec, "Labels", manager::kScheduleLabel);
+  draft.service.decisions.push_back(schedule.empty()
+                                        ? "runs to completion in each deployment"
+                                        : "runs only on the schedule \"" + schedule + "\", in UTC");
   for (const char* key : {"deploy.update_config", "deploy.rollback_config"}) {
     if (!members_at(draft.source, key).empty())
       draft.stack.ignored.insert(key + std::string(" of a job"));

@@ -46,6 +46,17 @@ class Schedules(DockerTest):
         wait_until(lambda: not self.warnings(), "the warning ends")
         self.assertEqual(sorted(self.states("dump")), ["complete", "failed"])
 
+    def test_a_trial_run_fails_after_the_default_retries(self):
+        journal = self.files / "journal"
+        journal.touch()
+        self.job("trial", NEVER_SOON, "--restart-delay", "0s", "--mount",
+                 f"type=bind,src={journal},dst=/journal", "busybox", "sh", "-c",
+                 "echo ran >>/journal; exit 7")
+        trial = self.shoal("service", "update", "--force", "trial", check=False)
+        self.assertEqual(trial.returncode, 5, trial.stdout + trial.stderr)
+        self.assertIn("exit code 7", trial.stdout + trial.stderr)
+        self.assertEqual(journal.read_text().split(), ["ran"] * 7)
+
     def test_refusals(self):
         self.assertIn('the hour "25" is not a number from 0 to 23',
                       self.job("bad", "shoal.schedule=0 25 * * *", "busybox").stderr)
