@@ -163,7 +163,8 @@ class Deployment {
     size_t width = 0;
     for (const Service& service : plan.stack.services) {
       const Observation& seen = outcome.deployed.at(service.key);
-      for (const std::string& address : addresses_of(project_, service, seen, facts_)) {
+      for (const std::string& address :
+           addresses_of(project_, service, seen, facts_, outcome.nodes)) {
         rows.emplace_back(service.key, address);
         width = std::max(width, service.key.size());
       }
@@ -175,19 +176,15 @@ class Deployment {
     }
   }
 
-  void report_task(const control::ListedTask& task) {
+  static void report_task(const control::ListedTask& task, const TaskLog& log) {
     const services::TaskStatus& status = task.task().status();
     const std::string reason =
         status.message().empty() ? "its state is " + state_name(status.state()) : status.message();
     std::cerr << "  Task" << (task.node().empty() ? "" : " on " + task.node()) << ": " << reason
               << "\n";
-    if (status.container().empty()) return;
-    const Result<std::vector<std::string>> lines = cluster_->last_log_lines(task.task().id());
-    if (!lines) {
-      std::cerr << "  Its log is not available: " << lines.error().message << "\n";
-      return;
-    }
-    for (const std::string& line : *lines) std::cerr << "  | " << line << "\n";
+    if (log.lines.empty() && !log.problem.empty())
+      std::cerr << "  Its log is not available: " << log.problem << "\n";
+    for (const std::string& line : log.lines) std::cerr << "  | " << line << "\n";
   }
 
   Status report_failures(const Plan& plan, const Outcome& outcome) {
@@ -197,7 +194,9 @@ class Deployment {
       if (found == outcome.failures.end()) continue;
       failed.push_back(service.key);
       std::cerr << "\n" << service.key << " " << found->second.text << ".\n";
-      if (found->second.task) report_task(*found->second.task);
+      const auto log = outcome.logs.find(service.key);
+      if (found->second.task)
+        report_task(*found->second.task, log == outcome.logs.end() ? TaskLog() : log->second);
     }
     std::cerr << "\n";
     const std::string rest =

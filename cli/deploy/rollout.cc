@@ -4,6 +4,7 @@
 
 #include "base/codec/text.h"
 #include "cli/deploy/plan/order.h"
+#include "cli/deploy/verify.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
 
@@ -39,8 +40,6 @@ class Writer {
     for (const auto& [name, file] : facts.files) file_ids_[name] = text_at(file, "ID");
   }
 
-  const Facts& facts() const { return facts_; }
-
   Status create_networks() {
     for (const auto& [name, network] : plan_.stack.networks) {
       if (network.request.is_null()) continue;
@@ -56,7 +55,7 @@ class Writer {
 
   Status send_service(const Service& service, const ServiceStep& step, const Observation& before) {
     SHOAL_TRY(send_files(service));
-    if (step.action == Action::kKeep) return cluster_.renew_login(before);
+    if (step.action == Action::kKeep) return cluster_.refresh(before, step.start);
     const auto network_id = [&](const std::string& name) {
       return settings::is_predefined_network(name) ? name : network_ids_[name];
     };
@@ -147,6 +146,7 @@ class Rollout {
  public:
   Rollout(const Plan& plan, const Facts& facts, Cluster& cluster, Duration timeout)
       : plan_(plan),
+        facts_(facts),
         cluster_(cluster),
         timeout_(timeout),
         writer_(plan, facts, cluster, outcome_.warnings) {}
@@ -160,13 +160,20 @@ class Rollout {
       SHOAL_TRY(writer_.remove_service(orphan.id));
       set_line(orphan.name, "removed");
     }
-    while (true) {
-      bool busy = false;
-      for (const Service& service : plan_.stack.services) busy = advance(service) || busy;
-      show(lines_);
-      if (!busy) break;
-      cluster_.pause();
+    follow(show);
+    // A service may crash after it was done, while the others take their time.
+    Verification checked = verify(outcome_.deployed, facts_, cluster_);
+    for (const auto& [key, seen] : outcome_.deployed) progress_[key].state = State::kReady;
+    const size_t count = std::exchange(outcome_.deployed, {}).size();
+    if (follow(show) || outcome_.deployed.size() != count)
+      checked = verify(outcome_.deployed, facts_, cluster_);
+    for (const auto& [key, progress] : progress_) {
+      if (!progress.warning.empty()) outcome_.warnings.push_back(key + " " + progress.warning);
     }
+    for (const auto& [key, text] : checked.failures)
+      outcome_.failures.try_emplace(key, Watch::Verdict{State::kFailed, text, {}});
+    migrate::append(outcome_.warnings, checked.warnings);
+    outcome_.nodes = std::move(checked.nodes);
     // After a failure, the services that are left as they were may still need an orphan.
     if (plan_.prunes && outcome_.failures.empty()) writer_.remove_orphans();
     return outcome_;
@@ -177,19 +184,44 @@ class Rollout {
     State state = State::kWaiting;
     std::optional<Instant> began;  // Its dependencies were ready then.
     Instant answered;
+    std::string warning;
     std::optional<Watch> watch;  // It exists once the service was sent.
   };
+
+  // Returns whether it had to wait for a service.
+  bool follow(const std::function<void(const std::vector<std::string>&)>& show) {
+    for (auto& [key, progress] : progress_) progress.answered = cluster_.now();
+    for (bool waited = false;; waited = true) {
+      bool busy = false;
+      for (const Service& service : plan_.stack.services) busy = advance(service) || busy;
+      show(lines_);
+      if (!busy) return waited;
+      cluster_.pause();
+    }
+  }
+
+  // The managers soon forget a failed task, and its node then removes the log.
+  void keep_log(const std::string& key, const control::ListedTask* task) {
+    if (task == nullptr || task->task().status().container().empty()) return;
+    TaskLog& log = outcome_.logs[key];
+    if (std::exchange(log.task, task->task().id()) == task->task().id()) return;
+    Result<std::vector<std::string>> lines = cluster_.last_log_lines(log.task);
+    log.problem = lines ? "" : lines.error().message;
+    // An earlier failure's lines say more than none.
+    if (lines && !lines->empty()) log.lines = std::move(*lines);
+  }
 
   // Returns whether the service needs further attention.
   bool advance(const Service& service) {
     Progress& progress = progress_[service.key];
     if (progress.state == State::kDone || progress.state == State::kFailed) return false;
-    const Action action = plan_.services.at(service.key).action;
+    const ServiceStep& step = plan_.services.at(service.key);
+    const Action action = step.action;
     if (!progress.began) {
       const State dependencies = state_of_dependencies(service);
       if (dependencies == State::kWaiting) return true;
       if (dependencies == State::kFailed) {
-        if (action != Action::kKeep) outcome_.held_back.push_back(service.key);
+        if (action != Action::kKeep || step.start) outcome_.held_back.push_back(service.key);
         progress.state = State::kFailed;
         return false;
       }
@@ -208,12 +240,15 @@ class Rollout {
         : progress.watch ? progress.watch->look(*seen, cluster_.now())
                          : begin(service, *seen, progress);
     progress.state = verdict.state;
+    progress.warning = verdict.warning;
+    if (seen && progress.watch)
+      keep_log(service.key, verdict.task ? &*verdict.task : progress.watch->suspect(*seen));
     const bool quiet =
         verdict.text.empty() || (action == Action::kKeep && verdict.state == State::kDone);
     if (!quiet || line_of_.contains(service.key)) set_line(service.key, verdict.text);
     if (verdict.state == State::kDone) outcome_.deployed[service.key] = *seen;
     if (verdict.state == State::kFailed) outcome_.failures[service.key] = std::move(verdict);
-    return true;
+    return progress.state == State::kWaiting || progress.state == State::kReady;
   }
 
   State state_of_dependencies(const Service& service) {
@@ -240,12 +275,13 @@ class Rollout {
       return {State::kWaiting, "waiting for its earlier run to end", {}};
     }
     const ServiceStep& step = plan_.services.at(service.key);
-    const Service labelled = order_.with_grace(service, writer_.facts());
+    const Service labelled = order_.with_grace(service, facts_);
     if (const Status sent = writer_.send_service(labelled, step, before); !sent) {
       return {State::kFailed, "was not accepted: " + sent.error().message, {}};
     }
     const Watch::Options options{
         .sent = step.action != Action::kKeep,
+        .started = step.start,
         .expects_failures = order_.grace_of(service) != Duration() ||
                             std::ranges::any_of(service.dependencies, &Dependency::only_started),
         .timeout = timeout_};
@@ -264,6 +300,7 @@ class Rollout {
   }
 
   const Plan& plan_;
+  const Facts& facts_;
   Cluster& cluster_;
   const Duration timeout_;
   Outcome outcome_;

@@ -16,9 +16,17 @@
 
 namespace shoal::cli::deploy {
 
+struct TaskLog {
+  std::string task;  // its ID
+  std::vector<std::string> lines;
+  std::string problem;  // why the lines could not be read
+};
+
 struct Outcome {
-  std::map<std::string, Observation> deployed;  // by the service's key, as the next member
+  std::map<std::string, Observation> deployed;  // by the service's key, as the next two members
   std::map<std::string, Watch::Verdict> failures;
+  std::map<std::string, TaskLog> logs;  // of the tasks that explain the failures
+  NodeAnswers nodes;
   std::vector<std::string> held_back;  // Their changes wait, because a dependency has failed.
   std::vector<std::string> warnings;
 };

@@ -2,6 +2,7 @@
 
 #include "base/codec/text.h"
 #include "cli/deploy/fakes/fake_cluster.h"
+#include "cli/deploy/plan/addresses.h"
 #include "cli/deploy/survey.h"
 
 namespace shoal::cli::deploy {
@@ -117,6 +118,66 @@ TEST(DeployRollout, AFailedTaskThatNothingRestartsGetsAnotherAttempt) {
     EXPECT_THAT(carry_out(cluster, plan_for(cluster, project)).failures, ElementsAre(Key("a")));
     EXPECT_EQ(cluster.services.at("app_a").revision, attempt);
   }
+}
+
+TEST(DeployRollout, AFailureKeepsItsLogAndALateCrashCountsWhileAnotherServiceIsSlow) {
+  for (const bool late : {false, true}) {
+    FakeCluster cluster(1);
+    const Instant end = Instant() + std::chrono::minutes(1);
+    if (!late) cluster.logs_end = end;
+    cluster.after_pause = [&] {
+      cluster.services.at("app_slow").done_at = end;
+      if (late && cluster.now() < end) return;
+      put(cluster.services.at("app_a").spec, "TaskTemplate.ContainerSpec.Args",
+          Value::array({"false"}));
+    };
+    Outcome outcome =
+        carry_out(cluster, plan_for(cluster, project_with(R"({"a": {}, "slow": {}})")));
+    EXPECT_THAT(outcome.failures, ElementsAre(Key("a")));
+    EXPECT_THAT(outcome.logs["a"].lines, ElementsAre("log of app_a1"));
+  }
+}
+
+TEST(DeployRollout, AClosedPortIsAWarningOnSomeNodesAndAFailureOnAll) {
+  using testing::HasSubstr;
+  FakeCluster cluster(1);
+  const Project project =
+      project_with(R"({"a": {"ports": [{"target": 80, "published": "80", "protocol": "tcp"}]}})");
+  const auto deploy = [&] { return carry_out(cluster, plan_for(cluster, project)); };
+  const MeshPort port{"a", "", 80, false};
+  const NodeAnswer taken{false, {{port, Forwarding::kClosed}}, {"nginx has it"}};
+  cluster.answers[node_id(1)] = taken;
+  cluster.answers[node_id(2)].ports[port] = Forwarding::kOpen;
+  cluster.answers[node_id(3)].silent = true;
+  const Outcome partly = deploy();
+  EXPECT_THAT(partly.failures, IsEmpty());
+  EXPECT_THAT(partly.warnings,
+              ElementsAre(HasSubstr("node h3 does not answer"),
+                          "a could not open port 80/tcp on h1; h1 reports: nginx has it"));
+  EXPECT_THAT(addresses_of(project, {.key = "a"}, partly.deployed.at("a"), empty_cluster(project),
+                           partly.nodes),
+              ElementsAre("192.0.2.2:80 (not on h1, h3)"));
+
+  cluster.answers[node_id(2)] = NodeAnswer();
+  EXPECT_THAT(deploy().failures, IsEmpty()) << "h2 is too old to tell";
+  cluster.answers[node_id(2)] = taken;
+  EXPECT_THAT(deploy().failures["a"].text, HasSubstr("port 80/tcp on any node"));
+}
+
+TEST(DeployRollout, AServerGetsAMomentToListen) {
+  FakeCluster cluster(1);
+  const Project project = project_with(R"({"a": {}})");
+  diagnose::Finding& finding = cluster.findings.emplace_back();
+  finding.add_services("app_a");
+  finding.set_summary("Nothing listens.");
+  finding.set_remedy("Listen.");
+  EXPECT_THAT(carry_out(cluster, plan_for(cluster, project)).warnings,
+              ElementsAre("a: Nothing listens. Listen."));
+  const Instant listens = cluster.now() + std::chrono::seconds(4);
+  cluster.after_pause = [&] {
+    if (cluster.now() >= listens) cluster.findings.clear();
+  };
+  EXPECT_THAT(carry_out(cluster, plan_for(cluster, project)).warnings, IsEmpty());
 }
 
 TEST(DeployRollout, AChangeSinceThePlanIsNotOverwritten) {

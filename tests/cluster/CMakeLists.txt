@@ -36,7 +36,7 @@ set(suites control_socket demotion dns_upstreams
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks
     limits standard_streams stalls
     backend input messages many_ports port_ranges routing load_images pull_images logins runtime links scheduling mounts
-    host_access mtu no_ipv6 newer_nft compose stacks updates deploy startup
+    host_access mtu no_ipv6 newer_nft compose stacks updates deploy startup deployed
     bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm

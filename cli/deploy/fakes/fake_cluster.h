@@ -29,6 +29,10 @@ class FakeCluster final : public Cluster, public migrate::Engine {
   std::map<std::string, Value> networks;
   std::function<void(const std::string& service)> before_new_task = [](const std::string&) {};
   int steps_to_live = -1;  // negative: unlimited
+  std::function<void()> after_pause = [] {};
+  Instant logs_end = Instant::max();
+  NodeAnswers answers;
+  std::vector<diagnose::Finding> findings;
 
   bool has_failed(const std::string& name) const {
     const Value& spec = services.at(name).spec;
@@ -38,12 +42,25 @@ class FakeCluster final : public Cluster, public migrate::Engine {
 
   Engine& engine() override { return *this; }
   std::string registry_auth(const std::string&) override { return ""; }
-  Status renew_login(const Observation&) override { return ok_status(); }
-  Result<std::vector<std::string>> last_log_lines(const std::string&) override {
-    return std::vector<std::string>();
+  Status refresh(const Observation&, bool) override { return ok_status(); }
+  Result<std::vector<std::string>> last_log_lines(const std::string& task) override {
+    if (now_ >= logs_end) return not_found("no such task");
+    return std::vector<std::string>{"log of " + task};
+  }
+  NodeAnswers trace_ports(const std::vector<std::string>& nodes,
+                          const std::vector<MeshPort>&) override {
+    NodeAnswers out;
+    for (const std::string& node : nodes) out[node] = answers[node];
+    return out;
+  }
+  Result<std::vector<diagnose::Finding>> examine_tasks(const std::vector<std::string>&) override {
+    return findings;
   }
   Instant now() override { return now_; }
-  void pause() override { now_ = now_ + std::chrono::seconds(1); }
+  void pause() override {
+    now_ = now_ + std::chrono::seconds(1);
+    after_pause();
+  }
 
   Result<Observation> observe(const std::string& name) override {
     using manager::TaskState;
@@ -54,6 +71,10 @@ class FakeCluster final : public Cluster, public migrate::Engine {
     Observation seen;
     services::Service& service = *seen.state.mutable_service();
     service.set_revision(fake.revision);
+    service.mutable_spec()->set_name(name);
+    for (const Value& port : items_at(fake.spec, kPortsPath)) {
+      service.add_ports()->set_published(static_cast<uint32_t>(number_at(port, "PublishedPort")));
+    }
     service.mutable_spec()->set_mode(is_job ? services::REPLICATED_JOB : services::REPLICATED);
     service.mutable_spec()->mutable_task()->mutable_restart()->set_condition(
         services::Restart::NONE);
@@ -65,6 +86,7 @@ class FakeCluster final : public Cluster, public migrate::Engine {
     services::Task& task = *seen.tasks.emplace_back().mutable_task();
     task.set_id(name + std::to_string(fake.revision));
     task.set_revision(fake.revision);
+    task.mutable_status()->set_container(task.id());
     const TaskState ended = is_job ? TaskState::kComplete : TaskState::kRunning;
     const TaskState state = good            ? ended
                             : is_done(name) ? TaskState::kFailed

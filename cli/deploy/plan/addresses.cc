@@ -32,10 +32,18 @@ std::string host_of(const Facts& facts, const std::string& id, const std::option
   return address->is_v6() ? "[" + address->str() + "]" : address->str();
 }
 
+std::string mesh_note(const Facts& facts, const std::set<std::string>& without) {
+  if (without.empty()) return facts.nodes.size() > 1 ? " (on every node)" : "";
+  std::set<std::string> hosts;
+  for (const std::string& id : without) hosts.insert(facts.hostname(id));
+  return " (not on " + shortened({hosts.begin(), hosts.end()}) + ")";
+}
+
 }  // namespace
 
 std::vector<std::string> addresses_of(const Project& project, const Service& service,
-                                      const Observation& seen, const Facts& facts) {
+                                      const Observation& seen, const Facts& facts,
+                                      const NodeAnswers& answers) {
   const manager::ServiceLabels labels = settings::service_labels_of(seen.state.service().spec());
   std::vector<std::string> lines;
   const auto add = [&](const services::Port& port, const std::string& node,
@@ -52,8 +60,14 @@ std::vector<std::string> addresses_of(const Project& project, const Service& ser
       lines.push_back(line);
   };
   for (const services::Port& port : seen.state.service().ports()) {
-    if (port.mode() != services::INGRESS) continue;
-    add(port, facts.self, facts.nodes.size() > 1 ? " (on every node)" : "");
+    if (port.mode() != services::INGRESS || lines.size() > kMaxAddresses) continue;
+    const std::set<std::string> without =
+        nodes_without_port(answers, service.key, port.published());
+    std::string shown = facts.self;
+    for (const manager::Node& node : facts.nodes) {
+      if (without.contains(shown)) shown = node.id.str();
+    }
+    add(port, shown, seen.state.running() == 0 ? " (no task runs)" : mesh_note(facts, without));
   }
   for (const control::ListedTask& task : seen.tasks) {
     if (task.task().status().state() != static_cast<uint32_t>(manager::TaskState::kRunning))

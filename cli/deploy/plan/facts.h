@@ -48,6 +48,7 @@ using FileName = std::pair<const FileKind*, std::string>;
 struct Observation {
   control::ServiceState state;
   std::vector<control::ListedTask> tasks;
+  WallTime at{};
 };
 
 struct Deployed {

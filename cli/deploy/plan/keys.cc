@@ -84,8 +84,8 @@ constexpr KeyRow kKeyRows[] = {
      "its name"},
 
     {"services.depends_on", "condition required", kHonored, "The order of the deployment"},
-    {"services.depends_on", "restart", kIgnored,
-     "A service keeps its name and its virtual IP when it is updated"},
+    {"services.depends_on", "restart", kHonored,
+     "The service restarts when a deployment changes the tasks of its dependency"},
     {"services.healthcheck", "test disable interval timeout retries start_period start_interval",
      kHonored, "An unhealthy task gets no traffic, and is replaced"},
     {"services.logging", "driver options", kHonored, kSame},

@@ -5,9 +5,12 @@
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/differences.h"
+#include "cli/deploy/plan/open_ports.h"
+#include "cli/deploy/plan/proxies.h"
 #include "cli/deploy/plan/second_servers.h"
 #include "cli/deploy/plan/watch.h"
 #include "model/policy/rules.h"
+#include "model/released_sentences.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -71,6 +74,28 @@ std::string common_data(const Value& one, const Value& other) {
   return "";
 }
 
+bool changes_tasks(const Value& before, Value after) {
+  for (const char* key : {"Labels", "Mode", "UpdateConfig", "RollbackConfig"})
+    put(after, key, at(before, key));
+  return !differences(before, after).empty();
+}
+
+// An older leader ignores the request to start a service.
+bool managers_can_start(const Facts& facts) {
+  return std::ranges::all_of(facts.nodes, [](const manager::Node& node) {
+    return node.spec.role != manager::Role::kManager ||
+           node.description.state_version >= manager::kConditionsVersion;
+  });
+}
+
+void warn_of_down_nodes(Stack& stack, const Facts& facts) {
+  std::vector<std::string> hosts;
+  for (const manager::Node& node : facts.nodes) {
+    if (node.status.state == manager::NodeState::kDown) hosts.push_back(node.description.hostname);
+  }
+  if (!hosts.empty()) stack.warnings.insert(silent_nodes_warning(hosts));
+}
+
 class Planner {
  public:
   Planner(Plan& plan, const Facts& facts) : plan_(plan), stack_(plan.stack), facts_(facts) {}
@@ -102,7 +127,10 @@ class Planner {
       step.action = Action::kCreate;
       return;
     }
-    step.changes = differences(spec_with_names(*deployed, facts_), service.spec);
+    const Value before = spec_with_names(*deployed, facts_);
+    step.changes = differences(before, service.spec);
+    if (changes_tasks(before, service.spec)) replaced_.insert(service.key);
+    const size_t spec_changes = step.changes.size();
     if (!image.pending.empty() && std::ranges::count(step.changes, "image") == 0) {
       step.changes.push_back("perhaps the image, once it is " + image.pending);
     }
@@ -114,10 +142,9 @@ class Planner {
         step.changes.push_back(joined({name.first->noun, " ", name.second}));
       }
     }
-    step.force = !service.is_job() && abandoned_task(deployed->seen) != nullptr;
-    if (step.changes.empty() && (step.force || has_unfinished_update(deployed->seen))) {
-      step.changes.emplace_back("another attempt");
-    }
+    if (step.changes.size() > spec_changes) replaced_.insert(service.key);
+    step.start = deployed->seen.state.service().stopped();
+    if (!service.is_job()) plan_restart(service, deployed->seen, step);
     if (!step.changes.empty() || service.runs_at_deployment()) step.action = Action::kUpdate;
     if (std::ranges::count(step.changes, "mode") != 0) step.action = Action::kRecreate;
     note_lost_policy(service, deployed->spec());
@@ -163,6 +190,24 @@ class Planner {
   }
 
  private:
+  // Starts what `compose up` would start. An update that changes the tasks does so by itself.
+  void plan_restart(const Service& service, const Observation& seen, ServiceStep& step) {
+    const bool ended = !step.start && has_ended_replica(seen);
+    step.start = step.start || ended;
+    for (const Dependency& dependency : service.dependencies) {
+      if (!dependency.restarts || !replaced_.contains(dependency.key) ||
+          replaced_.contains(service.key))
+        continue;
+      step.changes.push_back("restart after " + dependency.key);
+      step.force = true;
+    }
+    if (step.changes.empty() &&
+        (has_unfinished_update(seen) || (ended && !managers_can_start(facts_)))) {
+      step.changes.emplace_back("another attempt");
+    }
+    step.force = step.force || (ended && !step.changes.empty());
+  }
+
   FileComparison comparison_of(const FileName& name) const {
     const auto found = facts_.comparisons.find(name);
     return found == facts_.comparisons.end() ? FileComparison() : found->second;
@@ -214,6 +259,7 @@ class Planner {
   Plan& plan_;
   Stack& stack_;
   const Facts& facts_;
+  std::set<std::string> replaced_;  // the keys of the services whose tasks change
 };
 
 void add_line(std::string& text, std::string verb, const std::string& rest) {
@@ -229,14 +275,15 @@ bool add_service_lines(std::string& text, const Service& service, const ServiceS
                      : step.action == Action::kCreate   ? "create"
                      : step.action == Action::kRecreate ? "replace"
                                                         : "update";
+  if (step.action == Action::kKeep && step.start) verb = "start";
   if (service.runs_at_deployment()) verb = "run";
   add_line(text, verb,
            joined({service.is_job() ? "job " : "service ", service.key,
                    step.changes.empty() ? "" : ": ", shortened(step.changes)}));
   // An everyday release need not repeat the decisions.
   const auto is_routine = [](const std::string& change) {
-    static const std::set<std::string> kWords = {"image",  "variable", "command",
-                                                 "secret", "config",   "another"};
+    static const std::set<std::string> kWords = {"image",  "variable", "command", "secret",
+                                                 "config", "another",  "restart"};
     return kWords.contains(change.substr(0, change.find(' ')));
   };
   if (!all_decisions && step.action != Action::kCreate &&
@@ -272,6 +319,8 @@ Plan make_plan(Stack stack, const Facts& facts, const std::set<std::string>& dis
   for (const Service& service : plan.stack.services) planner.plan_service(service);
   planner.check_own_ports();
   planner.find_orphans(disabled);
+  warn_of_local_discovery(plan.stack, facts);
+  warn_of_down_nodes(plan.stack, facts);
   return plan;
 }
 

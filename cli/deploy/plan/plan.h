@@ -21,7 +21,8 @@ enum class Action {
 struct ServiceStep {
   Action action = Action::kKeep;
   std::vector<std::string> changes;
-  bool force = false;  // A task has failed, and would otherwise not be replaced.
+  bool force = false;  // The tasks are replaced although their settings may be the same.
+  bool start = false;  // The service is stopped, or a task has ended and is not restarted.
 };
 
 // An object of the stack that the project no longer has.

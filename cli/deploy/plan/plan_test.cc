@@ -95,6 +95,62 @@ TEST_F(DeployPlan, AServiceThatWasRolledBackGetsTheFileAgain) {
   EXPECT_THAT(plan().services.at("web").changes, ElementsAre("secret shop_token"));
 }
 
+TEST_F(DeployPlan, StartsWhatComposeWouldStart) {
+  deploy();
+  facts_.services["shop_db"].seen.state.mutable_service()->set_stopped(true);
+  Observation& once = facts_.services["shop_once"].seen;
+  once.state.set_wanted(1);
+  once.state.mutable_service()->mutable_spec()->mutable_task()->mutable_restart()->set_condition(
+      services::Restart::NONE);
+  once.tasks.emplace_back().mutable_task()->mutable_status()->set_state(
+      static_cast<uint32_t>(manager::TaskState::kComplete));
+  facts_.nodes[0].description.state_version = 11;
+  EXPECT_TRUE(plan().services.at("once").force);
+  facts_.nodes[0].description.state_version = 12;
+  EXPECT_THAT(text(), HasSubstr("start    service db\n"));
+  EXPECT_THAT(text(), HasSubstr("start    service once\n"));
+}
+
+TEST_F(DeployPlan, RestartsADependentOnlyForNewTasksOfItsDependency) {
+  put(project_.model, "services.web.depends_on.once",
+      json_of(R"({"condition": "service_started", "restart": true})"));
+  deploy();
+  put(project_.model, "services.once.scale", 2);
+  EXPECT_THAT(text(), HasSubstr("keep     service web\n"));
+  put(project_.model, "services.once.user", "5");
+  EXPECT_THAT(text(), HasSubstr("update   service web: restart after once\n"));
+  EXPECT_TRUE(plan().services.at("web").force);
+}
+
+TEST_F(DeployPlan, NamesAScheduleAndANodeThatIsDown) {
+  put_entry(project_.model, "services.once.labels", "shoal.schedule", "@daily");
+  facts_.nodes[2].status.state = manager::NodeState::kDown;
+  EXPECT_THAT(text(), HasSubstr("job once\n             runs only on the schedule \"@daily\""));
+  EXPECT_THAT(text(), HasSubstr("Warning: node h3 does not answer"));
+}
+
+TEST_F(DeployPlan, WarnsOfAProxyThatLooksForContainers) {
+  project_ = project_with(R"({"web": {"labels": {"traefik.enable": "true"}}, "proxy": {"volumes": [
+      {"type": "bind", "source": "/var/run/docker.sock", "target": "/var/run/docker.sock"},
+      {"type": "bind", "source": "/p/static.yml", "target": "/static.yml", "read_only": true}]}})");
+  facts_ = empty_cluster(project_);
+  EXPECT_THAT(text(), HasSubstr("proxy: the Docker socket lists only the containers of one node"));
+  EXPECT_THAT(text(), HasSubstr("web: no service of the cluster runs a Traefik image"));
+  put(project_.model, "services.proxy.image", "traefik:v3");
+  const auto warnings = [&](const char* file) {
+    facts_.host_files.at("/p/static.yml")->data = file;
+    return plan().stack.warnings;
+  };
+  for (const char* file : {"providers: {docker: {}}", "providers:\n  # swarm:\n  docker:",
+                           "[providers.docker]\nswarmMode = false"}) {
+    EXPECT_THAT(warnings(file), ElementsAre(HasSubstr("proxy: Traefik finds"))) << file;
+  }
+  for (const char* file : {"providers: {swarm: {}}", "providers:\n  swarm:", "[providers.swarm]",
+                           "[providers.docker]\nswarmMode = true"}) {
+    EXPECT_THAT(warnings(file), IsEmpty()) << file;
+  }
+}
+
 TEST_F(DeployPlan, AServiceThatBecomesAJobIsReplaced) {
   deploy();
   put(project_.model, "services.web.depends_on.once.condition", "service_completed_successfully");

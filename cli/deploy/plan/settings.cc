@@ -6,6 +6,7 @@
 #include "base/codec/text.h"
 #include "base/runtime/duration.h"
 #include "cli/deploy/plan/draft.h"
+#include "cli/deploy/plan/proxies.h"
 #include "model/container/project.h"
 #include "model/project_services.h"
 #include "model/settings/access_flags.h"
@@ -260,11 +261,6 @@ void translate_labels(Draft& draft) {
     const std::string value = entry_at(draft.deployed->spec(), "Labels", key);
     if (!value.empty()) put_entry(spec, "Labels", key, value);
   }
-  const std::string command = to_lowercase(at(draft.source, "command").json());
-  if (command.find("--providers.docker") != std::string::npos &&
-      command.find("--providers.swarm") == std::string::npos) {
-    draft.warn("Traefik finds the services of a cluster only with --providers.swarm");
-  }
 }
 
 void translate_security_option(Draft& draft, const std::string& option) {
@@ -343,12 +339,6 @@ void choose_restart_policy(Draft& draft) {
   if (!is_job && text_at(draft.service.spec, "TaskTemplate.RestartPolicy.Condition") == "none") {
     draft.service.decisions.emplace_back("never restarted, even after a drain or a reboot");
   }
-}
-
-bool is_routed_by_traefik(const Value& spec) {
-  const auto configures = [](const auto& label) { return label.first.starts_with("traefik."); };
-  return std::ranges::any_of(members_at(spec, "Labels"), configures) &&
-         entry_at(spec, "Labels", "traefik.enable") != "false";
 }
 
 // An update and a deployment wait for the first check. With a start period of one interval, that

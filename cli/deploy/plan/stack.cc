@@ -45,8 +45,9 @@ void translate_dependencies(Draft& draft) {
   for (const auto& [key, dependency] : members_at(draft.source, "depends_on")) {
     if (draft.project.entry("services", key).is_null()) continue;
     const bool required = at(dependency, "required").is_null() || flag_at(dependency, "required");
-    draft.service.dependencies.push_back(
-        {key, required, text_at(dependency, "condition") == "service_started"});
+    draft.service.dependencies.push_back({key, required,
+                                          text_at(dependency, "condition") == "service_started",
+                                          flag_at(dependency, "restart")});
   }
 }
 

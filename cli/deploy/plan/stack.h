@@ -18,6 +18,7 @@ struct Dependency {
   std::string key;
   bool required = true;
   bool only_started = false;  // The dependency may not be able to answer yet.
+  bool restarts = false;      // A change of the dependency's tasks restarts the dependent.
 };
 
 struct Service {

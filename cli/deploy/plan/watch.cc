@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/service_view.h"
+#include "model/restart_loop.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_spec.h"
@@ -18,9 +19,13 @@ using services::Restart;
 using services::UpdateStatus;
 using namespace std::chrono_literals;
 
-// With the default restart delay, these take 10 seconds and a minute.
 constexpr size_t kMaxFailures = 3;
-constexpr size_t kMaxExpectedFailures = 12;
+// A service may fail for this long, however short its restart delay. The second time applies if a
+// dependency may still be starting.
+constexpr Duration kFailingTime = 10s;
+constexpr Duration kExpectedFailingTime = 1min;
+// A slower crash loop gets a warning, because the command cannot wait for its next crash.
+constexpr Duration kMaxProvingTime = 90s;
 // A task may first have to get a large image.
 constexpr Duration kTaskTimeout = 10min;
 constexpr Duration kJobTimeout = 1h;
@@ -35,6 +40,16 @@ TaskState state_of(const ListedTask& task) {
 
 bool has_ended(const ListedTask& task) { return state_of(task) > TaskState::kRunning; }
 
+Duration run_time(const ListedTask& task) {
+  const services::TaskStatus& status = task.task().status();
+  return Duration(status.running_at() == 0 ? 0 : status.at() - status.running_at());
+}
+
+std::pair<uint32_t, std::string> slot_of(const ListedTask& each) {
+  const services::Task& task = each.task();
+  return {task.slot(), task.slot() == 0 ? task.node_id() : ""};
+}
+
 bool restarts_always(const services::Service& service) {
   return !settings::is_job(service.spec()) &&
          service.spec().task().restart().condition() == Restart::ANY;
@@ -47,7 +62,7 @@ std::vector<const ListedTask*> newest_tasks(const Observation& seen) {
   for (const ListedTask& each : seen.tasks) {
     const services::Task& task = each.task();
     if (static_cast<TaskState>(task.desired()) == TaskState::kRemove) continue;
-    const ListedTask*& newest = by_slot[{task.slot(), task.slot() == 0 ? task.node_id() : ""}];
+    const ListedTask*& newest = by_slot[slot_of(each)];
     if (newest == nullptr || newest->task().created_at() <= task.created_at()) newest = &each;
   }
   std::vector<const ListedTask*> tasks;
@@ -125,8 +140,17 @@ std::string describe_wait(const ListedTask& task, bool is_job) {
   }
 }
 
-}  // namespace
+Watch::Verdict describe_schedule(const Observation& seen) {
+  const services::Service& service = seen.state.service();
+  Watch::Verdict verdict{Watch::State::kDone, "next run " + next_run_text(service), {}};
+  if (seen.state.given_up() != 0) {
+    verdict.warning =
+        "failed in its last run; see `shoal service logs " + service.spec().name() + "`";
+  }
+  return verdict;
+}
 
+// Returns a task that has ended without success, and that the restart policy does not replace.
 const ListedTask* abandoned_task(const Observation& seen) {
   const Restart& policy = seen.state.service().spec().task().restart();
   if (count_good(seen) >= seen.state.wanted()) return nullptr;
@@ -142,18 +166,27 @@ const ListedTask* abandoned_task(const Observation& seen) {
   return nullptr;
 }
 
+}  // namespace
+
+bool has_ended_replica(const Observation& seen) {
+  return seen.state.running() < seen.state.wanted() &&
+         (count_finished(seen) != 0 || abandoned_task(seen) != nullptr);
+}
+
 bool has_unfinished_update(const Observation& seen) {
   const UpdateStatus::State state = seen.state.service().update().state();
   return (state == UpdateStatus::PAUSED || state == UpdateStatus::ROLLBACK_PAUSED) &&
-         count_good(seen) < seen.state.wanted();
+         (seen.state.service().stopped() || seen.state.current() < seen.state.wanted());
 }
 
 Watch::Watch(const Observation& before, Options options, Instant now)
     : options_(options),
+      began_(now),
       was_rolled_back_(!options.sent && is_rollback(before.state.service().update().state())),
       advanced_at_(now) {
   for (const ListedTask& task : before.tasks) {
-    if (has_ended(task)) ended_before_.insert(task.task().id());
+    const bool stops = static_cast<TaskState>(task.task().desired()) > TaskState::kRunning;
+    if (has_ended(task) || (options.started && stops)) ended_before_.insert(task.task().id());
     if (state_of(task) == TaskState::kRunning) ran_before_.insert(task.task().id());
   }
 }
@@ -165,37 +198,112 @@ void Watch::note_tasks(const Observation& seen, Instant now) {
     const TaskState state = state_of(task);
     if (state == TaskState::kPending)
       pending[id] = pending_since_.try_emplace(id, now).first->second;
-    const bool exited = state == TaskState::kComplete && restarts_always(seen.state.service());
+    // A worker may end on purpose after each batch.
+    const bool exited = state == TaskState::kComplete && restarts_always(seen.state.service()) &&
+                        run_time(task) < kMinProvingRun;
     const bool failed = state == TaskState::kFailed || state == TaskState::kRejected;
-    if ((failed || exited) && !ended_before_.contains(id)) failures_[id] = task;
+    if ((!failed && !exited) || ended_before_.contains(id)) continue;
+    if (failures_.insert_or_assign(id, task).second) complete_since_.reset();
   }
   pending_since_ = std::move(pending);
 }
 
 // After a rollback, the failure to explain is that of the revision which is gone.
+const ListedTask* Watch::suspect(const Observation& seen) const {
+  const services::Service& service = seen.state.service();
+  const bool went_back = is_rollback(service.update().state()) && !was_rolled_back_;
+  const auto found = std::ranges::max_element(failures_, {}, [&](const auto& each) {
+    const services::Task& task = each.second.task();
+    return std::pair((task.revision() == service.revision()) != went_back, task.created_at());
+  });
+  return found == failures_.end() ? nullptr : &found->second;
+}
+
 Watch::Verdict Watch::failed(const Observation& seen, std::string text) const {
+  if (const ListedTask* const task = suspect(seen)) return {State::kFailed, std::move(text), *task};
   const services::Service& service = seen.state.service();
   const bool went_back = is_rollback(service.update().state()) && !was_rolled_back_;
   const auto rank = [&](const ListedTask& task) {
-    const bool suspect = (task.task().revision() == service.revision()) != went_back;
-    return std::tuple(suspect, has_ended(task), task.task().created_at());
+    return std::tuple((task.task().revision() == service.revision()) != went_back, has_ended(task),
+                      task.task().created_at());
   };
   Verdict verdict{State::kFailed, std::move(text), {}};
-  const auto consider = [&](const ListedTask& task) {
-    if (!verdict.task || rank(*verdict.task) < rank(task)) verdict.task = task;
-  };
-  for (const auto& [id, task] : failures_) consider(task);
-  if (verdict.task) return verdict;
   for (const ListedTask& task : seen.tasks) {
-    if (!ended_before_.contains(task.task().id()) && !ran_before_.contains(task.task().id())) {
-      consider(task);
+    const bool is_new =
+        !ended_before_.contains(task.task().id()) && !ran_before_.contains(task.task().id());
+    // The slot's next task may only be waiting for the restart delay.
+    const bool explains = is_new || (!options_.sent && state_of(task) == TaskState::kFailed &&
+                                     task.task().revision() == service.revision());
+    if (explains && (!verdict.task || rank(*verdict.task) < rank(task))) verdict.task = task;
+  }
+  return verdict;
+}
+
+std::vector<const ListedTask*> Watch::crashes_until(const Observation& seen,
+                                                    const ListedTask& task) const {
+  std::map<int64_t, const ListedTask*, std::greater<>> history;
+  const auto add = [&](const ListedTask& each) {
+    const int64_t created = each.task().created_at();
+    if (has_ended(each) && created <= task.task().created_at() && slot_of(each) == slot_of(task))
+      history[created] = &each;
+  };
+  for (const auto& [id, each] : failures_) add(each);
+  std::ranges::for_each(seen.tasks, add);
+  std::vector<const ListedTask*> crashes;
+  for (const auto& [created, each] : history) {
+    if (state_of(*each) != TaskState::kFailed || run_time(*each) == Duration() ||
+        run_time(*each) >= kStableRun ||
+        each->task().revision() != seen.state.service().revision()) {
+      break;
     }
+    crashes.push_back(each);
+  }
+  return crashes;
+}
+
+bool Watch::keeps_failing(const Observation& seen, Instant now) const {
+  // The managers end such an update themselves.
+  const services::Service& service = seen.state.service();
+  if (options_.expects_failures && service.update().state() == UpdateStatus::UPDATING) return false;
+  if (now - began_ < (options_.expects_failures ? kExpectedFailingTime : kFailingTime))
+    return false;
+  if (failures_.size() >= std::max<size_t>(seen.state.wanted(), 1) * kMaxFailures) return true;
+  // The deployment may have removed the cause since an earlier task started.
+  return std::ranges::any_of(failures_, [&](const auto& each) {
+    return !ran_before_.contains(each.first) &&
+           crashes_until(seen, each.second).size() >= kMaxFailures;
+  });
+}
+
+std::optional<Watch::Verdict> Watch::find_unproven(const Observation& seen,
+                                                   Duration watched) const {
+  const Duration limit = options_.timeout == Duration() ? kMaxProvingTime : options_.timeout;
+  std::optional<Verdict> verdict;
+  for (const ListedTask* task : newest_tasks(seen)) {
+    if (state_of(*task) != TaskState::kRunning) continue;
+    const std::vector<const ListedTask*> crashes = crashes_until(seen, *task);
+    std::vector<Duration> runs(crashes.size());
+    std::ranges::transform(crashes, runs.begin(), [](const auto* each) { return run_time(*each); });
+    // During a deployment, a single crash is as suspicious as two.
+    if (runs.size() == 1 && failures_.contains(crashes[0]->task().id())) runs.push_back(runs[0]);
+    const Duration uptime =
+        std::max(watched, seen.at - WallTime{task->task().status().running_at()});
+    if (!is_restart_loop(runs, uptime)) continue;
+    if (uptime < limit)
+      return Verdict{
+          State::kReady, describe_success(seen) + " (checking that it does not crash again)", {}};
+    verdict =
+        Verdict{State::kDone,
+                describe_success(seen),
+                {},
+                joined({"may be in a crash loop, because its last task on ", crashes[0]->node(),
+                        " failed with ", crashes[0]->task().status().message()})};
   }
   return verdict;
 }
 
 std::optional<Watch::Verdict> Watch::find_failure(const Observation& seen, bool complete,
-                                                  Instant now) const {
+                                                  bool failed_again, Instant now) const {
   const services::ServiceSpec& spec = seen.state.service().spec();
   const UpdateStatus::State update = seen.state.service().update().state();
   if (is_rollback(update) && !was_rolled_back_) {
@@ -203,12 +311,12 @@ std::optional<Watch::Verdict> Watch::find_failure(const Observation& seen, bool 
     if (update == UpdateStatus::ROLLBACK_PAUSED)
       return failed(seen, "failed, and so did its rollback");
   } else if (complete) {
+    // A quick restart may fall between two observations.
+    if (failed_again && keeps_failing(seen, now)) return failed(seen, "keeps failing");
     return std::nullopt;
   } else if (update == UpdateStatus::PAUSED) {
     return failed(seen, "failed, and was not rolled back");
-  } else if (failures_.size() >=
-             std::max<size_t>(seen.state.wanted(), 1) *
-                 (options_.expects_failures ? kMaxExpectedFailures : kMaxFailures)) {
+  } else if (failed_again && keeps_failing(seen, now)) {
     return failed(seen, "keeps failing");
   } else if (settings::is_job(spec)
                  ? seen.state.given_up() != 0
@@ -256,18 +364,25 @@ Watch::Verdict Watch::waiting(const Observation& seen, uint32_t good, Instant no
   return {State::kWaiting, std::move(text), {}};
 }
 
-Watch::Verdict Watch::look(const Observation& seen, Instant now) {
+Watch::Verdict Watch::look(Observation seen, Instant now) {
   const services::Service& service = seen.state.service();
   const UpdateStatus::State update = service.update().state();
-  if (service.has_schedule()) return {State::kDone, "next run " + next_run_text(service), {}};
+  if (service.has_schedule()) return describe_schedule(seen);
+  std::erase_if(seen.tasks, [&](const ListedTask& task) {
+    return options_.started && ended_before_.contains(task.task().id());
+  });
+  const size_t known_failures = failures_.size();
   note_tasks(seen, now);
+  if (std::exchange(was_done_, false)) advanced_at_ = now;
   const uint32_t good = count_good(seen);
   if (good > most_good_ && options_.timeout == Duration()) advanced_at_ = now;
   most_good_ = std::max(most_good_, good);
   const bool under_way = update == UpdateStatus::UPDATING || update == UpdateStatus::ROLLING_BACK;
   const bool complete =
       !under_way && good >= seen.state.wanted() && seen.state.running() == seen.state.current();
-  if (std::optional<Verdict> failure = find_failure(seen, complete, now)) return *failure;
+  if (std::optional<Verdict> failure =
+          find_failure(seen, complete, failures_.size() > known_failures, now))
+    return *failure;
   if (!complete) {
     complete_since_.reset();
     return waiting(seen, good, now);
@@ -280,7 +395,11 @@ Watch::Verdict Watch::look(const Observation& seen, Instant now) {
   const bool monitored = options_.sent && update == UpdateStatus::COMPLETED && failures_.empty();
   const bool settled = monitored || std::ranges::none_of(newest_tasks(seen), is_new) ||
                        now - *complete_since_ >= Duration(service.spec().update().monitor());
-  return {settled ? State::kDone : State::kReady, describe_success(seen), {}};
+  Verdict verdict =
+      find_unproven(seen, now - *complete_since_)
+          .value_or(Verdict{settled ? State::kDone : State::kReady, describe_success(seen), {}});
+  was_done_ = verdict.state == State::kDone;
+  return verdict;
 }
 
 }  // namespace shoal::cli::deploy

@@ -15,6 +15,7 @@ using namespace std::chrono_literals;
 class DeployWatch : public testing::Test {
  protected:
   DeployWatch() {
+    seen_.at = WallTime() + 24h;
     seen_.state.set_wanted(1);
     service().set_revision(1);
     service().mutable_spec()->mutable_update()->set_monitor(Duration(5s).count());
@@ -37,7 +38,22 @@ class DeployWatch : public testing::Test {
       task->mutable_task()->set_revision(service().revision());
       task->mutable_task()->set_created_at(std::ssize(seen_.tasks));
     }
-    task->mutable_task()->mutable_status()->set_state(static_cast<uint32_t>(state));
+    services::TaskStatus& status = *task->mutable_task()->mutable_status();
+    status.set_state(static_cast<uint32_t>(state));
+    status.set_at(seen_.at.nanoseconds);
+    if (state == TaskState::kRunning) status.set_running_at(status.at());
+  }
+
+  // Watches an unchanged service whose task t3 has just started, after two crashes.
+  void begin_in_crash_loop(Duration run) {
+    for (const char* id : {"t1", "t2"}) {
+      set_task(id, TaskState::kRunning);
+      seen_.at = seen_.at + run;
+      set_task(id, TaskState::kFailed);
+    }
+    set_task("t3", TaskState::kRunning);
+    begin({.sent = false});
+    EXPECT_EQ(after(0s), "ready: running on h2 (checking that it does not crash again)");
   }
 
   // Returns a line such as "failed: keeps failing [t3]".
@@ -51,6 +67,7 @@ class DeployWatch : public testing::Test {
                               (each.task().revision() == service().revision() ? 1 : 0));
     }
     now_ = now_ + time;
+    seen_.at = seen_.at + time;
     const Watch::Verdict verdict = watch_->look(seen_, now_);
     const std::array words = {"waiting: ", "ready: ", "done: ", "failed: "};
     return joined({words.at(static_cast<size_t>(verdict.state)), verdict.text,
@@ -90,9 +107,46 @@ TEST_F(DeployWatch, GivesUpAfterThreeNewFailuresOrMoreIfADependencyMayBeSlow) {
   for (const char* id : {"t1", "t2"}) set_task(id, TaskState::kFailed);
   EXPECT_EQ(after(1s), "waiting: starting (2 tasks have failed)");
   set_task("t3", TaskState::kRejected);
-  EXPECT_EQ(after(1s), "failed: keeps failing [t3]");
+  EXPECT_EQ(after(9s), "failed: keeps failing [t3]");
   watch_.emplace(before, Watch::Options{.sent = true, .expects_failures = true}, now_);
-  EXPECT_EQ(after(1s), "waiting: starting (3 tasks have failed)");
+  EXPECT_EQ(after(59s), "waiting: starting (3 tasks have failed)");
+  set_task("t4", TaskState::kFailed);
+  EXPECT_EQ(after(1s), "failed: keeps failing [t4]");
+}
+
+TEST_F(DeployWatch, ACrashLoopFailsEvenIfEachObservationShowsARunningTask) {
+  begin_in_crash_loop(10s);
+  EXPECT_THAT(after(10s), testing::StartsWith("ready"));
+  set_task("t3", TaskState::kFailed);
+  set_task("t4", TaskState::kRunning);
+  EXPECT_THAT(after(10s), testing::StartsWith("ready"));
+  set_task("t4", TaskState::kFailed);
+  set_task("t5", TaskState::kRunning);
+  EXPECT_EQ(after(0s), "failed: keeps failing [t4]");
+}
+
+TEST_F(DeployWatch, ACrashLoopEndsWhenATaskOutlastsItsPredecessors) {
+  begin_in_crash_loop(10s);
+  EXPECT_EQ(after(20s), "done: running on h2");
+  EXPECT_EQ(watch_->look(seen_, now_).warning, "");
+}
+
+TEST_F(DeployWatch, ACrashLoopThatIsTooSlowToWaitForIsAWarning) {
+  begin_in_crash_loop(10min);
+  EXPECT_EQ(after(90s), "done: running on h2");
+  EXPECT_THAT(watch_->look(seen_, now_).warning, testing::HasSubstr("crash loop"));
+}
+
+TEST_F(DeployWatch, AStartWaitsForTheSuccessorOfAnEndedTask) {
+  restart().set_condition(Restart::NONE);
+  for (const TaskState state : {TaskState::kComplete, TaskState::kShutdown, TaskState::kFailed}) {
+    set_task("t1", state);
+    EXPECT_TRUE(has_ended_replica(seen_));
+    begin({.started = true});
+    EXPECT_EQ(after(1s), "waiting: starting");
+  }
+  set_task("t2", TaskState::kComplete);
+  EXPECT_EQ(after(1s), "done: completed");
 }
 
 TEST_F(DeployWatch, ATaskThatIsNotRestartedFailsAtOnce) {
@@ -100,7 +154,7 @@ TEST_F(DeployWatch, ATaskThatIsNotRestartedFailsAtOnce) {
   begin();
   set_task("t1", TaskState::kFailed);
   EXPECT_EQ(after(0s), "failed: failed [t1]");
-  EXPECT_NE(abandoned_task(seen_), nullptr);
+  EXPECT_TRUE(has_ended_replica(seen_));
 }
 
 TEST_F(DeployWatch, AnOldTaskOfARestoredRevisionDoesNotCount) {
@@ -173,9 +227,10 @@ TEST_F(DeployWatch, TheAddressesIncludeAllocatedAndBoundPorts) {
   const Service bound{.key = "a",
                       .spec = json_of(R"({"Labels": {"shoal.publish.5432.ip": "::1"}})")};
   set_task("t1", TaskState::kRunning);
+  seen_.state.set_running(1);
   *seen_.tasks[0].add_ports() = port;
   EXPECT_THAT(
-      addresses_of(project, bound, seen_, empty_cluster(project)),
+      addresses_of(project, bound, seen_, empty_cluster(project), {}),
       testing::ElementsAre("https://192.0.2.1:30000 (on every node)", "[::1]:5432 (on h2)"));
 }
 

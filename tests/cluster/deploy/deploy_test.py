@@ -106,10 +106,10 @@ class Deployment(DeployTest):
         for address in (self.lab.env("h1")["ADDRESS"], self.lab.env("h2")["ADDRESS"], "127.0.0.1"):
             self.assertEqual(self.get("h2", address + ":8081"), "")
 
-        before = self.tasks("shop_db", "shop_web", "shop_once")
-        self.assertEqual(self.deploy().count("keep     service"), 3)
-        self.assertEqual(self.tasks("shop_db", "shop_web", "shop_once"), before)
-        self.assertEqual(self.shoal("service", "logs", "--raw", "shop_once"), "ran")
+        before = self.tasks("shop_db", "shop_web")
+        self.assertEqual(self.deploy().count("keep     service"), 2)
+        self.assertEqual(self.tasks("shop_db", "shop_web"), before)
+        self.assertEqual(self.shoal("service", "logs", "--raw", "shop_once"), "ran\nran")
         self.assertEqual(self.shoal("service", "logs", "--raw", "shop_migrate"), "hello\nhello")
 
         del self.services["web"]["labels"]
