@@ -279,6 +279,36 @@ class Containers(ContainerdTest):
         shoal("start", "app")
         wait_until(lambda: self.lab.on("h1", "curl", "-sf", "127.0.0.1:8080"), "its port answers")
 
+    def test_ports_and_the_host_follow_the_networks_of_a_running_container(self):
+        def shoal(*words):
+            return self.lab.shoal("h1", *words).stdout
+        for network, driver in (("able", "bridge"), ("east", "overlay"), ("west", "overlay")):
+            shoal("network", "create", "-d", driver, "--attachable", network)
+            self.addCleanup(shoal, "network", "rm", network)
+        self.box("-d", "--name", "app", "--add-host", "here:host-gateway", "-p", "80",
+                 "box", *SERVER)
+        port = shoal("port", "app").split(":")[-1].strip()
+        page = ("curl", "-sf", "--max-time", "5", f"127.0.0.1:{port}")
+        wait_until(lambda: self.lab.on("h1", *page), "its port answers")
+        for verb, network, interface in (
+                ("connect", "able", "eth1"), ("connect", "east", "eth1"),
+                ("connect", "west", "eth1"), ("disconnect", "able", "eth0"),
+                ("disconnect", "bridge", "gw0"), ("disconnect", "east", "gw0")):
+            shoal("network", verb, network, "app")
+            self.lab.on("h1", *page)
+            self.assertIn(f"0.0.0.0:{port}", shoal("port", "app"))
+            self.assertRegex(shoal("exec", "app", "sh", "-c", "ping -c1 here && ip route"),
+                             rf"default via \S+ dev {interface}")
+
+    def test_a_second_network_does_not_widen_the_binding_of_the_first(self):
+        for network, address in (("private", "127.0.0.1"), ("open", "0.0.0.0")):
+            self.lab.shoal("h1", "network", "create", "-d", "bridge", "-o",
+                           f"com.docker.network.bridge.host_binding_ipv4={address}", network)
+            self.addCleanup(self.lab.shoal, "h1", "network", "rm", network)
+        self.box("-d", "--name", "app", "--network", "private", "-p", "8080:80", "box", *SERVER)
+        self.lab.shoal("h1", "network", "connect", "open", "app")
+        self.assertEqual(self.lab.shoal("h1", "port", "app").stdout, "80/tcp -> 127.0.0.1:8080\n")
+
     def test_a_service_that_is_updated_gets_a_tag_that_was_pushed_again(self):
         registry = Registry(self, "h1")
 

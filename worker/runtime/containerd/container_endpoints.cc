@@ -111,6 +111,11 @@ size_t best_publisher(const Attachments& all, const NetworkCalls& networks, size
   for (size_t i = 0; i < all.size(); ++i) {
     const Result<FoundNetwork> found = networks.find_network(all[i].network());
     if (!found || !found->publishes) continue;
+    // Another network would open the ports on addresses that the first one keeps closed.
+    const auto binding = found->options.find("com.docker.network.bridge.host_binding_ipv4");
+    if (candidates.empty() && binding != found->options.end() && binding->second != "0.0.0.0") {
+      return i;
+    }
     const bool overlay = found->driver == "overlay";
     if (overlay) first_overlay = std::min(first_overlay, i);
     candidates.emplace_back(-int64_t{all[i].spec().gateway_priority()}, overlay,
