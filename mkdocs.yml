@@ -89,6 +89,7 @@ nav:
           - internals/lab.md
           - internals/network-policy.md
           - internals/swarm-comparison.md
+          - internals/container-comparison.md
           - internals/test-tools.md
           - internals/worker.md
       - Protocols:
