@@ -117,7 +117,8 @@ def rename_updates_dns(each: Difference) -> bool:
     right = scene.among_members(each.key, "overlay") | scene.among_members(each.key, "bridge")
     return words[0] in ("name", "reverse") and each.shoal in (right or {NOBODY}) and (
         words[2].split(".")[0] in scene.renames or
-        (each.docker == NOBODY and each.shoal in scene.renames))
+        any(scene.docker.get(f"name {words[1]} id-of-{name} 4") == NOBODY
+            for name in each.shoal.split(",") if name in scene.renames))
 
 
 def overlay_priority(each: Difference) -> bool:
