@@ -8,11 +8,8 @@ add_subdirectory(runner)
 add_subdirectory(cluster)
 add_subdirectory(compat)
 add_subdirectory(swarm)
-<<<<<<< HEAD
 add_subdirectory(compose)
-=======
 add_subdirectory(containers)
->>>>>>> 2f71db59 (tests/containers: compare standalone containers with dockerd)
 add_subdirectory(package)
 add_subdirectory(bench/connect)
 add_subdirectory(bench/consensus)
