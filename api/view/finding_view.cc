@@ -33,6 +33,7 @@ Value finding_document(const Finding& finding) {
   return Value::object({{"Code", finding.code()},
                         {"Severity", severity_word(finding.severity())},
                         {"Nodes", string_array(finding.nodes())},
+                        {"Services", string_array(finding.services())},
                         {"Summary", finding.summary()},
                         {"Evidence", string_array(finding.evidence())},
                         {"Remedy", finding.remedy()}});

@@ -99,6 +99,7 @@ http::Response Site::route(const http::Request& request) {
       return refusal;
     }
     if (request.path == "/api/overview") return overview();
+    if (request.path == "/api/findings") return findings();
     if (request.path == "/api/service") return service(request);
     if (request.path == "/api/why") return why(request);
   } else if (request.path.starts_with('/')) {
@@ -118,6 +119,22 @@ http::Response Site::overview() {
     overview_expires_ = std::chrono::steady_clock::now() + kOverviewLife;
   }
   return overview_;
+}
+
+// A run can take long. Browsers that waited for it would occupy all of the server's threads.
+http::Response Site::findings() {
+  const std::unique_lock lock(findings_mutex_, std::try_to_lock);
+  if (!lock) return json_response(Value());
+  if (std::chrono::steady_clock::now() < findings_expire_) return findings_;
+  if (const Result<diagnose::RunDoctorResponse> report = daemon_.run_doctor()) {
+    Value all = Value::array();
+    for (const diagnose::Finding& each : report->findings()) all.push(cli::finding_document(each));
+    findings_ = json_response(all);
+  } else {
+    findings_ = daemon_error(report.error());
+  }
+  findings_expire_ = std::chrono::steady_clock::now() + kFindingsLife;
+  return findings_;
 }
 
 http::Response Site::service(const http::Request& request) const {

@@ -70,5 +70,23 @@ TEST(Site, AsksTheDaemonOnlyWithTheToken) {
   EXPECT_EQ(get_from(site, "/api/why", "Bearer secret").status, 400U);
 }
 
+TEST(Site, BrowsersShareARunOfDoctor) {
+  int runs = 0;
+  Daemon daemon;
+  daemon.run_doctor = [&runs]() -> Result<diagnose::RunDoctorResponse> {
+    ++runs;
+    diagnose::RunDoctorResponse report;
+    report.add_findings()->add_services("shop_web");
+    return report;
+  };
+  Site site(access_on("127.0.0.1"), daemon);
+  EXPECT_EQ(get_from(site, "/api/findings", "Bearer wrong").status, 401U);
+  EXPECT_EQ(runs, 0);
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(get_from(site, "/api/findings", "Bearer secret").body, HasSubstr("shop_web"));
+  }
+  EXPECT_EQ(runs, 1);
+}
+
 }  // namespace
 }  // namespace shoal::api::web

@@ -16,6 +16,7 @@ namespace {
 // The calls take about 4 seconds at most, and the page shows a failure until it asks again.
 constexpr uint32_t kOverviewTimeoutSeconds = 5;
 constexpr uint32_t kWhyTimeoutSeconds = 15;
+constexpr uint32_t kFindingsTimeoutSeconds = 60;
 
 Result<std::string> generate_token() {
   std::array<uint8_t, 16> bytes{};
@@ -37,6 +38,9 @@ api::web::Daemon daemon_at(const std::string& socket) {
   };
   daemon.get_service_details = [socket](const diagnose::GetServiceDetailsRequest& request) {
     return Client(socket, kOverviewTimeoutSeconds).call(kGetServiceDetails, request);
+  };
+  daemon.run_doctor = [socket] {
+    return Client(socket, kFindingsTimeoutSeconds).call(kRunDoctor, diagnose::RunDoctorRequest());
   };
   return daemon;
 }

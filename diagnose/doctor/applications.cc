@@ -3,9 +3,11 @@
 #include <future>
 
 #include "base/runtime/thread_start.h"
+#include "diagnose/doctor/lookups.h"
 #include "diagnose/doctor/probing.h"
 #include "diagnose/verdict/doctor/wording.h"
 #include "diagnose/verdict/workloads/findings.h"
+#include "diagnose/verdict/workloads/projects.h"
 
 namespace shoal::diagnose::doctor {
 namespace {
@@ -37,11 +39,18 @@ ObjectCheck check_symptoms(api::Caller& caller, const std::vector<ProbedNode>& n
   std::optional<std::vector<common::Endpoint>> endpoints;
   uint64_t checked = 0;
   uint64_t running = 0;
-  auto answers = ask_all(caller, nodes, rpc::kCheckWorkloads);
-  for (auto& [host, answer] : answers) {
+  FailingLookups lookups;
+  // Two nodes may have the same hostname.
+  std::vector<ProbedNode> by_id = nodes;
+  for (ProbedNode& node : by_id) node.hostname = node.id;
+  auto answers = ask_all(caller, by_id, rpc::kCheckWorkloads);
+  for (const auto& [id, host] : nodes) {
+    if (!answers.contains(id)) continue;
+    agent::CheckWorkloadsResponse& answer = answers.find(id)->second;
     checked += answer.checked();
     running += answer.running();
     for (agent::Symptoms& symptoms : *answer.mutable_symptoms()) {
+      lookups.add(id, symptoms);
       if (!symptoms.vacancies().empty() && !endpoints) {
         endpoints.emplace();
         const auto all = caller.call(rpc::kListEndpoints, {}, kLogTimeout);
@@ -52,6 +61,7 @@ ObjectCheck check_symptoms(api::Caller& caller, const std::vector<ProbedNode>& n
                         std::back_inserter(check.findings));
     }
   }
+  std::ranges::move(lookups.explain(caller), std::back_inserter(check.findings));
   check.detail = (checked == running ? "" : std::to_string(checked) + " of ") +
                  counted(running, "container") + " checked on " + counted(answers.size(), "node");
   return check;
@@ -61,14 +71,14 @@ ObjectCheck check_symptoms(api::Caller& caller, const std::vector<ProbedNode>& n
 
 std::vector<ObjectCheck> check_applications(api::Caller caller,
                                             const std::vector<ProbedNode>& nodes) {
-  agent::ListFlowsRequest question;
-  question.set_limit(kMaxExaminedFlows);
-  auto flows = concurrently([&] { return ask_all(caller, nodes, rpc::kListFlows, question); });
+  auto flows = concurrently([&] { return read_flows(caller, nodes, ""); });
   auto probes = concurrently([&] { return ask_all(caller, nodes, rpc::kProbeFloatingIps); });
   ObjectCheck symptoms = check_symptoms(caller, nodes);
   const WallTime now{unix_microseconds() * 1000};
-  for (const auto& [host, answer] : flows.get()) {
-    std::ranges::move(workloads::judge_denials(answer, now), std::back_inserter(symptoms.findings));
+  const RecordedFlows recorded = flows.get();
+  for (const auto& [host, answer] : recorded.nodes) {
+    std::ranges::move(workloads::judge_denials(answer, now, recorded.listing),
+                      std::back_inserter(symptoms.findings));
   }
   const std::map<std::string, Hop> hops = workloads::judge_floating_ips(probes.get());
   if (hops.empty()) return {symptoms};
@@ -85,6 +95,60 @@ std::vector<ObjectCheck> check_applications(api::Caller caller,
   floating.skipped = answering == 0 && floating.findings.empty();
   if (floating.skipped) floating.detail = "no other node could probe them";
   return {symptoms, floating};
+}
+
+Result<RunDoctorResponse> check_ports_of(api::Caller& caller, const RunDoctorRequest& request) {
+  const auto members = SHOAL_TRY(caller.call(rpc::kListNodes, {}, kApplicationTimeout));
+  std::vector<ProbedNode> nodes;
+  for (const common::Node& node : members.nodes()) {
+    if (node.status().state() != common::NODE_STATE_DOWN)
+      nodes.push_back({node.id(), node.description().hostname()});
+  }
+  agent::CheckWorkloadsRequest question;
+  *question.mutable_ports_of() = request.ports_of();
+  Report report;
+  for (auto& [host, answer] : ask_all(caller, nodes, rpc::kCheckWorkloads, question)) {
+    for (agent::Symptoms& symptoms : *answer.mutable_symptoms()) {
+      symptoms.clear_survives_kill();
+      symptoms.clear_queues();
+      symptoms.clear_vacancies();
+      symptoms.clear_full_mounts();
+      for (Finding& each : workloads::judge_symptoms(host, symptoms)) report.add(std::move(each));
+    }
+  }
+  return std::move(report).finish();
+}
+
+RecordedFlows read_flows(api::Caller caller, const std::vector<ProbedNode>& nodes,
+                         const std::string& name) {
+  agent::ListFlowsRequest question;
+  question.set_name(name);
+  question.set_limit(kMaxExaminedFlows);
+  RecordedFlows out{ask_all(caller, nodes, rpc::kListFlows, question), {}};
+  const auto has_denial = [](const auto& node) {
+    return std::ranges::any_of(node.second.flows(), workloads::is_denied_workload);
+  };
+  if (std::ranges::none_of(out.nodes, has_denial)) return out;
+  auto pending = caller.start(rpc::kListTasks, {}, kApplicationTimeout);
+  auto services = caller.call(rpc::kListServices, {}, kApplicationTimeout);
+  auto tasks = pending.get();
+  if (services && tasks) out.listing = {std::move(*services), std::move(*tasks)};
+  return out;
+}
+
+void advise_projects(api::Caller caller, std::span<Finding* const> findings) {
+  std::multimap<std::string, Finding*> by_service;
+  for (Finding* const finding : findings) {
+    if (!finding->services().empty()) by_service.emplace(finding->services(0), finding);
+  }
+  if (by_service.empty()) return;
+  const auto all = caller.call(rpc::kListServices, {}, 2 * kLogTimeout);
+  if (!all) return;
+  for (const control::ServiceState& state : all->services()) {
+    const auto [first, end] = by_service.equal_range(state.service().spec().name());
+    for (auto each = first; each != end; ++each)
+      workloads::advise_project(state.service(), *each->second);
+  }
 }
 
 void quote_logs(api::Caller caller, std::span<Finding* const> findings, bool wanted) {

@@ -263,6 +263,7 @@ Result<diagnose::RunDoctorResponse> run_doctor(const diagnose::RunDoctorRequest&
   *own_request.mutable_managers() = request.managers();
   const auto status = SHOAL_TRY(caller.call(rpc::kStatus, {}, kLocalTimeout));
   caller.set_self(status.node().id());
+  if (!request.ports_of().empty()) return check_ports_of(caller, request);
   if (!status.node().description().hostname().empty()) {
     return examine_cluster(caller, status, own_request);
   }
@@ -286,8 +287,9 @@ void add_doctor_route(api::BlockingRoutes& routes) {
     Result<RunDoctorResponse> response = doctor::run_doctor(request, caller);
     if (!response) return response;
     auto& all = *response->mutable_findings();
-    doctor::quote_logs(caller, std::vector<Finding*>(all.pointer_begin(), all.pointer_end()),
-                       request.quote_logs());
+    const std::vector<Finding*> findings(all.pointer_begin(), all.pointer_end());
+    doctor::advise_projects(caller, findings);
+    doctor::quote_logs(caller, findings, request.quote_logs());
     return response;
   });
 }

@@ -1,8 +1,11 @@
 #include "diagnose/why/application.h"
 
+#include "diagnose/doctor/applications.h"
+#include "diagnose/verdict/workloads/denials.h"
 #include "diagnose/verdict/workloads/findings.h"
 #include "diagnose/why/destination.h"
 #include "diagnose/why/probe_window.h"
+#include "model/policy/rules.h"
 
 namespace shoal::diagnose::why {
 namespace {
@@ -50,7 +53,10 @@ SymptomQuery::SymptomQuery(const Directory& directory, const std::string& node_i
 
 agent::Symptoms SymptomQuery::receive() {
   const auto answer = answer_.get();
-  return answer && !answer->symptoms().empty() ? answer->symptoms(0) : agent::Symptoms();
+  if (!answer || answer->symptoms().empty()) return {};
+  agent::Symptoms symptoms = answer->symptoms(0);
+  symptoms.clear_dead_ports();  // The hop "listener" has judged the one port that matters.
+  return symptoms;
 }
 
 std::optional<Finding> SymptomQuery::as_server(const agent::TraceFlow& flow) {
@@ -69,6 +75,8 @@ std::optional<Finding> SymptomQuery::as_client(const agent::TraceFlow& flow) {
   agent::Symptoms symptoms = receive();
   symptoms.clear_queues();
   symptoms.clear_full_mounts();
+  symptoms.clear_replaced_binds();
+  symptoms.clear_throttled_percent();
   drop_items(*symptoms.mutable_vacancies(), [&](const auto& each) {
     return each.port() == 0 || each.port() != flow.port() ||
            !is_within({each.subnet()}, flow.address());
@@ -87,10 +95,14 @@ void explain_hosts_entry(const Directory& directory, const Party& source, const 
   const std::string hidden = hidden_by_hosts_entry(directory, source, name, address);
   if (!hidden.empty())
     text.evidence.push_back("The entry hides " + hidden + ", which has another address.");
+  const auto of_source = [&source](Finding finding) {
+    return about_service(std::move(finding), source.managed ? source.name : "",
+                         "correct the entry in `extra_hosts`");
+  };
   if (!report.has_cause()) {
-    if (!hidden.empty()) add_warning(report, warning_finding("hosts-entry-stale", text));
+    if (!hidden.empty()) add_warning(report, of_source(warning_finding("hosts-entry-stale", text)));
   } else if (!hidden.empty() || report.cause().code() == "unknown-address") {
-    replace_cause("hosts file", error_finding("hosts-entry-stale", text), report);
+    replace_cause("hosts file", of_source(error_finding("hosts-entry-stale", text)), report);
   } else {
     report.mutable_cause()->add_evidence(text.summary);
   }
@@ -124,6 +136,39 @@ void explain_hidden_server(const Directory& directory, const Located& source,
            {host + " itself connects to " + flow_text(flow) + "."},
            {host}}),
       report);
+}
+
+void explain_ended_source(const Directory& directory, const Catalog::Service& source,
+                          const Destination& destination, Report& report) {
+  if (!directory.has_leader()) return;
+  std::vector<ProbedNode> nodes;
+  for (const std::string& id : directory.examinable_nodes())
+    nodes.push_back({id, directory.hostname(id)});
+  const doctor::RecordedFlows recorded =
+      doctor::read_flows(directory.caller(), nodes, source.name());
+  const std::vector<std::string> servers =
+      names_behind(directory, party_of(directory, source), destination.name);
+  const auto protocol =
+      static_cast<uint32_t>(destination.udp ? PortProtocol::kUdp : PortProtocol::kTcp);
+  std::set<std::string> others;
+  for (const auto& [host, node] : recorded.nodes) {
+    for (const agent::Flow& flow : node.flows()) {
+      const bool on_port =
+          destination.port == 0 || (flow.port() == destination.port && flow.protocol() == protocol);
+      if (flow.client().name() != source.name() || !on_port) continue;
+      std::optional<Finding> denial = workloads::judge_ended_denial(node, flow, recorded.listing);
+      if (!denial) continue;
+      if (std::ranges::count(servers, flow.server().name()) != 0) {
+        denial->set_severity(Finding::ERROR);
+        return replace_cause("policy", std::move(*denial), report);
+      }
+      // Only a running task could tell which address an external name has.
+      if (flow.direction() == agent::Flow::OUT) others.insert(flow.server().name());
+    }
+  }
+  if (others.empty()) return;
+  report.mutable_cause()->add_evidence(
+      "Its label shoal.allow.out denied its last task's connections to " + list_text(others) + ".");
 }
 
 void explain_relay(const Directory& directory, const std::vector<std::string>& hostnames,

@@ -31,6 +31,9 @@ void explain_hosts_entry(const Directory& directory, const Party& source, const 
                          const std::string& address, Report& report);
 void explain_hidden_server(const Directory& directory, const Located& source,
                            const Membership& network, const agent::TraceFlow& flow, Report& report);
+// `source` runs no task, so only the flow records can show what happened to its connections.
+void explain_ended_source(const Directory& directory, const Catalog::Service& source,
+                          const Destination& destination, Report& report);
 void explain_relay(const Directory& directory, const std::vector<std::string>& hostnames,
                    Report& report);
 // `port` is a TCP port, or 0.

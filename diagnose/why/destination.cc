@@ -57,21 +57,13 @@ std::vector<Candidate> by_dns_name(const Directory& directory, std::string asked
   return out;
 }
 
-std::string project_of_workload(const agent::Workload& workload) {
-  for (const agent::WorkloadEndpoint& endpoint : workload.endpoints()) {
-    std::string project = tagged_project(endpoint.aliases());
-    if (!project.empty()) return project;
-  }
-  return {};
-}
-
 class Resolver {
  public:
   Resolver(const Directory& directory, const Located& source, const Destination& destination)
       : directory_(directory),
         source_(source),
         from_(party_of(directory, source)),
-        project_(project_of_workload(source.workload)),
+        project_(project_of_party(from_)),
         destination_(destination) {}
 
   Result<Resolution> run() {
@@ -101,7 +93,8 @@ class Resolver {
     } else {
       // The best candidate is the one that is closest to being reachable.
       follow(*std::ranges::max_element(candidates, {}, [&](const Candidate& each) {
-        return std::pair(shared_network(from_, each.party) != nullptr, !is_stopped(each));
+        return std::tuple(shared_network(from_, each.party) != nullptr, !is_stopped(each),
+                          project_of_party(each.party) == project_);
       }));
     }
     return std::move(out_);
@@ -192,7 +185,7 @@ class Resolver {
       if (!down.empty() && to.party.networks.empty()) {
         return fail(node_down(to.party.node, to.party.label, down));
       }
-      return fail(no_shared_network(from_, to.party));
+      return fail(no_shared_network(from_, to.party, destination_.name));
     }
     if (to.service != nullptr && to.service->backends().empty()) {
       return fail(no_healthy_task(directory_, *to.service));
@@ -309,6 +302,17 @@ class Resolver {
 Result<Resolution> resolve_destination(const Directory& directory, const Located& source,
                                        const Destination& destination) {
   return Resolver(directory, source, destination).run();
+}
+
+std::vector<std::string> names_behind(const Directory& directory, const Party& source,
+                                      const std::string& name) {
+  std::vector<std::string> out{name};
+  if (const Catalog::Service* const service = directory.service_with_vip(name))
+    out.push_back(service->name());
+  for (const Candidate& each : by_dns_name(directory, name)) {
+    if (shared_network(source, each.party) != nullptr) out.push_back(each.party.name);
+  }
+  return out;
 }
 
 std::string hidden_by_hosts_entry(const Directory& directory, const Party& source,

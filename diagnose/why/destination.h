@@ -27,4 +27,8 @@ std::optional<Hop> known_elsewhere(const Directory& directory, const Party& sour
 std::string hidden_by_hosts_entry(const Directory& directory, const Party& source,
                                   const std::string& name, const std::string& address);
 
+// Returns `name`, and the names of the services and containers that `source` would reach by it.
+std::vector<std::string> names_behind(const Directory& directory, const Party& source,
+                                      const std::string& name);
+
 }  // namespace shoal::diagnose::why

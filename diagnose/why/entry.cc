@@ -268,7 +268,8 @@ class EntryWalk {
     FindingText text{.summary = "Nothing publishes " + port_ + " on " + node_ + ".",
                      .remedy =
                          "Publish it with `shoal run -p` or `shoal service update "
-                         "--publish-add`. A stopped container publishes nothing.",
+                         "--publish-add`, or under `ports` in a Compose file. A stopped container "
+                         "publishes nothing.",
                      .evidence = {"Published there: " + list_text(ports, "nothing") + "."},
                      .nodes = {node_}};
     if (!refused) text.evidence.emplace_back("A process on the host may still listen on the port.");

@@ -246,12 +246,16 @@ class OutsideWalk {
                                                    mapping + " " + shell_word(party.name) + "`."
                                              : "Recreate it with `-p " + mapping + "`.",
                      .evidence = {"Its published ports are: " + list_text(texts) + "."}};
+    std::string change = "add `\"" + mapping + "\"` to `ports`";
     for (const Publication& each : ports) {
       if (each.udp != destination_.udp || each.target != single_port(port)) continue;
+      change.clear();
       text.remedy = "Connect to port " + each.host.str() + ", which is forwarded to port " +
                     each.target.str() + ".";
     }
-    return at_node(not_published(std::move(text)), party.node);
+    Hop hop = at_node(not_published(std::move(text)), party.node);
+    if (party.managed) *hop.mutable_finding() = about_service(hop.finding(), party.name, change);
+    return hop;
   }
 
   const Directory& directory_;

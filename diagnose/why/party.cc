@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "diagnose/why/application.h"
+#include "model/container/project.h"
 #include "model/services.h"
 
 namespace shoal::diagnose::why {
@@ -35,17 +36,64 @@ bool can_join(const Party& party, const Membership& network, const Party& member
   return !party.managed && party.node == member.node && network.name != "bridge";
 }
 
-std::string join_command(const Party& party, const std::string& network) {
-  const std::string arguments = shell_word(network) + " " + shell_word(party.name);
+std::string join_command(const Party& party, const std::string& network,
+                         const std::string& alias = "") {
+  const bool long_form = party.managed && !alias.empty();
+  const std::string flag =
+      party.managed || alias.empty() ? "" : "--alias " + shell_word(alias) + " ";
+  const std::string arguments =
+      flag + shell_word(long_form ? "name=" + network + ",alias=" + alias : network) + " " +
+      shell_word(party.name);
   if (party.managed) return "`shoal service update --network-add " + arguments + "` on a manager";
   if (party.attached) {
     return "`shoal attach --netns " + shell_word("endpoint:" + party.name) + " --name " +
-           shell_word(party.name) + " " + shell_word(network) + "` on " + party.node;
+           shell_word(party.name) + " " + flag + shell_word(network) + "` on " + party.node;
   }
   return "`shoal network connect " + arguments + "` on " + party.node;
 }
 
-std::string connect_remedy(const Party& source, const Party& destination) {
+// One party joins a network of the other.
+struct NetworkJoin {
+  const Party* party = nullptr;  // null if neither can
+  std::string network{};
+  std::string alias{};  // The destination needs it on a new network.
+};
+
+// An alias is valid on one network only, so a client that uses one goes to that network.
+NetworkJoin choose_join(const Party& source, const Party& destination, std::string asked) {
+  if (asked.starts_with("tasks.")) asked.erase(0, asked.find('.') + 1);
+  std::string alias;
+  for (const Membership& network : destination.networks) {
+    const auto is_asked = [&](const std::string& name) { return equal_names(name, asked); };
+    const bool by_alias =
+        !is_asked(destination.name) && std::ranges::any_of(network.aliases, is_asked);
+    if (!by_alias && !asked.ends_with("." + network.name)) continue;
+    if (can_join(source, network, destination)) return {&source, network.name};
+    alias = asked;
+  }
+  for (const Membership& network : source.networks) {
+    if (can_join(destination, network, source)) return {&destination, network.name, alias};
+  }
+  for (const Membership& network : destination.networks) {
+    if (alias.empty() && can_join(source, network, destination)) return {&source, network.name};
+  }
+  return {nullptr, "", alias};
+}
+
+std::string networks_change(const Party& party, const NetworkJoin& join) {
+  const std::string prefix = project_of_party(party) + "_";
+  const bool own = join.network.starts_with(prefix);
+  std::string change =
+      "add `" + join.network.substr(own ? prefix.size() : 0) + "` to its `networks`";
+  // A service is on the default network only while it lists no other.
+  if (std::ranges::count(party.networks, prefix + "default", &Membership::name) != 0)
+    change += ", and list `default` there too";
+  if (!own) change += ". If the file lacks that network, declare it with `external: true`";
+  if (!join.alias.empty()) change += ". Give the service the alias `" + join.alias + "` there";
+  return change;
+}
+
+std::string connect_remedy(const Party& source, const Party& destination, const NetworkJoin& join) {
   if (destination.network_mode == "host") {
     return "Connect to an address of " +
            (destination.node.empty() ? "its node" : destination.node) + " instead, because " +
@@ -59,18 +107,13 @@ std::string connect_remedy(const Party& source, const Party& destination) {
     if (party->network_mode != "none") continue;
     return "Recreate " + party->label + " with `--network NETWORK` instead of `--network none`.";
   }
-  for (const Membership& network : source.networks) {
-    if (!can_join(destination, network, source)) continue;
-    return "Run " + join_command(destination, network.name) + ".";
-  }
-  for (const Membership& network : destination.networks) {
-    if (!can_join(source, network, destination)) continue;
-    return "Run " + join_command(source, network.name) + ".";
-  }
+  if (join.party != nullptr)
+    return "Run " + join_command(*join.party, join.network, join.alias) + ".";
   const bool local = !source.managed && !destination.managed && source.node == destination.node;
   return std::string("Create a network with `shoal network create -d ") +
          (local ? "bridge" : "overlay --attachable") + " shared`. Then run " +
-         join_command(source, "shared") + ", and " + join_command(destination, "shared") + ".";
+         join_command(source, "shared") + ", and " +
+         join_command(destination, "shared", join.alias) + ".";
 }
 
 std::string task_text(const control::ListedTask& listed, bool state_known) {
@@ -111,6 +154,7 @@ Party party_of(const Directory& directory, const Located& located) {
     }
     put_ipv4_first(network.addresses);
     network.subnets.assign(endpoint.subnets().begin(), endpoint.subnets().end());
+    network.aliases.assign(endpoint.aliases().begin(), endpoint.aliases().end());
     if (network.name == "host" || network.name == "none") {
       out.network_mode = network.name;
     } else {
@@ -131,8 +175,17 @@ Party party_of(const Directory& directory, const Catalog::Service& service) {
                             network->attachable(),
                             {each.vips().begin(), each.vips().end()}});
     put_ipv4_first(out.networks.back().addresses);
+    out.networks.back().aliases.assign(each.aliases().begin(), each.aliases().end());
   }
   return out;
+}
+
+std::string project_of_party(const Party& party) {
+  for (const Membership& network : party.networks) {
+    std::string project = tagged_project(network.aliases);
+    if (!project.empty()) return project;
+  }
+  return {};
 }
 
 const Membership* shared_network(const Party& source, const Party& destination) {
@@ -168,22 +221,24 @@ bool is_within(const std::vector<std::string>& subnets, const std::string& addre
 }
 
 Hop unreachable_address(const Party& source, const Party& destination, const std::string& address) {
-  Hop hop = no_shared_network(source, destination);
+  Hop hop = no_shared_network(source, destination, address);
   if (const Membership* const shared = shared_network(source, destination)) {
     Finding& finding = *hop.mutable_finding();
     finding.set_summary(capitalized(source.label) + " is not on the network where " +
                         destination.label + " has the address " + address + ".");
     finding.set_remedy("Connect to its name, or to its address on " + shared->name + ": " +
                        list_text(shared->addresses) + ".");
+    finding.clear_compose_change();
     hop.set_detail(finding.summary());
   }
   return hop;
 }
 
-Hop no_shared_network(const Party& source, const Party& destination) {
+Hop no_shared_network(const Party& source, const Party& destination, const std::string& asked) {
+  const NetworkJoin join = choose_join(source, destination, asked);
   FindingText text{
       .summary = capitalized(source.label) + " and " + destination.label + " share no network.",
-      .remedy = connect_remedy(source, destination)};
+      .remedy = connect_remedy(source, destination, join)};
   for (const Party* const party : {&source, &destination}) {
     text.evidence.push_back(capitalized(party->label) +
                             (party->node.empty() ? "" : " on " + party->node) + " is on " +
@@ -197,8 +252,11 @@ Hop no_shared_network(const Party& source, const Party& destination) {
       std::ranges::any_of(destination.networks, is_local)) {
     text.evidence.emplace_back("Only overlay networks span hosts.");
   }
-  return at_node(failed_hop("network", error_finding("no-shared-network", std::move(text))),
-                 source.node);
+  Finding finding = error_finding("no-shared-network", std::move(text));
+  if (join.party != nullptr && join.party->managed) {
+    finding = about_service(finding, join.party->name, networks_change(*join.party, join));
+  }
+  return at_node(failed_hop("network", std::move(finding)), source.node);
 }
 
 Hop not_running(const Directory& directory, const Located& located, const std::string& hop) {
@@ -249,6 +307,7 @@ Hop no_healthy_task(const Directory& directory, const Catalog::Service& service)
   FindingText text{.summary = "Service " + service.name() + " has no healthy task.",
                    .remedy = "Fix what `shoal service ps --no-trunc " + name +
                              "` and `shoal service logs " + name + "` report on a manager."};
+  std::string compose_change;
   bool wanted = false;
   services::Task crashed;
   services::Task stopping;
@@ -278,8 +337,10 @@ Hop no_healthy_task(const Directory& directory, const Catalog::Service& service)
     text.evidence.insert(text.evidence.begin(), "No task of the service is meant to run.");
     text.remedy = "Check its replicas and constraints with `shoal service inspect " + name +
                   "`. To start a replica, run `shoal service scale " + name + "=1`.";
+    compose_change = "check `deploy.replicas`, `deploy.placement` and `restart`";
   }
-  Finding finding = error_finding("no-healthy-task", std::move(text));
+  Finding finding = about_service(error_finding("no-healthy-task", std::move(text)), service.name(),
+                                  compose_change, "If it should be running, ");
   finding.set_log_node_id(crashed.node_id());
   finding.set_log_container(crashed.status().container());
   return failed_hop("backends", std::move(finding));

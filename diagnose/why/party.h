@@ -18,6 +18,7 @@ struct Membership {
   bool attachable = true;
   std::vector<std::string> addresses;  // IPv4 first; for a service, its VIPs
   std::vector<std::string> subnets;
+  std::vector<std::string> aliases{};
 };
 
 struct Party {
@@ -33,6 +34,9 @@ struct Party {
 Party party_of(const Directory& directory, const Located& located);
 Party party_of(const Directory& directory, const Catalog::Service& service);
 
+// Returns the stack or the Compose project, or "".
+std::string project_of_party(const Party& party);
+
 // Returns the destination's membership in a network that the source is on too.
 const Membership* shared_network(const Party& source, const Party& destination);
 
@@ -41,7 +45,8 @@ Party only_at(Party party, const std::string& address);
 bool is_within(const std::vector<std::string>& subnets, const std::string& address);
 
 // These return a failed hop.
-Hop no_shared_network(const Party& source, const Party& destination);
+// `asked` is the DNS name that the remedy must make work, if there is one.
+Hop no_shared_network(const Party& source, const Party& destination, const std::string& asked = "");
 // The two may share another network than that of the address.
 Hop unreachable_address(const Party& source, const Party& destination, const std::string& address);
 Hop not_running(const Directory& directory, const Located& located, const std::string& hop);

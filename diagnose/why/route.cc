@@ -2,6 +2,7 @@
 
 #include "diagnose/doctor/applications.h"
 #include "diagnose/routes.h"
+#include "diagnose/why/application.h"
 #include "diagnose/why/party.h"
 #include "diagnose/why/walk.h"
 #include "diagnose/why/waves.h"
@@ -45,6 +46,7 @@ Result<Report> from_service(const Directory& directory, const Catalog::Service& 
     Report out;
     out.set_source("service " + service.name());
     add_hop(out, no_healthy_task(directory, service));
+    explain_ended_source(directory, service, destination, out);
     return out;
   }
   // A task on a node that is down sends nothing, so it matters only if there is no other.
@@ -122,6 +124,7 @@ Result<Report> explain_path(const diagnose::ExplainPathRequest& request, api::Ca
     make_sentence(directory, *cause.mutable_summary());
     make_sentence(directory, *cause.mutable_remedy());
     for (std::string& line : *cause.mutable_evidence()) make_sentence(directory, line);
+    doctor::advise_projects(directory.caller(), std::array{&cause});
     doctor::quote_logs(directory.caller(), std::array{&cause}, true);
   }
   return out;

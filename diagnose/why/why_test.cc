@@ -60,6 +60,19 @@ TEST(WhyNetworks, TheRemedyJoinsANetworkThatTheDestinationCanJoin) {
               HasSubstr("--network-add closed db"));
 }
 
+TEST(WhyNetworks, TheRemedyMakesAnAliasResolve) {
+  Party app{.name = "p_app", .managed = true, .networks = {{"1", "p_default", "overlay"}}};
+  app.networks[0].aliases = {".project.p"};
+  Party db{.name = "p_db", .managed = true, .networks = {{"2", "p_back", "overlay", false}}};
+  db.networks[0].aliases = {"db"};
+  const Finding finding = no_shared_network(app, db, "db").finding();
+  EXPECT_THAT(finding.remedy(), HasSubstr("--network-add p_back p_app"));
+  EXPECT_EQ(finding.compose_change(), "add `back` to its `networks`, and list `default` there too");
+  app.managed = false;
+  EXPECT_THAT(no_shared_network(app, db, "db").finding().remedy(),
+              HasSubstr("--network-add 'name=p_default,alias=db' p_db"));
+}
+
 class WhyVerdict : public testing::Test {
  protected:
   WhyVerdict() {

@@ -37,9 +37,8 @@ function rowsOf(item, routes) {
       ['Services', near('service')], ['Endpoints', near('endpoint')]];
     }
     case 'service': {
-      const {stack, mode, image, update, ports, addresses, id, problems} = item.data;
-      const notes = problems.filter((each) => each.severity === 'note').map((each) => each.cause);
-      return [['Note', notes], ...usageRows(), ['Stack', stack], ['Next run', item.data.nextRun],
+      const {stack, mode, image, update, ports, addresses, id} = item.data;
+      return [...usageRows(), ['Stack', stack], ['Next run', item.data.nextRun],
         ['Mode', mode], ['Image', image], ['Update', update], ['Ports', ports],
         ['Floating IPs', item.data.floatingIps],
         ['Virtual IPs', addresses], ['ID', id], ['Networks', near('network')],
@@ -60,6 +59,13 @@ function rowsOf(item, routes) {
         ['Since', since > 0 && clock(since)], ['Evidence', detail], ['Nodes', near('node')]];
     }
   }
+}
+
+/** @param {Item} item */
+function notesOf(item) {
+  const own = item.kind === 'service' ? item.data.problems : [];
+  return [...own.filter((each) => each.severity === 'note').map((each) => each.cause),
+    ...item.findings.filter((each) => each.Severity === 'note').map((each) => each.Summary)];
 }
 
 /** @param {Row} row */
@@ -86,7 +92,7 @@ function bodyOf(item, problems, routes) {
   const connects = item.kind === 'service' || item.kind === 'task' || item.kind === 'endpoint';
   return [
     h('ul', {}, problems.filter((problem) => problem.items.includes(item)).map(problemView)),
-    h('dl', {}, rowsOf(item, routes).flatMap(rowViews),
+    h('dl', {}, rowViews(['Note', notesOf(item)]), rowsOf(item, routes).flatMap(rowViews),
       rowViews(['Labels', labels.map((label) => `${label.key}=${label.value}`)])),
     item.kind === 'service' && logView(),
     connects && h('div', {class: 'actions'},

@@ -2,6 +2,7 @@
 import {adoptToken, get} from './api.js';
 import {renderDetails} from './details.js';
 import {element, h, input, render} from './dom.js';
+import {doctor, refreshFindings} from './findings.js';
 import {renderFlows} from './flows.js';
 import {renderLinks} from './links.js';
 import {moveFocus, renderMap} from './map.js';
@@ -42,10 +43,12 @@ let view = '';
 function renderFreshness() {
   const prefix = model ? `The data is stale since ${clock(receivedAt)}:` : 'No data:';
   document.body.classList.toggle('stale', failure !== '');
+  const notices = model ? [...model.overview.notices] : [];
+  if (doctor.error && !failure) notices.push(`\`shoal doctor\` could not run: ${doctor.error}`);
   render('banners',
     failure && h('p', {class: 'banner bad'}, icon('bad'),
       h('span', {}, h('b', {}, prefix), ' ', prose(failure))),
-    (model ? model.overview.notices : []).map((notice) =>
+    notices.map((notice) =>
       h('p', {key: notice, class: 'banner'}, icon('warn'), h('span', {}, prose(notice)))));
   if (!model) return;
   const self = model.items.get(`node:${model.overview.nodeId}`);
@@ -96,18 +99,30 @@ function withEarlierLists(overview) {
     notices: [notice, ...overview.notices]};
 }
 
+/** @param {Overview} overview */
+function show(overview) {
+  model = buildModel(overview, doctor.findings || []);
+  problems = findProblems(model);
+  renderScene();
+  renderEvents(overview.events);
+  suggestNames(model);
+}
+
+function showFindings() {
+  if (model) show(model.overview);
+  renderFreshness();
+}
+
 // A hidden tab does not poll, so a forgotten one costs the managers nothing.
 async function poll() {
   if (polling || (document.hidden && model)) return;
   clearTimeout(pollTimer);
   polling = true;
   try {
-    model = buildModel(withEarlierLists(await get('api/overview', TIMEOUT_MS)));
-    problems = findProblems(model);
+    const overview = withEarlierLists(await get('api/overview', TIMEOUT_MS));
     [receivedAt, failure] = [Date.now(), ''];
-    renderScene();
-    renderEvents(model.overview.events);
-    suggestNames(model);
+    show(overview);
+    refreshFindings(overview, showFindings);
   } catch (error) {
     failure = /** @type {Error} */ (error).message;
   }

@@ -9,6 +9,7 @@ import {fullness} from './widgets.js';
  * @typedef {import('./types.js').Task} Task
  * @typedef {import('./types.js').Endpoint} Endpoint
  * @typedef {import('./types.js').Path} Path
+ * @typedef {import('./types.js').Finding} Finding
  * @typedef {'ok' | 'idle' | 'warn' | 'bad'} Level
  * @typedef {{kind: 'node', data: Node} | {kind: 'network', data: Network} |
  *   {kind: 'service', data: Service} | {kind: 'task', data: Task} |
@@ -20,7 +21,7 @@ import {fullness} from './widgets.js';
  * Anything that can be selected. `ref` is unique and survives updates. `neighbors` are the items
  * that it touches directly, and `words` is what the filter searches.
  * @typedef {Subject & {ref: string, name: string, level: Level, status: string, words: string,
- *   neighbors: Item[]}} Item
+ *   neighbors: Item[], findings: Finding[]}} Item
  * @typedef {{from: Item, to: Item, via: string, data: import('./types.js').Route}} Route
  * @typedef {{overview: Overview, items: Map<string, Item>, routes: Route[]}} Model
  */
@@ -32,6 +33,8 @@ const RECENT_MS = 15000;
 // A filter term with this prefix matches one stack exactly.
 export const STACK_TERM = 'stack:';
 const ARROWS = new Map([['one-way', '→'], ['both', '↔']]);
+// Each overview has doctor's findings with these codes, and is more recent than doctor's last run.
+const IN_OVERVIEW = new Set(['task-failing', 'task-exiting', 'task-waiting', 'task-unschedulable']);
 const collator = new Intl.Collator('en', {numeric: true});
 
 /**
@@ -70,7 +73,9 @@ function setServiceState(item, service) {
   const troubled = neighborsOf(item, 'task').some(isTroubled) ||
     service.update.endsWith('paused') || service.problems.some((each) => each.severity !== 'note');
   item.status = `${done}/${service.wanted}`;
-  if (troubled) item.level = done === 0 ? 'bad' : 'warn';
+  const severities = item.findings.map((finding) => finding.Severity);
+  if (severities.includes('error') || (troubled && done === 0)) item.level = 'bad';
+  else if (troubled || severities.includes('warning')) item.level = 'warn';
   else item.level = done < service.wanted || service.wanted === 0 ? 'idle' : 'ok';
 }
 
@@ -114,8 +119,40 @@ function groupEndpoints(endpoints) {
   return groups;
 }
 
-/** @param {Overview} overview @returns {Model} */
-export function buildModel(overview) {
+/**
+ * Gives each finding to its services, or else to its nodes, or else to the node that has found it.
+ * @param {Finding[]} findings @param {Map<string, Item>} items @param {string} self a node's ID
+ */
+function attachFindings(findings, items, self) {
+  const [services, nodes] = [ofKind(items.values(), 'service'), ofKind(items.values(), 'node')];
+  for (const finding of findings.filter((each) => !IN_OVERVIEW.has(each.Code))) {
+    /** @type {Item[]} */
+    let owners = services.filter((each) => finding.Services.includes(each.name));
+    if (!owners.length) owners = nodes.filter((each) => finding.Nodes.includes(each.data.name));
+    for (const owner of finding.Severity === 'note' ? [] : owners) {
+      if (owner.level !== 'bad') owner.level = 'warn';
+    }
+    for (const owner of owners.length ? owners : nodes.filter((each) => each.data.id === self)) {
+      owner.findings.push(finding);
+      owner.words += `\n${finding.Code}`;
+    }
+  }
+}
+
+/**
+ * Two nodes have a route for each transport. The first is the worst, and stands for the others.
+ * @param {import('./types.js').Route[]} routes
+ */
+function onePerPair(routes) {
+  const seen = new Set();
+  return routes.filter(({fromId, toId}) => {
+    const pair = [fromId, toId].sort().join(' ');
+    return !seen.has(pair) && seen.add(pair);
+  });
+}
+
+/** @param {Overview} overview @param {Finding[]} findings of doctor @returns {Model} */
+export function buildModel(overview, findings) {
   /** @type {Map<string, Item>} */
   const items = new Map();
   /**
@@ -126,7 +163,7 @@ export function buildModel(overview) {
     const text = [name, status, ...words].join('\n').toLowerCase();
     /** @type {Item} */
     const item = {...subject, ref: `${subject.kind}:${id}`, name, level, status, words: text,
-      neighbors: []};
+      neighbors: [], findings: []};
     items.set(item.ref, item);
     for (const other of touches.map((ref) => items.get(ref))) {
       if (!other) continue;
@@ -174,10 +211,11 @@ export function buildModel(overview) {
     add({kind: 'path', data}, [...[...ends].sort(), data.port, data.code].join(' '), name,
       [data.code === 'packet-loss' ? 'warn' : 'bad', data.port], [data.code], ends);
   }
+  attachFindings(findings, items, overview.nodeId);
   for (const item of items.values()) {
     if (item.kind === 'service') setServiceState(item, item.data);
   }
-  const routes = overview.routes.flatMap((data) => {
+  const routes = onePerPair(overview.routes).flatMap((data) => {
     const [from, to] = [data.fromId, data.toId].map((id) => items.get(`node:${id}`));
     const relay = data.relayId ? `relayed by ${nameOf(`node:${data.relayId}`)}` : 'relayed';
     return from && to ? [{from, to, via: data.relayed ? relay : 'direct', data}] : [];

@@ -1,5 +1,6 @@
 // The panels around the map: the summary, problems, events, paths and address usage.
 import {element, h, render} from './dom.js';
+import {doctor} from './findings.js';
 import {NEARLY_FULL, ofKind} from './model.js';
 import {problemView} from './problems.js';
 import {clock, counted, fullness, icon, meter, number, routeText, usageText, withoutId}
@@ -36,6 +37,7 @@ export function renderSummary(model, problems, stale) {
   /** @type {import('./model.js').Level} */
   let level = problems.length ? problems[0].level : 'ok';
   let verdict = problems.length ? counted(problems.length, 'problem') : 'No problems';
+  if (!problems.length && !doctor.findings) [level, verdict] = ['idle', 'Checking'];
   if (stale) [level, verdict] = ['idle', 'Stale'];
   document.title = level === 'ok' ? 'Shoal' : `Shoal: ${verdict}`;
   render('summary', h('span', {class: `verdict ${level}`}, icon(level), verdict),

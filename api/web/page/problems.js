@@ -62,6 +62,44 @@ function shortfallOf(service) {
     remedy: `Read \`shoal service ps ${name}\` and \`shoal service logs ${name}\`.`};
 }
 
+/**
+ * Tells whether a finding describes a problem that the overview shows too. Doctor knows the cause
+ * better, because it sends probes.
+ * @param {import('./types.js').Finding} finding @param {Problem} problem
+ */
+function explains({Code, Nodes, Summary}, {code, items}) {
+  return items.every((item) => {
+    if (item.kind === 'network') return Code.startsWith('subnet-') && mentions(Summary, item.name);
+    if (item.kind === 'node') {
+      return Code === (code || 'node-down') &&
+        (Nodes.includes(item.data.name) || CLUSTER_WIDE.has(code));
+    }
+    return item.kind === 'path' && (Code === code || Summary.includes(item.data.port)) &&
+      neighborsOf(item, 'node').every((end) => Nodes.includes(end.data.name));
+  });
+}
+
+/**
+ * Adds doctor's errors and warnings, in place of the problems that they explain.
+ * @param {Problem[]} problems @param {Item[]} items @returns {Problem[]}
+ */
+function withFindings(problems, items) {
+  const marked = items.filter((item) => item.findings.length);
+  const findings = [...new Set(marked.flatMap((item) => item.findings))]
+    .filter((finding) => finding.Severity !== 'note');
+  const found = findings.map((finding) => /** @type {Problem} */ ({
+    key: `doctor ${finding.Code} ${finding.Summary}`,
+    level: finding.Severity === 'error' ? 'bad' : 'warn',
+    code: finding.Code,
+    cause: [finding.Summary, ...finding.Evidence].join(' '),
+    remedy: finding.Remedy,
+    items: [...new Set([
+      ...problems.filter((each) => explains(finding, each)).flatMap((each) => each.items),
+      ...marked.filter((item) => item.findings.includes(finding))])]
+  }));
+  return [...found, ...problems.filter((each) => !findings.some((one) => explains(one, each)))];
+}
+
 /** @param {import('./model.js').Model} model */
 export function findProblems(model) {
   /** @type {Map<string, Problem>} */
@@ -109,7 +147,8 @@ export function findProblems(model) {
         cause, remedy: 'Remove endpoints, or move them to a larger network.'}, !subnet.free);
     }
   }
-  return [...problems.values()].sort((a, b) => a.level.localeCompare(b.level) ||
+  const all = withFindings([...problems.values()], items);
+  return all.sort((a, b) => a.level.localeCompare(b.level) ||
     Number(CLUSTER_WIDE.has(b.code)) - Number(CLUSTER_WIDE.has(a.code)));
 }
 

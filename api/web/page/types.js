@@ -37,7 +37,7 @@
  *
  * @typedef {{Name: string, Node: string, Result: string, Detail: string}} Hop
  * @typedef {{Code: string, Severity: string, Summary: string, Evidence: string[],
- *   Remedy: string}} Finding
+ *   Remedy: string, Nodes: string[], Services: string[]}} Finding
  * @typedef {{Source: string, Destination: string, Reachable: boolean, Hops: Hop[],
  *   Cause: Finding | null}} Explanation
  */

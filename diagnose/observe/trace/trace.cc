@@ -123,6 +123,15 @@ void trace_listeners(const TraceSubject& subject, const HostPort& destination, b
   if (destination.port == 0) return;
   Hop& hop = *out.add_hops();
   hop = judge_listeners(*sockets, destination, udp, subject.name);
+  const bool translated = !udp && std::ranges::any_of(subject.endpoints, [&](const auto& each) {
+    return each.to_own_name && std::ranges::count(each.addresses, destination.ip, &Prefix::ip) != 0;
+  });
+  for (const TracedEndpoint& own : subject.endpoints) {
+    if (!translated || own.driver != "overlay" || own.addresses.empty()) continue;
+    const Hop named =
+        judge_listeners(*sockets, {own.addresses.front().ip, destination.port}, udp, subject.name);
+    if (named.result() == Hop::PASSED) hop = named;
+  }
   out.set_listening(hop.result() == Hop::PASSED);
 }
 

@@ -398,7 +398,8 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
     const manager::NetworkSpec& spec = member.network.spec;
     subject.endpoints.push_back({member.endpoint.id, member.network.id, spec.name, spec.driver,
                                  encryption_of(spec), spec.internal, spec.ingress,
-                                 member.endpoint.addresses, member.endpoint.mac});
+                                 member.endpoint.addresses, member.endpoint.mac,
+                                 spec.ingress && !member.endpoint.spec.names.links.empty()});
     if (!member.gateway) worker::add_names(names, member.endpoint, member.network);
   }
   out.names.own_upstreams = names.resolver.servers;

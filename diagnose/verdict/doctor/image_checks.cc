@@ -100,9 +100,20 @@ Finding differing_images_finding(const services::Service& service,
   std::string summary = "Tasks of service \"" + service.spec().name() + "\" run " +
                         counted(nodes_by_image.size(), "different image") + " on " +
                         tasks.front().platform;
-  return warning_finding("task-images-differ",
-                         as_sentences({std::move(summary), differing_images_remedy(service, tasks),
-                                       std::move(evidence), Words(nodes.begin(), nodes.end())}));
+  const bool paused = service.update().state() == services::UpdateStatus::PAUSED;
+  const bool updated = std::ranges::all_of(tasks, [&](const TaskWithImage& task) {
+    return task.listed->task().revision() == service.revision();
+  });
+  Finding finding =
+      warning_finding("task-images-differ",
+                      as_sentences({std::move(summary), differing_images_remedy(service, tasks),
+                                    std::move(evidence), Words(nodes.begin(), nodes.end())}));
+  const std::string& name = service.spec().name();
+  if (updated) return about_service(std::move(finding), name, "give `image` a new tag or a digest");
+  if (!paused) return about_service(std::move(finding), name);
+  return about_service(std::move(finding), name, "correct or revert the last change",
+                       "An update is paused. See `shoal service ps --no-trunc " +
+                           reference_to(name, service.id()) + "`, and ");
 }
 
 }  // namespace

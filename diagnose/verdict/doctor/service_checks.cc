@@ -1,6 +1,7 @@
 #include "diagnose/verdict/doctor/service_checks.h"
 
 #include "diagnose/verdict/doctor/wording.h"
+#include "diagnose/verdict/workloads/projects.h"
 #include "model/released_sentences.h"
 #include "model/restart_loop.h"
 #include "model/services.h"
@@ -108,6 +109,10 @@ class ServiceJudge {
     report_failures();
     report_exits();
     report_waits();
+    for (Finding& finding : out_.findings) {
+      finding.add_services(service_.spec().name());
+      workloads::advise_project(service_, finding);
+    }
     return std::move(out_);
   }
 
@@ -316,6 +321,12 @@ class ServiceJudge {
                          " was shut down, and the restart policy does not replace it");
   }
 
+  // Gives the latest finding its remedy for a deployed project.
+  void in_compose_file(std::string preface, std::string change) {
+    out_.findings.back().set_compose_preface(std::move(preface));
+    out_.findings.back().set_compose_change(std::move(change));
+  }
+
   void report_failures() {
     const auto make =
         state_.running() == 0 && !service_.has_schedule() ? error_finding : warning_finding;
@@ -325,6 +336,9 @@ class ServiceJudge {
                failing_.worded("Tasks of " + subject() + " fail" + progress(),
                                "See " + list_tasks() + " and `shoal service logs " + reference() +
                                    "`, and then correct the service with `shoal service update`")));
+      in_compose_file("See " + list_tasks() + " and `shoal service logs " + reference() +
+                          "`. If a setting is the cause, ",
+                      "correct that setting");
       failing_.refer_to_log(out_.findings.back());
     }
     if (unschedulable_.count == 0) return;
@@ -333,6 +347,9 @@ class ServiceJudge {
         unschedulable_.worded("No node can run " + counted(unschedulable_.count, "task") + " of " +
                                   subject() + progress(),
                               unschedulable_remedy() + "; " + list_tasks() + " lists the tasks")));
+    if (!data_remedy_.empty() || !required_node().empty()) return;
+    in_compose_file("Add a node that meets the requirement, or ",
+                    "change `placement`, `resources.reservations` or `replicas` under `deploy`");
   }
 
   void report_exits() {
@@ -347,6 +364,14 @@ class ServiceJudge {
                             reference() +
                             "` shows its output. Work that ends belongs in a service with "
                             "--mode replicated-job")));
+    if (policy().condition() != services::Restart::NONE) {
+      in_compose_file("Read `shoal service logs " + reference() + "`, and ",
+                      "keep a server in the foreground with `command`, or set `restart: \"no\"` "
+                      "for work that ends");
+    } else {
+      in_compose_file("Read `shoal service logs " + reference() + "`. If it is a server, ",
+                      "keep it in the foreground with `command`");
+    }
     if (!is_meant_to_exit()) exiting_.refer_to_log(out_.findings.back());
   }
 

@@ -66,8 +66,17 @@ struct Ruling {
           "the rule in the remedy opens all ports; add :PORT to the destination to get a rule for "
           "one port");
     }
-    return diagnose::failed_hop(kPolicyHop,
-                                diagnose::error_finding("policy-denied", std::move(text)));
+    return diagnose::failed_hop(
+        kPolicyHop, about_service(diagnose::error_finding("policy-denied", std::move(text)),
+                                  owner.service.empty() ? "" : owner.name,
+                                  addition ? compose_change(*addition) : "",
+                                  "If the connection should be allowed, "));
+  }
+
+  std::string compose_change(const Rule& addition) const {
+    const std::string rule = policy::to_string(addition);
+    if (rules.empty()) return "set the label `" + (label + ("` to `" + rule + "`"));
+    return "append `," + rule + "` to the label `" + label + "`";
   }
 
   std::string remedy(const Rule& addition) const {

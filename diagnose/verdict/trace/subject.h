@@ -35,6 +35,7 @@ struct TracedEndpoint {
   bool ingress = false;
   std::vector<Prefix> addresses;
   Mac mac;
+  bool to_own_name = false;  // A project's task DNATs TCP from here to the address of its own name.
 };
 
 struct TraceSubject {

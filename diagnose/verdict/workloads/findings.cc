@@ -14,8 +14,6 @@ using doctor::listed;
 
 // A busy server lets connections wait too, but few clients bear this.
 constexpr uint32_t kMaxAcceptWaitMs = 3000;
-constexpr Duration kRecentDenial = std::chrono::minutes(1);
-constexpr size_t kMaxDenialFindings = 8;
 
 class SymptomJudge {
  public:
@@ -41,6 +39,7 @@ class SymptomJudge {
              "The accept queue holds " + doctor::counted(socket.queued(), "connection") +
                  ", and the oldest has waited for " +
                  doctor::seconds_text(queue.oldest_ms() / 1000) + ".");
+    if (of_.throttled_percent() != 0) out.evidence.emplace_back("Its CPU limit throttles it.");
     if (of_.stopped()) {
       out.evidence.emplace_back("A signal has stopped its main process.");
       out.remedy = "Run `shoal kill -s CONT " + why::shell_word(of_.name()) + "` on " + host_ + ".";
@@ -61,6 +60,32 @@ class SymptomJudge {
                             "The mount is " + what + "."));
   }
 
+  Finding replaced_bind(const std::string& source) const {
+    return warning_finding(
+        "bind-replaced",
+        text(" still uses the directory that was at " + source + " when it started.",
+             "If the new directory has all the files that it needs, " + restart() + ".",
+             "That directory was moved or removed, and another one has its path now."));
+  }
+
+  // A limit is meant to slow down batch work and bursts, but a server's clients wait for it.
+  Finding throttling() const {
+    const auto make =
+        of_.listens() && of_.throttled_percent() >= 50 ? warning_finding : note_finding;
+    const std::string start = "If it is too slow, ";
+    const std::string command =
+        of_.service().empty()
+            ? "`shoal update --cpus NUMBER " + why::shell_word(of_.name()) + "` on " + host_
+            : "`shoal service update --limit-cpu NUMBER " + why::shell_word(of_.service()) + "`";
+    return about_service(
+        make("cpu-throttled", text(" is throttled by its CPU limit.",
+                                   start + "raise the limit with " + command + ".",
+                                   "It reaches the limit now, and has done so in " +
+                                       std::to_string(of_.throttled_percent()) +
+                                       "% of the periods in which it ran.")),
+        of_.service(), "raise `cpus` or `deploy.resources.limits.cpus`", start);
+  }
+
   Finding vacancy(const Symptoms::Vacancy& vacancy) const {
     const std::string evidence = "No container or service has " + vacancy.address() +
                                  " on network " + vacancy.network() + ".";
@@ -68,13 +93,15 @@ class SymptomJudge {
         " If the address is that of a server outside the cluster, the subnet " + vacancy.subnet() +
         " hides it: give the network another one.";
     if (!vacancy.hosts_name().empty()) {
-      return warning_finding(
-          "hosts-entry-stale",
-          text(" resolves " + vacancy.hosts_name() + " to the unused address " + vacancy.address() +
-                   " through /etc/hosts.",
-               "Remove or correct the entry, which comes from --add-host, --host or extra_hosts." +
-                   outside,
-               evidence));
+      return about_service(
+          warning_finding("hosts-entry-stale",
+                          text(" resolves " + vacancy.hosts_name() + " to the unused address " +
+                                   vacancy.address() + " through /etc/hosts.",
+                               "Remove or correct the entry, which comes from --add-host, --host "
+                               "or extra_hosts." +
+                                   outside,
+                               evidence)),
+          of_.service(), "correct the entry in `extra_hosts`", outside.substr(1) + " Otherwise, ");
     }
     const std::string remedy =
         "The program may have resolved a name only once. Make it resolve names again, or " +
@@ -108,23 +135,6 @@ class SymptomJudge {
   const std::string& host_;
   const Symptoms& of_;
 };
-
-Finding denial(const std::string& host, const agent::Flow& flow) {
-  const bool outbound = flow.direction() == agent::Flow::OUT;
-  const std::string& owner = (outbound ? flow.client() : flow.server()).name();
-  const std::string label = outbound ? "shoal.allow.out" : "shoal.allow.in";
-  const std::string server = flow.server().name().empty() ? "the internet" : flow.server().name();
-  // Many programs call home, and blocking that is the purpose of shoal.allow.out.
-  const auto make = outbound ? note_finding : warning_finding;
-  return make(
-      "policy-denied",
-      {"The label " + label + " of " + owner + " denies connections from " + flow.client().name() +
-           " to port " + std::to_string(flow.port()) + " of " + server + ".",
-       "If they should pass, add them to the label; `shoal flows --denied " +
-           why::shell_word(owner) + "` lists them. Otherwise correct the client.",
-       {"The latest denial was within the last minute."},
-       {host}});
-}
 
 // What the nodes report about one floating IP.
 struct FloatingViews {
@@ -191,7 +201,7 @@ void drop_owned_addresses(std::span<const common::Endpoint> endpoints, Symptoms&
 
 std::vector<Finding> judge_symptoms(const std::string& host, const Symptoms& symptoms) {
   const SymptomJudge judge(host, symptoms);
-  if (symptoms.survives_kill()) return {judge.survivor()};
+  if (symptoms.survives_kill()) return {about_service(judge.survivor(), symptoms.service())};
   std::vector<Finding> out;
   for (const Symptoms::Queue& queue : symptoms.queues()) {
     if (symptoms.stopped() || queue.oldest_ms() >= kMaxAcceptWaitMs)
@@ -199,29 +209,13 @@ std::vector<Finding> judge_symptoms(const std::string& host, const Symptoms& sym
   }
   for (const auto& mount : symptoms.full_mounts()) out.push_back(judge.mount(mount));
   for (const auto& vacancy : symptoms.vacancies()) out.push_back(judge.vacancy(vacancy));
-  std::ranges::stable_sort(out, {}, &Finding::severity);
-  return out;
-}
-
-std::vector<Finding> judge_denials(const agent::ListFlowsResponse& node, WallTime now) {
-  std::vector<Finding> out;
-  for (const agent::Flow& flow : node.flows()) {
-    const auto kind = flow.client().kind();
-    const bool of_workload = kind == agent::FlowPeer::SERVICE || kind == agent::FlowPeer::CONTAINER;
-    const Duration age = now - (WallTime() + std::chrono::milliseconds(flow.last()));
-    if (flow.verdict() != agent::Flow::DENIED || flow.direction() == agent::Flow::PUBLISHED ||
-        !of_workload || flow.port() == 0 || age > kRecentDenial) {
-      continue;
-    }
-    const auto passed_since = [&flow](const agent::Flow& other) {
-      return other.verdict() != agent::Flow::DENIED && other.last() >= flow.last() &&
-             other.port() == flow.port() && other.client().name() == flow.client().name() &&
-             other.server().name() == flow.server().name();
-    };
-    if (out.size() == kMaxDenialFindings || std::ranges::any_of(node.flows(), passed_since))
-      continue;
-    out.push_back(denial(node.hostname(), flow));
+  for (const auto& source : symptoms.replaced_binds()) out.push_back(judge.replaced_bind(source));
+  out.insert(out.end(), symptoms.dead_ports().begin(), symptoms.dead_ports().end());
+  if (symptoms.throttled_percent() != 0) out.push_back(judge.throttling());
+  for (Finding& each : out) {
+    if (each.services().empty()) each = about_service(each, symptoms.service());
   }
+  std::ranges::stable_sort(out, {}, &Finding::severity);
   return out;
 }
 

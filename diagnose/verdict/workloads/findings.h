@@ -6,8 +6,6 @@
 #include <span>
 #include <vector>
 
-#include "base/types/time.h"
-#include "proto/agent_flows.pb.h"
 #include "proto/agent_workloads.pb.h"
 #include "proto/common.pb.h"
 #include "proto/findings.h"
@@ -19,9 +17,6 @@ void drop_owned_addresses(std::span<const common::Endpoint> endpoints, agent::Sy
 
 // Errors come first.
 std::vector<Finding> judge_symptoms(const std::string& host, const agent::Symptoms& symptoms);
-
-// Reports the connections of workloads that a policy has denied within the last minute.
-std::vector<Finding> judge_denials(const agent::ListFlowsResponse& node, WallTime now);
 
 // Returns a hop for each address. `nodes` has the answers by hostname.
 std::map<std::string, Hop> judge_floating_ips(

@@ -4,6 +4,11 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include "diagnose/verdict/trace/published_ports.h"
+#include "diagnose/verdict/workloads/denials.h"
+#include "diagnose/verdict/workloads/projects.h"
+#include "model/services.h"
+
 namespace shoal::diagnose::workloads {
 namespace {
 
@@ -72,6 +77,71 @@ TEST(FloatingIps, FailOnlyIfTheHolderAnswersAtItsOwnAddress) {
   EXPECT_EQ(judge(ping, "connect { outcome: ANSWERED }"), Hop::FAILED);
   EXPECT_EQ(judge("connect { outcome: REFUSED }", ping), Hop::PASSED);
   EXPECT_EQ(judge("", ""), Hop::SKIPPED);
+}
+
+TEST(Symptoms, ThrottlingIsAWarningOnlyForAServerThatIsMostlyHeldBack) {
+  EXPECT_THAT(codes_for("throttled_percent: 90"), ElementsAre("N cpu-throttled"));
+  EXPECT_THAT(codes_for("throttled_percent: 5 listens: true"), ElementsAre("N cpu-throttled"));
+  EXPECT_THAT(codes_for("throttled_percent: 90 listens: true"), ElementsAre("W cpu-throttled"));
+}
+
+TEST(DeadPorts, AreProblemsOnceTheProgramHasHadTimeToListen) {
+  PublishingContainer web{.uptime = std::chrono::seconds(30), .ports = {{8080, 80}}};
+  const auto judge = [&web](const std::string& socket) {
+    return codes_of(
+        judge_published_ports(web, std::array{message_from<agent::ListeningSocket>(socket)}));
+  };
+  const std::string served = "address: '0.0.0.0' port: 80";
+  EXPECT_THAT(judge(served), IsEmpty());
+  EXPECT_THAT(judge(served + " queued: 9"), IsEmpty());
+  EXPECT_THAT(judge("address: '10.0.1.2' port: 80"), IsEmpty());
+  EXPECT_THAT(judge(served + " udp: true"), ElementsAre("E nothing-listening"));
+  EXPECT_THAT(judge("address: '127.0.0.1' port: 80"), ElementsAre("E listening-on-loopback"));
+  web.ports[0].addresses = {*Ip::parse("10.0.0.2")};
+  EXPECT_THAT(judge("address: '10.0.1.2' port: 80"), ElementsAre("E nothing-listening"));
+  for (uint16_t port = 3000; port < 3003; ++port) web.ports.push_back({port, port});
+  EXPECT_THAT(judge(served), IsEmpty());
+  web.ports.push_back({443, 443});
+  EXPECT_THAT(judge(served), ElementsAre("W nothing-listening"));
+  web.uptime = std::chrono::seconds(29);
+  EXPECT_THAT(judge(served), ElementsAre("N nothing-listening"));
+}
+
+TEST(Denials, OfAnEndedJobLastUntilItRunsAgainOrIsAllowed) {
+  const auto node = message_from<agent::ListFlowsResponse>(
+      "flows { client { kind: SERVICE name: 'dump' } server { kind: SERVICE name: 'db' } "
+      "protocol: 6 port: 80 verdict: DENIED }");
+  const auto judge = [&node](const std::string& rules, manager::TaskState state, int64_t minute) {
+    doctor::ServiceListing listing;
+    listing.services = message_from<control::ListServicesResponse>(
+        "services { service { id: 'a' spec { name: 'dump' } } } services { service { id: 'b' "
+        "spec { name: 'db' labels { key: 'shoal.allow.in' value: '" +
+        rules + "' } } } }");
+    services::Task& task = *listing.tasks.add_tasks()->mutable_task();
+    task.set_service_id("a");
+    task.set_created_at(minute * 60'000'000'000);
+    task.mutable_status()->set_at(task.created_at());
+    task.mutable_status()->set_state(static_cast<uint32_t>(state));
+    return codes_of(judge_denials(node, WallTime() + std::chrono::hours(8), listing));
+  };
+  EXPECT_THAT(judge("none", manager::TaskState::kFailed, 0), ElementsAre("W policy-denied"));
+  EXPECT_THAT(judge("none", manager::TaskState::kComplete, 0), ElementsAre("N policy-denied"));
+  EXPECT_THAT(judge("none", manager::TaskState::kFailed, 1), IsEmpty());
+  EXPECT_THAT(judge("dump:80", manager::TaskState::kFailed, 0), IsEmpty());
+}
+
+TEST(ProjectRemedies, NameTheComposeFileOnlyForADeployedProject) {
+  auto service = message_from<services::Service>(
+      "spec { name: 'shop_web' labels { key: 'com.docker.stack.namespace' value: 'shop' } }");
+  Finding finding =
+      about_service(message_from<Finding>("remedy: 'Update it.'"), "shop_web", "raise `cpus`");
+  advise_project(service, finding);
+  EXPECT_EQ(finding.remedy(), "Update it.");
+  (*service.mutable_spec()->mutable_labels())["com.docker.compose.project"] = "shop";
+  advise_project(service, finding);
+  EXPECT_EQ(finding.remedy(),
+            "Edit service web in the Compose file of project shop: raise `cpus`. Then run `shoal "
+            "deploy`.");
 }
 
 }  // namespace

@@ -97,7 +97,35 @@ class ApplicationFaults:
         wait_until(lambda: self.lab.shoal("h1", "why", "outside", "app:8090"), "it works again")
 
     def all(self):
-        return [*self.servers(), *self.addresses(), *self.storage(), *self.crashes()]
+        return [*self.servers(), *self.addresses(), *self.storage(), *self.crashes(),
+                *self.settings()]
+
+    def settings(self):
+        outside = ("outside", "h3:8090")
+        for kind, plant in (("service", self.service), ("container", self.container)):
+            yield Fault(f"app: setting: a {kind} publishes the wrong port",
+                        (plant("-p", "8090:3000", *WEB),),
+                        both("nothing-listening", "3000/tcp", path=outside))
+        yield Fault("app: setting: a host port leads to a server on loopback",
+                    (self.service("--mode", "global", "-p", "mode=host,published=8090,target=80",
+                                  "busybox", "httpd", "-f", "-p", "127.0.0.1:80"),),
+                    both("listening-on-loopback", "127.0.0.1:80", path=outside))
+        for name, code in (("server-safe", "no-shared-network"), ("sever", "unknown-name")):
+            yield Fault(f"app: setting: a task keeps looking up {name}",
+                        (self.service("busybox", "sh", "-c", retrying(name)),),
+                        both(code, name, path=("app", f"{name}:80")))
+        yield Fault("app: setting: a CPU limit starves a server",
+                    (self.container("--cpus", "0.05", "busybox", "sh", "-c",
+                                    "httpd; while :; do :; done"),
+                     self.once("netstat -ltn | grep -q :80")),
+                    both("cpu-throttled", "app on h3"))
+        yield Fault("app: setting: a policy has denied a job that has ended",
+                    (self.container("-l", "shoal.allow.in=none", *WEB, name="db"),
+                     self.service("-d", "--mode", "replicated-job", "--restart-condition", "none",
+                                  "busybox", "sh", "-c", "sleep 2; timeout 3 wget db; exit 1"),
+                     self.step("h1", "until shoal service ps app | grep Failed; do sleep 1; done")),
+                    both("policy-denied", "and then failed", path=("app", "db:80")),
+                    ("task-failing",))
 
     def servers(self):
         listens = "/bin/netstat -ltn | grep -q :80"

@@ -18,6 +18,7 @@ FLAGS = ("--headless", "--no-sandbox", "--no-zygote", "--disable-gpu", "--disabl
          "--disable-background-networking", "--disable-component-update", "--disable-sync",
          "--disable-extensions", "--disable-breakpad", "--no-first-run", "--no-proxy-server",
          "--remote-debugging-pipe")
+FINDINGS = "/api/findings"
 KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowRight": 39, "ArrowDown": 40}
 
 
@@ -96,13 +97,18 @@ class Browser:
             self.errors.append(f"a dialog opened: {params['message']}")
             self.send("Page.handleJavaScriptDialog", accept=False)
         elif event == "Fetch.requestPaused":
+            document = [] if params["request"]["url"].endswith(FINDINGS) else self.substitute
             self.send("Fetch.fulfillRequest", requestId=params["requestId"], responseCode=200,
-                      body=base64.b64encode(json.dumps(self.substitute).encode()).decode())
+                      body=base64.b64encode(json.dumps(document).encode()).decode())
 
     def answer_with(self, pattern, document):
-        """Answers the requests that match with this JSON, until `Fetch.disable` is called."""
+        """Answers the requests that match with this JSON, until `Fetch.disable` is called.
+
+        The findings about the real cluster would not fit it, so the page gets none.
+        """
         self.substitute = document
-        self.call("Fetch.enable", patterns=[{"urlPattern": pattern}])
+        self.call("Fetch.enable",
+                  patterns=[{"urlPattern": pattern}, {"urlPattern": f"*{FINDINGS}"}])
 
     def emulate(self, width=1440, height=900, scheme="light"):
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=height,

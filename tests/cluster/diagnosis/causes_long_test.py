@@ -4,7 +4,7 @@
 No answer and no health warning may name a wrong cause, and nine faults of ten must get exactly the
 expected answers. A few faults leave no evidence of their cause, and expect an observation with its
 candidates; they are counted apart. SHOAL_FAULTS=TEXT plants only the faults whose names contain
-that text.
+that text. The page of `shoal ui` must show each problem that `doctor` reports.
 """
 import collections
 import contextlib
@@ -14,7 +14,9 @@ import sys
 import time
 
 import search_path  # noqa: F401
+import ui_test
 from application_faults import ApplicationFaults
+from browser import Browser
 from containers import ContainerdTest, main, root_file_system
 from lab import Refused, wait_until
 from path_faults import PathFaults
@@ -52,6 +54,30 @@ class Causes(ContainerdTest):
             for host, name, flags in (("h2", "client", ()), ("h3", "server", port)):
                 lab.shoal(host, "run", "-d", "--name", name + suffix, "--network", "net" + suffix,
                           *flags, "busybox", "httpd", "-f", "-p", "80")
+        self.server = ui_test.Server(lab, "h1")
+        self.addCleanup(self.server.stop)
+        self.page = Browser(lab.env("h1")["NETNS"])
+        self.addCleanup(self.page.close)
+
+    def compare_page(self):
+        """Returns the page's problems, once they include those of `doctor`."""
+        def agree():
+            self.page.open(self.server.url)
+            self.page.wait_for("import('./findings.js').then(m => !!m.doctor.findings)")
+            shown = self.page.each("#problems .problem:has(.code)",
+                                   "{Code: e.querySelector('.code').textContent, "
+                                   "Summary: e.querySelector('.cause').textContent}")
+            troubled = self.page.each(".service:is(.warn, .bad) .name")
+            # The probes of an open page would disturb those of the commands.
+            self.page.call("Page.navigate", url="about:blank")
+            found = self.ask(doctor(""))
+            services = {name for each in found for name in each["Services"]}
+            on_page, of_doctor = ({each["Code"] for each in side} for side in (shown, found))
+            # The page also has the nodes' health warnings, which doctor folds into their cause.
+            if of_doctor - on_page or (on_page and not of_doctor) or services - set(troubled):
+                raise Refused(f"doctor has {found}, and the page has {shown} and marks {troubled}")
+            return [shown]
+        return wait_until(agree, "doctor and the page agree", NAMING_SECONDS)[0]
 
     def ask(self, question):
         """Returns the errors and warnings of `doctor`, or the cause that `why` gives."""
@@ -99,6 +125,8 @@ class Causes(ContainerdTest):
             for question in (doctor(""), why("")):
                 with contextlib.suppress(Refused):
                     seen.extend(self.ask(question))
+            with self.subTest(fault.name):
+                seen.extend(self.compare_page())
         if "packet-loss" in {*(answer.code for answer in fault.answers), *fault.also}:
             # A measurement that began under this fault must not be counted against the next one.
             time.sleep(MEASUREMENT_SECONDS)

@@ -20,6 +20,11 @@ from containers import ContainerdTest, main, root_file_system
 from lab import Refused, run, wait_until
 
 IDLE = ("box", "sh", "-c", "trap exit TERM; sleep 9999 & wait")
+# It listens on every port that a service publishes here. Busybox has no UDP server.
+SERVER = ("--init", *(f"--mount=type=bind,src={path},dst={path},ro"
+                      for path in ("/usr", "/lib", "/lib64")), "box", "/usr/bin/python3", "-Sc",
+          "import signal, socket; udp = socket.socket(type=socket.SOCK_DGRAM); udp.bind(('', 53)); "
+          "tcp = [socket.create_server(('', port)) for port in (80, 81, 90, 91)]; signal.pause()")
 SAMPLE_SECONDS = 0.3  # between two background checks
 SETTLE_SECONDS = 60  # longer than a node takes to be marked down and to be listed as ready again
 
@@ -51,7 +56,8 @@ class FalseAlarms(ContainerdTest):
 
     def service(self, name, *flags):
         self.shoal("service", "create", "--quiet", "--no-resolve-image", "--update-monitor", "0s",
-                   "--rollback-monitor", "0s", "--name", name, *flags, *IDLE)
+                   "--rollback-monitor", "0s", "--name", name, *flags,
+                   *(SERVER if "-p" in flags else IDLE))
 
     def check_files(self, host):
         with tempfile.TemporaryDirectory() as copy:

@@ -184,6 +184,25 @@ class Page(ContainerdTest):
         self.page.click(node("node-3") + " .head")
         self.assertIn("Behind NAT198.51.100.7", self.page.text("#details"))
 
+    def test_two_transports_are_one_path(self):
+        overview = stacked_overview(12, 3, 4)
+        pairs = len(overview["routes"])
+        overview["routes"] += [{**each, "fromId": each["toId"], "toId": each["fromId"],
+                                "transport": "esp"} for each in overview["routes"]]
+        self.page.answer_with("*/api/overview", overview)
+        self.addCleanup(self.page.call, "Fetch.disable")
+        self.open(shows="shop")
+        self.assertEqual(len(self.page.each("#routes li")), pairs)
+
+    def test_a_service_that_doctor_calls_broken_is_not_green(self):
+        task = self.lab.shoal("h2", "ps", "-qf", "name=web.1").stdout.strip()
+        self.lab.shoal("h2", "kill", "-s", "STOP", task)
+        self.addCleanup(self.lab.shoal, "h2", "kill", "-s", "CONT", task)
+        self.lab.shoal("h1", "why", "client", "web:80", check=False)  # It queues a connection.
+        self.open()
+        self.page.wait_for_text("#problems", "accept-queue-stalled")
+        self.assertEqual(self.page.each(".service.bad .name"), ["web"])
+
     def test_flows_are_listed_and_drawn(self):
         overview = stacked_overview(12, 3, 4)
         api, web, db = overview["services"][:3]
@@ -293,7 +312,7 @@ class Page(ContainerdTest):
 
     def test_refusals(self):
         server = self.server
-        for path in ("/api/overview", "/api/why?source=client&destination=web:80"):
+        for path in ("/api/overview", "/api/findings", "/api/why?source=client&destination=web:80"):
             for flags, status in (
                     ((), 401), (("-H", "Authorization: Bearer " + "0" * 32), 401),
                     ((*server.authorization, "-H", "Host: evil.example"), 403),
