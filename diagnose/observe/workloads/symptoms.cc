@@ -16,6 +16,7 @@
 #include "diagnose/observe/trace/listeners.h"
 #include "diagnose/observe/trace/workloads.h"
 #include "diagnose/observe/workloads/dead_ports.h"
+#include "model/project_data.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containers.h"
 
@@ -77,13 +78,15 @@ std::set<std::string> local_mount_points(int32_t pid) {
   return out;
 }
 
-// Another device at the source only means that something was mounted there.
+// Another device at the source only means that something was mounted there. The system
+// routinely replaces its own files, such as /etc/localtime.
 bool is_replaced_bind(const containers::Mount& mount, const UniqueFd& mounted) {
   struct stat inside {};
   struct stat outside {};
   return mount.type() == "bind" && mount.substitute_source().empty() &&
          fstat(mounted.get(), &inside) == 0 && stat(mount.source().c_str(), &outside) == 0 &&
-         inside.st_dev == outside.st_dev && inside.st_ino != outside.st_ino;
+         inside.st_dev == outside.st_dev && inside.st_ino != outside.st_ino &&
+         (S_ISDIR(inside.st_mode) || manager::is_data_path(mount.source()));
 }
 
 void add_mount_symptoms(const containers::ContainerSpec& spec, Symptoms& out) {
@@ -94,13 +97,14 @@ void add_mount_symptoms(const containers::ContainerSpec& spec, Symptoms& out) {
   for (const containers::Mount& mount : spec.mounts()) {
     const std::string target = mount.target().substr(0, mount.target().find_last_not_of('/') + 1);
     if (!local.contains(target) || out.full_mounts_size() == kMaxSymptoms) continue;
-    open_how how{.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
-                 .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS};
+    open_how how{.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS};
     const UniqueFd place(
         static_cast<int>(syscall(SYS_openat2, root.get(), target.c_str(), &how, sizeof how)));
     if (out.replaced_binds_size() < kMaxSymptoms && is_replaced_bind(mount, place)) {
       out.add_replaced_binds(mount.source());
     }
+    if (struct stat status{}; fstat(place.get(), &status) != 0 || !S_ISDIR(status.st_mode))
+      continue;
     struct statvfs disk {};
     if (fstatvfs(place.get(), &disk) != 0 || (disk.f_flag & ST_RDONLY) != 0) continue;
     const bool bytes = disk.f_bavail * disk.f_frsize <

@@ -63,9 +63,9 @@ class SymptomJudge {
   Finding replaced_bind(const std::string& source) const {
     return warning_finding(
         "bind-replaced",
-        text(" still uses the directory that was at " + source + " when it started.",
-             "If the new directory has all the files that it needs, " + restart() + ".",
-             "That directory was moved or removed, and another one has its path now."));
+        text(" still uses the file or directory that was at " + source + " when it started.",
+             "If the new one has all the data that it needs, " + restart() + ".",
+             "The old one was moved or removed, and another one has its path now."));
   }
 
   // A limit is meant to slow down batch work and bursts, but a server's clients wait for it.

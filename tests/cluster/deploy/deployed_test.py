@@ -78,15 +78,18 @@ class Deployed(ProjectTest):
 
     @slow
     def test_a_replaced_directory_is_a_warning_with_a_remedy(self):
-        site, web = self.srv("h1") / "site", server("/srv/site:/site")
+        site, web = self.srv("h1") / "site", server("/srv/site:/site", "/srv/site/page:/page")
+        site.mkdir()
+        (site / "page").write_text("old")
         self.assertNotIn("Warning", self.deploy("fresh", web=web))
         shutil.rmtree(site)
         site.mkdir()
         (site / "page").write_text("new")
         output = self.deploy("fresh", web=web)
-        self.assertRegex(output, "Warning: web: .*/srv/site")
+        self.assertRegex(output, "Warning: web: .*/srv/site ")
+        self.assertRegex(output, "Warning: web: .*/srv/site/page ")
         self.shoal(*re.search("`shoal (service update.*?)`", output)[1].split())
-        self.assertEqual(self.inside("fresh_web", "cat /site/page"), "new")
+        self.assertEqual(self.inside("fresh_web", "cat /site/page /page"), "newnew")
         self.assertNotIn("Warning", self.deploy("fresh", web=web))
 
     @slow
