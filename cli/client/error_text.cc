@@ -5,17 +5,12 @@
 namespace shoal::cli {
 
 std::string error_text(const Invocation& invocation, const Error& error) {
-  std::string text = error.message;
+  const std::string& text = error.message;
   if (error.reason == ErrorReason::kDaemonUnreachable) {
     return text + "; for another host's daemon, use `shoal -H ssh://USER@HOST`";
   }
   std::string doctor = "shoal doctor";
-  if (!invocation.host.empty()) {
-    doctor = "shoal -H " + invocation.host + " doctor";
-    // The forwarded socket's path means nothing to the user.
-    const size_t path = text.find(invocation.socket);
-    if (path != std::string::npos) text.replace(path, invocation.socket.size(), invocation.host);
-  }
+  if (!invocation.host.empty()) doctor = "shoal -H " + invocation.host + " doctor";
   const auto* const join = std::get_if<JoinCommand>(&invocation.command);
   if (join != nullptr && !join->remotes.empty()) doctor += " " + join->remotes.front();
   // A join that has run out of attempts reports the manager as unavailable.

@@ -10,6 +10,8 @@ from tree import Violation
 
 EXEMPT = {
     "base/runtime/spawn.cc": "it is that function",
+    "cli/client/remote/ssh_tunnel.cc": "only the descriptors of the user's shell are open, and "
+                                       "`-f <(command)` needs them",
     "worker/dns/server/test_net.cc": "only tests link it",
     "worker/runtime/logs/log_main.cc": "the parent exits, and the child takes its place",
 }

@@ -175,7 +175,7 @@ class RemoteDeploy(ssh_server.SshTest):
             self.release("shop", hotfix, code=5)
         wait_until(lambda: len(self.cache_entries() - others) == 3 * per_release, "a bounded cache")
         self.assertLessEqual(others, self.cache_entries())
-        self.assertEqual(self.images() & {own, tagged, old, good, buggy}, {own, tagged, good, buggy})
+        self.assertEqual({own, tagged, old, good, buggy} - self.images(), {old})
         remedy = self.remote("service rollback -q shop_app", 5).split("`")[1]
         self.remote(remedy.removeprefix("shoal "))
         self.assertIn("good", self.remote("service exec shop_app cat /run.sh"))
