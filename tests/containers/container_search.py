@@ -124,8 +124,9 @@ class Comparison(DockerOnly):
             RECOVERY_SECONDS if step.startswith(DISTURBANCES) else SETTLE_SECONDS)
         while (found := unlisted()) and time.monotonic() < deadline:
             sleep(0.5)
+            missing = expected.keys() - scene.shoal.keys()  # An address may have come late.
+            scene.shoal |= self.observer.observe({each.key for each in found} | missing)
             # A path that was not ready has also hidden any leak, so all failed probes run again.
-            scene.shoal |= self.observer.observe({each.key for each in found})
             if not unlisted():
                 scene.shoal |= self.observer.observe(
                     {key for key, value in scene.shoal.items() if value == NOBODY})
