@@ -23,11 +23,12 @@ class Startup(Underlay, ProjectTest):
 
     def test_a_server_listens_on_its_long_name_and_clients_reach_it(self):
         key = "consumer-of-the-queue-for-orders-that-were-returned"
-        services = {key: runs(f"{PAGE}; httpd -h /www -p {key}:80",
+        own = f"$(ping -c 1 -W 1 {key} | grep -o -m 1 '10[.][0-9.]*')"  # httpd takes no name.
+        services = {key: runs(f"{PAGE}; httpd -h /www -p {own}:80",
                               healthcheck=check(f"wget -qO- {key}", "1h"),
                               ports=[{"target": 80, "published": "8080"}]),
                     "client": runs("true")}
-        self.deploy("a-shop-that-we-host", **services)
+        self.deploy("a-shop-that-we-host", "--wait-timeout", "90", **services)
         for address in (key, *(f"{self.address(host)}:8080" for host in self.hosts)):
             wait_until(lambda: self.inside("a-shop-that-we-host_client",
                                            f"timeout 2 wget -qO- {address}; true") == "hello",
