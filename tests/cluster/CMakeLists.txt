@@ -36,7 +36,7 @@ set(suites control_socket demotion dns_upstreams
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks
     limits standard_streams stalls
     backend input messages many_ports port_ranges routing load_images pull_images logins runtime links scheduling mounts
-    host_access mtu no_ipv6 newer_nft compose stacks updates deploy startup deployed
+    host_access mtu no_ipv6 newer_nft compose stacks updates deploy deployed
     bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
@@ -50,7 +50,7 @@ list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
-    broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
+    startup broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
     docker_build_inputs long_lists
     project_advice
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
