@@ -12,7 +12,7 @@ NAMING_SECONDS = 60
 
 
 def web(script="", *mounts, **settings):
-    return {**server(*mounts), "stop_grace_period": "1s", **settings,
+    return {**server(*mounts), "stop_grace_period": "1s", "networks": {"default": {}}, **settings,
             "command": ["sh", "-c", f"httpd -h /www; while :; do {script or 'sleep 1'}; done"]}
 
 
