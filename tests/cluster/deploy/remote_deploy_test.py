@@ -74,9 +74,9 @@ class RemoteDeploy(ssh_server.SshTest):
             "Dockerfile": "FROM busybox\nCOPY page /\n", "page": "built\n", "conf": "bound\n",
             "key": "secret\n", "env": "WORD=variable\n"})
         self.assertIn("Deployed site", self.deploy())
-        seen = self.remote("service exec site_web sh -c "
-                           "'cat /conf /run/secrets/key; echo $WORD; grep -o ^member /users'")
-        self.assertEqual(seen.split(), ["bound", "secret", "variable", "member"])
+        seen = self.remote("service exec site_web sh -c 'cat /conf /run/secrets/key; echo $WORD'")
+        self.assertEqual(seen.split(), ["bound", "secret", "variable"])
+        self.assertIn('"Source": "/etc/passwd"', self.remote("service inspect site_web"))
         self.assertIn("web", self.remote("compose --project-directory /srv/site ps"))
         self.assertIn("site", self.remote("stack ls"))
 
@@ -135,13 +135,11 @@ class RemoteDeploy(ssh_server.SshTest):
         self.remote("run -d --name idle -v full:/full:ro sent sleep 900")
         self.remote("cp ~/busybox.tar idle:/copy")
         self.assertIn("read-only", self.remote("cp /usr/bin idle:/full 2>&1 | cat"))
-        self.remote("exec -i idle cmp - /copy <~/busybox.tar", user="root")
-        self.remote("exec idle cat /copy | cmp - ~/busybox.tar", user="root")
-        self.assertIn("login as root", self.remote("exec idle true", 125))
-        piped = self.start(f"echo in | {SHOAL} run -i --rm sent sh -c 'cat; echo err >&2; exit 3'",
-                           "root")
+        self.remote("exec -i idle cmp - /copy <~/busybox.tar")
+        self.remote("exec idle cat /copy | cmp - ~/busybox.tar")
+        piped = self.start(f"echo in | {SHOAL} run -i --rm sent sh -c 'cat; echo err >&2; exit 3'")
         self.assertEqual(self.finish(piped, 3), "in\nerr\n")
-        typed = self.start(f"script -qec '{SHOAL} exec -it idle tty' /dev/null", "root")
+        typed = self.start(f"script -qec '{SHOAL} exec -it idle tty' /dev/null")
         self.assertIn("/dev/pts/", self.finish(typed))
 
     def release(self, name, text, code=0, variables=""):
@@ -158,7 +156,7 @@ class RemoteDeploy(ssh_server.SshTest):
         return set(self.manager("images", "-q", "--no-trunc").split())
 
     def cache_entries(self):
-        store = Path(self.lab.env("h1")["STATE_DIR"]) / "containers/buildah/store"
+        store = Path(self.api("GET", "/info")["DockerRootDir"]) / "buildah/store"
         return {each["id"] for path in store.glob("*-images/images.json")
                 for each in json.loads(path.read_text())}
 
@@ -167,13 +165,14 @@ class RemoteDeploy(ssh_server.SshTest):
         own = self.remote("build -q /srv/own 2>/dev/null").strip()
         others = self.cache_entries()
         tagged = self.release("shop", "tagged")
-        per_release = len(self.cache_entries() - others)
-        self.assertGreater(per_release, 2)
         self.manager("tag", tagged, "keep")
-        old, good, buggy = (self.release("shop", text) for text in ("old", "good", "buggy"))
+        old, good = (self.release("shop", text) for text in ("old", "good"))
+        of_three = len(self.cache_entries() - others)
+        self.assertGreaterEqual(of_three, 9)
+        buggy = self.release("shop", "buggy")
         for hotfix in range(2):
             self.release("shop", hotfix, code=5)
-        wait_until(lambda: len(self.cache_entries() - others) == 3 * per_release, "a bounded cache")
+        wait_until(lambda: len(self.cache_entries() - others) == of_three, "a bounded cache")
         self.assertLessEqual(others, self.cache_entries())
         self.assertEqual({own, tagged, old, good, buggy} - self.images(), {old})
         remedy = self.remote("service rollback -q shop_app", 5).split("`")[1]
