@@ -47,6 +47,9 @@ def differences(project: Project, docker: list[dict], shoal: list[dict]) -> Iter
             # runc gives a tmpfs the mode of its mount point, which exists from the second start on.
             if fact == f"mode {TMPFS}" and key in sides[0]:
                 values[0] = docker[0]["facts"][key]
+            # Where Compose keeps no order, any order is right.
+            if fact.startswith("out of order") and values[0] is True:
+                continue
             if values[0] != values[1] and not any(
                     key not in side and side.get(f"{service}: running") == 0 for side in sides):
                 restarted = any(one["facts"].get(f"{service}: started") for one in shoal[1:number])
