@@ -49,9 +49,9 @@ class ApplicationFaults:
 
     @contextlib.contextmanager
     def service(self, *arguments):
+        monitor = () if "replicated-job" in arguments else ("--update-monitor", "1ms")
         self.lab.shoal("h1", "service", "create", "--name", "app", "--network", "net",
-                       "--no-resolve-image", "--stop-grace-period", "1ms", "--update-monitor",
-                       "1ms", *arguments)
+                       "--no-resolve-image", "--stop-grace-period", "1ms", *monitor, *arguments)
         try:
             yield
         finally:
