@@ -172,7 +172,9 @@ class Builds(BuildTest):
         self.addCleanup(self.docker, "rm", "marked")
         self.assertEqual(self.docker("diff", "marked").stdout, "")
         self.docker("commit", "marked", "marked:1")
-        self.assertNotIn(b".dockerenv", self.api.request("GET", "/images/marked:1/get").body)
+        saved = self.api.request("GET", "/images/marked:1/get").body
+        # A null byte ends a name in a layer, but not the command in the configuration.
+        self.assertEqual([b"bin/busybox\0" in saved, b".dockerenv\0" in saved], [True, False])
 
     def test_a_refused_gpu_names_the_runtime(self):
         for client in (self.docker, self.shoal):
