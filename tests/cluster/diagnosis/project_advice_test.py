@@ -53,7 +53,8 @@ class ProjectAdvice(ProjectTest):
 
     def test_a_port_of_a_server_that_listens_on_its_own_name(self):
         app = {**web(ports=[{"published": "8080", "target": 3000}]),
-               "command": ["httpd", "-f", "-p", "app:80"]}
+               "command": ["sh", "-c", "nslookup -type=a app | awk '/^Address: /{print $2}' | "
+                           "xargs -I IP httpd -f -p IP:80"]}
         self.deploy("port", app=app)
         self.expect_edit(self.remedy("nothing-listening"), "app",
                          "correct the target 3000 in `ports`")
