@@ -47,7 +47,7 @@ std::string operands_of(const CLI::App& app) {
   std::string out;
   for (const CLI::Option* option : app.get_options({})) {
     if (option->nonpositional() || app.get_name() == "create") continue;
-    const std::string name = option->get_name(true);
+    const std::string name = option->get_name(true).substr(0, option->get_name(true).find('|'));
     const bool connects = name == "ENDPOINT" && app.get_name().ends_with("connect");
     out += connects ? "CONTAINER" : name_lists().contains(name) ? name : "none";
     if (option->get_expected_max() > 1) return out;

@@ -118,6 +118,7 @@ TEST(Spellings, CompletionKnowsThem) {
   EXPECT_THAT(words_after("swarm init"), HasSubstr("--advertise-addr"));
   EXPECT_THAT(words_after("container list"), HasSubstr("--all"));
   EXPECT_THAT(words_after("network"), HasSubstr("remove"));
+  EXPECT_THAT(words_after("service logs"), HasSubstr("operands=\"SERVICE "));
   EXPECT_THAT(words_after("image inspect"), HasSubstr("--format"));
 }
 
