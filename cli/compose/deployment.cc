@@ -82,7 +82,6 @@ Value replica_row(const Observation& seen, const ListedTask& task, bool replaced
        {"Project", deployed_project(service.spec())},
        {"Service", key_in_project(service.spec())},
        {"Node", task.node()},
-       {"CreatedAt", to_rfc3339(created)},
        {"RunningFor", rough_duration(now - created) + " ago"},
        {"ExitCode", task.task().status().exit_code()}});
   describe_state(task, replaced, !container.health().test().empty(), now, row);
