@@ -31,9 +31,8 @@ std::string deploy_series_of(const images::BuildImageRequest& request) {
 }
 
 Status build_with_output(worker::Containers& runtime, HostBuilds& builds,
-                         images::BuildImageRequest request, rpc::Stream& stream) {
+                         const images::BuildImageRequest& request, rpc::Stream& stream) {
   const std::string series = deploy_series_of(request);
-  request.mutable_arguments()->erase(kDeployBuildArgument);
   worker::BuildSteps steps;
   std::stop_source stop;
   const auto request_stop = [stop]() mutable { stop.request_stop(); };

@@ -63,8 +63,7 @@ Result<SshRelay> start_ssh_relay(int input, const std::vector<std::string>& pipe
   }
   return unavailable("cannot relay the data on the daemon's host (" +
                      read_relay_line(relay.errors).value_or("no answer") +
-                     "): this needs `shoal` 0.5.0 or later there" +
-                     (pipes.empty() ? "" : ", and a login as root; `shoal service exec` does not"));
+                     "): this needs `shoal` 0.5.0 or later there");
 }
 
 int serve_ssh_relay(const std::vector<std::string>& pipes) {

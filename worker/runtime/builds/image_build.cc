@@ -11,10 +11,13 @@
 #include <set>
 
 #include "base/codec/json.h"
+#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
+#include "model/deploy_builds.h"
+#include "model/needed_images.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/runtime/builds/build_cache.h"
 #include "worker/runtime/builds/build_context.h"
@@ -151,6 +154,7 @@ class ImageBuild {
                                 ignore ? normalize_ignore_file(*ignore) : "", 0600,
                                 Outlives::kProcess));
     inputs_.arguments = {request_.arguments().begin(), request_.arguments().end()};
+    inputs_.arguments.erase(kDeployBuildArgument);
     BuildVariables& predefined = inputs_.predefined;
     add_platform_arguments("BUILD", host_platform(), predefined);
     const std::string& platform = request_.platform();
@@ -364,10 +368,36 @@ class ImageBuild {
     }
     std::vector<std::string> arguments = buildah_.build_arguments(request_, runtime_, call);
     arguments.insert(arguments.end() - 1, context_flags_.begin(), context_flags_.end());
-    const auto built = buildah_.run(arguments, call);
+    const auto built = request_.arguments().contains(kDeployBuildArgument)
+                           ? run_for_deployment(arguments, call)
+                           : buildah_.run(arguments, call);
     // If this fails, the endpoint goes away with its namespace.
     if (netns.valid()) (void)networks.detach_one(detach);
     return built ? ok_status() : Status(explain_newer_syntax(built.error()));
+  }
+
+  // DeployBuilds needs the ID of each step, which buildah prints only without --iidfile. The
+  // image's ID then ends the output.
+  Result<std::string> run_for_deployment(std::vector<std::string> arguments, Buildah::Call call) {
+    constexpr size_t kTailBytes = 64U << 10;
+    const std::string marker = std::string("--build-arg=") + kDeployBuildArgument + "=";
+    std::erase_if(arguments, [&marker](const std::string& word) {
+      return word.starts_with("--iidfile=") || word.starts_with(marker);
+    });
+    std::string tail;
+    call.output = [&tail, next = call.output](std::string_view text) {
+      if (tail.size() > 2 * kTailBytes) tail.erase(0, tail.size() - kTailBytes);
+      tail += text;
+      next(text);
+    };
+    SHOAL_TRY(buildah_.run(arguments, call));
+    std::string id;
+    for (const std::string& line : split_at(tail, '\n')) {
+      if (manager::is_image_id("sha256:" + line)) id = line;
+    }
+    if (id.empty()) return internal_error("buildah has not printed the image's ID");
+    SHOAL_TRY(write_file_atomic(call.work + "/id", id, 0600, Outlives::kProcess));
+    return id;
   }
 
   // The layers of base images stay as they are stored, so that the images share them.
