@@ -35,7 +35,11 @@ std::vector<NetworkId> lookup_order(std::vector<SandboxResolvers::Member> member
   }
   std::vector<NetworkId> out;
   out.reserve(members.size());
-  for (const auto& each : members) out.push_back(each.endpoint->record.endpoint.network_id);
+  for (const auto& [endpoint, network] : members) {
+    // The ingress network would give a peer on an IPv4 overlay an IPv6 address that is unreachable.
+    if (network != nullptr && network->spec.ingress && !out.empty()) continue;
+    out.push_back(endpoint->record.endpoint.network_id);
+  }
   return out;
 }
 

@@ -58,5 +58,17 @@ TEST_F(SharedResolver, IsReplacedWhileTheNamespaceIsAlsoAttachedDirectly) {
   EXPECT_EQ(resolvers_.port(space_), 0);
 }
 
+TEST_F(SharedResolver, TheIngressNetworkAnswersOnlyWithoutAnotherOverlay) {
+  manager::Network ingress;
+  ingress.spec.ingress = true;
+  SandboxEndpoint published;
+  published.scope = Scope::kOverlay;
+  published.record.endpoint.network_id = NetworkId(std::string(kIdLength, 'i'));
+  ASSERT_TRUE(resolvers_.sync(space_, {{&published, &ingress}}).ok());
+  EXPECT_EQ(served().networks.size(), 1U);
+  ASSERT_TRUE(resolvers_.sync(space_, {{&published, &ingress}, {&attached_, &internal_}}).ok());
+  EXPECT_EQ(served().networks, std::vector{attached_.record.endpoint.network_id});
+}
+
 }  // namespace
 }  // namespace shoal::worker
