@@ -8,7 +8,21 @@
 namespace shoal::diagnose {
 namespace {
 
+// A host port is forwarded to a task's gateway endpoint, and not to those of the managers.
+std::vector<Ip> task_overlay_addresses(const containers::Container& container) {
+  std::vector<Ip> out;
+  for (const common::Endpoint& endpoint : container.status().endpoints()) {
+    const auto is_it = [&](const auto& each) { return each.endpoint_id() == endpoint.id(); };
+    if (std::ranges::none_of(container.spec().networks(), is_it)) continue;
+    for (const std::string& text : endpoint.addresses()) {
+      if (const Result<Ip> ip = Ip::parse(text.substr(0, text.find('/')))) out.push_back(*ip);
+    }
+  }
+  return out;
+}
+
 void add_host_ports(const containers::Container& container, PublishingContainer& out) {
+  const std::vector<Ip> overlay_addresses = task_overlay_addresses(container);
   for (const common::Endpoint& endpoint : container.status().endpoints()) {
     for (const std::string& text : endpoint.ports()) {
       const Result<worker::PortBinding> binding = worker::parse_port_binding(text);
@@ -19,7 +33,8 @@ void add_host_ports(const containers::Container& container, PublishingContainer&
         out.ports.push_back({.published = static_cast<uint16_t>(target + offset),
                              .target = static_cast<uint16_t>(target),
                              .udp = binding->protocol == PortProtocol::kUdp,
-                             .optional = container.spec().publish_all()});
+                             .optional = container.spec().publish_all(),
+                             .bypassed = overlay_addresses});
       }
     }
   }

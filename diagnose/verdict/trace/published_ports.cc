@@ -20,7 +20,8 @@ std::optional<Finding> missing_listener(const std::string& workload, const Conta
     for (const agent::ListeningSocket& socket : sockets) {
       if (socket.port() != port.target) continue;
       const Result<Ip> bound = Ip::parse(socket.address());
-      if (bound && !bound->is_loopback()) addresses.push_back(*bound);
+      if (bound && !bound->is_loopback() && std::ranges::count(port.bypassed, *bound) == 0)
+        addresses.push_back(*bound);
     }
   }
   std::optional<Finding> first;

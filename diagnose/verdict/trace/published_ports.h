@@ -17,7 +17,8 @@ struct PublishingContainer {
     bool udp = false;
     // The addresses to which it is forwarded. Empty means any address except loopback.
     std::vector<Ip> addresses{};
-    bool optional = false;  // Only the image has asked for it.
+    bool optional = false;       // Only the image has asked for it.
+    std::vector<Ip> bypassed{};  // It is known not to be forwarded to these addresses.
   };
 
   std::string host;
