@@ -98,6 +98,13 @@ Result<Value> as_generic_resources(const Value& value) {
   return out;
 }
 
+// An unset variable leaves an empty entry.
+Result<Value> as_search_domains(const Value& value) {
+  std::vector<std::string> domains = texts_at(value, "");
+  std::erase(domains, "");
+  return array_of(domains);
+}
+
 // Compose also takes the words of `restart`.
 Result<Value> as_restart_condition(const Value& value) {
   const std::string word = value.text();
@@ -140,7 +147,7 @@ constexpr SettingRow kContainerSettings[] = {
     {"healthcheck.start_interval", "Healthcheck.StartInterval", as_nanoseconds},
     {"healthcheck.retries", "Healthcheck.Retries"},
     {"dns", "DNSConfig.Nameservers"},
-    {"dns_search", "DNSConfig.Search"},
+    {"dns_search", "DNSConfig.Search", as_search_domains},
     {"dns_opt", "DNSConfig.Options"},
     {"extra_hosts", "Hosts", as_host_lines},
     {"sysctls", "Sysctls"},
@@ -315,7 +322,9 @@ void translate_devices(Draft& draft) {
 }
 
 void choose_restart_policy(Draft& draft) {
-  const std::string restart = text_at(draft.source, "restart");
+  std::string restart = text_at(draft.source, "restart");
+  if (restart == "none") restart = "no";
+  if (restart == "any") restart = "always";
   const std::vector<std::string> parts = split_at(restart, ':');
   const bool is_job = draft.service.is_job();
   Value policy;

@@ -9,6 +9,7 @@
 #include "cli/deploy/plan/second_servers.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
+#include "model/project_services.h"
 #include "model/rules/service_rules.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_labels.h"
@@ -225,7 +226,12 @@ Stack translate(const Project& project, const Facts& facts) {
   Stack current = translate_with(project, facts, {});
   std::set<std::string> released;
   for (const Service& service : current.services) {
-    if (facts.service(service.name) != nullptr) released.insert(service.key);
+    const Deployed* const deployed = facts.service(service.name);
+    // Only the newer rules set this label.
+    if (deployed != nullptr &&
+        entry_at(deployed->spec(), "Labels", manager::kPromptRestartLabel).empty()) {
+      released.insert(service.key);
+    }
   }
   if (released.empty()) return current;
   const Stack former = translate_with(project, facts, released);

@@ -329,6 +329,7 @@ TEST(ComposeTranslation, AcceptsHarmlessForms) {
       R"({
       "a": {"deploy": {"restart_policy": {"condition": "always"}}, "network_mode": "default",
             "volumes": [{"type": "volume", "source": "data", "target": "/data"}]},
+      "c": {"restart": "none", "dns_search": [""]},
       "b": {"deploy": {"restart_policy": {"condition": "no"}}, "networks": {"back": null},
             "ports": [{"target": 80, "published": "80", "host_ip": "127.0.0.1"},
                       {"target": 80, "published": "80", "host_ip": "::1"}]}})",
