@@ -19,6 +19,8 @@ EDGES = {
     "failed_outside_container": "containerd and runc",
     "host_shortage": "containerd and runc",
     "Registries::skopeo": "skopeo",
+    "check_here_documents": "buildah",
+    "explain_newer_syntax": "buildah",
     "says_that_volume_is_missing": "volume plugins",
     "name_docker_login": "none: the reason chooses the error, and only a remedy is reworded",
 }
