@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <array>
 
+#include "api/backend/external_sysctls.h"
 #include "api/docker/http/connection.h"
 #include "api/libnetwork/messages.h"
 #include "base/runtime/log.h"
-#include "model/container/ipv6_option.h"
 
 namespace shoal::api::libnetwork {
 namespace {
@@ -388,10 +388,9 @@ Result<Value> Driver::create_endpoint(const JsonInput& request, int caller) {
   *update.mutable_owner() = endpoint.record.owner();
   update.set_reference(id);
   // Docker 28 requests no IPv6 address for a container that has disabled IPv6.
-  const std::string sysctls = request["Options"][manager::kEndpointSysctlsOption].string();
-  update.set_disable_ipv6(
-      (v6.empty() && !network.pool_v6.empty()) ||
-      manager::options_disable_ipv6({{manager::kEndpointSysctlsOption, sysctls}}));
+  const std::string sysctls = request["Options"]["com.docker.network.endpoint.sysctls"].string();
+  update.set_disable_ipv6((v6.empty() && !network.pool_v6.empty()) ||
+                          endpoint_sysctls_disable_ipv6(sysctls));
   endpoint = SHOAL_TRY(context_.update(update));
   // Docker refuses values that it already has. The endpoint has an address of each of the overlay's
   // families, and DNS publishes them all, so the container gets them even without --ipv6.

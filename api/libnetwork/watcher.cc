@@ -6,9 +6,9 @@
 
 #include <algorithm>
 
+#include "api/backend/external_sysctls.h"
 #include "api/docker/http/connection.h"
 #include "base/runtime/log.h"
-#include "model/spec/ipv6_sysctls.h"
 
 namespace shoal::api::libnetwork {
 namespace {
@@ -219,9 +219,9 @@ bool Watcher::continue_inspection(Inspection& inspection) {
 void Watcher::apply_names(const JsonInput& container) {
   const auto all = parse_container_names(container);
   if (!all) return log::warn(kLog, "cannot read a container's names error={}", all.error().message);
-  containers::ContainerSpec spec;
+  bool disables_ipv6 = false;
   for (const auto& [key, value] : container["HostConfig"]["Sysctls"].members()) {
-    (*spec.mutable_sysctls())[key] = value.string();
+    if (container_sysctl_disables_ipv6(key, value.string())) disables_ipv6 = true;
   }
   for (const auto& [id, names] : *all) {
     std::unique_lock lock(context_.mutex);
@@ -230,7 +230,7 @@ void Watcher::apply_names(const JsonInput& container) {
     external::UpdateExternalRequest request;
     *request.mutable_owner() = known->record.owner();
     *request.mutable_names() = names;
-    request.set_disable_ipv6(container_disables_ipv6(spec));
+    request.set_disable_ipv6(disables_ipv6);
     lock.unlock();
     const Result<DockerEndpoint> updated = context_.update(request);
     const bool refused = !updated && updated.error().code == ErrorClass::kInvalidArgument;
