@@ -71,7 +71,14 @@ class LongLists(DockerTest):
         for kind in ("configs", "secrets"):
             self.assert_listed(kind, self.create(kind, {"Data": SECRET * 2}))
 
+    def remove_containers(self):
+        """The lab would need minutes to remove them one by one."""
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda each: self.api("DELETE", f"/containers/{each['Id']}"),
+                          self.listed(self.api, "containers/json")))
+
     def test_containers(self):
+        self.addCleanup(self.remove_containers)
         body = {"Image": "busybox", "Cmd": [SECRET], "HostConfig": {"NetworkMode": "none"}}
         self.assert_listed("containers/json", self.create("containers/json", body))
 
@@ -79,6 +86,8 @@ class LongLists(DockerTest):
         socket = self.containerd.socket
         namespace = run("ctr", "-a", socket, "namespaces", "ls", "-q").stdout.strip()
         for first in range(0, COUNT, 100):
+            self.addCleanup(run, "ctr", "-a", socket, "-n", namespace, "images", "rm",
+                            *(f"localhost/n{first + each}:1" for each in range(100)))
             calls = [call for each in range(100) for call in calls_for_image(f"n{first + each}")]
             run("/usr/bin/python3", "-c", CALL_CONTAINERD, socket, namespace,
                 input="\n".join(calls), stdin=None)
