@@ -35,7 +35,7 @@ set(suites control_socket demotion dns_upstreams
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options plugins
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks
     limits standard_streams stalls
-    backend input messages many_ports port_ranges routing load_images pull_images logins runtime links scheduling mounts
+    backend input messages many_ports port_ranges port_relay routing load_images pull_images logins runtime links scheduling mounts
     host_access mtu no_ipv6 newer_nft compose stacks updates deploy deployed
     bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing

@@ -188,20 +188,6 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(sorted(re.sub(r":\d{5}:", " ", port) for port in self.published("web")),
                          ["0.0.0.0 80/tcp", "0.0.0.0 81/tcp", "[::1] 80/tcp", "[::1] 81/tcp"])
 
-    def test_ipv6_clients_reach_an_ipv4_endpoint_only_where_a_mapping_says_so(self):
-        self.bridge("front")
-        mappings = ("8080:80", "8080:80/udp", "[::]:8081:80", "[::]:8081:80/udp")
-        web = Workload(self, "h1", "web").attach("front", *(f"--publish={m}" for m in mappings))
-        web.serve("echo", 80)
-        address = self.lab.env("h1")["ADDRESS6"]
-
-        def answers():
-            return [self.say(to, port, protocol) for protocol in ("tcp", "udp")
-                    for to, port in (("::1", 8080), (address, 8080), (address, 8081))]
-        self.assertEqual(answers(), ["ok", "lost", "ok"] * 2)
-        self.lab("restart", "h1")
-        self.assertEqual(answers(), ["ok", "lost", "ok"] * 2)
-
     @slow
     def test_localhost_answers_by_both_families_for_an_endpoint_without_ipv6(self):
         self.bridge("front")
