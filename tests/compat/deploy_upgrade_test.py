@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """A Compose project that 0.4.0 has deployed, while the managers are upgraded."""
+import json
+
 from releases import BIN, for_releases
 from lab import main, wait_until
 from projects import ProjectTest, server
@@ -42,12 +44,15 @@ class DeployUpgrade(ReleasedLab, ProjectTest):
             self.assertEqual(self.inside(name, "hostname"), self.inside(name, "cat /data/rows"))
 
     def expect_new_rules_with_the_next_change(self):
-        self.assertNotIn("StartPeriod", self.shoal("service", "inspect", "shop_checked"))
+        def start_period():
+            service, = json.loads(self.shoal("service", "inspect", "shop_checked"))
+            return service["Spec"]["TaskTemplate"]["ContainerSpec"]["Healthcheck"]["StartPeriod"]
+        self.assertEqual(start_period(), 0)
         changed = {**SERVICES, "checked": {**SERVICES["checked"], "working_dir": "/data"}}
         for kept in (len(NAMES) - 1, len(NAMES)):
             output = self.deploy("shop", **changed)
             self.assertEqual(output.count("keep     service"), kept, output)
-        self.assertIn("StartPeriod", self.shoal("service", "inspect", "shop_checked"))
+        self.assertEqual(start_period(), 31 * 10**9)
 
     def test_the_project_keeps_its_tasks_its_data_and_its_hostnames(self):
         self.deploy("shop", **SERVICES)
