@@ -388,7 +388,7 @@ TEST_F(LocalNetworksTest, PortsThatCannotBePublishedLeaveNothing) {
   EXPECT_EQ(attach("shop", "web", "/web", {"80:80:80:80"}).error().code,
             ErrorClass::kInvalidArgument);
   EXPECT_THAT(attach("vault", "web", "/web", {"80"}).error().message, HasSubstr("internal"));
-  EXPECT_THAT(attach("shop", "web", "/web", {"[::]:80:80"}).error().message,
+  EXPECT_THAT(attach("shop", "web", "/web", {"[::]:80:80/sctp"}).error().message,
               HasSubstr("no IPv6 address"));
   host_ports_.error = already_exists("port 80 is in use by nginx");
   EXPECT_THAT(attach("shop", "web", "/web", {"80:80"}).error().message, HasSubstr("nginx"));
