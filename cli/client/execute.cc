@@ -268,7 +268,7 @@ class Executor {
       }
     }
     const bool with_paths = std::ranges::any_of(response.nodes(), has_indirect_paths);
-    return print_list(node_columns(with_paths), sorted_by("Hostname", rows));
+    return print_list(node_columns(with_paths), output_.json ? rows : sorted_by("Hostname", rows));
   }
 
   Status operator()(const NodeInspectCommand& command) {
@@ -316,7 +316,7 @@ class Executor {
     Value::Array rows;
     for (const auto& network : response.networks())
       rows.push_back(network_row(network, full_ids()));
-    return print_list(kNetworkColumns, sorted_by("Name", rows));
+    return print_list(kNetworkColumns, output_.json ? rows : sorted_by("Name", rows));
   }
 
   Status operator()(const VolumeCommand& command) {
@@ -370,7 +370,7 @@ class Executor {
       rows.push_back(endpoint_row(endpoint, network == networks.end() ? "" : network->second,
                                   host == hostnames.end() ? "" : host->second, full_ids()));
     }
-    return print_list(kEndpointColumns, sorted_by("Name", rows));
+    return print_list(kEndpointColumns, output_.json ? rows : sorted_by("Name", rows));
   }
 
   Status operator()(const EndpointInspectCommand& command) {

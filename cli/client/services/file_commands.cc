@@ -93,7 +93,7 @@ class Executor {
     const WallTime now = wall_now();
     Value::Array rows;
     for (const services::File& file : response.files()) rows.push_back(file_row(file, now));
-    rows = sorted_by("Name", rows);
+    if (!output_.json) rows = sorted_by("Name", rows);
     if (output_.json) {
       out_ += Value(rows).json(4) + "\n";
     } else {

@@ -126,7 +126,7 @@ class Executor {
     for (const control::ServiceState& state : response.services()) {
       rows.push_back(service_row(state, full_ids()));
     }
-    return print_list(kServiceColumns, sorted_by("Name", rows));
+    return print_list(kServiceColumns, output_.json ? rows : sorted_by("Name", rows));
   }
 
   Status operator()(const ServiceInspectCommand& command) {
