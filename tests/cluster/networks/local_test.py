@@ -175,7 +175,7 @@ class LocalNetworks(ClusterTest):
         attach = ("attach", "front", "--netns", web.netns, "--name", "web")
         for spec, part in (("8080:", "missing"), ("80/icmp", "icmp"),
                            ("localhost:80:80", "localhost"), ("80:80-90", "11"),
-                           ("[::]:80:80", "--ipv6"), ("192.0.2.9:80:80", "192.0.2.9")):
+                           ("[::]:80:80/sctp", "--ipv6"), ("192.0.2.9:80:80", "192.0.2.9")):
             self.refused(2, part, *attach, "-p", spec)
         self.refused(2, "--expose", *attach, "-P")
         self.refused(2, "internal", "attach", "vault", *attach[2:], "-p", "80")
