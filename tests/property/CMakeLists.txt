@@ -4,7 +4,8 @@ file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOU
   ${CMAKE_SOURCE_DIR}/model/rules/*.cc ${CMAKE_SOURCE_DIR}/model/policy/*.cc ${CMAKE_SOURCE_DIR}/model/near_miss.cc
   ${CMAKE_SOURCE_DIR}/model/placement/runtime.cc ${CMAKE_SOURCE_DIR}/model/settings/service_labels.cc
   ${CMAKE_SOURCE_DIR}/model/cron.cc ${CMAKE_SOURCE_DIR}/model/lan_options.cc ${CMAKE_SOURCE_DIR}/model/port.cc
-  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc)
+  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc
+  ${CMAKE_SOURCE_DIR}/model/project_services.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 add_library(counted_store OBJECT)
 shoal_add_units(counted_store ${counted_sources})
