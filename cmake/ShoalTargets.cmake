@@ -79,6 +79,8 @@ function(shoal_executable name)
   target_link_libraries(${name} PRIVATE ${arg_DEPS})
   if(arg_HOT)
     shoal_precompiled_headers(${name} hot_shell)
+    # Its libraries would otherwise take the instantiations from unrelated members of librocksdb.a.
+    target_link_libraries(${name} PRIVATE $<TARGET_NAME_IF_EXISTS:instances>)
   else()
     shoal_precompiled_headers(${name} shell)
   endif()
