@@ -22,6 +22,8 @@ WRITTEN = {
         run c1 h2 z1 tcp=any:8001 udp=any:8002; run c2 h2 z1 restart=always; run c3 h2 a2 ip=2;
         refused run c4 h2 a2 tcp=any:8001; stop c3; run c5 h2 a2 ip=2; refused start c3; stop c2;
         restart-daemon h2; reboot h2; refused connect c1 a2 ip=2""",
+    29: """create z1 h1 overlay; run c1 h1 z1 tcp=any6:8001 udp=host6:8002 only4; run c2 h2 z1;
+        restart c1; restart-daemon h1; stop c1""",
 }
 
 

@@ -184,8 +184,8 @@ def no_ipv6_proxy(each: Difference) -> bool:
         case ["port", _, host, "eth0", "6", port] if each.shoal == NOBODY:
             if scene.docker[f"port outside {host} eth0 6 {port}"] != f"{target} by proxy":
                 return False
-            if uses_gwbridge(scene, target):
-                return "only4" in scene.options[target]
+            if uses_gwbridge(scene, target) and "only4" not in scene.options[target]:
+                return False
             return scene.options[target][port[:3]].startswith("any:")
     return False
 

@@ -37,7 +37,8 @@ HostPort socket_end(uint8_t family, const uint32_t (&words)[4], uint16_t port) {
   return {Ip::v6(std::to_array(address.s6_addr)), ntohs(port)};
 }
 
-Result<std::vector<Socket>> list_sockets(NetlinkSocket& diag, uint8_t protocol) {
+Result<std::vector<Socket>> list_sockets(NetlinkSocket& diag, uint8_t protocol,
+                                         uint32_t only_states = UINT32_MAX) {
   // A UDP socket that is not connected has the state CLOSE.
   constexpr uint32_t kUdpStates = 1U << TCP_ESTABLISHED | 1U << TCP_CLOSE;
   constexpr uint32_t kTcpStates = 1U << TCP_ESTABLISHED | 1U << TCP_SYN_RECV | 1U << TCP_FIN_WAIT1 |
@@ -54,7 +55,7 @@ Result<std::vector<Socket>> list_sockets(NetlinkSocket& diag, uint8_t protocol) 
   };
   for (const uint8_t family : {AF_INET, AF_INET6}) {
     inet_diag_req_v2 header{.sdiag_family = family, .sdiag_protocol = protocol};
-    header.idiag_states = protocol == IPPROTO_UDP ? kUdpStates : kTcpStates;
+    header.idiag_states = only_states & (protocol == IPPROTO_UDP ? kUdpStates : kTcpStates);
     Message request(SOCK_DIAG_BY_FAMILY, 0, header);
     const size_t before = out.size();
     const Status listed = diag.dump(request, "list sockets", add, [&] { out.resize(before); });
@@ -161,6 +162,20 @@ Result<std::vector<uint16_t>> list_udp_server_ports(const NamespaceFd& workload)
     if (socket.listens() && !is_ephemeral(port)) ports.insert(port);
   }
   return std::vector(ports.begin(), ports.end());
+}
+
+Result<ServerPorts> list_server_ports(const NamespaceFd& workload) {
+  using namespace open_flows;
+  constexpr uint32_t kServerStates = 1U << TCP_LISTEN | 1U << TCP_CLOSE;
+  NetlinkSocket diag = SHOAL_TRY(NetlinkSocket::open(workload, NETLINK_SOCK_DIAG));
+  ServerPorts ports;
+  for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
+    for (const Socket& socket : SHOAL_TRY(list_sockets(diag, protocol, kServerStates))) {
+      const HostPort& local = socket.flow.local;
+      if (!local.ip.is_loopback()) ports[{protocol, local.port}] |= local.ip.is_v6();
+    }
+  }
+  return ports;
 }
 
 Status abort_connections(const NamespaceFd& workload, const std::vector<OpenFlow>& flows) {

@@ -4,6 +4,7 @@
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/host_engine.h"
 #include "worker/host/local/predefined.h"
+#include "worker/kernel/namespace_check.h"
 #include "worker/kernel/plane_loop.h"
 
 namespace shoal::worker {
@@ -46,6 +47,15 @@ void HostPlane::check_host_namespace(NamespaceRef ref,
                                      std::function<void(Result<NamespaceRef>)> done) {
   impl_->loop->post([ref = std::move(ref), done = std::move(done)](HostEngine& engine) {
     done(engine.check_host_namespace(ref));
+  });
+}
+
+void HostPlane::server_ports(NamespaceRef ref,
+                             std::function<void(Result<vxlan::ServerPorts>)> done) {
+  impl_->loop->post([ref = std::move(ref), done = std::move(done)](HostEngine&) {
+    const Result<OpenedNamespace> opened = open_namespace(ref);
+    if (!opened) return done(opened.error());
+    done(vxlan::list_server_ports(opened->fd));
   });
 }
 

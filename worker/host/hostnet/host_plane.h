@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "vxlan/netlink/open_flows.h"
 #include "worker/host/hostnet/host_state.h"
 
 namespace shoal::worker {
@@ -57,6 +58,7 @@ class HostPlane {
   void check_host_namespace(NamespaceRef ref, std::function<void(Result<NamespaceRef>)> done);
   // What the host's own networking uses, bridges of ours too, except for the default bridge.
   void host_routes(std::function<void(Result<std::vector<Prefix>>)> done);
+  void server_ports(NamespaceRef ref, std::function<void(Result<vxlan::ServerPorts>)> done);
 
  private:
   struct Impl;

@@ -6,7 +6,7 @@
 //
 // It listens on the sockets that hold the ports (reserve.h). Another address than ::1 comes here
 // only while the filter does not lead it, and is refused, as if nobody listened. The exception is
-// an IPv6 address that a mapping names for an endpoint with IPv4 only (RelayTarget::any_address).
+// an IPv6 address that a mapping names for a server with IPv4 only (RelayTarget::any_address).
 //
 // Thread rule: any thread; connections that are under way end with their endpoint.
 #pragma once

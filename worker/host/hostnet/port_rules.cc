@@ -139,10 +139,14 @@ void PortRules::forget_connections(const vxlan::NamespaceFd& host) {
   std::set<Ip> addresses;
   std::vector<vxlan::PortForward> begun;
   for (const auto& [id, before] : before_) {
-    for (const vxlan::PortForward& forward : before.forwards) addresses.insert(forward.to);
-    const auto now = wanted_.find(id);
-    if (now == wanted_.end()) continue;
-    for (const vxlan::PortForward& forward : now->second.forwards) {
+    std::set<vxlan::PortForward> added;
+    if (const auto now = wanted_.find(id); now != wanted_.end()) {
+      added.insert(now->second.forwards.begin(), now->second.forwards.end());
+    }
+    for (const vxlan::PortForward& forward : before.forwards) {
+      if (added.erase(forward) == 0) addresses.insert(forward.to);
+    }
+    for (const vxlan::PortForward& forward : added) {
       const bool narrow = forward.last - forward.first < kPortsForgotten;
       if (forward.protocol == IPPROTO_UDP && narrow) begun.push_back(forward);
     }

@@ -50,6 +50,14 @@ void HostKernelAdapter::host_routes(std::function<void(Result<std::vector<Prefix
   });
 }
 
+void HostKernelAdapter::server_ports(NamespaceRef ref,
+                                     std::function<void(Result<vxlan::ServerPorts>)> done) {
+  plane_->server_ports(std::move(ref),
+                       [this, done = std::move(done)](Result<vxlan::ServerPorts> ports) {
+                         strand_.post([done, ports = std::move(ports)] { done(ports); });
+                       });
+}
+
 void HostPortsAdapter::take(const EndpointId& id, std::string owner,
                             std::vector<PortRequest> requests, const RelayTarget& to,
                             std::function<void(Result<std::vector<PortBinding>>)> done) {

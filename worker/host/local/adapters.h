@@ -30,6 +30,8 @@ class HostKernelAdapter final : public HostKernel {
   void check_host_namespace(NamespaceRef ref,
                             std::function<void(Result<NamespaceRef>)> done) override;
   void host_routes(std::function<void(Result<std::vector<Prefix>>)> done) override;
+  void server_ports(NamespaceRef ref,
+                    std::function<void(Result<vxlan::ServerPorts>)> done) override;
 
  private:
   std::unique_ptr<HostPlane> plane_;

@@ -46,7 +46,10 @@ manager::NetworkSpec spec_of(const Gwbridge::Settings& settings) {
 }  // namespace
 
 Gwbridge::Gwbridge(LocalPorts& ports, Home home)
-    : ports_(ports), home_(std::move(home)), timer_(ports.make_timer()) {}
+    : ports_(ports),
+      home_(std::move(home)),
+      timer_(ports.make_timer()),
+      ipv4_servers_(ports, [this](const NamespaceRef& space) { ports_changed(space); }) {}
 
 void Gwbridge::adopt() {
   for (const manager::Network* network : home_.book().networks()) {
@@ -86,7 +89,7 @@ std::shared_ptr<const HostEndpoint> Gwbridge::wanted_of(const Attachment& record
       book.driver(network_).endpoint(*book.network(network_), placement),
       record.space,
       0,
-      forwards_of(endpoint),
+      ipv4_servers_.kernel_forwards(record.space, forwards_of(endpoint)),
       {},
       {},
       host_policy_of(endpoint.spec.policy, endpoint.spec.names.servers, endpoint.ports)});
@@ -285,6 +288,7 @@ void Gwbridge::take_leg(const std::string& key, Space& space) {
   next_.taken.push_back(space.leg->record.endpoint.id);
   wanted_.erase(find_wanted(space.leg->record.endpoint.id));
   space.leg.reset();
+  watch_servers(key);
   space.last = ok_status();
   home_.egress_changed(space.ref);
   pass_soon(key);

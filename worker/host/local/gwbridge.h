@@ -23,6 +23,7 @@
 
 #include "base/types/lifetime.h"
 #include "worker/host/local/book.h"
+#include "worker/host/local/ipv4_servers.h"
 #include "worker/host/local/ports.h"
 #include "worker/host/local/workload_policies.h"
 
@@ -143,6 +144,8 @@ class Gwbridge final : public WaysOut {
   // Returns the publication of another endpoint in that namespace that asked for the same ports.
   const Publication* find_twin(const EndpointId& id, const std::string& key) const;
   void ports_changed(const NamespaceRef& space);
+  // Returns whether the relay may have to serve other addresses than [::1].
+  bool watch_servers(const std::string& key);
   void relay_ports(const std::string& key);
   // Copies the workload's policy into the record of its gateway endpoint, which keeps it for the
   // next start. Returns whether it changed.
@@ -192,6 +195,7 @@ class Gwbridge final : public WaysOut {
   std::vector<std::function<void()>> closing_;
   std::string problem_;
   std::unique_ptr<Timer> timer_;  // to try again, or to remove the bridge
+  Ipv4Servers ipv4_servers_;
 };
 
 }  // namespace shoal::worker

@@ -153,13 +153,32 @@ void Gwbridge::ports_changed(const NamespaceRef& space) {
   pass_soon(key);
 }
 
+bool Gwbridge::watch_servers(const std::string& key) {
+  const auto space = spaces_.find(key);
+  if (space == spaces_.end()) return false;
+  const std::optional<Leg>& leg = space->second.leg;
+  // The relay would hide the client's address from a policy.
+  const bool allowed = leg && !leg->record.endpoint.spec.policy.published;
+  std::vector<PortSpec> mappings;
+  if (const auto publishers = publishers_.find(key); allowed && publishers != publishers_.end()) {
+    for (const EndpointId& id : publishers->second) {
+      const SandboxEndpoint* const own = ports_.sandboxes.table().find(id);
+      if (own == nullptr || is_external(id)) continue;
+      std::ranges::copy(relayable_mappings(own->record.endpoint), std::back_inserter(mappings));
+    }
+  }
+  ipv4_servers_.watch(space->second.ref, mappings);
+  return !mappings.empty();
+}
+
 // [::1] is led by nobody's rules: who relays it is told where to.
 void Gwbridge::relay_ports(const std::string& key) {
+  const bool any_address = watch_servers(key);
   const auto publishers = publishers_.find(key);
   if (publishers == publishers_.end()) return;
   const manager::Endpoint* const out = way_out(key);
   if (out == nullptr) return;
-  const RelayTarget to = relayed_to(*out);
+  const RelayTarget to{relayed_to(*out).addresses, any_address};
   for (const EndpointId& id : publishers->second) {
     Publication& publication = published_.at(id);
     if (publication.relayed == to) continue;

@@ -50,6 +50,9 @@ class FakeHostKernel final : public HostKernel {
   void host_routes(std::function<void(Result<std::vector<Prefix>>)> done) override {
     loop_.post([done, answer = routes] { done(answer); });
   }
+  void server_ports(NamespaceRef, std::function<void(Result<vxlan::ServerPorts>)> done) override {
+    loop_.post([done] { done(vxlan::ServerPorts()); });
+  }
 
   void tell_departed() {
     for (const DepartedEndpoint& departed : state.departed) {

@@ -77,6 +77,7 @@ bool Gwbridge::update_policy(const std::string& key, manager::EndpointSpec& spec
 void Gwbridge::review_policy(const std::string& key, Leg& leg) {
   if (!update_policy(key, leg.record.endpoint.spec)) return;
   save_leg(leg);
+  relay_ports(key);
   put_wanted(leg.record);
   pass_soon(key);
 }

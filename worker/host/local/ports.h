@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/ports/ports.h"
+#include "vxlan/netlink/open_flows.h"
 #include "worker/host/hostnet/host_state.h"
 #include "worker/host/local/records.h"
 #include "worker/host/publish/publish.h"
@@ -28,6 +29,8 @@ class HostKernel {
   virtual void check_host_namespace(NamespaceRef ref,
                                     std::function<void(Result<NamespaceRef>)> done) = 0;
   virtual void host_routes(std::function<void(Result<std::vector<Prefix>>)> done) = 0;
+  virtual void server_ports(NamespaceRef ref,
+                            std::function<void(Result<vxlan::ServerPorts>)> done) = 0;
 };
 
 // What is kept in the state directory. Writes are done in the order they are asked for.
