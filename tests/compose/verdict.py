@@ -98,13 +98,6 @@ def has_own_mode(each: Difference) -> bool:
         (each.shoal == "440 33:33" or "Permission denied" in f"{each.docker}{each.shoal}")
 
 
-def listens_only_on_its_name(each: Difference) -> bool:
-    """A port on one address is forwarded to the task's gateway endpoint."""
-    return each.fact in ("port on loopback", f"host port of {each.subject}") and \
-        not each.shoal and "LISTEN" in each.settings["environment"] and \
-        each.settings["ports"][0].startswith("127.")
-
-
 # Each pair is a difference that may remain, and the line with which the plan must have named it.
 REPORTS: list[tuple[Callable[[Difference], object], str]] = [
     (has_lost_its_layer, "volumes: files outside .*SERVICE"),
@@ -112,7 +105,6 @@ REPORTS: list[tuple[Callable[[Difference], object], str]] = [
     (is_restarted_without_policy, "restart: a failed task is restarted.*SERVICE"),
     (is_stopped_as_unhealthy, "healthcheck: an unhealthy task is stopped.*SERVICE"),
     (is_replaced_for_a_file, "update +service SERVICE: .*(secret|config|restart after) "),
-    (listens_only_on_its_name, "Warning: SERVICE: .* publishes port .* listen on 0.0.0.0"),
     (has_own_mode, "(secrets|configs): uid, gid and mode apply.*SERVICE"),
     (lambda each: each.fact.startswith("writable ") and file_of(each) and not each.shoal,
      "(secrets|configs): they are read-only.*SERVICE"),

@@ -394,12 +394,16 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
   }
   worker::SpaceNames names;
   const std::vector<Member> members = SHOAL_TRY(members_of(node, out.space));
+  const bool has_own_name = std::ranges::any_of(members, [](const Member& each) {
+    const bool of_task = each.network.spec.ingress || !each.endpoint.task_id.empty();
+    return of_task && !each.endpoint.spec.names.links.empty();
+  });
   for (const Member& member : members) {
     const manager::NetworkSpec& spec = member.network.spec;
     subject.endpoints.push_back({member.endpoint.id, member.network.id, spec.name, spec.driver,
                                  encryption_of(spec), spec.internal, spec.ingress,
                                  member.endpoint.addresses, member.endpoint.mac,
-                                 spec.ingress && !member.endpoint.spec.names.links.empty()});
+                                 (spec.ingress || member.gateway) && has_own_name});
     if (!member.gateway) worker::add_names(names, member.endpoint, member.network);
   }
   out.names.own_upstreams = names.resolver.servers;

@@ -8,6 +8,11 @@
 namespace shoal::diagnose {
 namespace {
 
+// A project's task DNATs its published TCP ports to the address of its own name.
+bool forwards_to_own_name(const containers::ContainerSpec& spec) {
+  return !spec.networks().empty() && !spec.networks(0).spec().names().links().empty();
+}
+
 // A host port is forwarded to a task's gateway endpoint, and not to those of the managers.
 std::vector<Ip> task_overlay_addresses(const containers::Container& container) {
   std::vector<Ip> out;
@@ -27,6 +32,8 @@ void add_host_ports(const containers::Container& container, PublishingContainer&
     for (const std::string& text : endpoint.ports()) {
       const Result<worker::PortBinding> binding = worker::parse_port_binding(text);
       if (!binding || binding->protocol == PortProtocol::kSctp) continue;
+      const bool to_own_name =
+          binding->protocol == PortProtocol::kTcp && forwards_to_own_name(container.spec());
       const PortRange& targets = binding->port;
       const int offset = binding->is_routed() ? 0 : binding->host.first - targets.first;
       for (int target = targets.first; target <= targets.last; ++target) {
@@ -34,7 +41,7 @@ void add_host_ports(const containers::Container& container, PublishingContainer&
                              .target = static_cast<uint16_t>(target),
                              .udp = binding->protocol == PortProtocol::kUdp,
                              .optional = container.spec().publish_all(),
-                             .bypassed = overlay_addresses});
+                             .bypassed = to_own_name ? std::vector<Ip>() : overlay_addresses});
       }
     }
   }
@@ -53,9 +60,7 @@ bool add_mesh_ports(const RunningParts& parts, const containers::ContainerSpec& 
   if (service == catalogue.services().end()) return false;
   const auto backend = service->second->backends.find(manager::TaskId(task_id->second));
   if (backend == service->second->backends.end()) return false;
-  // A project's task DNATs TCP from the ingress network to the address of its own name.
-  const bool to_own_name =
-      !spec.networks().empty() && !spec.networks(0).spec().names().links().empty();
+  const bool to_own_name = forwards_to_own_name(spec);
   for (const auto& [id, addresses] : backend->addresses) {
     const auto network = catalogue.networks().find(id);
     if (network == catalogue.networks().end() || !network->second->spec.ingress) continue;

@@ -35,6 +35,12 @@ class Startup(Underlay, ProjectTest):
                        f"{address} answers")
         self.assertEqual(self.deploy("a-shop-that-we-host", **services).count("keep     "), 2)
 
+    def test_a_loopback_port_reaches_a_server_on_its_hostname(self):
+        ports = [{"target": 80, "published": "8081", "host_ip": "127.0.0.1"}]
+        self.deploy("site", web=runs(f"{PAGE}; httpd -h /www -p $(hostname -i):80", ports=ports))
+        self.assertEqual(self.lab.on("h1", "curl", "-sSm5", "127.0.0.1:8081").stdout, "hello\n")
+        self.lab.shoal("h1", "why", "h1", "127.0.0.1:8081")
+
     def test_a_dependent_makes_its_dependency_healthy(self):
         self.deploy("set",
                     db=runs("nc -l -p 80 -e mkdir /ready", healthcheck=check("test -d /ready")),

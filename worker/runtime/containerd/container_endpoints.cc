@@ -11,6 +11,8 @@
 #include "model/container/ipv6_option.h"
 #include "model/container/name_rules.h"
 #include "model/spec/ipv6_sysctls.h"
+#include "vxlan/filter/filter.h"
+#include "vxlan/filter/own_name_table.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -124,6 +126,31 @@ size_t best_publisher(const Attachments& all, const NetworkCalls& networks, size
   }
   if (candidates.empty()) return otherwise;
   return std::get<size_t>(*std::min_element(candidates.begin(), candidates.end()));
+}
+
+// Only a project's task has links, which make its own names resolve to its first endpoint.
+void forward_ports_to_own_name(const containers::ContainerSpec& spec,
+                               const std::vector<common::Endpoint>& endpoints, uint32_t pid) {
+  const auto has_ports = [](const common::Endpoint& each) { return !each.ports().empty(); };
+  if (!is_task_spec(spec) || std::ranges::none_of(endpoints, has_ports) ||
+      spec.networks().empty() || spec.networks(0).spec().names().links().empty()) {
+    return;
+  }
+  const auto apply = [&]() -> Status {
+    const auto space = SHOAL_TRY(vxlan::NamespaceFd::open_pid(static_cast<int32_t>(pid)));
+    for (const std::string& text : endpoints.front().addresses()) {
+      const Ip own = SHOAL_TRY(Ip::parse(text.substr(0, text.find('/'))));
+      if (!own.is_v4()) continue;
+      const auto table = vxlan::nft::Transaction::replacing(vxlan::render_own_name_table(own));
+      SHOAL_TRY(vxlan::run_rules(space, table, {}));
+    }
+    return ok_status();
+  };
+  // Most servers listen on all addresses, so the task starts anyway.
+  if (const Status applied = apply(); !applied) {
+    log::warn(kLog, "cannot forward host ports to a task's own name name={} error={}", spec.name(),
+              applied.error().message);
+  }
 }
 
 }  // namespace
@@ -286,6 +313,7 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
     }
     endpoints.push_back(std::move(*attached->mutable_endpoint()));
   }
+  forward_ports_to_own_name(of->spec(), endpoints, pid);
   note_networks(of);
   std::unique_lock lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
