@@ -38,6 +38,7 @@ constexpr KeyRow kKeyRows[] = {
      "sysctls ulimits cap_add cap_drop privileged security_opt shm_size oom_score_adj cpus "
      "mem_limit pids_limit tmpfs",
      kHonored, kSame},
+    {"services", "cpu_quota cpu_period", kHonored, "Their ratio becomes the limit `cpus`"},
     {"services", "mem_reservation", kHonored, "The scheduler reserves this memory"},
     {"services", "scale deploy restart depends_on", kHonored, "Replicas, restarts and their order"},
     {"services", "labels", kHonored,
@@ -53,7 +54,7 @@ constexpr KeyRow kKeyRows[] = {
     {"services", "expose", kIgnored, "Services on one network reach all of each other's ports"},
     {"services", "attach develop", kIgnored, "Only `compose up` and `compose watch` read it"},
     {"services", "credential_spec cpu_count cpu_percent", kIgnored, kWindows},
-    {"services", "cpu_quota cpu_period cpu_shares cpuset cpu_rt_period cpu_rt_runtime", kRefused,
+    {"services", "cpu_shares cpuset cpu_rt_period cpu_rt_runtime", kRefused,
      "a service has no such setting; limit it with cpus"},
     {"services",
      "annotations blkio_config cgroup_parent device_cgroup_rules domainname mac_address "
@@ -160,18 +161,12 @@ std::string dotted(const std::string& path, const std::string& key) {
   return path.empty() ? key : path + "." + key;
 }
 
-// Compose adds `restart` to the dependencies that it derives from these keys.
-bool has_implied_dependencies(const Value& service) {
-  return !items_at(service, "links").empty() || !items_at(service, "volumes_from").empty();
-}
-
 class KeyChecker {
  public:
   KeyChecker(const Project& project, Stack& stack) : project_(project), stack_(stack) {}
 
   // `path` is `section` with the names.
   void check_object(const Value& object, const std::string& section, const std::string& path) {
-    if (section == "services") implies_restarts_ = has_implied_dependencies(object);
     for (const auto& [key, value] : members_at(object, "")) {
       if (key.starts_with("x-") || value.is_null()) continue;
       const KeyRow* const row = find_key_row(section, key);
@@ -203,14 +198,13 @@ class KeyChecker {
       if (row.harmless == nullptr || value.text() != row.harmless) {
         stack_.refusals.insert(path + ": " + row.text);
       }
-    } else if (!implies_restarts_ || key != "services.depends_on.restart") {
+    } else {
       stack_.ignored.insert(key.substr(key.find('.') + 1));
     }
   }
 
   const Project& project_;
   Stack& stack_;
-  bool implies_restarts_ = false;
 };
 
 }  // namespace

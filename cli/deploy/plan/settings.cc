@@ -25,8 +25,9 @@ Result<Value> as_nanoseconds(const Value& value) {
   return Value(int64_t{SHOAL_TRY(parse_duration(value.text())).count()});
 }
 
-// Compose prints a size as a string.
+// Compose prints a size as a string. -1 stands for no limit.
 Result<Value> as_bytes_count(const Value& value) {
+  if (value.text() == "-1") return Value(0);
   return Value(SHOAL_TRY(parse_bytes(value.text())));
 }
 
@@ -203,6 +204,21 @@ void copy_settings(Draft& draft, std::span<const SettingRow> rows, const std::st
       draft.refuse(keys + row.key, converted.error().message);
     }
   }
+}
+
+void translate_cpu_quota(Draft& draft) {
+  constexpr char kPath[] = "TaskTemplate.Resources.Limits.NanoCPUs";
+  constexpr double kDefaultPeriod = 100'000;
+  const auto quota = static_cast<double>(settings::integer_of(at(draft.source, "cpu_quota")));
+  const auto period = static_cast<double>(settings::integer_of(at(draft.source, "cpu_period")));
+  if (quota <= 0) return;
+  if (number_at(draft.service.spec, kPath) != 0) {
+    return draft.refuse("cpu_quota", "the service also has the limit cpus; remove one of them");
+  }
+  const Result<Value> cpus =
+      as_nano_cpus(std::to_string(quota / (period > 0 ? period : kDefaultPeriod)));
+  if (!cpus) return draft.refuse("cpu_quota", cpus.error().message);
+  put(draft.service.spec, kPath, *cpus);
 }
 
 // Returns the conditions with which other services depend on this one.
@@ -427,6 +443,7 @@ void translate_settings(Draft& draft) {
   for (const std::string& option : texts_at(draft.source, "security_opt")) {
     translate_security_option(draft, option);
   }
+  translate_cpu_quota(draft);
   translate_mode(draft);
   translate_labels(draft);
   translate_devices(draft);

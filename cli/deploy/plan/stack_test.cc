@@ -329,7 +329,8 @@ TEST(ComposeTranslation, AcceptsHarmlessForms) {
       R"({
       "a": {"deploy": {"restart_policy": {"condition": "always"}}, "network_mode": "default",
             "volumes": [{"type": "volume", "source": "data", "target": "/data"}]},
-      "c": {"restart": "none", "dns_search": [""]},
+      "c": {"restart": "none", "dns_search": [""], "mem_limit": "-1", "cpu_quota": 50000},
+      "d": {"cpu_quota": 30000, "cpu_period": 20000},
       "b": {"deploy": {"restart_policy": {"condition": "no"}}, "networks": {"back": null},
             "ports": [{"target": 80, "published": "80", "host_ip": "127.0.0.1"},
                       {"target": 80, "published": "80", "host_ip": "::1"}]}})",
@@ -340,6 +341,8 @@ TEST(ComposeTranslation, AcceptsHarmlessForms) {
   EXPECT_EQ(stored(stack, "a", "TaskTemplate.RestartPolicy.Condition"), "any");
   EXPECT_EQ(stored(stack, "b", "TaskTemplate.RestartPolicy.Condition"), "none");
   EXPECT_EQ(entry_at(service_in(stack, "b").spec, "Labels", bind_label(80)), "127.0.0.1");
+  EXPECT_EQ(stored(stack, "c", "TaskTemplate.Resources.Limits.NanoCPUs"), "500000000");
+  EXPECT_EQ(stored(stack, "d", "TaskTemplate.Resources.Limits.NanoCPUs"), "1500000000");
 }
 
 TEST(ComposeTranslation, AbbreviatesLongNamesButNotThoseOfVolumes) {
