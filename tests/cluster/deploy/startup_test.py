@@ -36,10 +36,11 @@ class Startup(Underlay, ProjectTest):
         self.assertEqual(self.deploy("a-shop-that-we-host", **services).count("keep     "), 2)
 
     def test_a_loopback_port_reaches_a_server_on_its_hostname(self):
-        ports = [{"target": 80, "published": "8081", "host_ip": "127.0.0.1"}]
+        ports = [{"target": 80, "published": "8081", "host_ip": "127.0.0.1"},
+                 {"target": 80, "published": "8082", "mode": "host"}]
         self.deploy("site", web=runs(f"{PAGE}; httpd -h /www -p $(hostname -i):80", ports=ports))
         self.assertEqual(self.lab.on("h1", "curl", "-sSm5", "127.0.0.1:8081").stdout, "hello\n")
-        self.lab.shoal("h1", "why", "h1", "127.0.0.1:8081")
+        self.lab.shoal("h1", "why", "outside", "h1:8082")
 
     def test_a_dependent_makes_its_dependency_healthy(self):
         self.deploy("set",

@@ -20,7 +20,7 @@ while True:
 
 
 class PortRelay(ClusterTest):
-    HOSTS = 1
+    HOSTS = 2
 
     def say(self, address, port, protocol="tcp"):
         """Sends a line from the host to an echo server."""
@@ -43,13 +43,12 @@ class PortRelay(ClusterTest):
         self.assertEqual(answers(), ["ok", "lost", "ok"] * 2)
 
     def test_a_named_address_follows_the_family_of_a_server_on_an_overlay(self):
-        self.lab.shoal("h1", "init")
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "wide")
         app = Workload(self, "h1", "app").attach("wide", "-p", "9080:80", "-p", "[::]:9081:80")
         address = self.lab.env("h1")["ADDRESS6"]
 
         def client_at(port):
-            return self.lab.on("h1", "curl", "-sm2", f"[{address}]:{port}", check=False).stdout
+            return self.lab.on("h2", "curl", "-sm2", f"[{address}]:{port}", check=False).stdout
 
         app.start("python3", "-c", SERVER, "AF_INET")
         for _ in range(2):
@@ -58,7 +57,8 @@ class PortRelay(ClusterTest):
             self.lab("restart", "h1")
         app.run("curl", "-s", "127.0.0.1")  # This ends the server.
         app.start("python3", "-c", SERVER, "AF_INET6")
-        wait_until(lambda: client_at(9081) == address, "the kernel forwards the port")
+        client = self.lab.env("h2")["ADDRESS6"]
+        wait_until(lambda: client_at(9081) == client, "the kernel forwards the port")
 
 
 if __name__ == "__main__":
