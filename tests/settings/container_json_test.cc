@@ -57,7 +57,7 @@ TEST(CreateInput, IgnoredTuningGivesWarnings) {
 TEST(CreateInput, RefusalsNameTheField) {
   const std::pair<const char*, const char*> cases[] = {
       {R"("Runtime": 1)", "HostConfig.Runtime"},
-      {R"("DeviceRequests": [{"Count": -1}])", "--device"},
+      {R"("DeviceRequests": [{"Count": -1}])", "--runtime nvidia"},
       {R"("StorageOpt": {"size": "1G"})", "HostConfig.StorageOpt"},
       {R"("Memory": "1g")", "HostConfig.Memory: expected a number"},
       {R"("Binds": ["/a:/b:rx"])", "invalid mode: rx"},

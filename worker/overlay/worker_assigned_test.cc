@@ -76,7 +76,7 @@ TEST_F(WorkerAssigned, TakesItsLeaseFromTheAssignments) {
   host_.expect_clean();
 }
 
-TEST_F(WorkerAssigned, NamesAreLookedForInTheOrderOfAttachesAndOnIngressLast) {
+TEST_F(WorkerAssigned, NamesAreLookedForInTheOrderOfAttachesAndNotOnIngress) {
   manager::Network ingress = network("ingress");
   ingress.spec.ingress = true;
   host_.managers.networks.emplace("ingress", ingress);
@@ -89,7 +89,7 @@ TEST_F(WorkerAssigned, NamesAreLookedForInTheOrderOfAttachesAndOnIngressLast) {
   }
   ASSERT_EQ(host_.resolvers.served.size(), 1U);
   EXPECT_EQ(host_.resolvers.served.begin()->second.networks,
-            (std::vector{network("front").id, network("back").id, ingress.id}));
+            (std::vector{network("front").id, network("back").id}));
 }
 
 TEST_F(WorkerAssigned, WaitsAMomentForIt) {
