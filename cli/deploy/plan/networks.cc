@@ -12,7 +12,7 @@ namespace shoal::cli::deploy {
 namespace {
 
 constexpr std::string_view kBridgeOption = "com.docker.network.bridge.";
-// The managers accept fewer, so a larger range need not be expanded.
+// A range for one target port is expanded into single ports.
 constexpr uint32_t kMaxPortRange = 4096;
 
 // Returns whether a bridge's option only asks for what an overlay does anyway.
@@ -191,8 +191,13 @@ Status read_port(const Value& item, ProjectPorts& ports) {
   const std::vector<std::string> range = split_at(published.empty() ? "0" : published, '-');
   const uint32_t first = SHOAL_TRY(parse_unsigned("published", range.front()));
   const uint32_t last = SHOAL_TRY(parse_unsigned("published", range.back()));
-  if (last < first || last > UINT16_MAX || last - first >= kMaxPortRange) {
+  if (last < first || last > UINT16_MAX) {
     return invalid_argument("invalid published port " + published);
+  }
+  if (last - first >= kMaxPortRange) {
+    return invalid_argument(
+        joined({"the range ", published, " has more than ", std::to_string(kMaxPortRange),
+                " ports for one target port; narrow it"}));
   }
   std::string address = text_at(item, "host_ip");
   if (!address.empty()) address = SHOAL_TRY(Ip::parse(address)).str();
