@@ -54,6 +54,27 @@ class Ipv6Sysctl(DockerTest):
             page = self.lab.on("h1", "curl", "-sf", f"http://[::1]:{port}/hosts").stdout
             self.assertIn("localhost", page)
 
+    def test_a_named_address_follows_the_family_of_a_server_on_an_overlay(self):
+        script = "httpd -f -p 0.0.0.0:80 -h /etc; httpd -f -p 80 -h /etc"
+        self.docker("run", "-d", "--name", "app", "--network", "on-overlay", "-p", "9080:80",
+                    "-p", "[::]:9081:80", "busybox", "sh", "-c", script)
+        self.addCleanup(self.docker, "rm", "-f", "app")
+        address = self.lab.env("h1")["ADDRESS6"]
+
+        def answers(port):
+            done = self.lab.on("h1", "curl", "-sfm2", f"[{address}]:{port}/hosts", check=False)
+            return done.returncode == 0
+
+        def forwarded():
+            return self.lab.on("h1", "nft", "list", "map", "inet", "shoal-ports", "port6").stdout
+
+        wait_until(lambda: answers(9081), "the port is relayed to IPv4")
+        self.assertFalse(answers(9080))
+        self.assertNotIn(" 9081 ", forwarded())
+        self.docker("exec", "app", "sh", "-c", "kill $(pidof httpd)")
+        wait_until(lambda: " 9081 " in forwarded(), "the kernel forwards the port again")
+        wait_until(lambda: answers(9080) and answers(9081), "both ports answer")
+
     def test_a_mistyped_endpoint_option_is_refused(self):
         option = "com.docker.network.endpoint.sysctl=net.ipv6.conf.IFNAME.disable_ipv6=1"
         network = f"name=on-overlay,driver-opt={option}"

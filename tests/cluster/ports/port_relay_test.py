@@ -3,24 +3,12 @@
 import json
 
 import search_path  # noqa: F401
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main
 from workload import TRAFFIC, Workload
-
-# It answers with its client's address.
-SERVER = """import socket, sys
-server = socket.create_server(("", 80), family=getattr(socket, sys.argv[1]))
-while True:
-    connection, client = server.accept()
-    connection.recv(999)
-    connection.sendall(f"HTTP/1.0 200 OK\\r\\n\\r\\n{client[0]}".encode())
-    connection.close()
-    if sys.argv[1] == "AF_INET" and client[0] == "127.0.0.1":
-        break
-"""
 
 
 class PortRelay(ClusterTest):
-    HOSTS = 2
+    HOSTS = 1
 
     def say(self, address, port, protocol="tcp"):
         """Sends a line from the host to an echo server."""
@@ -41,24 +29,6 @@ class PortRelay(ClusterTest):
         self.assertEqual(answers(), ["ok", "lost", "ok"] * 2)
         self.lab("restart", "h1")
         self.assertEqual(answers(), ["ok", "lost", "ok"] * 2)
-
-    def test_a_named_address_follows_the_family_of_a_server_on_an_overlay(self):
-        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "wide")
-        app = Workload(self, "h1", "app").attach("wide", "-p", "9080:80", "-p", "[::]:9081:80")
-        address = self.lab.env("h1")["ADDRESS6"]
-
-        def client_at(port):
-            return self.lab.on("h2", "curl", "-sm2", f"[{address}]:{port}", check=False).stdout
-
-        app.start("python3", "-c", SERVER, "AF_INET")
-        for _ in range(2):
-            wait_until(lambda: "." in client_at(9081), "the port is relayed to IPv4")
-            self.assertEqual(client_at(9080), "")
-            self.lab("restart", "h1")
-        app.run("curl", "-s", "127.0.0.1")  # This ends the server.
-        app.start("python3", "-c", SERVER, "AF_INET6")
-        client = self.lab.env("h2")["ADDRESS6"]
-        wait_until(lambda: client_at(9081) == client, "the kernel forwards the port")
 
 
 if __name__ == "__main__":

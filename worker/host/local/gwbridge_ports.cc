@@ -163,7 +163,8 @@ bool Gwbridge::watch_servers(const std::string& key) {
   if (const auto publishers = publishers_.find(key); allowed && publishers != publishers_.end()) {
     for (const EndpointId& id : publishers->second) {
       const SandboxEndpoint* const own = ports_.sandboxes.table().find(id);
-      if (own == nullptr || is_external(id)) continue;
+      // An upgrade must expose no server, and no container of 0.4.0 or earlier is ranked.
+      if (own == nullptr || !own->record.ranked) continue;
       std::ranges::copy(relayable_mappings(own->record.endpoint), std::back_inserter(mappings));
     }
   }

@@ -121,7 +121,10 @@ void LocalNetworks::amend(const EndpointId& id, const std::function<void(Attachm
                           const Done<Attachment>& done) {
   ports_.sandboxes.amend(id, edit, lifetime_.guard([this, done](const Result<Attachment>& record) {
     refresh_kernel([this, record, done](const HostPass&) {
-      if (record) tell_ways_out(space_key(record->space));
+      if (record) {
+        tell_ways_out(space_key(record->space));
+        gwbridge_.review(space_key(record->space));
+      }
       done(record);
     });
   }));

@@ -10,6 +10,7 @@
 #include "base/types/error_reason.h"
 #include "model/container/ipv6_option.h"
 #include "model/container/name_rules.h"
+#include "model/port.h"
 #include "model/spec/ipv6_sysctls.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/own_name_table.h"
@@ -298,7 +299,13 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
     const std::lock_guard lock(table_.mutex());
     has_run = of->record.status().started_at() != 0;
   }
-  const bool ranked = of->record.ranks_networks() && wanted.size() > 1;
+  // The gateway bridge relays a named IPv6 address only for a ranked endpoint.
+  const bool names_ipv6 =
+      std::ranges::any_of(wanted[0].spec().ports(), [](const std::string& text) {
+        const Result<PortSpec> mapping = parse_port_spec(text);
+        return mapping && mapping->host_ip.value_or(Ip()).is_v6();
+      });
+  const bool ranked = of->record.ranks_networks() && (wanted.size() > 1 || names_ipv6);
   wanted = share_out(std::move(wanted), has_run || may_lack_ports(of->spec()), ranked);
   SHOAL_TRY(link_names(of, pid));
   std::vector<common::Endpoint> endpoints;
