@@ -20,7 +20,8 @@ MOCK_COMPOSE = """#!/bin/sh
 case "$*" in
   "version --short") echo 5.0.0 ;;
   *"config --format json") cat "$(dirname "$0")/model.json" ;;
-  *"build -- migrate web") docker build -t guestbook-migrate -t guestbook-web guestbook/app ;;
+  *"build --build-arg=SHOAL_DEPLOYED_PROJECT=guestbook -- migrate web")
+    docker build -t guestbook-migrate -t guestbook-web guestbook/app ;;
   *) exit 1 ;;
 esac
 """
