@@ -11,6 +11,7 @@
 #include <map>
 #include <set>
 #include <sstream>
+#include <thread>
 
 #include "base/codec/unicode.h"
 #include "diagnose/observe/host.h"
@@ -134,7 +135,7 @@ class PortSurvey {
  public:
   explicit PortSurvey(const NodeView& view) : view_(view) {}
 
-  void add(const HostPort& address, bool tcp, bool needed) {
+  void add(const HostPort& address, bool tcp, bool needed, bool second_look = false) {
     const auto [first, last] = (tcp ? tcp_ : udp_).equal_range(address.port);
     const auto ours = [this](const auto& entry) { return own_.contains(entry.second); };
     if (first == last || std::any_of(first, last, ours)) return;
@@ -155,6 +156,11 @@ class PortSurvey {
     if (by_kernel && !tcp && address.port == view_.data_path_port &&
         (view_.member || worker::check_data_path_port(Ip::v4(INADDR_LOOPBACK), address.port))) {
       return;
+    }
+    // While shoal-dataplane exits, its socket outlives its entries in /proc.
+    if (!tcp && address.port == vxlan::kTunnelPort && !second_look) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(500));
+      return add(address, tcp, needed, true);
     }
     held_.push_back(
         {std::to_string(address.port) + (tcp ? "/tcp" : "/udp"),

@@ -158,9 +158,13 @@ std::set<uint16_t> client_ports(PortProtocol protocol) {
 std::string find_port_owner(PortProtocol protocol, const Ip& ip, uint16_t port) {
   if (protocol == PortProtocol::kSctp) return {};
   const std::string base = "/proc/thread-self/net/" + std::string(to_string(protocol));
-  std::set<std::string> sockets;
-  if (ip.is_v4()) add_inodes(base, ip, port, sockets);
-  add_inodes(base + "6", ip, port, sockets);
+  const auto list_sockets = [&] {
+    std::set<std::string> found;
+    if (ip.is_v4()) add_inodes(base, ip, port, found);
+    add_inodes(base + "6", ip, port, found);
+    return found;
+  };
+  const std::set<std::string> sockets = list_sockets();
   if (sockets.empty()) return {};
   std::error_code error;
   for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
@@ -173,6 +177,9 @@ std::string find_port_owner(PortProtocol protocol, const Ip& ip, uint16_t port) 
     while (!name.empty() && name.back() == '\n') name.pop_back();
     return name + " (pid " + pid + ")";
   }
+  // The owner may have closed its socket during the search.
+  const auto was_searched = [&](const std::string& each) { return sockets.contains(each); };
+  if (std::ranges::none_of(list_sockets(), was_searched)) return {};
   return "the kernel (VXLAN, for example) or a process in another PID namespace";
 }
 
