@@ -130,7 +130,10 @@ class Browser:
         return answer["result"].get("value")
 
     def wait_for(self, expression):
-        return wait_until(lambda: self.evaluate(expression), expression, ANSWER_SECONDS)
+        try:
+            return wait_until(lambda: self.evaluate(expression), expression, ANSWER_SECONDS)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; the console shows {self.errors[-5:]}") from None
 
     def each(self, selector, expression="e.textContent"):
         """Returns the expression's value for each element `e` that matches."""

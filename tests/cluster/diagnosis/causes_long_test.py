@@ -62,7 +62,11 @@ class Causes(ContainerdTest):
     def compare_page(self):
         """Returns the page's problems, once they include those of `doctor`."""
         def agree():
+            self.page.errors.clear()
             self.page.open(self.server.url)
+            # Chromium cancels its requests when an address of its host comes or goes.
+            if any("ERR_NETWORK_CHANGED" in each for each in self.page.errors):
+                raise Refused(self.page.errors)
             self.page.wait_for("import('./findings.js').then(m => !!m.doctor.findings)")
             shown = self.page.each("#problems .problem:has(.code)",
                                    "{Code: e.querySelector('.code').textContent, "
