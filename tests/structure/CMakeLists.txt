@@ -21,6 +21,9 @@ add_test(NAME faults COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/
 set_tests_properties(faults PROPERTIES LABELS faults TIMEOUT 3600 RUN_SERIAL TRUE)
 add_test(NAME manual_site COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
 set_tests_properties(manual_site PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
+add_test(NAME advised_commands COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/advised_commands_test.py)
+set_tests_properties(advised_commands PROPERTIES LABELS unit TIMEOUT 300
+  ENVIRONMENT SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin)
 
 # Headers that no source file of their name includes first are compiled alone, once per change.
 execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py --root ${CMAKE_SOURCE_DIR} --lone-headers

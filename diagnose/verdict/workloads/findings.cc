@@ -75,7 +75,8 @@ class SymptomJudge {
     const std::string start = "If it is too slow, ";
     const std::string command =
         of_.service().empty()
-            ? "`shoal update --cpus NUMBER " + why::shell_word(of_.name()) + "` on " + host_
+            ? "`shoal container update --cpus NUMBER " + why::shell_word(of_.name()) + "` on " +
+                  host_
             : "`shoal service update --limit-cpu NUMBER " + why::shell_word(of_.service()) + "`";
     return about_service(
         make("cpu-throttled", text(" is throttled by its CPU limit.",
