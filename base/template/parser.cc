@@ -1,6 +1,7 @@
 #include "base/template/parser.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/template/characters.h"
@@ -11,6 +12,9 @@ namespace {
 
 // Each use of a variable searches the variables that are in scope.
 constexpr size_t kMaxVariables = 256;
+// Go knows these words, so they are not fields whose dot was forgotten.
+constexpr std::array<std::string_view, 7> kUnsupportedWords = {
+    "block", "call", "define", "html", "js", "template", "urlquery"};
 
 std::string_view trim_left(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(kSpaces), text.size()));
@@ -304,6 +308,9 @@ Result<Term> Parser::parse_term(size_t depth) {
   } else if (token.kind == Token::Kind::kWord) {
     term.kind = Term::Kind::kFunction;
     term.function = find_function(token.text);
+    if (std::ranges::find(kUnsupportedWords, token.text) != kUnsupportedWords.end()) {
+      return invalid_argument(excerpt(token.text) + " is not supported in Shoal's templates");
+    }
     if (term.function == nullptr ||
         (term.function->kind == Function::Kind::kLookup && tree_.dialect != Dialect::kFile)) {
       return invalid_argument("function " + excerpt(token.text) +

@@ -121,6 +121,8 @@ TEST(Template, AnErrorQuotesTheActionAndGivesTheCause) {
       {"{{}}", "a value is missing"},
       {"{{.Name | }}", "a value is missing"},
       {"{{.Name | nope}}", R"(function "nope" is not defined)"},
+      {R"({{define "a"}}{{end}})", R"("define" is not supported)"},
+      {"{{.Name | urlquery}}", R"("urlquery" is not supported)"},
       {"{{.Name .Count}}", "only a function can take arguments"},
       {"{{if .Yes}}", R"("{{if .Yes}}": its {{end}} is missing)"},
       {"{{if 1}}{{else}}{{else}}{{end}}", "more than one {{else}}"},
