@@ -18,6 +18,10 @@ Status checked(const Message& message) {
 using enum FromImage;
 using enum IfZero;
 
+constexpr const char* kSecurityOptionHelp =
+    "Security option: no-new-privileges, seccomp=FILE|builtin|unconfined, apparmor=PROFILE, "
+    "systempaths=unconfined or label=disable";
+
 // clang-format off
 constexpr Setting kContainerRows[] = {
     // The process
@@ -239,13 +243,13 @@ constexpr Setting kContainerRows[] = {
      .remove_help = "Remove a supplementary group", .check = checked<check_groups>},
     {.field = "security_options", .codec = &kSecurityOptions, .json = "HostConfig.SecurityOpt",
      .flag = "--security-opt",
-     .help = "Security option: no-new-privileges, seccomp=FILE|unconfined or apparmor=PROFILE",
+     .help = kSecurityOptionHelp,
      .check = checked<check_security_options>},
     {.field = "security_options", .codec = &kPrivileges,
      .service_json = "TaskTemplate.ContainerSpec.Privileges", .shape = &shapes::kPrivileges},
     {.field = "security_options", .codec = &kOtherSecurityOptions,
      .service_json = "TaskTemplate.ContainerSpec.SecurityOpt", .service_flag = "--security-opt",
-     .help = "Security option: no-new-privileges, seccomp=FILE|unconfined or apparmor=PROFILE",
+     .help = kSecurityOptionHelp,
      .remove_help = "Remove a security option by its name, such as seccomp", .extension = true},
     {.field = "masked_paths.paths", .codec = &kMaskedPathList, .json = "HostConfig.MaskedPaths",
      .check = checked<check_masked_paths>},
