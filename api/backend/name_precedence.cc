@@ -53,6 +53,11 @@ void find_network_name(Strand& strand, const Parts& parts, const std::string& re
 
 bool is_taken_for_prefix(const Parts& parts, const std::string& name) {
   if (!parts.require_running() || parts.local == nullptr || parts.worker == nullptr) return false;
+  // Every creation of a network asks this, and a search by name reads the whole catalogue.
+  const auto& networks = parts.worker->catalogue().networks();
+  const auto next = networks.lower_bound(NetworkId(name));
+  const bool begins_an_id = next != networks.end() && next->first.view().starts_with(name);
+  if (!begins_an_id && !parts.local->is_local_network(name)) return false;
   const auto known = parts.worker->catalogue().find_network(name);
   if (known) return known->spec.name != name;
   return known.error().reason == ErrorReason::kAmbiguousPrefix ||
