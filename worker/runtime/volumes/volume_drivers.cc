@@ -10,6 +10,9 @@
 namespace shoal::worker {
 namespace {
 
+// Every host has this network plugin, so it must not make each new volume read all records.
+constexpr std::string_view kOwnNetworkPlugin = "shoal";
+
 containers::Volume with_record(containers::Volume volume, const containers::Volume& record) {
   *volume.mutable_labels() = record.labels();
   *volume.mutable_options() = record.options();
@@ -28,7 +31,8 @@ Error as_plugin_outage(Error error) {
 Result<std::optional<containers::Volume>> search_plugins(VolumePlugins& plugins, Volumes& records,
                                                          const std::string& name) {
   return plugins.search(name, [&records](const std::string& plugin) {
-    return std::ranges::count(records.list(), plugin, &containers::Volume::plugin) != 0;
+    return plugin != kOwnNetworkPlugin &&
+           std::ranges::count(records.list(), plugin, &containers::Volume::plugin) != 0;
   });
 }
 

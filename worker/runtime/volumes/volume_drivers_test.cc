@@ -258,6 +258,23 @@ TEST_F(VolumeDriversTest, ADeadPluginKeepsItsNames) {
   EXPECT_THAT(names(), ElementsAre("store:data"));
 }
 
+TEST_F(VolumeDriversTest, ANewVolumeReadsNoOtherRecordBesideShoalsNetworkPlugin) {
+  const shoal::fakes::PluginProgram own(
+      settings_.places.sockets + "/shoal.sock", [](const std::string&, const std::string&) {
+        return shoal::fakes::http_success(R"({"Implements": ["NetworkDriver"]})");
+      });
+  // Whoever reads this volume writes its missing record.
+  const std::string old = places_.directory + "/volumes/old";
+  std::filesystem::create_directories(old + "/_data");
+  const auto entries = [&old] {
+    return std::distance(std::filesystem::directory_iterator(old), {});
+  };
+  ASSERT_TRUE(create("new", "").ok());
+  EXPECT_EQ(entries(), 1);
+  EXPECT_THAT(names(), ElementsAre(":new", ":old"));
+  EXPECT_GT(entries(), 1);
+}
+
 TEST_F(VolumeDriversTest, AHungPluginDelaysNeitherOtherVolumesNorTheDaemonsStop) {
   script("Create", shoal::fakes::PluginProgram::kHang);
   auto slow = std::async(std::launch::async, [this] { return create("slow", "store"); });
