@@ -14,6 +14,29 @@ namespace {
 constexpr uint64_t kStopSeconds = 120;
 constexpr uint64_t kNanosecondsPerSecond = 1'000'000'000;
 
+// Such a task has no running container yet, but may get one before its node learns of the stop.
+bool may_still_start(const Value& task, const Situation& situation) {
+  static const std::set<std::string> kBeforeRunning = {"assigned", "accepted", "preparing", "ready",
+                                                       "starting"};
+  const Value* const node = situation.swarm.node(text_at(task, "NodeID"));
+  return kBeforeRunning.contains(text_at(task, "Status.State")) && node != nullptr &&
+         text_at(*node, "Status.State") == "ready" &&
+         situation.host_in_swarm(text_at(*node, "ID")) != nullptr;
+}
+
+Status wait_for_starting_tasks(Engine& swarm, const Situation& situation, const Service& service) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(kStopSeconds);
+  const auto starts = [&situation](const Value& task) { return may_still_start(task, situation); };
+  while (true) {
+    const Value::Array tasks = SHOAL_TRY(tasks_of(swarm, service.id));
+    if (std::ranges::none_of(tasks, starts)) return ok_status();
+    if (!swarm.pause_before(deadline)) {
+      return deadline_exceeded("a task of " + service.name + " is still starting in Swarm after " +
+                               std::to_string(kStopSeconds) + " seconds");
+    }
+  }
+}
+
 }  // namespace
 
 Status Migration::open() {
@@ -60,6 +83,7 @@ Steps Migration::on_every_host(const Value& step) const {
 Status Migration::wait_until_stopped(const Group& services, bool in_shoal) {
   uint64_t grace = 0;
   for (const Service* service : services) {
+    if (!in_shoal) SHOAL_TRY(wait_for_starting_tasks(swarm(), situation_, *service));
     grace = std::max(grace, number_at(service->spec, "TaskTemplate.ContainerSpec.StopGracePeriod"));
   }
   const Value step =

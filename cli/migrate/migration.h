@@ -29,7 +29,7 @@ class Migration {
   Result<Value> run_step_on(const Host& host, const Value& step);
   Steps on_every_host(const Value& step) const;
 
-  // Waits until no container of the services runs in Swarm, or exists in Shoal.
+  // Waits until no container of the services runs or starts in Swarm, or exists in Shoal.
   Status wait_until_stopped(const Group& services, bool in_shoal);
   // Some warnings appear only after a node's first task has started. Returns kConflict for one that
   // keeps tasks from working.

@@ -63,6 +63,26 @@ TEST_F(MigrationCommands, ALackOfBytesOrInodesIsFoundBeforeAServiceStops) {
   }
 }
 
+TEST_F(MigrationCommands, AVolumeIsCopiedAfterATaskThatWasStillStarting) {
+  FakeCluster& swarm = fleet_.old_cluster;
+  bool has_run = false;
+  const auto routes = swarm.daemons[0].cluster_routes;
+  swarm.daemons[0].cluster_routes = [&](const Engine::Request& request) -> Result<Value> {
+    const bool is_stopped =
+        has_constraint(at(*swarm.find("services", "db"), "Spec"), kStoppedConstraint);
+    if (has_run || !is_stopped || !request.path.starts_with("/tasks?")) return routes(request);
+    Value task = task_on(docker_.node, 1);
+    put(task, "DesiredState", "remove");
+    put(task, "Status.State", "starting");
+    return Value::array({task});
+  };
+  swarm.daemons[0].let_time_pass = [&] {
+    if (!std::exchange(has_run, true)) std::ofstream(docker_.files("data") / "rows") << "2";
+  };
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  EXPECT_EQ(read_file(shoal_.files("data") / "rows").value(), "2");
+}
+
 TEST_F(MigrationCommands, OnlySmallPidAndLockFilesOfAnAnonymousVolumeGoWithoutAFlag) {
   for (const Verb verb : {Verb::kRun, Verb::kRollback}) {
     FakeDaemon& daemon = verb == Verb::kRun ? docker_ : shoal_;
