@@ -4,6 +4,7 @@
 #include <fstream>
 
 #include "cli/migrate/fakes/fake_fleet.h"
+#include "cli/migrate/node/survey.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -81,6 +82,18 @@ TEST_F(MigrationCommands, AVolumeIsCopiedAfterATaskThatWasStillStarting) {
   };
   ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
   EXPECT_EQ(read_file(shoal_.files("data") / "rows").value(), "2");
+}
+
+TEST(MigrationSurvey, AContainerThatIsBeingRemovedHasStopped) {
+  struct Docker final : Engine {
+    Result<std::string> send(const Request& /*request*/) override {
+      return R"([{"Labels": {"com.docker.swarm.service.name": "db"}, "State": ")" + state + "\"}]";
+    }
+    std::string state = "removing";
+  } docker;
+  EXPECT_TRUE(wait_for_containers(docker, {"db"}, false, {}).ok());
+  docker.state = "running";
+  EXPECT_FALSE(wait_for_containers(docker, {"db"}, false, {}).ok());
 }
 
 TEST_F(MigrationCommands, OnlySmallPidAndLockFilesOfAnAnonymousVolumeGoWithoutAFlag) {

@@ -9,7 +9,8 @@ constexpr char kAllContainers[] = "/containers/json?all=1";
 
 bool has_stopped(const Value& container) {
   const std::string state = text_at(container, "State");
-  return state == "exited" || state == "dead" || state == "created";
+  // Docker reports "removing" only once the process has ended, also for a forced removal.
+  return state == "exited" || state == "dead" || state == "created" || state == "removing";
 }
 
 Value container_summary(const Value& container) {
