@@ -263,7 +263,7 @@ TEST_F(VolumeDriversTest, ANewVolumeReadsNoOtherRecordBesideShoalsNetworkPlugin)
       settings_.places.sockets + "/shoal.sock", [](const std::string&, const std::string&) {
         return shoal::fakes::http_success(R"({"Implements": ["NetworkDriver"]})");
       });
-  // Whoever reads this volume writes its missing record.
+  // Reading this volume creates its missing record, which makes a read visible.
   const std::string old = places_.directory + "/volumes/old";
   std::filesystem::create_directories(old + "/_data");
   const auto entries = [&old] {
