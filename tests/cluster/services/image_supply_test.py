@@ -157,6 +157,8 @@ class Supply(SupplyTest):
             self.blob("h1", layer).write_bytes(damage(layer))
             self.create(name, image, "--restart-condition", "none", on="h2")
             self.expect_error(name, error)
+            self.assertEqual([*self.content_store("h2").glob("ingest/*")], [],
+                             "the partial layer must not wait for containerd's garbage collector")
             self.assertIn("on manager h1 is damaged", self.errors(name))
             self.expect_nothing_left("h2", image, layer)
 

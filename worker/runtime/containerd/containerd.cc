@@ -357,7 +357,15 @@ Status Containerd::write(const Blob& blob, const Source& source,
   containerd::WriteContentResponse response;
   int64_t offset = 0;
   while (true) {
-    std::string piece = SHOAL_TRY(source(kPiece));
+    Result<std::string> next = source(kPiece);
+    if (!next) {
+      // Deleting the lease is not enough: containerd ignores a deletion that happens while its
+      // garbage collector runs, and would keep the partial data until the next one.
+      stream.end();
+      (void)failed();
+      return next.error();
+    }
+    std::string piece = *std::move(next);
     const bool last = piece.empty();
     request.set_action(last ? containerd::COMMIT : containerd::WRITE);
     request.set_offset(offset);
