@@ -5,9 +5,6 @@
 namespace shoal::worker {
 namespace {
 
-void put(std::map<NetworkId, NetworkPtr>& table, const manager::Network& network) {
-  table.insert_or_assign(network.id, std::make_shared<const manager::Network>(network));
-}
 void put(std::map<TaskId, AssignedTask>& table, const AssignedTask& task) {
   table.insert_or_assign(task.task.id, task);
 }
@@ -63,6 +60,7 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
   if (assignments.complete) {
     networks_.clear();
     encrypted_networks_.clear();
+    networks_by_name_.clear();
     endpoints_.clear();
     nodes_.clear();
     tasks_.clear();
@@ -72,11 +70,14 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
     for (const ServiceView& view : assignments.services) unlisted.erase(view.id);
     for (const ServiceId& id : unlisted) remove_service(id, delta);
   }
-  merge(networks_, assignments.networks, assignments.removed_networks);
-  for (const NetworkId& id : assignments.removed_networks) encrypted_networks_.erase(id);
+  for (const NetworkId& id : assignments.removed_networks) {
+    index_network(id, false);
+    networks_.erase(id);
+  }
   for (const manager::Network& network : assignments.networks) {
-    encrypted_networks_.erase(network.id);
-    if (manager::is_encrypted(network.spec)) encrypted_networks_.insert(network.id);
+    index_network(network.id, false);
+    networks_.insert_or_assign(network.id, std::make_shared<const manager::Network>(network));
+    index_network(network.id, true);
   }
   merge(endpoints_, assignments.endpoints, assignments.removed_endpoints);
   merge(nodes_, assignments.nodes, assignments.removed_nodes);
@@ -91,6 +92,15 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
   merge(files_, assignments.files, assignments.removed_files);
   if (assignments.services_round != 0) services_round_ = assignments.services_round;
   return delta;
+}
+
+void Catalogue::index_network(const NetworkId& id, bool present) {
+  const auto stored = networks_.find(id);
+  if (stored == networks_.end()) return;
+  const manager::NetworkSpec& spec = stored->second->spec;
+  set_member(networks_by_name_, spec.name, id, present);
+  encrypted_networks_.erase(id);
+  if (present && manager::is_encrypted(spec)) encrypted_networks_.insert(id);
 }
 
 void Catalogue::set_withdrawal(const WithdrawalKey& key,
@@ -192,12 +202,13 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
   if (reference.empty()) return invalid_argument("a network name or ID is required");
   const auto exact = networks_.find(NetworkId(reference));
   if (exact != networks_.end()) return *exact->second;
+  const std::set<NetworkId>& named = members_of(networks_by_name_, std::string(reference));
+  if (!named.empty()) return *networks_.at(*named.begin());
   const manager::Network* by_prefix = nullptr;
   size_t prefixes = 0;
-  for (const auto& [id, network] : networks_) {
-    if (network->spec.name == reference) return *network;
-    if (!id.view().starts_with(reference)) continue;
-    by_prefix = network.get();
+  for (auto each = networks_.lower_bound(NetworkId(reference));
+       each != networks_.end() && each->first.view().starts_with(reference); ++each) {
+    by_prefix = each->second.get();
     ++prefixes;
   }
   const std::string quoted = "\"" + std::string(reference.substr(0, 64)) + "\"";

@@ -100,6 +100,8 @@ class Catalogue {
   Content content() const;
 
  private:
+  // Adds the stored network to the indexes, or removes it from them. Ignores an unknown ID.
+  void index_network(const NetworkId& id, bool present);
   void put_service(const ServiceView& view, ServiceDelta& delta);
   void remove_service(const ServiceId& id, ServiceDelta& delta);
   void index_service(const ServiceView& view, bool present);
@@ -110,6 +112,7 @@ class Catalogue {
 
   std::map<NetworkId, NetworkPtr> networks_;
   std::set<NetworkId> encrypted_networks_;
+  std::map<std::string, std::set<NetworkId>> networks_by_name_;
   std::map<EndpointId, manager::Endpoint> endpoints_;
   std::map<NodeId, manager::Node> nodes_;
   std::map<TaskId, AssignedTask> tasks_;

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "tests/fakes/counted_work.h"
 #include "worker/session/catalogue.h"
 
 namespace shoal::worker {
@@ -445,11 +446,13 @@ TEST(Catalogue, AddsReplacesAndRemoves) {
   change.removed_networks = {network('1', "one").id};
   catalogue.apply(change);
   EXPECT_FALSE(catalogue.find_network("one").ok());
+  EXPECT_FALSE(catalogue.find_network("two").ok());
   EXPECT_EQ(catalogue.find_network("zwei")->id, network('2', "").id);
   EXPECT_EQ(catalogue.content().networks.size(), 1U);
   all.networks.clear();
   catalogue.apply(all);
   EXPECT_TRUE(catalogue.networks().empty());
+  EXPECT_FALSE(catalogue.find_network("zwei").ok());
 }
 
 TEST(Catalogue, KnowsWhetherAnyNetworkIsEncrypted) {
@@ -485,6 +488,26 @@ TEST(Catalogue, FindsByNameIdAndUniquePrefix) {
   EXPECT_EQ(catalogue.find_network(network('1', "").id.str())->spec.name, "one");
   EXPECT_EQ(catalogue.find_network("aa").error().code, ErrorClass::kInvalidArgument);
   EXPECT_EQ(catalogue.find_network("zz").error().code, ErrorClass::kNotFound);
+  all.networks = {network('1', "one")};
+  catalogue.apply(all);
+  EXPECT_EQ(catalogue.find_network("aa")->spec.name, "one");
+}
+
+TEST(Catalogue, ALookupCostsAboutTheSameWithAHundredTimesTheNetworks) {
+  SHOAL_RUN_COUNTED();
+  const auto cost_with = [](size_t count) {
+    Assignments all;
+    for (size_t i = 0; i < count; ++i) {
+      manager::Network& added = all.networks.emplace_back();
+      added.spec.name = "net" + std::to_string(i);
+      added.id = NetworkId(added.spec.name + std::string(kIdLength - added.spec.name.size(), 'x'));
+    }
+    Catalogue catalogue;
+    catalogue.apply(all);
+    return count_instructions([&catalogue] { EXPECT_FALSE(catalogue.find_network("new").ok()); });
+  };
+  const uint64_t few = cost_with(20);
+  EXPECT_LE(cost_with(2000), 2 * few);
 }
 
 }  // namespace
