@@ -32,9 +32,10 @@ inline std::vector<std::string> ignored_options(const NetworkSpec& spec,
   std::vector<std::string> out = ipam_warnings(spec);
   for (const auto& [key, value] : spec.options) {
     if (std::ranges::count(known, key) != 0) continue;
+    const std::string meant(likely_meant(key, known));
     out.push_back("option " + quote_input(key) + " is ignored, because driver " + spec.driver +
-                  " does not have it; the nearest option is \"" + std::string(nearest(key, known)) +
-                  "\"");
+                  " does not have it" +
+                  (meant.empty() ? "" : "; the nearest option is \"" + meant + "\""));
   }
   return out;
 }

@@ -39,4 +39,12 @@ bool resembles(std::string_view tried, std::string_view known) {
   return distance(tried.substr(0, kMeasured), known) <= 2;
 }
 
+std::string_view likely_meant(std::string_view tried, std::span<const std::string_view> known) {
+  if (const std::string_view name = nearest(tried, known); resembles(tried, name)) return name;
+  for (const std::string_view name : known) {
+    if (name.substr(name.rfind('.') + 1) == tried) return name;
+  }
+  return {};
+}
+
 }  // namespace shoal

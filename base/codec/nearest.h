@@ -14,4 +14,8 @@ std::string_view nearest(std::string_view tried, std::span<const std::string_vie
 // Returns whether `tried` is at most two edits away from `known`.
 bool resembles(std::string_view tried, std::string_view known);
 
+// Returns the name that resembles `tried`, or else the first that has `tried` after its last
+// dot. Returns an empty string if there is no such name.
+std::string_view likely_meant(std::string_view tried, std::span<const std::string_view> known);
+
 }  // namespace shoal

@@ -17,5 +17,13 @@ TEST(Nearest, IsTheOneOfFewestEdits) {
   EXPECT_EQ(nearest("dns", {}), "");
 }
 
+TEST(Nearest, AFarNameIsNotLikelyMeant) {
+  const std::string_view known[] = {"encrypted", "com.docker.network.driver.mtu"};
+  EXPECT_EQ(likely_meant("encrypt", known), "encrypted");
+  EXPECT_EQ(likely_meant("mtu", known), "com.docker.network.driver.mtu");
+  EXPECT_EQ(likely_meant("team", known), "");
+  EXPECT_EQ(likely_meant("a", {}), "");
+}
+
 }  // namespace
 }  // namespace shoal

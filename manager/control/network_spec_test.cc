@@ -56,7 +56,9 @@ TEST(NetworkSpecTest, OptionsWithoutEffectInDockerAreKeptWithAWarning) {
   ASSERT_TRUE(made.ok()) << made.error().message;
   EXPECT_EQ(*made, spec);
   EXPECT_THAT(overlay_warnings(*made),
-              ElementsAre(HasSubstr("\"team\" is ignored"), HasSubstr("enable_ipv6\" is ignored"),
+              ElementsAre(HasSubstr("\"team\" is ignored"),
+                          ::testing::EndsWith("enable_ipv6\" is ignored, because driver overlay "
+                                              "does not have it"),
                           HasSubstr("the nearest option is \"encrypted\"")));
 }
 

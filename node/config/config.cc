@@ -400,8 +400,9 @@ Result<IgnoredKey> ignored_key(const Value& value, std::string_view name, Dialec
     std::ranges::copy(ignored_docker_keys(), std::back_inserter(names));
   }
   const std::string lower = manager::folded(name);
-  const std::string_view close = nearest(lower, names);
-  if (dialect == Dialect::kDocker && !resembles(lower, close)) {
+  const std::string_view close = likely_meant(lower, names);
+  if (close.empty()) {
+    if (dialect != Dialect::kDocker) return wrong(value, told(name), "unknown key");
     return IgnoredKey{"unknown option " + told(name) + " is ignored", true};
   }
   return wrong(value, told(name), "unknown key; did you mean " + told(close) + "?");

@@ -178,7 +178,8 @@ TEST(DaemonJson, ASettingThatDockerdWouldApplyIsAStatusWarning) {
   }
   EXPECT_THAT(error_of(Dialect::kDocker, R"({"userns-remp": "default"})"),
               HasSubstr("did you mean \"userns-remap\"?"));
-  EXPECT_THAT(error_of(Dialect::kShoal, "key-of-a-later-docker = 1"), HasSubstr("unknown key"));
+  EXPECT_THAT(error_of(Dialect::kShoal, "key-of-a-later-docker = 1"),
+              ::testing::EndsWith("unknown key"));
 }
 
 TEST(DaemonJson, ProxiesAndContainerDefaultsAreRead) {

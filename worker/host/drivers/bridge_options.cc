@@ -77,9 +77,9 @@ constexpr std::array<Known, 9> kKnown = {{
 
 Error unknown_key(std::string_view key) {
   const std::vector<std::string_view> names = bridge_option_names();
-  return invalid_argument("unknown option " + told_option(key) +
-                          " for a bridge network: did you mean \"" +
-                          std::string(nearest(key, names)) + "\"?")
+  const std::string meant(likely_meant(key, names));
+  return invalid_argument("unknown option " + told_option(key) + " for a bridge network" +
+                          (meant.empty() ? "" : ": did you mean \"" + meant + "\"?"))
       .because(ErrorReason::kUnknownBridgeOption);
 }
 

@@ -46,9 +46,10 @@ Status choose(std::string_view key, std::string_view value,
     names[i] = choices[i].name;
     all += (i == 0 ? "" : ", ") + std::string(names[i]);
   }
+  const std::string meant(likely_meant(value, names));
   return bad_option(
       key, value,
-      "did you mean \"" + std::string(nearest(value, names)) + "\"? Valid values: " + all);
+      (meant.empty() ? "valid" : "did you mean \"" + meant + "\"? Valid") + " values: " + all);
 }
 
 // What ends in a point and digits names an 802.1q link. Whether it is there already is the kernel's
