@@ -127,6 +127,15 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
 NodeId Placer::absent_node(const Earlier& earlier) const {
   const Task* previous = earlier.previous();
   if (previous == nullptr || !context_.marks_stand_ins) return {};
+  // An extra task that ended before its original is the newest task, but the replica never left.
+  if (previous->is_over() || !is_wanted(*previous)) {
+    const auto original = std::ranges::find_if(earlier.alive, [&](const TaskId& id) {
+      const Task& task = *context_.store.task(id);
+      return task.node_id == previous->stands_in_for &&
+             (is_wanted(task) || task.version > previous->version);
+    });
+    if (original != earlier.alive.end()) previous = context_.store.task(*original);
+  }
   const Node* home = context_.store.node(previous->stands_in_for);
   if (home != nullptr && home->status.state == NodeState::kDown) return home->id;
   const Node* node = context_.store.node(previous->node_id);

@@ -37,6 +37,24 @@ class StandInsTest : public HandoverTest {
     EXPECT_EQ(running(), spread);
     for (const TaskId& id : serving()) EXPECT_TRUE(store_.task(id)->stands_in_for.empty());
   }
+  // Both replicas run on h3, and their extra tasks are assigned to h2.
+  void hold_two_replicas() {
+    web_.replicas = 2;
+    start({"h3"});
+    set_availability("h1", Availability::kPause);
+    set_condition("h3", NodeState::kDown, NodeCondition::kHeld);
+  }
+  // h3 returns with its tasks, and later fails without a hold.
+  void expect_later_replacements_to_stay() {
+    for (const char* node : {"h2", "h3"}) set_state(node, NodeState::kReady);
+    pass(30);
+    ASSERT_EQ(running(), (Nodes{{"h3", 2}}));
+    set_state("h3", NodeState::kDown);
+    pass(30);
+    boot("h3");
+    pass(100);
+    EXPECT_EQ(running(), (Nodes{{"h2", 2}}));
+  }
 };
 
 TEST_F(StandInsTest, ReplicasMoveBackWithoutAGap) {
@@ -114,6 +132,34 @@ TEST_F(StandInsTest, AnOrdinaryReplacementStays) {
   for (const char* node : {"h2", "h3"}) set_state(node, NodeState::kDown);
   pass(3);
   expect_spread_after_boots({{"h1", 6}});
+}
+
+TEST_F(StandInsTest, AWithdrawnExtraTaskMarksNoLaterReplacement) {
+  hold_two_replicas();
+  set_condition("h2", NodeState::kDown, NodeCondition::kHeld);
+  expect_later_replacements_to_stay();
+}
+
+TEST_F(StandInsTest, AFailedExtraTaskMarksNoLaterReplacement) {
+  hold_two_replicas();
+  pass(3);
+  for (const TaskId& id : serving()) {
+    if (!store_.task(id)->stands_in_for.empty()) fail(*store_.task(id));
+  }
+  expect_later_replacements_to_stay();
+}
+
+TEST_F(StandInsTest, TheSuccessorsOfFailedStandInsMoveBack) {
+  hold_two_replicas();
+  pass(3);
+  set_state("h3", NodeState::kDown);
+  pass(3);
+  for (const TaskId& id : serving()) fail(*store_.task(id));
+  pass(30);
+  ASSERT_EQ(running(), (Nodes{{"h2", 2}}));
+  boot("h3");
+  pass(100);
+  EXPECT_EQ(running(), (Nodes{{"h3", 2}}));
 }
 
 }  // namespace
