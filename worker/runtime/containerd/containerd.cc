@@ -362,6 +362,9 @@ Status Containerd::write(const Blob& blob, const Source& source,
       // Deleting the lease is not enough: containerd ignores a deletion that happens while its
       // garbage collector runs, and would keep the partial data until the next one.
       stream.end();
+      // containerd answers the end with one more message, and finish() waits until that is read.
+      while (stream.receive(response)) {
+      }
       (void)failed();
       return next.error();
     }
