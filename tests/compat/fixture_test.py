@@ -7,12 +7,14 @@ import unittest
 
 from releases import BIN, for_releases
 from fixture import FixtureLab
-from lab import main, run, slow
+from lab import SETTLE_SECONDS, main, run, slow
 from part import wait_for
 from scenario import SECRET, SERVICE_PORT, address
 
 
 class FixtureChecks:
+    START_DELAY = 0  # The seconds for which a restored manager holds back new tasks.
+
     def in_a_new_lab(self, check):
         data = self.RELEASE.data
         with FixtureLab() as fixture:
@@ -71,7 +73,7 @@ class FixtureChecks:
         lease = scenario.ask("h1 endpoint inspect --network plain end-h2")[0]
         self.assertEqual(lease["Addresses"], [address("plain", "h2") + "/24"])
         wait_for(lambda: scenario.fetch("h1", SERVICE_PORT, "word"), SECRET,
-                 "the restored service runs with its secret")
+                 "the restored service runs with its secret", self.START_DELAY + SETTLE_SECONDS)
 
 
 @for_releases(until=(0, 2, 0))
@@ -85,6 +87,9 @@ class StoredData(FixtureChecks, unittest.TestCase):
 
 @for_releases(since=(0, 3, 0))
 class LargeStoredData(FixtureChecks, unittest.TestCase):
+    # The lost nodes had tasks with a policy, so new tasks wait until those nodes are down.
+    START_DELAY = 30
+
     def test_the_state_directories_open_whole(self):
         self.in_a_new_lab(self.check_first_start)
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import releases  # noqa: F401 (puts tests/cluster on the module path)
 from containers import BUSYBOX
-from lab import Refused, wait_until
+from lab import SETTLE_SECONDS, Refused, wait_until
 
 ECHO_PORT = 7
 # The image holds only links to busybox, which is mounted from the host to keep the fixture small.
@@ -26,12 +26,12 @@ def differences(now, before, path):
         yield f"{path} is {now!r} but was {before!r}"
 
 
-def wait_for(get, expected, what):
+def wait_for(get, expected, what, deadline=SETTLE_SECONDS):
     def matches():
         if found := list(differences(get(), expected, "value")):
             raise Refused("\n".join(found))
         return True
-    wait_until(matches, what)
+    wait_until(matches, what, deadline)
 
 
 def write_image(path, **files):
