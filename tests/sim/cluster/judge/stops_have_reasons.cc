@@ -46,7 +46,8 @@ void StopsHaveReasons::applied(const std::vector<manager::Change>& changes) {
     if (life->task->wanted()) {
       decided_.erase(task->id);
     } else if (!decided_.contains(task->id)) {
-      decided_[task->id] = standing_of(life->host);
+      const ServiceFacts& service = truth_.history().service_of(*life->task);
+      decided_[task->id] = {standing_of(life->host), service.stored.spec.replicas == 1};
     }
   }
 }
@@ -98,9 +99,9 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
   if (successor == nullptr) return refuse("no-successor");
   if (successor->reported && truth_.history().moves_back(task, *successor))
     return accept("being extra");
-  if (successor->extra && truth_.history().service_of(task).stored.spec.replicas == 1)
-    return accept("its extra task");
-  switch (decided_.at(task.stored.id)) {
+  const Decision& decision = decided_.at(task.stored.id);
+  if (successor->extra && decision.only_replica) return accept("its extra task");
+  switch (decision.standing) {
     case Standing::kHeard:
       return refuse("node-was-heard");
     case Standing::kHeardThroughLoss:

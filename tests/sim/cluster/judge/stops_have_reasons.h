@@ -28,14 +28,19 @@ class StopsHaveReasons {
     kLost
   };
 
+  // The circumstances in which the managers decided to stop a task.
+  struct Decision {
+    Standing standing;  // of the task's node
+    bool only_replica;
+  };
+
   Standing standing_of(HostIndex index) const;
   // Returns null if only the loss of its node could justify the stop.
   const char* plain_reason(const Life& life) const;
 
   const Truth& truth_;
   Verdicts& verdicts_;
-  // The standing of each task's node when the managers decided to stop the task.
-  std::map<manager::TaskId, Standing> decided_;
+  std::map<manager::TaskId, Decision> decided_;
 };
 
 }  // namespace shoal::cluster_sim::judge

@@ -137,6 +137,28 @@ Report returning_node_keeps_unreplaced_tasks(World& world) {
   return report_of(run);
 }
 
+// An extra task replaces a service's only replica during a hold. The service then grows, before the
+// original's node returns and learns of the decision.
+Report only_replica_is_replaced_before_scaling(World& world) {
+  Run run(world, {4, 1});
+  run.user.must(run.user.set_availability(0, Availability::kPause));
+  const Tasks original = deploy(run, run.user.web_service("web", kWebPort, 1));
+  run.user.must(run.user.set_availability(0, Availability::kActive));
+  world.run_for(5s);
+
+  isolate(run, 0);
+  require(runs_within(run, 30s, "web", 2), "no extra task starts");
+  world.run_for(5s);
+  run.user.must(run.user.scale("web", 3));
+  world.run_for(5s);
+  run.cluster.repair();
+  require(world.run_until(40s, [&] { return run.cluster.all_ready(); }), "the nodes do not return");
+  world.run_for(12s);
+  expect(run, count_lost(run, "web", original) == 1, "the replaced task still runs");
+  expect(run, running_tasks(run, "web").size() == 3, "the service does not have three tasks");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> eviction_scenarios() {
@@ -145,6 +167,7 @@ std::vector<Scenario> eviction_scenarios() {
       {"most-workers-die", most_workers_die},
       {"cold-start", cold_start},
       {"returning-node-keeps-unreplaced-tasks", returning_node_keeps_unreplaced_tasks},
+      {"only-replica-is-replaced-before-scaling", only_replica_is_replaced_before_scaling},
   };
 }
 
