@@ -81,11 +81,18 @@ class Player:
         if step is self.project.steps[0]:
             self._order("", MARK)
         if step.action == "sicken":
-            self._order(step.target, "rm -f $state/sick")
-            self._wait(lambda: {each.health for each in self._running(step.target)} <= {"healthy"})
-            if not self._running(step.target):
-                self.engine.compose(self.project.name, "up")
-            self._settle(QUIET_SECONDS)
+            self.recording[-1]["revived"] = self._heal(step.target)
+
+    def _heal(self, key: str) -> list[str]:
+        """Ends a service's sickness, and returns the services that this has started."""
+        first_event = len(self.events)
+        self._order(key, "rm -f $state/sick")
+        self._wait(lambda: {each.health for each in self._running(key)} <= {"healthy"})
+        if not self._running(key):
+            self.engine.compose(self.project.name, "up")
+        self._settle(QUIET_SECONDS)
+        return sorted({each.service for each in self.events[first_event:]
+                       if each.action == "start"})
 
     def _act(self, step: Step) -> tuple[int, str]:
         if step.action == "crash":

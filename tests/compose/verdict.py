@@ -37,6 +37,12 @@ class Difference:
             f"Docker {self.docker!r}, Shoal {self.shoal!r}"
 
 
+def was_restarted(service: str, recording: list[dict]) -> bool:
+    """Whether the service started again between the first step's facts and the last step's."""
+    return any(one["facts"].get(f"{service}: started") for one in recording[1:]) or \
+        any(service in one.get("revived", ()) for one in recording[:-1])
+
+
 def differences(project: Project, docker: list[dict], shoal: list[dict]) -> Iterator[Difference]:
     """If a service runs on only one side, the facts from inside it are left out."""
     for number, (theirs, ours) in enumerate(zip(docker, shoal), 1):
@@ -52,8 +58,8 @@ def differences(project: Project, docker: list[dict], shoal: list[dict]) -> Iter
                 continue
             if values[0] != values[1] and not any(
                     key not in side and side.get(f"{service}: running") == 0 for side in sides):
-                restarted = any(one["facts"].get(f"{service}: started") for one in shoal[1:number])
-                yield Difference(project.steps[:number], service, fact, *values, restarted)
+                yield Difference(project.steps[:number], service, fact, *values,
+                                 was_restarted(service, shoal[:number]))
 
 
 def has_lost_its_layer(each: Difference) -> bool:

@@ -42,6 +42,18 @@ class Comparison(unittest.TestCase):
         self.assertTrue(lost("web: layer /tmp"))
         self.assertTrue(lost("db: files /mnt/filled"))
 
+    def test_a_start_between_two_steps_is_a_restart(self):
+        def lost(revived):
+            steps = [step("up"), step("sicken", "db"), step("up")]
+            docker, shoal = ([{"facts": {}, "output": LOST_FILES},
+                              {"facts": {"db: layer /tmp": layer}, "output": "", **more},
+                              {"facts": {"db: layer /tmp": layer}, "output": ""}]
+                             for layer, more in (("by-db", {}), ("", {"revived": revived})))
+            return [len(each.steps) for each in unreported(Project("shop", steps), docker, shoal)]
+
+        self.assertEqual(lost(["db"]), [2])
+        self.assertEqual(lost(["web"]), [2, 3])
+
     def test_a_reported_restart_does_not_cover_an_outage_or_an_ignored_stop(self):
         plan = "restart: a failed task is restarted (db)"
         down, up = {"db: running": 0}, {"db: running": 1}
