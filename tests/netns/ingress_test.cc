@@ -314,9 +314,10 @@ TEST_F(Ingress, AHostThatForwardedNothingDoesSoForThisAlone) {
   EXPECT_FALSE(ping(lab_.space("h2"), ip("198.51.100.1"), 84, std::chrono::milliseconds(300)));
   EXPECT_TRUE(set(1, {}).failures().empty());
   EXPECT_TRUE(eventually([&] { return !forwards(); }));
-  EXPECT_EQ(lab_.in("h1", "nft list tables"),
-            "table inet shoal-vxlan\ntable inet shoal-untracked\n")
-      << "the overlay's";
+  // The table restricts forwarding, so it is removed only after forwarding is disabled.
+  const auto tables = [&] { return lab_.in("h1", "nft list tables"); };
+  const std::string overlay_tables = "table inet shoal-vxlan\ntable inet shoal-untracked\n";
+  EXPECT_TRUE(eventually([&] { return tables() == overlay_tables; })) << tables();
 }
 
 TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
