@@ -84,15 +84,16 @@ class Player:
             self.recording[-1]["revived"] = self._heal(step.target)
 
     def _heal(self, key: str) -> list[str]:
-        """Ends a service's sickness, and returns the services that this has started."""
+        """Makes a service healthy again, and returns the services that this had to start."""
         first_event = len(self.events)
+        bystanders = {each.service for each in self._running()} - {key}
         self._order(key, "rm -f $state/sick")
         self._wait(lambda: {each.health for each in self._running(key)} <= {"healthy"})
         if not self._running(key):
             self.engine.compose(self.project.name, "up")
         self._settle(QUIET_SECONDS)
-        return sorted({each.service for each in self.events[first_event:]
-                       if each.action == "start"})
+        started = {each.service for each in self.events[first_event:] if each.action == "start"}
+        return sorted(started - bystanders)
 
     def _act(self, step: Step) -> tuple[int, str]:
         if step.action == "crash":
