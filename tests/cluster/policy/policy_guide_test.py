@@ -23,11 +23,21 @@ class Guide(DockerTest, TranscriptTest):
         listed = self.docker("stack", "ps", "-q", "--filter", "desired-state=running", "shop")
         return sorted(listed.stdout.split())
 
-    def follow(self, steps):
-        """Every step can be repeated. `why` fails, because it finds the connection blocked."""
+    def type_all(self, steps):
         for step in steps:
-            check = "shoal why" not in step.command
-            wait_until(lambda: self.type(step, check) or True, step.command,
+            # `why` fails, because it finds the connection blocked.
+            self.type(step, check="shoal why" not in step.command)
+        return True
+
+    def follow(self, steps):
+        """Every step can be repeated.
+
+        A node records connections only once the label has reached it, and `stack deploy` does not
+        wait for that. A look at the flows is therefore repeated together with the request.
+        """
+        for index, step in enumerate(steps):
+            first = index - 1 if step.command == "shoal flows shop" else index
+            wait_until(lambda: self.type_all(steps[first:index + 1]), step.command,
                        DEPLOY_SECONDS if "service ls" in step.command else SETTLE_SECONDS)
 
     def test_the_page(self):
