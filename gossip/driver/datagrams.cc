@@ -53,11 +53,12 @@ void Datagrams::send_whole(bool whole) {
   setsockopt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, &v6, sizeof v6);
 }
 
-bool Datagrams::give_way(size_t size) {
-  too_large_ = true;
-  if (size > kSafeDatagram || !whole_) return false;
-  send_whole(false);
-  return true;
+size_t Datagrams::start_run(size_t first) {
+  const auto is_wide = [this](size_t at) { return out_->vectors[at].iov_len > kSafeDatagram; };
+  if (is_wide(first) != whole_) send_whole(is_wide(first));
+  size_t end = first + 1;
+  while (end < queued_ && is_wide(end) == whole_) ++end;
+  return end - first;
 }
 
 void Datagrams::close() {
@@ -107,10 +108,10 @@ void Datagrams::flush() {
   size_t done = 0;
   while (done < queued_) {
     const int count = sendmmsg(socket_.native_handle(), &out_->headers[done],
-                               static_cast<unsigned>(queued_ - done), MSG_DONTWAIT);
+                               static_cast<unsigned>(start_run(done)), MSG_DONTWAIT);
     if (count <= 0) {
       if (errno == EINTR) continue;
-      if (errno == EMSGSIZE && give_way(out_->vectors[done].iov_len)) continue;
+      if (errno == EMSGSIZE) too_large_ = true;
       // A full socket is full for the rest too; any other refusal is of this one packet.
       const size_t refused = errno == EAGAIN || errno == EWOULDBLOCK ? queued_ - done : 1;
       sent_.failed += refused;

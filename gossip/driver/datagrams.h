@@ -43,8 +43,6 @@ class Datagrams {
   void close();
   // Replaces the socket by another one of the same family. A pending wait is canceled.
   void rebind(boost::asio::ip::udp::socket socket);
-  // Forbids fragmentation again, because the link may carry more than before.
-  void link_changed() { send_whole(true); }
 
   // What waits, up to kBatch; fewer when the socket is empty then.
   std::span<const Received> receive();
@@ -55,14 +53,15 @@ class Datagrams {
   void add(const HostPort& to, size_t size);
   void flush();
   const Sent& sent() const { return sent_; }
-  // Whether the host refused a packet since the last call for its size: packets are not fragmented
-  // on their way. One of the safe size it refuses is sent to be fragmented, and so is all after it.
+  // Returns whether the host has refused a packet for its size since the last call. Only packets
+  // above kSafeDatagram are sent with "do not fragment", because only they can be made smaller.
   bool take_too_large() { return std::exchange(too_large_, false); }
 
  private:
   void send_whole(bool whole);
-  // Whether a packet that was refused as too large is to be tried once more.
-  bool give_way(size_t size);
+  // Prepares the socket for the queued packet `first`. Returns how many packets in a row, starting
+  // with that one, need the same setting.
+  size_t start_run(size_t first);
 
   using Buffer = std::array<uint8_t, kMaxDatagram>;
   struct Side {

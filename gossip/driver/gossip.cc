@@ -223,7 +223,6 @@ void Driver::announce_location() {
   advertised_ = location_.advertise;
   if (second_ && second_->advertised) advertised_.ip = second_->address.ip;
   const size_t mtu = second_ ? std::min(location_.link_mtu, second_->mtu) : location_.link_mtu;
-  transport_->link_changed();
   core_.relocate(advertised_, packet_budget(location_.advertise.ip, mtu), clock_.now());
   guard_.set_epoch(core_.epoch());
   wake_soon();

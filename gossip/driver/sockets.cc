@@ -108,7 +108,6 @@ class SocketTransport final : public Transport {
   void flush() override { datagrams_.flush(); }
   const Sent& sent() const override { return datagrams_.sent(); }
   bool take_too_large() override { return datagrams_.take_too_large(); }
-  void link_changed() override { datagrams_.link_changed(); }
 
   void ask(const HostPort& to, Bytes sealed, Finish finish) override {
     streams_.ask(to, std::move(sealed), std::move(finish));

@@ -65,8 +65,6 @@ class Transport {
   virtual const Sent& sent() const = 0;
   // Returns whether the host has refused a packet for its size since the last call.
   virtual bool take_too_large() = 0;
-  // The link may carry larger packets than before.
-  virtual void link_changed() = 0;
 
   // These send a sealed request over a connection of its own, and call `finish` once, later.
   virtual void ask(const HostPort& to, Bytes sealed, Finish finish) = 0;

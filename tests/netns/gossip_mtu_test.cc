@@ -249,6 +249,15 @@ TEST_P(GossipNarrowTest, BelowTheSafeSizePacketsAreFragmented) {
   expect_nobody_missed();
 }
 
+// The sender discards the router's ICMP errors, as a firewall would.
+TEST_P(GossipNarrowTest, PacketsOfTheSafeSizeArriveWithoutIcmp) {
+  lab_.in("a", "sysctl -qw net.ipv4.ip_no_pmtu_disc=2");
+  set_mtu("b", 800);
+  EXPECT_TRUE(eventually([&] { return a_->sees_other() && b_->sees_other(); }));
+  EXPECT_TRUE(eventually([&] { return round().fragments; }));
+  expect_nobody_missed();
+}
+
 INSTANTIATE_TEST_SUITE_P(Narrow, GossipNarrowTest, ::testing::Values(Family::kV4));
 INSTANTIATE_TEST_SUITE_P(BothFamilies, GossipMtuTest, ::testing::Values(Family::kV4, Family::kV6),
                          [](const auto& family) {

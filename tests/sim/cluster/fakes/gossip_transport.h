@@ -32,7 +32,6 @@ class FakeGossipTransport final : public gossip::Transport {
   void flush() override {}
   const Sent& sent() const override { return sent_; }
   bool take_too_large() override { return false; }
-  void link_changed() override {}
 
   void ask(const HostPort& to, Bytes sealed, Finish finish) override;
   void probe(const HostPort& to, Bytes sealed, Duration timeout, FinishProbe finish) override;
