@@ -13,6 +13,11 @@ find_package(fmt REQUIRED)
 find_path(SHOAL_SPDLOG_INCLUDE spdlog/spdlog.h REQUIRED)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+# The static programs depend on these two as well. GNU ld refuses the path of a shared library in a
+# static link, so they are named with -l, which lets the linker choose the archive.
+foreach(name IN ITEMS SODIUM ZSTD)
+  set_property(TARGET PkgConfig::${name} PROPERTY INTERFACE_LINK_LIBRARIES ${${name}_LDFLAGS})
+endforeach()
 pkg_check_modules(NL REQUIRED IMPORTED_TARGET libnl-3.0 libnl-route-3.0)
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 # Debian has it for x86 only. Where it is not, OpenSSL seals the tunnel's records.
