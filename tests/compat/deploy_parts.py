@@ -1,8 +1,10 @@
-"""The parts of the scenario with a Compose project, a supplied image, a schedule and devices."""
+"""The parts of the scenario with Compose projects, a supplied image, a schedule and devices."""
+import json
 import time
 from pathlib import Path
 
 from part import WITH_BUSYBOX, Part, wait_for, write_image
+from containers import BUSYBOX
 from lab import wait_until
 from service_parts import ON_MANAGER, ON_WORKER, ServicePart
 
@@ -64,6 +66,72 @@ class ComposeProject(Part):
         self._deploy()
         self._expect("title", "Later")
         self._expect("data/post", "first")
+
+
+class RolledBackProject(Part):
+    """`app` was rolled back from its third release to its second, and `mailer` is stopped.
+
+    The earlier spec of `app` and the stop are commands of version 12.
+    """
+    SINCE = (0, 5, 0)
+    PORTS = {"app": 8089, "db": 8090, "mailer": 8091}
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        self.project = self.host_directory(self.manager) / "project/wiki"
+        self.mock = scenario.directory / "wiki/docker"
+        self.mock.parent.mkdir()
+        self.mock.write_text(MOCK_DOCKER.replace("echo web", "printf '%s\\n' app db mailer"))
+        self.mock.chmod(0o755)
+
+    def _shoal(self, command):
+        self.lab.on(self.manager, "env", "-C", self.project, "sh", "-c",
+                    f"PATH=$0:$PATH shoal {command}", self.mock.parent)
+
+    def _service(self, key, release, *volumes):
+        return {"image": "tiny:1", "stop_signal": "SIGKILL", "networks": {"default": None},
+                "command": ["sh", "-c", f"echo {release} >/www/release; exec httpd -f -h /www"],
+                "ports": [{"mode": "ingress", "target": 80, "published": str(self.PORTS[key]),
+                           "protocol": "tcp"}],
+                "volumes": [{"type": "bind", "source": str(BUSYBOX), "target": "/bin/busybox",
+                             "read_only": True}, *volumes],
+                "deploy": {"update_config": {"monitor": "100ms"},
+                           "rollback_config": {"monitor": "100ms"},
+                           "restart_policy": {"delay": "100ms"}}}
+
+    def _expect(self, key, release):
+        wait_for(lambda: self.scenario.fetch(self.worker, self.PORTS[key], "release"),
+                 f"{release}\n", f"{key} runs its {release} release")
+
+    def create(self):
+        self.project.mkdir(parents=True)
+        rows = {"type": "volume", "source": "rows", "target": "/www"}
+        for release in ("first", "second", "third"):
+            (self.project / "compose.yaml").write_text(json.dumps({
+                "name": "wiki", "networks": {"default": {"name": "wiki_default"}},
+                "volumes": {"rows": {"name": "wiki_rows"}},
+                "services": {"app": self._service("app", release),
+                             "db": self._service("db", "first", rows),
+                             "mailer": self._service("mailer", "first")}}))
+            self._shoal("deploy")
+        self._shoal("service rollback -q wiki_app")
+        self._shoal("compose -p wiki stop mailer")
+
+    def queries(self):
+        return [f"{self.manager} {command}" for command in (
+            "service inspect wiki_app wiki_db wiki_mailer", "GET /services/wiki_app")]
+
+    def check_traffic(self):
+        self._expect("app", "second")
+        self._expect("db", "first")
+        wait_for(lambda: self.shoal(self.manager, "service ps -q -f desired-state=running",
+                                    "wiki_mailer"), "", "mailer stays stopped")
+
+    def check_changes(self):
+        self._shoal("service rollback -d --earlier wiki_app")
+        self._expect("app", "first")
+        self._shoal("compose -p wiki start mailer")
+        self._expect("mailer", "first")
 
 
 class SuppliedImage(ServicePart):

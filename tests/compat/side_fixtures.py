@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fixtures that need other hosts than the scenario has: a NAT router, a Swarm, or more workers.
+"""Fixtures that need another cluster than the scenario's: NAT, a Swarm, more workers, or autolock.
 
 usage (as root): SHOAL_BIN_DIR=RELEASED_PROGRAMS side_fixtures.py data/COMMIT
 """
@@ -14,6 +14,7 @@ from dockerd import LabDockerd
 from fingerprints import fingerprint, identity
 from fixture import CERT_EXPIRY, FixtureLab, record
 from lab import wait_until
+from locked_fixture import LockedFixture
 from outage_fixture import OutageFixture
 from part import ECHO_PORT, WITH_BUSYBOX, wait_for
 from scenario import NO_PARTS, Scenario, address
@@ -184,5 +185,5 @@ class MigrationFixture(FixtureLab):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    for kind in (NatFixture, MigrationFixture, OutageFixture):
+    for kind in (NatFixture, MigrationFixture, OutageFixture, LockedFixture):
         record(kind, Path(sys.argv[1], kind.FOLDER))

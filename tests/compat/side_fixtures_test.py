@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build takes over a release's node behind NAT, its migration in progress, and its hold."""
+"""This build takes over a release's node behind NAT, migration, hold and locked manager."""
 import json
 import shutil
 import time
@@ -8,7 +8,8 @@ import unittest
 from releases import BIN, for_releases
 from advice import warnings
 from clocks import Clocks
-from lab import main, wait_until
+from lab import main, run, wait_until
+from locked_fixture import LockedFixture
 from outage_fixture import SLOTS, OutageFixture
 from part import ECHO_PORT, wait_for
 from scenario import address
@@ -154,6 +155,37 @@ class Outage(SideTest):
         self.expect_ready(*self.fixture.hosts)
         wait_for(lambda: self.shoal("h1", "node inspect -f {{.ManagerStatus.Addr}} h1"),
                  f"{moved}:2377\n", "the manager advertises the name's new address")
+
+
+@for_releases(since=(0, 5, 0))
+class Autolock(SideTest):
+    def test_the_stored_manager_opens_only_with_its_key(self):
+        fixture = self.load(LockedFixture)
+        lab, key = fixture.lab, self.RELEASE.data / "locked/unlock-key"
+        run(BIN / "shoal-state", "check", "--unlock-key-file", key, fixture.root / "h1/state")
+        for _ in range(2):
+            lab("start", "all")
+            wait_for(lambda: fixture.scenario.shoal("h1", "status --format {{.Membership}}"),
+                     "locked\n", "the manager is locked")
+            self.assertIn("shoal unlock", lab.shoal("h1", "secret", "ls", check=False).stderr)
+            lab.on("h1", "sh", "-c", 'shoal unlock <"$0"', key)
+            fixture.scenario.check_answers(self.answers)
+            fixture.check_traffic()
+            # Without its tables, the manager applies the release's commands again.
+            lab("kill", "all")
+            shutil.rmtree(fixture.root / "h1/state/manager/tables")
+
+    def test_the_backup_restores_only_with_the_key(self):
+        data = self.RELEASE.data / LockedFixture.FOLDER
+        fixture = self.enterContext(LockedFixture())
+        fixture.start(self.RELEASE.version)
+        restore = ("restore", "--advertise-addr", fixture.scenario.addresses["h1"],
+                   data / "cluster.backup")
+        refused = fixture.lab.shoal("h1", *restore, check=False)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("unlock key", refused.stderr)
+        fixture.lab.shoal("h1", *restore, "--unlock-key-file", data / "unlock-key")
+        fixture.scenario.check_answers(json.loads((data / "answers.json").read_text()))
 
 
 if __name__ == "__main__":
