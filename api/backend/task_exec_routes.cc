@@ -102,6 +102,9 @@ void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Contain
     const auto step = [execs, &request, reply] { reply(execs->serve(request)); };
     if (!(only_waits ? waits : runtime.crew()).post(step)) reply(stopping_error());
   });
+  routes.add(rpc::kStartInContainer, [](const auto&, const auto& reply) {
+    reply(unimplemented("this node does not support --node"));
+  });
 }
 
 }  // namespace shoal::api

@@ -91,6 +91,8 @@
   X(FollowTaskExec, "streams.Streams/FollowTaskExec", kWrite, agent, TaskExec, \
     agent, TaskExecResponse) \
   X(ExecOnNode, "agent.Exec/ExecOnNode", kWrite, agent, TaskExecRequest, agent, TaskExecResponse) \
+  X(StartInContainer, "agent.Exec/StartInContainer", kWrite, agent, TaskExecRequest, \
+    agent, TaskExecResponse) \
   SHOAL_CONTAINERS_RPC(X, ListImages, ListImages, kRead) \
   SHOAL_CONTAINERS_RPC(X, LoadImages, LoadImages, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ImportImage, ImportImage, kWrite) \
