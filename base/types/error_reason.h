@@ -33,7 +33,8 @@ enum class ErrorReason : uint16_t {
   kUnknownBridgeOption = 24,
   kNetworkNotOnHost = 25,  // The network may still exist in the cluster.
   kAlreadyConnected = 26,
-  kBridgeFull = 27,  // A Linux bridge has no free port.
+  kBridgeFull = 27,         // A Linux bridge has no free port.
+  kStaysDisconnected = 28,  // Only a user may connect the container to that network again.
 
   // Containers.
   kNoSuchContainer = 40,  // The subject is the name or ID that was looked up.
