@@ -48,6 +48,7 @@ class Comparison(DockerOnly):
         self.lab.down()
         self.reported: dict[str, Difference] = {}
         self.running: list[str] = []
+        self.stopped_by_test: set[str] = set()  # No step has stopped them.
         self.last = Scene("", {}, {})
         self.renames: list[str] = []
         with contextlib.ExitStack() as cleanup:
@@ -73,6 +74,8 @@ class Comparison(DockerOnly):
         """Takes the step, and leaves the same containers running as on Docker."""
         if step.startswith("rename"):
             self.renames += step.split()[1:]
+        if step.startswith("reboot"):
+            self._undo_own_stops(docker["by_itself"])
         if docker["error"] and step.startswith("rename") and step.split()[1] in self.running:
             self._rename_and_undo(step)
         elif docker["error"] and not step.startswith("refused"):
@@ -85,9 +88,22 @@ class Comparison(DockerOnly):
             self._expect_running(self.running)
         else:
             self._expect_running(docker["by_itself"])
+        self.stopped_by_test = {*self.stopped_by_test, *self.hosts.running()} - {*docker["running"]}
         if error := self.hosts.set_running(docker["running"]):
             raise Violation("start", error)
         self.running = docker["running"]
+
+    def _undo_own_stops(self, due: list[str]) -> None:
+        """Starts the containers that Docker's next boot starts, if the test has stopped them.
+
+        Where Docker has failed to start a container, the test stops it on Shoal. That stop also
+        cancels `unless-stopped`, whereas Docker's failure does not.
+        """
+        for name in sorted(self.stopped_by_test.intersection(due)):
+            if self.hosts.containers[name].options.get("restart") == "unless-stopped":
+                self.transcript.append(f"(start {name}, which only the test has stopped)")
+                if error := self.hosts.take(f"start {name}"):
+                    raise Violation("start", error)
 
     def _rename_and_undo(self, step: str) -> None:
         """dockerd 28 cannot rename a container on an overlay, so Shoal is compared with itself."""
