@@ -124,14 +124,18 @@ class Applier {
           message.put_string(IFLA_IFNAME, op.inside.name);
           message.put_u32(IFLA_MTU, op.inside.mtu);
           message.put_mac(IFLA_ADDRESS, op.inside.mac);
-          if (op.inside.gso_max_size != 0) {
-            message.put_u32(IFLA_GSO_MAX_SIZE, op.inside.gso_max_size);
-          }
           message.put_u32(IFLA_NET_NS_FD, static_cast<uint32_t>(places_.endpoint_space->get()));
         });
       });
     });
-    return places_.overlay->request(message, "create veth pair " + op.port.name);
+    SHOAL_TRY(places_.overlay->request(message, "create veth pair " + op.port.name));
+    if (op.inside.gso_max_size == 0) return ok_status();
+    // This is a request of its own, because older kernels, such as 5.10, overwrite a new peer's
+    // gso_max_size with that of the other end.
+    Message limit(RTM_NEWLINK, 0, ifinfomsg{});
+    limit.put_string(IFLA_IFNAME, op.inside.name);
+    limit.put_u32(IFLA_GSO_MAX_SIZE, op.inside.gso_max_size);
+    return socket(Place::kEndpoint).request(limit, "configure interface " + op.inside.name);
   }
 
   Status operator()(Place place, const CreateChild& op) {
