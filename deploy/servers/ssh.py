@@ -16,6 +16,7 @@ from .messages import Failure, Transient, say
 
 COMMAND_SECONDS = 300
 HEARTBEAT_SECONDS = 10
+MAX_REFUSAL_LENGTH = 2000
 SSH_FAILED = 255
 SSH_REFUSED = "Permission denied|Host key verification failed|Too many authentication failures"
 
@@ -49,7 +50,12 @@ class Connection:
         self.address = ""
 
     def log_in(self) -> None:
-        user, *connection = self.run('echo "$(id -u) $SSH_CONNECTION"').split() or [""]
+        code, output, errors = self.attempt('echo "$(id -u) $SSH_CONNECTION"')
+        printed = output.decode(errors="replace").strip()
+        if code:  # A cloud image refuses root by printing which user to log in as.
+            words = f"{errors}\n{printed}".strip()[-MAX_REFUSAL_LENGTH:]
+            raise Failure(f"{self.name} refused the login: {words or f'exit code {code}'}")
+        user, *connection = printed.split() or [""]
         if not user.isdigit():
             raise Failure(f"the shell of {self.name} prints text at its start: silence it")
         self.address = "".join(connection[2:3])

@@ -32,6 +32,7 @@ MOCKS = {
 echo "$*" >>"$MOCKS/commands"
 while [ "$1" != -- ]; do shift; done
 [ "$2" != nobody ] || { echo 'No route to host' >&2; exit 255; }
+[ "$2" != root@cloud ] || { echo 'Please login as the user "debian".'; exit 142; }
 exec "$LAB" exec "${2#*@}" -- sh -c "mkdir -p /run/systemd/system; PATH=$MOCKS:\\$PATH; $3"
 """,
     "dpkg-query": """
@@ -99,6 +100,7 @@ class ClusterScript(ContainerdTest):
     def test_1_no_host_changes_unless_all_are_fit(self):
         self.lab.on("h1", "touch", "/run/empty")
         for hosts, message in (("h1 nobody", "cannot reach nobody over SSH: No route to host"),
+                               ("h1 root@cloud", 'login: Please login as the user "debian".'),
                                ("h1 h2 root@h2", "root@h2 is named twice"),
                                ("h1 h5", "h5 belongs to another cluster"),
                                ("h1 --interface eht0", 'h1 has no interface "eht0"'),
