@@ -5,6 +5,7 @@ leads to. So what a test does to the machine's network does not cut it off, and 
 nor the test sees that wire.
 """
 import ctypes
+import errno
 import fcntl
 import glob
 import json
@@ -12,18 +13,24 @@ import os
 import select
 import signal
 import socket
+import struct
 import subprocess
 import sys
+import termios
 import threading
 import time
 
 from frames import CHUNK, Frames, frame
+from splice import splice
 
 CLONE_NEWNET = 0x40000000
 PORT = 1
 DAEMON_SECONDS = 120  # for the daemon to listen, or to obey SIGTERM, on an emulated processor
 LISTENS = " 00010000 "  # __SO_ACCEPTCON, in /proc/net/unix
 SOCKET = "/run/shoal/shoal.sock"
+CONTAINERD = "/run/containerd/containerd.sock"
+CONNECT_SECONDS = 20
+KILL_SETTING = "/run/systemd/system/shoald.service.d/deploy-vm.conf"
 DATA_PLANE = "/run/shoal/dataplane.pid"
 
 
@@ -73,12 +80,13 @@ class Daemon:
         """Returns once it listens."""
         with self.lock:
             if not self.pid():
+                self._await_containerd()
                 self.process = subprocess.Popen(
                     ["shoald", "--state-dir", "/var/lib/shoal", "--socket", SOCKET], cwd="/",
                     stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log,
                     start_new_session=True)
             end = time.monotonic() + DAEMON_SECONDS
-            while not self._listens():
+            while not self._listens(SOCKET):
                 if not self.pid():
                     raise RuntimeError(f"shoald exited with code {self.process.returncode}")
                 if time.monotonic() > end:
@@ -91,10 +99,24 @@ class Daemon:
                 self.process.send_signal(number)
                 self.process.wait(DAEMON_SECONDS)
 
+    def _await_containerd(self):
+        end = time.monotonic() + DAEMON_SECONDS
+        while not self._listens(CONTAINERD):
+            if time.monotonic() > end:
+                raise RuntimeError(f"containerd did not open its socket within {DAEMON_SECONDS} s: "
+                                   "see /var/log/containerd.log in the machine")
+            time.sleep(0.1)
+
+    def power_off(self):
+        """Does what the package's units do at a shutdown. init then ends the rest, and syncs."""
+        subprocess.run(["shoald", "--stop-containers"], stdout=self.log, stderr=self.log)
+        self.end(signal.SIGTERM)
+        subprocess.run(["busybox", "poweroff"])
+
     @staticmethod
-    def _listens():
+    def _listens(path):
         with open("/proc/net/unix", encoding="ascii", errors="replace") as sockets:
-            return any(LISTENS in line and line.rstrip().endswith(SOCKET) for line in sockets)
+            return any(LISTENS in line and line.rstrip().endswith(path) for line in sockets)
 
     def obey(self, verb):
         if verb in ("stop", "restart"):
@@ -105,6 +127,48 @@ class Daemon:
             kill_data_plane()
         if verb in ("start", "restart"):
             self.start()
+        if verb == "poweroff":
+            self.power_off()
+        return str(self.pid() or "")
+
+
+class Unit:
+    """The daemon of a machine with systemd. Its journal is copied to the log outside."""
+
+    def __init__(self, log):
+        self.journal = subprocess.Popen(
+            ["journalctl", "--boot", "--follow", "--no-tail", "--output=cat", "--unit=shoald"],
+            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    @staticmethod
+    def systemctl(*words):
+        done = subprocess.run(["systemctl", *words], capture_output=True, text=True)
+        if done.returncode:
+            raise RuntimeError(done.stderr)
+        return done.stdout.strip()
+
+    def pid(self):
+        return int(self.systemctl("show", "--value", "--property=MainPID", "shoald"))
+
+    def obey(self, verb):
+        if verb == "poweroff":
+            return self.systemctl("poweroff")
+        if verb == "kill":
+            # systemd would restart a daemon that dies before it is stopped. It kills this one.
+            os.makedirs(os.path.dirname(KILL_SETTING), exist_ok=True)
+            with open(KILL_SETTING, "w", encoding="ascii") as file:
+                file.write("[Service]\nKillSignal=SIGKILL\n")
+            try:
+                self.systemctl("daemon-reload")
+                self.systemctl("stop", "shoald")
+            finally:
+                os.unlink(KILL_SETTING)
+                self.systemctl("daemon-reload")
+        if verb in ("stop", "kill"):
+            self.systemctl("stop", "shoald")
+            kill_data_plane()
+        if verb in ("start", "restart"):
+            self.systemctl(verb, "shoald")
         return str(self.pid() or "")
 
 
@@ -114,15 +178,32 @@ class Command:
     def __init__(self, connection, frames, request):
         self.connection, self.frames = connection, frames
         directory = request["directory"]
-        self.process = subprocess.Popen(
-            request["command"], cwd=directory if os.path.isdir(directory) else "/", bufsize=0,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            start_new_session=True)
-        self.outputs = {self.process.stdout.fileno(): b"o", self.process.stderr.fileno(): b"e"}
+        directory = directory if os.path.isdir(directory) else "/"
+        self.has_terminal = "terminal" in request
+        if self.has_terminal:
+            self._start_on_terminal(request, directory)
+        else:
+            self.process = subprocess.Popen(
+                request["command"], cwd=directory, bufsize=0, stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+            self.streams = (self.process.stdin, self.process.stdout, self.process.stderr)
+        self.outputs = dict(zip((stream.fileno() for stream in self.streams[1:]), (b"o", b"e")))
         self.to_caller, self.to_command = bytearray(), bytearray()
         self.input_ends = False
-        for stream in (connection, self.process.stdin, self.process.stdout, self.process.stderr):
+        for stream in (connection, *self.streams):
             os.set_blocking(stream.fileno(), False)
+
+    def _start_on_terminal(self, request, directory):
+        ours, its = os.openpty()
+        self.streams = (open(ours, "wb", buffering=0), open(os.dup(ours), "rb", buffering=0))
+        self._resize(*request["terminal"])
+        with open(its, "r+b", buffering=0) as terminal:
+            self.process = subprocess.Popen(
+                ["setsid", "--ctty", *request["command"]], cwd=directory, stdin=terminal,
+                stdout=terminal, stderr=terminal)
+
+    def _resize(self, columns, rows):
+        fcntl.ioctl(self.streams[1], termios.TIOCSWINSZ, struct.pack("4H", rows, columns, 0, 0))
 
     def run(self):
         ended = os.pidfd_open(self.process.pid)
@@ -139,16 +220,17 @@ class Command:
             exit_code = code if code >= 0 else 128 - code
             self.connection.sendall(self.to_caller + frame(b"x", str(exit_code).encode()))
         except ConnectionError:
-            os.killpg(self.process.pid, signal.SIGKILL)
+            # A shell passes a hangup on to its jobs, which are in other process groups.
+            os.killpg(self.process.pid, signal.SIGHUP if self.has_terminal else signal.SIGKILL)
         finally:
+            for stream in self.streams:
+                stream.close()
             self.process.wait()
             os.close(ended)
-            for stream in (self.process.stdin, self.process.stdout, self.process.stderr):
-                stream.close()
 
     def _turn(self, ended):
         """Waits for whatever can go on, and does it; true when the command has ended."""
-        caller, stdin = self.connection.fileno(), self.process.stdin
+        caller, stdin = self.connection.fileno(), self.streams[0]
         poll = select.poll()
         poll.register(ended, select.POLLIN)
         poll.register(caller, (select.POLLIN if len(self.to_command) < CHUNK else 0) |
@@ -182,6 +264,8 @@ class Command:
                 self.input_ends = self.input_ends or not value
             elif kind == b"s":
                 self.process.send_signal(int(value))
+            elif kind == b"w":
+                self._resize(*map(int, value.split()))
 
     def _take(self, output):
         """Takes some output of the command; false when there is none now."""
@@ -189,6 +273,10 @@ class Command:
             data = os.read(output, CHUNK)
         except BlockingIOError:
             return False
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            data = b""  # That is how a terminal ends.
         if data:
             self.to_caller += frame(self.outputs[output], data)
         else:
@@ -196,7 +284,7 @@ class Command:
         return bool(data)
 
     def _feed(self):
-        stdin = self.process.stdin
+        stdin = self.streams[0]
         try:
             if self.to_command:
                 del self.to_command[:os.write(stdin.fileno(), self.to_command)]
@@ -209,6 +297,29 @@ class Command:
             stdin.close()
 
 
+def connect(target, address):
+    """A port can be open on the loopback address, or only on the machine's own."""
+    if target.startswith("/"):
+        inner = socket.socket(socket.AF_UNIX)
+        inner.connect(target)
+        return inner
+    try:
+        inner = socket.create_connection(("127.0.0.1", int(target)), CONNECT_SECONDS)
+    except OSError:
+        inner = socket.create_connection((address, int(target)), CONNECT_SECONDS)
+    inner.settimeout(None)
+    return inner
+
+
+def forward(connection, request, early):
+    try:
+        with connect(request["connect"], request["address"]) as inner:
+            inner.sendall(early)
+            splice(connection, inner)
+    except OSError:
+        pass  # The client sees its connection end.
+
+
 def serve(connection, daemon):
     frames = Frames()
     with connection:
@@ -218,6 +329,9 @@ def serve(connection, daemon):
             if not data:
                 return
             request = next((json.loads(value) for _, value in frames.feed(data)), None)
+        if "connect" in request:
+            forward(connection, request, frames.rest)
+            return
         try:
             if "daemon" in request:
                 answer = daemon.obey(request["daemon"])
@@ -238,9 +352,9 @@ def log_of_the_daemon():
 
 def main():
     card, address, *options = sys.argv[1:]
-    daemon = Daemon(log_of_the_daemon())
+    daemon = (Unit if "--systemd" in options else Daemon)(log_of_the_daemon())
     server = listen(card, address)
-    if "--no-daemon" not in options:  # On some machines, systemd runs shoald.
+    if "--systemd" not in options:
         threading.Thread(target=daemon.obey, args=("start",), daemon=True).start()
     while True:
         connection, _ = server.accept()

@@ -1,14 +1,17 @@
 """All the virtual machines of one name, and what they leave on this one.
 
   ROOT/             /var/lib/shoal-vm/NAME
-    initramfs kernel accelerator bin_dir    what they boot from and run
-    hI/             disk (its /var/lib), log (of its daemon), console, pid (of its QEMU), joined
+    accelerator bin_dir shoal.deb    what they run on, and the Shoal that they run
+    internet        exists if they have a way out
+    hI/             settings, disk, log (of its daemon), console, pid (of its QEMU), joined,
+                    kernel and initramfs, and the files of forwards.py
 
 Every process of theirs has ROOT in its environment, so that `down` finds it whatever was killed;
 taps go with the fabric's namespace, mounts with the namespace of machines/share.
 """
 import contextlib
 import fcntl
+import filecmp
 import os
 import re
 import select
@@ -17,12 +20,15 @@ import signal
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import initramfs
 from fabric import Fabric
 from failure import Failure
+from kernels import Kernel
 from machine import ACCELERATORS, KERNEL_ARGUMENTS, Machine
+from uplink import Uplink
 
 SOURCE = Path(__file__).parents[2]
 BASE = Path("/var/lib/shoal-vm")
@@ -33,37 +39,51 @@ PROBE_SECONDS = 20     # for a kernel to say a word; without emulation it takes 
 
 
 class Cluster:
-    def __init__(self, name):
+    BUILDS = [SOURCE / "build/release/bin", SOURCE / "build/dev/bin"]
+
+    def __init__(self, name: str) -> None:
         if not re.fullmatch(r"[a-z0-9]{0,12}", name):
             raise Failure(f'invalid SHOAL_VM "{name}": expected up to 12 lower-case letters and '
                           "digits")
+        self.name = name
+        self.command = f"sudo {'SHOAL_VM=' + name + ' ' if name else ''}deploy/vm"  # for remedies
         self.root = BASE / (name or "default")
         self.mark = f"SHOAL_VM_ROOT={self.root}"
         self.fabric = Fabric(f"shoalvm-{name + '-' if name else ''}fabric")
+        self.uplink = Uplink(self)
+        self.package = self.root / "shoal.deb"  # Later machines with systemd get the same one.
 
     # --- what is there ---
 
-    def machines(self):
+    def machines(self) -> list[Machine]:
         names = [path.parent.name for path in self.root.glob("h*/ready")]
         return [Machine(self, name) for name in sorted(names, key=lambda name: int(name[1:]))]
 
-    def machine(self, name):
+    def machine(self, name: str) -> Machine:
         if not re.fullmatch(r"h[1-9]", name):
             raise Failure(f'invalid machine "{name}": expected h1 to h{MAX_MACHINES}')
         if not (self.root / name / "ready").exists():
-            raise Failure(f"machine {name} does not exist; try: deploy/vm up {name[1:]}")
+            raise Failure(f"machine {name} does not exist; try: {self.command} up {name[1:]}")
         return Machine(self, name)
 
-    def bin_dir(self):
-        """Where shoald and shoal are: as deploy/lab finds them."""
+    def has_package(self, deb: Path) -> bool:
+        return self.package.exists() and deb.is_file() and filecmp.cmp(deb, self.package)
+
+    def accelerator(self) -> str:
+        """KVM may be gone after a reboot of this machine."""
+        kept = self.root / "accelerator"
+        return kept.read_text() if kept.exists() and os.path.exists("/dev/kvm") else "tcg"
+
+    def bin_places(self) -> list[Path]:
         chosen = os.environ.get("SHOAL_BIN_DIR")
         kept = self.root / "bin_dir"
         if chosen:
-            places = [Path(chosen).resolve()]
-        elif kept.exists():
-            places = [Path(kept.read_text())]
-        else:
-            places = [SOURCE / "build/release/bin", SOURCE / "build/dev/bin"]
+            return [Path(chosen).resolve()]
+        return [Path(kept.read_text())] if kept.exists() else self.BUILDS
+
+    def bin_dir(self) -> Path:
+        """Where shoald and shoal are: as deploy/lab finds them."""
+        places = self.bin_places()
         for place in places:
             if os.access(place / "shoald", os.X_OK):
                 return place
@@ -71,16 +91,16 @@ class Cluster:
                       "SHOAL_BIN_DIR")
 
     def shared(self):
-        """What the machines see of this one: programs, libraries, /etc, the build, its tests."""
-        system = [Path("/", name) for name in ("usr", "etc", "bin", "sbin", "lib", "lib64")]
-        paths = [path for path in (*system, TEST_PACKAGES)
+        """What light machines see of this one: programs, libraries, the build, its tests."""
+        system = [Path("/", name) for name in ("usr", "bin", "sbin", "lib", "lib64")]
+        libraries = self.bin_dir().parent / "lib/shoal"  # of an unpacked package
+        paths = [path for path in (*system, TEST_PACKAGES, libraries, SOURCE / "tests")
                  if path.is_dir() and not path.is_symlink()]
-        return map(str, paths + [SOURCE / "deploy", SOURCE / "tests", initramfs.KERNEL_DIR,
-                                 self.bin_dir()])
+        return paths + [SOURCE / "deploy", self.bin_dir()]
 
     # --- processes ---
 
-    def marked_environment(self):
+    def marked_environment(self) -> dict[str, str]:
         key, _, value = self.mark.partition("=")
         return {**os.environ, key: value}
 
@@ -91,7 +111,7 @@ class Cluster:
             return False
 
     @staticmethod
-    def kill(pids):
+    def kill(pids: list[int]) -> None:
         """Returns when they have ended."""
         deadline = time.monotonic() + END_SECONDS
         for pid in pids:
@@ -107,7 +127,7 @@ class Cluster:
     # --- up and down ---
 
     @contextlib.contextmanager
-    def lock(self):
+    def lock(self) -> Iterator[None]:
         """Up and down exclude each other. The lock is the directory itself, so that no file stays
         behind; whoever waited for one that `down` has removed starts over with the new one."""
         while True:
@@ -122,25 +142,24 @@ class Cluster:
             finally:
                 os.close(directory)
 
-    def prepare(self, kvm):
-        """The wire, and what all machines boot from; once."""
-        (self.root / "bin_dir").write_text(str(self.bin_dir()))
-        self.prepare_boot(kvm)
-
-    def prepare_boot(self, kvm, init=initramfs.INIT):
-        """Creates the fabric and the initramfs, with `init` as its first process."""
-        if (self.root / "initramfs").exists():
+    def prepare_fabric(self) -> None:
+        """Creates the wire, at first and after a reboot of this machine."""
+        if self.fabric.is_made():
             return
-        image, version = initramfs.kernel()
-        (self.root / "kernel").write_text(str(image))
-        made = initramfs.build(version, init)
-        (self.root / "accelerator").write_text("kvm" if kvm and works_with_kvm(image, made) else
-                                               "tcg")
+        if running := " ".join(machine.name for machine in self.machines() if machine.pid()):
+            raise Failure(f"the network namespace {self.fabric.path} of the running machines is "
+                          f"gone; run this first: {self.command} power {running} off")
+        self.uplink.router.stop()
         self.fabric.remove()
         self.fabric.make()
-        (self.root / "initramfs").write_bytes(made)
 
-    def down(self):
+    def try_kvm(self, kernel: Kernel) -> bool:
+        """From now on, the machines use KVM if it works."""
+        works = works_with_kvm(kernel.image, initramfs.build(kernel))
+        (self.root / "accelerator").write_text("kvm" if works else "tcg")
+        return works
+
+    def down(self) -> None:
         family, pid = set(), os.getpid()
         while pid > 1:
             family.add(pid)
@@ -153,7 +172,7 @@ class Cluster:
         with contextlib.suppress(OSError):
             BASE.rmdir()  # unless others are there
 
-    def delete(self, path):
+    def delete(self, path: Path) -> None:
         if not path.is_relative_to(self.root):
             raise ValueError(path)
         shutil.rmtree(path, ignore_errors=False)

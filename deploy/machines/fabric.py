@@ -15,13 +15,17 @@ def _ip(namespace, lines):
 
 
 class Fabric:
-    def __init__(self, name):
+    def __init__(self, name: str) -> None:
         self.name = name
         self.path = Path("/run/netns", name)
 
-    def inside(self, *command):
+    def inside(self, *command: object) -> list[str]:
         """The command line that runs a command in the fabric's network namespace."""
         return ["nsenter", f"--net={self.path}", "--", *map(str, command)]
+
+    def is_made(self):
+        return self.path.exists() and not subprocess.run(
+            self.inside("nft", f"list table {TABLE}"), capture_output=True, check=False).returncode
 
     def make(self):
         subprocess.run(["ip", "netns", "add", self.name], check=True)
@@ -33,6 +37,12 @@ class Fabric:
             subprocess.run(self.inside("sh", "-c", f"echo 0 >{switch}"), check=True)
 
     def plug(self, machine):
+        """Keeps a complete pair of taps, and with it what a test has set on them."""
+        known = subprocess.run(["ip", "-n", self.name, "neigh", "show", "dev", machine.wire, "nud",
+                                "permanent"], capture_output=True, check=False)
+        if known.stdout:
+            return
+        self.unplug(machine)
         _ip(self.name, [f"tuntap add {machine.name} mode tap",
                         f"link set {machine.name} master fabric up",
                         f"tuntap add {machine.wire} mode tap",
@@ -46,14 +56,14 @@ class Fabric:
             subprocess.run(["ip", "-n", self.name, "link", "del", tap], check=False,
                            stderr=subprocess.DEVNULL)
 
-    def cut(self, name, others):
+    def cut(self, name: str, others: list[str]) -> None:
         if others:
             pairs = ", ".join(f"{name} . {other}, {other} . {name}" for other in others)
             self._rules(f"add element {TABLE} apart {{ {pairs} }}")
         else:
             self._rules(f"add element {TABLE} alone {{ {name} }}")
 
-    def heal(self):
+    def heal(self) -> None:
         self._rules(f"flush set {TABLE} alone\nflush set {TABLE} apart")
 
     def _rules(self, text):

@@ -3,8 +3,11 @@
   frame              kind (one byte), length (four bytes, the highest first), that many bytes
   to the machine     r  the request, a JSON object: the first frame
                      i  input of the command; an empty one is its end
+                     w  the size of the command's terminal: columns and rows, in decimal
                      s  a signal for the command, its number in decimal
   from the machine   o  output    e  errors    x  the exit code in decimal: the last frame
+
+A request with "connect" is the only frame. The bytes of a forwarded connection follow it.
 """
 import struct
 

@@ -1,45 +1,19 @@
 """The initramfs that every virtual machine boots from: busybox, a few kernel modules, and `init`.
 
-It is made anew by each `up`, in a fraction of a second, and not compressed: an emulated processor
-would take longer to unpack it than to read it.
+It is made anew by each power-on, in a fraction of a second, and not compressed: an emulated
+processor would take longer to unpack it than to read it.
 """
-import subprocess
-import sys
+import lzma
 from pathlib import Path
 
-from failure import Failure
+from kernels import Kernel
 
-SOURCE = Path(__file__).parents[2]
-KERNEL_DIR = (SOURCE / "build/vm-kernel").resolve()
 INIT = Path(__file__).with_name("init")
+SYSTEMD_INIT = Path(__file__).with_name("systemd-init")
 # To reach the disk, the network and what machines/share serves. Others are loaded from there.
 MODULES = ("virtio_pci", "virtiofs", "overlay", "virtio_net", "virtio_blk", "virtio_console",
-           "virtio_rng")
+           "virtio_rng", "crc32c_generic", "ext4")
 DIRECTORY, EXECUTABLE, FILE = 0o040755, 0o100755, 0o100644
-
-
-def kernel():
-    """Returns (image, version) of the kernel in KERNEL_DIR, and unpacks it there on first use."""
-    if not KERNEL_DIR.exists():
-        subprocess.run([SOURCE / "deploy/install-packages", "kernel"], stdout=sys.stderr,
-                       check=False)
-    for image in KERNEL_DIR.glob("boot/vmlinuz-*"):
-        return image, image.name.partition("-")[2]
-    raise Failure(f"no kernel in {KERNEL_DIR}: remove that directory if it exists, and run "
-                  "sudo deploy/install-packages kernel (amd64 only)")
-
-
-def _modules(version):
-    """Files of the modules and of all they need, in the order in which they load."""
-    files = {}
-    for module in MODULES:
-        shown = subprocess.run(["modprobe", "-d", KERNEL_DIR, "-S", version, "--show-depends",
-                                module], check=True, capture_output=True, text=True).stdout
-        for line in shown.splitlines():
-            verb, *rest = line.split()
-            if verb == "insmod":
-                files[Path(rest[0])] = None
-    return list(files)
 
 
 def _entry(number, name, mode, data):
@@ -50,13 +24,15 @@ def _entry(number, name, mode, data):
     return header + bytes(-len(header) % 4) + data + bytes(-len(data) % 4)
 
 
-def build(version, init=INIT):
-    modules = _modules(version)
-    order = "".join(f"{path.name}\n" for path in modules).encode()
+def build(kernel: Kernel, init: Path = INIT) -> bytes:
+    modules = {path.name.removesuffix(".xz"):
+               lzma.decompress(path.read_bytes()) if path.suffix == ".xz" else path.read_bytes()
+               for path in kernel.module_files(MODULES)}
+    order = "".join(f"{name}\n" for name in modules).encode()
     entries = [("bin", DIRECTORY, b""), ("modules", DIRECTORY, b""),
                ("bin/busybox", EXECUTABLE, Path("/bin/busybox").read_bytes()),
                ("init", EXECUTABLE, init.read_bytes()),
                ("modules/order", FILE, order)]
-    entries += [(f"modules/{path.name}", FILE, path.read_bytes()) for path in modules]
+    entries += [(f"modules/{name}", FILE, data) for name, data in modules.items()]
     entries.append(("TRAILER!!!", 0, b""))
     return b"".join(_entry(number, *entry) for number, entry in enumerate(entries, 1))

@@ -24,7 +24,6 @@ CLIENTS = 4  # processes: an emulated machine answers one after milliseconds
 LOAD_MS = 3000
 REMEMBERED = 1 << 19
 SECONDS = 600  # for what takes Docker half a minute on a quiet machine
-CONTAINERD = "exec setsid containerd >/var/log/containerd.log 2>&1 </dev/null &"
 PROGRAMS = "/var/lib/docker-programs"  # in a machine
 DOCKERD = (f"PATH={PROGRAMS}:$PATH GOGC=400 exec setsid dockerd "
            "--containerd /run/containerd/containerd.sock "
@@ -136,8 +135,6 @@ def machines():
     try:
         vm("up", len(OURS + THEIRS), "--no-join")
         vm("stop", *(f"h{number}" for number in THEIRS))
-        for number in OURS + THEIRS:
-            inside(number, "sh", "-c", CONTAINERD)
         yield Fabric()
     finally:
         vm("down")

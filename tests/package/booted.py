@@ -9,13 +9,16 @@ import debian_root
 from debian_root import SLOW_SECONDS, SOURCE, run
 from installed import (BUILD, CLIENT_ADDRESS, HOSTS, SETTLE_SECONDS, InstalledTest, add_image,
                        report)
-from systemd_machines import INIT, SystemdMachine, make_bootable
 from transcripts import readme_command
 
 sys.path.insert(0, str(SOURCE / "tests/vm"))
 
+import kernels  # noqa: E402
 import machines  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from machine import Machine  # noqa: E402
+from settings import Settings  # noqa: E402
+from systemd_root import make_bootable  # noqa: E402
 
 KERNEL_STATE = r"""
 ip -brief link | cut -d ' ' -f 1
@@ -56,7 +59,7 @@ class MachinesTest(InstalledTest):
         self.addCleanup(self.lab.down)
         cluster = Cluster(self.lab.name)
         self.fabric = cluster.fabric
-        self.machines = {host: SystemdMachine(cluster, host) for host in self.hosts}
+        self.machines = {host: Machine(cluster, host) for host in self.hosts}
         root = cluster.root / "root"
         debian = self.system()
         debian.unpack(root)
@@ -70,11 +73,13 @@ class MachinesTest(InstalledTest):
         debian.add_repository(root, old, *self.offered)
         add_image(root)
         make_bootable(root)
-        cluster.prepare_boot(kvm=True, init=INIT)
-        self.accelerator = (cluster.root / "accelerator").read_text()
+        cluster.try_kvm(kernels.find(""))
+        cluster.prepare_fabric()
+        self.accelerator = cluster.accelerator()
         run(*self.fabric.inside("ip", "address", "add", CLIENT_ADDRESS, "dev", "fabric"))
         for machine in self.machines.values():
-            machine.make_from(root)
+            machine.make(Settings(systemd=True, disk=4096), root)
+            (machine.dir / "ready").touch()
         shutil.rmtree(root)
 
     def package(self):
@@ -133,7 +138,7 @@ class MachinesTest(InstalledTest):
     def reboot(self, host):
         """Returns the seconds that the shutdown took."""
         begun = time.monotonic()
-        self.on(host, "systemctl", "reboot", check=False)
+        self.on(host, "systemctl", "poweroff", check=False)
         self.wait_until(lambda: not self.machines[host].pid(), f"{host} has shut down")
         seconds = time.monotonic() - begun
         self.boot(host)

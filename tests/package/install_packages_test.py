@@ -116,7 +116,7 @@ class Debian13(ScratchTest):
         self.start(debian_root.debian13())
         self.run_in("apt-get", "update")
         listed = self.run_in(INSTALL, "--dry-run", "build", "run", "demo", "test", "package",
-                             "systems", "cross", check=False)
+                             "vm", "systems", "cross", check=False)
         self.assertEqual(listed.returncode, 1, listed.stderr)
         names = listed.stdout.partition("to install:")[2].split()
         self.assertIn("libboost-dev", names)

@@ -11,11 +11,8 @@ from machines import COMMAND_SECONDS, MachineTest, main
 from lab import wait_until
 
 CLUSTER_TESTS = Path(__file__).resolve().parents[1] / "cluster/fixtures"
-START_CONTAINERD = f"""
+MAKE_IMAGE = f"""
 mountpoint -q /sys/kernel/security || mount -t securityfs securityfs /sys/kernel/security
-printf 'version = 2\\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\\n' >/tmp/containerd.toml
-setsid containerd --config /tmp/containerd.toml >/tmp/containerd.log 2>&1 </dev/null &
-echo $! >/tmp/containerd.pid
 cd {CLUSTER_TESTS}
 python3 -B -c 'import containers; containers.root_file_system("/tmp/root.tar")'
 """
@@ -32,6 +29,7 @@ rpc.nfsd -N 3 --grace-time 10 --lease-time 10 1
 STOP_NFS = "rpc.nfsd 0; exportfs -ua; kill $(cat /tmp/mountd.pid); umount /proc/fs/nfsd"
 START_CIFS = """
 mkdir -p /var/lib/share /var/lib/samba/private /var/log/samba /var/cache/samba /run/samba
+mkdir -p /etc/samba
 printf '[global]\\ninterfaces = lo\\nbind interfaces only = yes\\n' >/etc/samba/smb.conf
 printf '[shop]\\npath = /var/lib/share\\nread only = no\\n' >>/etc/samba/smb.conf
 printf 'sesame\\nsesame\\n' | smbpasswd -s -a root
@@ -43,8 +41,7 @@ class Containers(MachineTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.sh(START_CONTAINERD)
-        cls.addClassCleanup(cls.sh, "kill $(cat /tmp/containerd.pid)")
+        cls.sh(MAKE_IMAGE)
         wait_until(lambda: cls.shoal("import", "/tmp/root.tar", "box"), "containerd answers",
                    COMMAND_SECONDS)
 

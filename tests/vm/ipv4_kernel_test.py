@@ -3,7 +3,7 @@
 from pathlib import Path
 from unittest import mock
 
-from container_host_test import START_CONTAINERD
+from container_host_test import MAKE_IMAGE
 from machines import COMMAND_SECONDS, MachineTest, main, wait_until
 from workload import Workload
 
@@ -27,7 +27,7 @@ class NoIpv6(MachineTest):
         self.lab.shoal("h2", "join", "--token", token, self.lab.env("h1")["ADDRESS"])
 
     def publish_a_service_and_a_container(self):
-        self.lab.on("h2", "sh", "-ec", START_CONTAINERD)
+        self.lab.on("h2", "sh", "-ec", MAKE_IMAGE)
         wait_until(lambda: self.lab.shoal("h2", "import", "/tmp/root.tar", "box"),
                    "containerd answers", COMMAND_SECONDS)
         self.lab.shoal("h1", "service", "create", "--name", "web", "--publish", "8080:80",

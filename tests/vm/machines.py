@@ -5,8 +5,10 @@ leaves the machines as it found them, whatever happens (addCleanup): what it mak
 machine that it puts out it powers on again. Every processor is emulated and the machine may be
 busy, so nothing here is told by the clock: conditions are waited for, with long deadlines.
 """
+import doctest
 import os
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -20,7 +22,8 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "cluster"))
 
 import search_path  # noqa: E402, F401
-from lab import SKIPPED, SOURCE, ClusterTest, Lab, wait_until  # noqa: E402
+import transcripts  # noqa: E402
+from lab import SKIPPED, SOURCE, ClusterTest, Lab, Refused, wait_until  # noqa: E402
 
 HOSTS = 2
 COMMAND_SECONDS = 240  # for a command in a machine, and for a change to be seen by another
@@ -33,6 +36,13 @@ OWN_TALK = ("tcp port 2377 or port 7946 or "
             "(icmp[0] == 3 and (icmp[30:2] == 7946 or icmp[30:2] == 7947)) or "
             "((icmp[0] == 0 or icmp[0] == 8) and src and dst net 192.168.90.0/24) or "
             "arp or igmp or dst net ff02::/16 or icmp6[0] == 135 or icmp6[0] == 136")
+
+
+def check_output(command, printed, expected):
+    """Compares output with a page's, in which "..." stands for any text, or none."""
+    if not doctest.OutputChecker().check_output(re.sub(r"\A\.\.\.\n", "...", expected), printed,
+                                                doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE):
+        raise Refused(f"{command}\nprinted\n{printed}\ninstead of\n{expected}")
 
 
 class Machines(Lab):
@@ -65,6 +75,22 @@ class Machines(Lab):
         super().down()
         with self.life:
             self.life.write(b"over\n")
+
+    def paste(self, host, lines):
+        """Returns what the lines print in the machine's shell."""
+        done = subprocess.run([self.PROGRAM, "shell", host], input=f"set -e\n{lines}\n", text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              env=self.environment, timeout=COMMAND_SECONDS, check=False)
+        if done.returncode:
+            raise Refused(f"{host}$ {lines}\nexit code {done.returncode}\n{done.stdout}")
+        return done.stdout
+
+    def paste_readme_example(self):
+        """From `network create` on. It leaves the network demo and the container web."""
+        steps = [step for step in transcripts.read("README.md") if step.host]
+        first = next(i for i, step in enumerate(steps) if "network create" in step.command)
+        for step in steps[first:]:
+            check_output(step.command, self.paste(step.host, step.command), step.output)
 
     def power_off(self, host):
         """Pulls its plug."""
@@ -163,11 +189,11 @@ def lacking():
     """What this machine would need to run others; None when it has it."""
     if os.geteuid():
         return "root to create network namespaces"
-    programs = ("qemu-system-x86_64", "/usr/lib/qemu/virtiofsd", "busybox")
+    programs = ("qemu-system-x86_64", "busybox")
     missing = [program for program in programs if not shutil.which(program)]
     if platform.machine() != "x86_64":
         return "an amd64 host, because the machines run the host's programs"
-    return f"{', '.join(missing)}: deploy/install-packages test" if missing else None
+    return f"{', '.join(missing)}: deploy/install-packages vm" if missing else None
 
 
 def main(*arguments):

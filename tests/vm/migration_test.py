@@ -18,8 +18,6 @@ PORT = 8080
 CLIENT = "192.168.90.250"
 WITH_DOCKER = f"export PATH=$PATH:{PACKAGE}/sbin:{PACKAGE}/bin\n"
 START_DOCKER = f"""
-printf 'version = 2\\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\\n' >/tmp/containerd.toml
-setsid containerd --config /tmp/containerd.toml >/var/log/containerd.log 2>&1 </dev/null &
 GOGC=400 setsid dockerd --containerd /run/containerd/containerd.sock \\
   >/var/log/dockerd.log 2>&1 </dev/null &
 cd {Path(__file__).resolve().parents[1] / "cluster/fixtures"}

@@ -49,5 +49,13 @@ class Overlay(MachineTest):
         self.lab.on("h2", "ip", "netns", "add", "web", check=False)
 
 
+class Containers(MachineTest):
+    def test_the_readme_example_can_be_pasted(self):
+        self.addCleanup(wait_until, lambda: self.lab.shoal("h1", "network", "rm", "demo"),
+                        "the network is removed", COMMAND_SECONDS)
+        self.addCleanup(self.lab.shoal, "h1", "rm", "--force", "web")
+        self.lab.paste_readme_example()
+
+
 if __name__ == "__main__":
     main()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Network policy on Debian's own kernel, against the reference model."""
-from container_host_test import START_CONTAINERD
+from container_host_test import MAKE_IMAGE
 from machines import MachineTest, main
 from policy_pairs import AllPairs
 
@@ -10,8 +10,7 @@ class Policy(AllPairs, MachineTest):
 
     def setUp(self):
         for host in self.hosts:
-            self.lab.on(host, "sh", "-ec", START_CONTAINERD)
-            self.addCleanup(self.lab.on, host, "sh", "-c", "kill $(cat /tmp/containerd.pid)")
+            self.lab.on(host, "sh", "-ec", MAKE_IMAGE)
             self.wait(lambda h=host: self.lab.shoal(h, "import", "/tmp/root.tar", "busybox"),
                       "containerd answers")
 
