@@ -4,11 +4,12 @@
 Each host is a root file system with only the essential packages and apt, in namespaces of its own.
 There is no systemd, so the test starts Debian 13's containerd and shoald itself.
 """
+import shutil
 import time
 
 import debian_root
 from install_packages_test import ScratchTest
-from installed import HOSTS, report
+from installed import HOSTS, make_package, report
 from private_apt import write_script
 from sandboxed import SandboxesTest
 
@@ -75,6 +76,36 @@ class BuildRoot(ScratchTest):
         self.assertEqual(self.package(), "")
         self.assertEqual((self.root / "srv/debian12/build/runs").read_text(), "12\n12\n")
         self.assertNotIn("debian12", self.run_in("cat", "/proc/mounts").stdout)
+
+
+class VirtualMachines(ScratchTest):
+    """deploy/vm on a Debian 13 that has only the essential packages and apt."""
+
+    # Compiling would take an hour, and remote_build_test.py does that.
+    BUILD = """apt-get -qy --no-install-recommends install /srv/shoal_*.deb
+mkdir -p /src/build/release/bin
+cp -a /usr/bin/shoal* /src/build/release/bin
+mkdir /src/build/release/lib
+cp -a /usr/lib/shoal /src/build/release/lib"""
+
+    def test_up_installs_and_builds_what_it_needs(self):
+        self.start(debian_root.debian13())
+        shutil.copy(make_package(self.root.parent / "package"), self.root / "srv")
+        write_script(self.root / "src/deploy/build", self.BUILD)
+        self.assertNotIn("python3", self.installed())
+
+        def vm(*words):
+            return self.run_in("/src/deploy/vm", *words).stdout
+
+        self.assertIn("The cluster is ready", vm("up", "2"))
+        report(vm("exec", "h1", "--", "sh", "-c", "uname -r; containerd --version"))
+        vm("exec", "h1", "--", "sh", "-ec",
+           "shoal network create -d overlay --attachable --opt encrypted demo\n"
+           "shoal run -d --name web --hostname hello --network demo busybox httpd -f -h /etc")
+        self.assertEqual(vm("exec", "h2", "--", "shoal", "run", "--rm", "--network", "demo",
+                            "busybox", "wget", "-qO-", "http://web/hostname"), "hello\n")
+        vm("down")
+        self.assertFalse((self.root / "var/lib/shoal-vm").exists())
 
 
 if __name__ == "__main__":
