@@ -29,6 +29,7 @@ nav:
       - concepts.md
       - install.md
       - getting-started.md
+      - guides/test-clusters.md
       - guides/deploy.md
       - guides/remote.md
       - guides/migrating-from-swarm.md
