@@ -1,7 +1,7 @@
 """Runs a cluster of virtual machines. It works like deploy/lab, but each host has its own kernel.
 
 usage: deploy/vm COMMAND
-  up [N] [OPTION]...      Create or boot machines h1..hN (at most 9; default: the existing ones).
+  up [N] [OPTION]...      Create or boot machines h1..hN (at most 9); without N, only boot.
                           It installs missing packages, and builds Shoal if there is no build.
     --managers M          h1 runs `shoal init` and the others join; the first M are managers
     --no-join             Create no cluster

@@ -34,12 +34,13 @@ class Plan:
         self.cluster = cluster
         words, pairs = split(arguments, SWITCHES, VALUED)
         options = dict(pairs)
+        # Without a number, machines that the user has kept out of the cluster stay out.
+        self.join = "--no-join" not in options and (bool(words) or "--managers" in options)
         if not words and cluster.machines():
             words = [str(cluster.machines()[-1].number)]
         count = number(" ".join(words), MAX_MACHINES, "up")
         self.names = [f"h{i}" for i in range(1, count + 1)]
         self.managers = number(options.get("--managers", "1"), count, "--managers")
-        self.join = "--no-join" not in options
         self.kvm, self.internet = "--kvm" in options, "--internet" in options
         self.package = Path(options["--package"]).resolve() if "--package" in options else None
 

@@ -59,6 +59,9 @@ def join_all(machines: list[Machine], managers: int) -> None:
     # Managers one after the other: each changes the members of the quorum that accepts the next.
     for machine in others[:managers - 1]:
         join_as("manager", machine)
+        if (machine.dir / "joined").read_text() == "worker":
+            say(f"{machine.name} has joined as a worker, and keeps its role. To change that, run: "
+                f"{first.cluster.command} exec h1 -- shoal node promote {machine.name}")
     in_parallel(lambda machine: join_as("worker", machine), others[managers - 1:])
 
 
@@ -114,19 +117,19 @@ def choose_accelerator(cluster: Cluster, plan: Plan, settings: Settings) -> None
         say("The CPUs are emulated. This machine has /dev/kvm, so --kvm may be much faster.")
 
 
-def print_next_steps(cluster: Cluster, plan: Plan) -> None:
+def print_next_steps(cluster: Cluster) -> None:
     vm, directory = cluster.command, Machine(cluster, "h1").dir
-    print("\nThe cluster is ready." if plan.join else "\nThe machines are ready.",
+    joined = has_joined(Machine(cluster, "h1"))
+    print("\nThe cluster is ready." if joined else "\nThe machines are ready.",
           "Try these commands:\n")
     for command in (f"{vm} shell h1",
                     f"{vm} exec h1 -- shoal run --rm busybox echo hello",
-                    f"docker -H unix://{directory}/docker.sock {'node ls' if plan.join else 'ps'}",
+                    f"docker -H unix://{directory}/docker.sock {'node ls' if joined else 'ps'}",
                     f"{vm} shutdown"):
         print(f"    {command}")
     print("\nThe guide is docs/guides/test-clusters.md.")
     if not cluster.uplink.is_wanted():
-        print(f"To let the machines pull images, run: {vm} up --internet" +
-              ("" if plan.join else " --no-join"))
+        print(f"To let the machines pull images, run: {vm} up --internet")
 
 
 def up(cluster: Cluster, arguments: list[str]) -> None:
@@ -170,4 +173,4 @@ def up(cluster: Cluster, arguments: list[str]) -> None:
                 else:
                     cluster.down()
                 raise
-    print_next_steps(cluster, plan)
+    print_next_steps(cluster)

@@ -68,6 +68,13 @@ class Arguments(unittest.TestCase):
         (name, added), = self.plan("2 --cpus 4").items()
         self.assertEqual((name, added.systemd, added.cpus, added.disk), ("h2", True, 4, 4096))
 
+    def test_up_without_a_number_only_boots(self):
+        self.add("h1")
+        self.add("h2")
+        plan = Plan(self.cluster, [])
+        self.assertEqual((plan.names, plan.join), (["h1", "h2"], False))
+        self.assertTrue(Plan(self.cluster, ["2"]).join)
+
     def test_an_option_that_would_change_nothing_is_refused(self):
         self.add("h1", cpus=2, kernel="stable")
         self.add("h2", cpus=2, kernel="sid")

@@ -47,9 +47,9 @@ class Kernels(OuterTest):
     def step_the_tunnels_segment_size_is_set_at_the_attach(self):
         """Old kernels overwrite that of a new veth peer, which the daemon would later repair."""
         for host in HOSTS:
-            printed = self.vm.paste(host, "ip netns add plain\n"
-                                          "shoal attach tunnel --netns /run/netns/plain\n"
-                                          "ip -n plain -d link show eth0")
+            self.vm.on(host, "ip", "netns", "add", "plain")
+            self.vm.shoal(host, "attach", "tunnel", "--netns=/run/netns/plain", f"--name=ns-{host}")
+            printed = self.vm.on(host, "ip", "-n", "plain", "-d", "link", "show", "eth0").stdout
             self.assertLess(int(re.search(r"gso_max_size (\d+)", printed)[1]), 65536, host)
 
     def step_virtual_ip_and_routing_mesh(self):

@@ -39,6 +39,8 @@ class OuterTest(unittest.TestCase):
             timeout=SLOW_SECONDS)
         self.files = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.vm = Machines()
+        if BIN.resolve() == (SOURCE / "build/release/bin").resolve():  # as a user would run it
+            self.vm.environment.pop("SHOAL_BIN_DIR", None)
         self.vm.guard()
         self.addCleanup(self.vm.down)
         self.directory = Path("/var/lib/shoal-vm", self.vm.name)
