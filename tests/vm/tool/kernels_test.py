@@ -66,7 +66,8 @@ class Kernels(OuterTest):
     def step_policy(self):
         for host in HOSTS:
             self.vm.shoal(host, "run", "-d", "--name", f"guarded-{host}", "--hostname", "guarded",
-                          "--network", "clear", "--label", "shoal.allow.in=container:box-h2", *SERVE)
+                          "--network", "clear", "--label", "shoal.allow.in=container:box-h2",
+                          *SERVE)
         for host in HOSTS:
             self.reaches("h2", f"guarded-{host}", "guarded")
         for host, peer in (("h1", "h3"), ("h3", "h1")):
