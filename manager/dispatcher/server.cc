@@ -5,6 +5,7 @@
 #include "manager/control/commands.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
+#include "manager/control/returning_endpoints.h"
 #include "manager/dispatcher/wire.h"
 #include "model/spec/ipv6_sysctls.h"
 #include "model/wire/common_wire.h"
@@ -290,8 +291,9 @@ void DispatcherServer::handle(const Unary& call, const dispatch::AttachEndpointR
     if (!request.endpoint_id().empty()) id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));
     auto spec = SHOAL_TRY(wire::from_wire(request.spec()));
     SHOAL_TRY(check_encryption(request.network(), node));
-    return control::attach_endpoint(replica_.store(), id, request.network(), node, std::move(spec),
-                                    {replica_.wall(), replica_.rng()});
+    const control::PreviousLease previous = SHOAL_TRY(wire::previous_lease_of(request));
+    return control::attach_returning(replica_.store(), id, request.network(), node, std::move(spec),
+                                     previous, {replica_.wall(), replica_.rng()});
   };
   change(replica_, build, [this, call, &request, response](const Result<Answer>& answer) {
     --unary_calls_;

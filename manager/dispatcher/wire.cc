@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "model/spec/task_spec.h"
+#include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
@@ -85,6 +86,19 @@ Result<Registration> from_wire(const dispatch::Register& message) {
     std::memcpy(digest.data(), next, digest.size());
     next += digest.size();
   }
+  return out;
+}
+
+Result<control::PreviousLease> previous_lease_of(const dispatch::AttachEndpointRequest& message) {
+  constexpr size_t kFamilies = 2;
+  const auto parse = [](const std::string& text) {
+    return parsed<Ip>(text, "a preferred address");
+  };
+  control::PreviousLease out;
+  out.preferred =
+      SHOAL_TRY(list<Ip>(message.preferred_addresses(), "preferred addresses", kFamilies, parse));
+  out.replaces = SHOAL_TRY(optional_id<EndpointId>(message.replaces()));
+  out.confirmed_at = {message.confirmed_at()};
   return out;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/types/result.h"
+#include "manager/control/returning_endpoints.h"
 #include "model/assignment_parts.h"
 #include "model/host_claim.h"
 #include "model/session_messages.h"
@@ -20,5 +21,6 @@ struct Registration {
   std::optional<PartOffer> offer;
 };
 Result<Registration> from_wire(const dispatch::Register& message);
+Result<control::PreviousLease> previous_lease_of(const dispatch::AttachEndpointRequest& message);
 
 }  // namespace shoal::manager::wire
