@@ -29,6 +29,7 @@ struct EndpointShare {
   bool ranked = false;             // as Attachment::ranked
   // The container's bindings before the change. A host port that was assigned keeps its number.
   std::vector<std::string> earlier_bindings;
+  bool connects = false;  // The change adds a network, so it must close none of those bindings.
 };
 
 }  // namespace shoal::worker

@@ -2,6 +2,7 @@
 // local_networks.h.
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "worker/host/local/local_networks.h"
@@ -33,6 +34,26 @@ std::vector<std::string> with_earlier_host_ports(const EndpointShare& share) {
     if (!spec.host_ip) text.erase(0, text.find(':') + 1);
   }
   return out;
+}
+
+// Returns the earlier bindings as mappings, if plain mappings would close some of them on this
+// network. The relay then serves IPv6 for an endpoint that has only IPv4.
+std::optional<std::vector<std::string>> bindings_to_keep(const EndpointShare& share,
+                                                         const PublishGround& ground) {
+  const bool narrows = ground.default_ip != Ip();
+  if (narrows && !share.connects) return std::nullopt;
+  std::set<std::string> kept;
+  bool closes = false;
+  for (const std::string& text : share.earlier_bindings) {
+    const Result<PortBinding> old = parse_port_binding(text);
+    if (!old || old->is_routed()) return std::nullopt;
+    if (!plan_ports({text}, ground)) continue;
+    kept.insert(text);
+    const bool lacks_family = old->host_ip.is_v6() && !ground.has_v6;
+    closes = closes || (old->host_ip.is_unspecified() && (narrows || lacks_family));
+  }
+  if (!closes) return std::nullopt;
+  return std::vector(kept.begin(), kept.end());
 }
 
 }  // namespace
@@ -83,7 +104,15 @@ void LocalNetworks::set_share(const EndpointId& id, const EndpointShare& share,
     release_ports(id, by_gwbridge);
     gwbridge_.when_led(record->space, [=, this](const Status&) {
       if (share.ports.empty()) return answer(record->endpoint);
-      publish_share(*record, with_earlier_host_ports(share), by_gwbridge, answer);
+      std::optional<std::vector<std::string>> kept;
+      if (const manager::Network* network = book_->network(record->endpoint.network_id);
+          network != nullptr && !by_gwbridge) {
+        const Ip default_ip = book_->driver(network->id).publishes_at(*network);
+        PublishGround ground = ground_of(*network, default_ip, record->endpoint);
+        ground.may_relay = own_relay_target(record->endpoint).any_address;
+        kept = bindings_to_keep(share, ground);
+      }
+      publish_share(*record, kept.value_or(with_earlier_host_ports(share)), by_gwbridge, answer);
     });
   });
 }
