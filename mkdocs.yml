@@ -88,6 +88,7 @@ nav:
           - internals/container-runtime.md
           - internals/edge-policy.md
           - internals/lab.md
+          - internals/leases.md
           - internals/network-policy.md
           - internals/swarm-comparison.md
           - internals/container-comparison.md

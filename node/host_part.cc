@@ -15,6 +15,7 @@
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/local/predefined.h"
 #include "worker/overlay/worker.h"
+#include "worker/runtime/containerd/leftovers.h"
 #include "worker/sandbox/external/mount_watch.h"
 
 namespace shoal::node {
@@ -49,6 +50,16 @@ std::optional<manager::Network> find_in_cluster(const worker::Catalogue* catalog
 Duration hold_of(const Config& config) {
   if (!config.data_plane_hold) return worker::dataplane::kDefaultHold;
   return std::chrono::seconds(*config.data_plane_hold);
+}
+
+// A host that has only volumes may never get a containerd.
+bool has_containers(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (worker::is_container_id(at->path().filename().string())) return true;
+  }
+  return false;
 }
 
 std::string data_plane_program() {
@@ -90,6 +101,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   part->sandboxes_ = std::make_unique<worker::Sandboxes>(
       worker::Sandboxes::Ports{*part->resolvers_, clock, rng, post, make_timer,
                                std::make_shared<worker::MountWatch>(strand)});
+  if (has_containers(paths.containers_dir)) part->sandboxes_->leases().await_containers();
 
   worker::HostPlaneOptions options;
   options.run_dir = paths.run_dir;

@@ -5,9 +5,12 @@
 #include "api/backend/name_precedence.h"
 #include "base/types/error_reason.h"
 #include "manager/security/data_key.h"
+#include "model/container/ipv6_option.h"
+#include "model/ipam/address_space.h"
 #include "model/policy/networks.h"
 #include "model/policy/rules.h"
 #include "model/quote.h"
+#include "model/rules/rules.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "worker/host/drivers/endpoint_options.h"
@@ -107,8 +110,12 @@ Result<std::vector<std::string>> read_ports(
 }
 
 worker::ContainerNetworks Attachments::for_containers() {
-  return {
-      std::bind_front(&Attachments::attach, this),
+  worker::ContainerNetworks networks{
+      [this](control::AttachRequest request, rpc::Deadline deadline,
+             Done<control::AttachResponse> done) {
+        attach(std::move(request), std::nullopt, deadline,
+               [done = std::move(done)](const auto& attached) { done(to_wire(attached)); });
+      },
       std::bind_front(&Attachments::detach, this),
       [this](std::string network, Done<worker::FoundNetwork> done) {
         strand_.post([this, network = std::move(network), done = std::move(done)] {
@@ -152,6 +159,60 @@ worker::ContainerNetworks Attachments::for_containers() {
         });
       },
       std::bind_front(&Attachments::set_share, this)};
+  add_lease_calls(networks);
+  return networks;
+}
+
+void Attachments::add_lease_calls(worker::ContainerNetworks& networks) {
+  networks.lease = std::bind_front(&Attachments::attach, this);
+  networks.with_leases = [this](std::function<void(worker::LeaseKeeper*)> work) {
+    strand_.post([this, work = std::move(work)] {
+      const bool runs = parts_.require_running() && parts_.local != nullptr;
+      work(runs ? &parts_.local->sandboxes().leases() : nullptr);
+    });
+  };
+  networks.report_lease = [this, with_leases = networks.with_leases](
+                              const manager::Endpoint& endpoint, bool hold,
+                              const Done<worker::LeaseReport>& done) {
+    with_leases([=, this](worker::LeaseKeeper* keeper) {
+      const bool overlay = worker::LeaseKeeper::scope_of(endpoint) == worker::Scope::kOverlay;
+      if (keeper == nullptr || (overlay && parts_.in_cluster && parts_.worker == nullptr)) {
+        return done(unavailable("the network's driver does not run"));
+      }
+      done(keeper->report(endpoint, hold));
+    });
+  };
+  networks.check_settings = [this](const std::string& network, const common::EndpointSpec& spec,
+                                   const std::function<void(Status)>& done) {
+    strand_.post([=, this] { done(check_settings(network, spec)); });
+  };
+}
+
+// The name is checked with the container. The ports and "host-gateway" may go to a network that is
+// connected later, and a missing network may be created later.
+Status Attachments::check_settings(const std::string& network, common::EndpointSpec spec) const {
+  const Result<manager::Network> found = find_network(network);
+  if (!found) return ok_status();
+  spec.set_name("container");
+  spec.clear_ports();
+  manager::EndpointSpec settings = SHOAL_TRY(manager::wire::from_wire(spec));
+  SHOAL_TRY(worker::check_link_local(settings.link_local));
+  SHOAL_TRY(worker::check_names(settings.names, true));
+  std::string ifname;
+  SHOAL_TRY(worker::take_ifname(settings.driver_options, ifname));
+  if (parts_.local != nullptr && is_local(network)) {
+    SHOAL_TRY(parts_.local->book().check_settings(found->id, settings));
+  }
+  if ((found->spec.driver == "overlay" || found->spec.swarm_scope) && !found->spec.attachable) {
+    return permission_denied("network \"" + found->spec.name +
+                             "\" is not attachable: create it with --attachable");
+  }
+  if (found->spec.driver != "overlay") return ok_status();
+  SHOAL_TRY(manager::check_endpoint_spec(settings));
+  SHOAL_TRY(manager::check_has_family(settings.driver_options, found->spec));
+  if (settings.addresses.empty()) return ok_status();
+  SHOAL_TRY(manager::AddressSpace(*found).choose(settings.addresses, WallTime()));
+  return ok_status();
 }
 
 void Attachments::set_share(const std::string& id, const worker::EndpointShare& share,
@@ -189,19 +250,25 @@ Status Attachments::require_cluster() const {
 }
 
 // This host's own networks come first: their names are found as long as the host knows them.
-void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
-                         Done<control::AttachResponse> done) {
-  strand_.post([this, request = std::move(request), deadline, done = std::move(done)] {
+void Attachments::attach(control::AttachRequest request, std::optional<worker::LeaseClaim> claim,
+                         rpc::Deadline deadline, Done<worker::Attached> done) {
+  strand_.post([this, request = std::move(request), claim = std::move(claim), deadline,
+                done = std::move(done)] {
     if (const Status running = parts_.require_running(); !running) return done(running.error());
     const bool may_be_local = parts_.local != nullptr && request.endpoint_id().empty();
     std::optional<manager::Network> swarm_scoped;
     if (may_be_local) swarm_scoped = parts_.local->swarm_networks().find(request.network());
     const bool local = may_be_local && (swarm_scoped || is_local(request.network()));
-    if (const Status possible = local ? ok_status() : require_cluster(); !possible) {
+    // A held lease needs no manager, so it works while this node's manager is locked.
+    const bool resumes = claim && claim->last && parts_.worker != nullptr &&
+                         parts_.local != nullptr &&
+                         parts_.local->sandboxes().leases().holds(claim->last->endpoint.id);
+    if (const Status possible = local || resumes ? ok_status() : require_cluster(); !possible) {
       return done(possible.error());
     }
     Result<worker::AttachRequest> out = from_wire(request);
     if (!out) return done(out.error());
+    out->claim = claim;
     if (const Status found = resolve_endpoint(*out); !found) return done(found.error());
     if (const Status possible = worker::check_link_local(out->spec.link_local); !possible) {
       return done(possible.error());
@@ -215,9 +282,9 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
     }
     out->deadline = attach_deadline(clock_, deadline);
     const auto answer = [this, done](const Result<worker::Attached>& attached) {
-      if (!attached || parts_.local == nullptr) return done(to_wire(attached));
+      if (!attached || parts_.local == nullptr) return done(attached);
       // Who starts a workload next wants its names.
-      parts_.after_name_files([done, attached] { done(to_wire(attached)); });
+      parts_.after_name_files([done, attached] { done(attached); });
     };
     if (swarm_scoped) {
       return parts_.local->swarm_networks().attach<worker::Attached>(
@@ -227,12 +294,12 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
     if (local) return parts_.local->attach(std::move(*out), answer);
     // A new network reaches this node a moment after it was created. If it has swarm scope, the
     // leader refuses to allocate, and a later attempt finds it here.
-    parts_.worker->attach(std::move(*out), [this, request, deadline, done,
+    parts_.worker->attach(std::move(*out), [this, request, claim, deadline, done,
                                             answer](const Result<worker::Attached>& attached) {
       const bool early = !attached && attached.error().code == ErrorClass::kConflict &&
                          attached.error().reason == ErrorReason::kNetworkNotOnHost &&
                          patience_until(deadline) > Duration::zero();
-      if (early) return attach(request, deadline, done);
+      if (early) return attach(request, claim, deadline, done);
       answer(attached);
     });
   });

@@ -36,8 +36,9 @@ class Attachments {
   void set_share(const std::string& id, const worker::EndpointShare& share,
                  const Done<common::Endpoint>& done);
   // `deadline`: when the caller stops waiting.
-  void attach(control::AttachRequest request, rpc::Deadline deadline,
-              Done<control::AttachResponse> done);
+  void attach(control::AttachRequest request, std::optional<worker::LeaseClaim> claim,
+              rpc::Deadline deadline, Done<worker::Attached> done);
+  void add_lease_calls(worker::ContainerNetworks& networks);
   void detach(control::DetachRequest request, Done<control::DetachResponse> done);
 
   // On the strand: what concerns the cluster can be asked for here.
@@ -45,6 +46,7 @@ class Attachments {
   // Refuses an endpoint whose policy its network or the cluster cannot enforce.
   Status check_policy(const worker::AttachRequest& request,
                       const std::optional<manager::Network>& swarm_scoped) const;
+  Status check_settings(const std::string& network, common::EndpointSpec spec) const;
   bool is_local(const std::string& network) const;
   Result<manager::Network> find_network(const std::string& network) const;
   Result<common::Endpoint> find_endpoint(const std::string& network,

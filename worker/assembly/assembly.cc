@@ -66,8 +66,10 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
   worker_ = std::make_unique<Worker>(
       WorkerConfig{config.self, location_.data_path, location_.vtep, config.claims_dir},
       worker_ports(config));
+  first_authority_ = first_authority(config);
   withdrawals_ =
-      std::make_unique<WithdrawalExchange>(config.self, first_authority(config), *worker_, strand_);
+      std::make_unique<WithdrawalExchange>(config.self, first_authority_, *worker_, strand_);
+  review_lease_trust();
   session_->set_health_source(hooks_.health);
   worker_->membership().allow(session_->identity_guard().standing().may_gossip);
   // The start may create gateway endpoints, which need their policies.
@@ -174,6 +176,7 @@ Ports Assembly::worker_ports(const AssemblyConfig& config) {
   ports.on_task_gone = [this](const TaskId& task) {
     if (tasks_) tasks_->on_namespace_gone(task);
   };
+  ports.generation = [this] { return session_->fence().record().generation.value_or(0); };
   return ports;
 }
 
@@ -246,6 +249,10 @@ void Assembly::subscribe_to_assignments() {
 
 void Assembly::follow_policies() {
   ports_->follow_policies(&worker_->catalogue(), &worker_->policies());
+}
+
+void Assembly::review_lease_trust() {
+  worker_->set_lease_trust(lease_trust(participation(), first_authority_, status_.removed()));
 }
 
 Participation Assembly::participation() const {
@@ -323,6 +330,7 @@ void Assembly::on_session(bool active, const HostPort& manager, const Error& err
   if (active) {
     status_.on_active();
     worker_->on_session(true);
+    review_lease_trust();
     return hooks_.on_registered();
   }
   const auto change = status_.on_lost(manager, error, session_->fence(), clock_.now());
@@ -336,11 +344,13 @@ void Assembly::on_session(bool active, const HostPort& manager, const Error& err
                error.message);
   }
   worker_->on_session(false);
+  review_lease_trust();
 }
 
 void Assembly::on_standing(const Standing& standing) {
   worker_->membership().allow(standing.may_gossip);
   if (standing.accepted) withdrawals_->confirm();
+  review_lease_trust();
   if (tasks_ && !participation().owns_tasks()) tasks_->on_assignments({.complete = true});
   hooks_.on_standing(standing);
 }

@@ -72,6 +72,7 @@ class Assembly final : private SessionObserver {
   void start_tasks(const AssemblyConfig& config);
   void subscribe_to_assignments();
   void follow_policies();
+  void review_lease_trust();
   Participation participation() const;
   bool has_workloads() const;
 
@@ -95,6 +96,7 @@ class Assembly final : private SessionObserver {
   NodeLocation location_;
   SessionStatus status_;
   bool leaving_ = false;
+  Authority first_authority_ = Authority::kNone;
   RoutingMesh mesh_;
   std::unique_ptr<SessionClient> session_;
   std::unique_ptr<Worker> worker_;

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "model/objects.h"
+#include "worker/overlay/lease_trust.h"
 #include "worker/service/floating_ip/election.h"
 #include "worker/session/identity_guard.h"
 
@@ -41,6 +42,14 @@ inline Authority authority_of(StateOrigin::Kind origin, bool has_registered_addr
   if (origin == StateOrigin::Kind::kThisBoot) return Authority::kConfirmed;
   const bool rebooted = origin == StateOrigin::Kind::kEarlierBoot && has_registered_address;
   return rebooted ? Authority::kUnconfirmed : Authority::kNone;
+}
+
+// A host that has rebooted with its registered address is trusted as soon as it may gossip.
+inline LeaseTrust lease_trust(const Participation& node, Authority at_start, bool removed) {
+  if (removed || node.leaving) return LeaseTrust::kRemoved;
+  const bool is_original = node.standing.may_gossip && at_start != Authority::kNone;
+  const bool trusted = !node.refused && (node.standing.accepted || is_original);
+  return trusted ? LeaseTrust::kTrusted : LeaseTrust::kUnconfirmed;
 }
 
 }  // namespace shoal::worker

@@ -60,5 +60,18 @@ TEST_F(ParticipationTest, AnEmptyNodeIsNotKeptAndReadsNoFile) {
   EXPECT_FALSE(node.wants_keeping(false));
 }
 
+TEST_F(ParticipationTest, APossibleCloneOrARemovedNodeUsesNoStoredLease) {
+  node.standing = {};
+  EXPECT_EQ(lease_trust(node, Authority::kUnconfirmed, false), LeaseTrust::kTrusted);
+  EXPECT_EQ(lease_trust(node, Authority::kNone, false), LeaseTrust::kUnconfirmed);
+  node.standing.may_gossip = false;
+  EXPECT_EQ(lease_trust(node, Authority::kUnconfirmed, false), LeaseTrust::kUnconfirmed);
+  node.standing.accepted = true;
+  EXPECT_EQ(lease_trust(node, Authority::kNone, false), LeaseTrust::kTrusted);
+  node.refused = true;
+  EXPECT_EQ(lease_trust(node, Authority::kConfirmed, false), LeaseTrust::kUnconfirmed);
+  EXPECT_EQ(lease_trust(node, Authority::kConfirmed, true), LeaseTrust::kRemoved);
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -31,7 +31,14 @@ void DesiredState::update_endpoints() {
   for (const EndpointId& id : sandboxes.take_changed_overlays()) {
     const auto local = context_.locals().find(id);
     std::optional<LocalEndpoint> wanted;
-    if (local != context_.locals().end() && local->second.plumbed) {
+    const bool plumbed = local != context_.locals().end() && local->second.plumbed;
+    suspended_.erase(id);
+    if (plumbed && local->second.suspended && local->second.attached() &&
+        !local->second.record.is_pinned()) {
+      const Attachment& record = local->second.record;
+      suspended_[id] = {id, record.endpoint.network_id, record.space};
+    }
+    if (plumbed && !suspended_.contains(id)) {
       const Attachment& record = local->second.record;
       wanted = local_endpoint_of(record, sandboxes.resolvers().port(record.space));
       wanted->siblings = sandboxes.table().siblings_of(local->second);
@@ -101,6 +108,7 @@ WorkerState DesiredState::build() {
     if (!removal.in_kernel) continue;
     state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
   }
+  for (const auto& [id, endpoint] : suspended_) state.departed.push_back(endpoint);
   const auto& nodes = context_.catalogue().nodes();
   if (const auto own = nodes.find(context_.self); own != nodes.end()) {
     state.gossip_port = own->second.addresses.gossip.value_or(HostPort()).port;

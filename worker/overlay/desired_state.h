@@ -42,6 +42,7 @@ class DesiredState {
   const Sources sources_;
   WorkerState kept_;  // It has only the local endpoints, their networks and the tunnel hosts.
   std::map<NetworkId, size_t> endpoints_on_;
+  std::map<EndpointId, DepartedEndpoint> suspended_;
   std::map<NetworkId, SharedList<Ip>> vips_;
   bool networks_stale_ = true;
   bool vips_stale_ = true;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "model/container/long_names.h"
 
 namespace shoal::worker {
@@ -13,6 +14,26 @@ namespace {
 // Any lease may hold them, because a pending release remembers only its name.
 bool asks_for_addresses(const manager::EndpointSpec& spec) {
   return !spec.addresses.empty() || spec.mac.has_value();
+}
+
+manager::EndpointSpec with_terms(const AllocateRequest& asked) {
+  manager::EndpointSpec spec = asked.spec;
+  const std::vector<Ip>& preferred = asked.terms.addresses;
+  spec.addresses.insert(spec.addresses.end(), preferred.begin(), preferred.end());
+  if (asked.terms.mac) spec.mac = asked.terms.mac;
+  return spec;
+}
+
+// The address of one family may be free although that of the other is taken.
+std::vector<LeaseTerms> fallbacks_of(const LeaseTerms& terms) {
+  std::vector<LeaseTerms> out;
+  if (terms.addresses.empty() && !terms.mac) return out;
+  out.push_back({{}, {}, terms.replaces, terms.confirmed_at});
+  if (terms.addresses.size() < 2) return out;
+  for (const Ip& ip : terms.addresses) {
+    out.insert(out.begin() + 1, {{ip}, terms.mac, terms.replaces, terms.confirmed_at});
+  }
+  return out;
 }
 
 }  // namespace
@@ -33,10 +54,35 @@ void OverlayLeases::acquire(AllocateRequest asked, std::function<void(Result<Lea
   request->done = std::move(done);
   requests_.insert(request);
   if (request->asked.preallocated) return take_assigned(request);
+  request->fallbacks = fallbacks_of(request->asked.terms);
   ask(request);
 }
 
+// A node with a session waits for its first assignments, which may revoke the lease.
+void OverlayLeases::resume(const RequestPtr& request) {
+  manager::Endpoint endpoint = request->asked.resumed.value_or(manager::Endpoint());
+  if (!ports_.sandboxes.leases().holds(endpoint.id)) {
+    return finish(request, conflict("the lease of endpoint " + endpoint.id.str() + " has ended"));
+  }
+  const auto network = catalogue_.networks().find(endpoint.network_id);
+  const bool informed = assigned_ || request->timed_out || !ports_.managers.reachable();
+  if (trust_ == LeaseTrust::kTrusted && network != catalogue_.networks().end() && informed) {
+    endpoint.spec = request->asked.spec;
+    endpoint.ports.clear();
+    endpoint.created_at = ports_.clock.wall();  // It orders the endpoints of a namespace.
+    return finish(request, Lease{std::move(endpoint), *network->second});
+  }
+  if (!request->timed_out && trust_ != LeaseTrust::kRemoved) return start_timer(request);
+  finish(request, unavailable("this host cannot use its stored overlay addresses until a leader "
+                              "accepts it: see `shoal status`"));
+}
+
+void OverlayLeases::set_trust(LeaseTrust trust) {
+  if (std::exchange(trust_, trust) != trust) retry_waiting();
+}
+
 void OverlayLeases::take_assigned(const RequestPtr& request) {
+  if (request->asked.resumed) return resume(request);
   const EndpointId& id = request->asked.id;
   const auto assigned = catalogue_.endpoints().find(id);
   if (assigned == catalogue_.endpoints().end()) {
@@ -62,9 +108,9 @@ void OverlayLeases::ask(const RequestPtr& request) {
   request->name_released = false;
   ports_.managers.hurry();
   const AllocateRequest& asked = request->asked;
-  manager::EndpointSpec spec = asked.spec;
+  manager::EndpointSpec spec = with_terms(asked);
   if (request->abbreviated) spec.name = abbreviate_name(spec.name);
-  ports_.managers.attach(asked.id, asked.network, spec, asked.deadline,
+  ports_.managers.attach(asked.id, asked.network, spec, asked.terms, asked.deadline,
                          [this, watch = lifetime_.watch(), request](Result<Lease> lease) {
                            if (!watch.ended()) on_answer(request, std::move(lease));
                          });
@@ -81,13 +127,37 @@ void OverlayLeases::on_answer(const RequestPtr& request, Result<Lease> lease) {
     request->abbreviated = true;
     return ask(request);
   }
-  if (lease && request->abbreviated) lease->endpoint.spec.name = request->asked.spec.name;
-  const bool in_use = !lease && lease.error().code == ErrorClass::kAlreadyExists;
-  if (!in_use || request->timed_out) return finish(request, std::move(lease));
+  if (lease) {
+    manager::EndpointSpec& spec = lease->endpoint.spec;
+    if (request->abbreviated) spec.name = request->asked.spec.name;
+    // The terms were not the user's request.
+    spec.addresses = request->asked.spec.addresses;
+    spec.mac = request->asked.spec.mac;
+    return finish(request, std::move(lease));
+  }
+  if (lease.error().code != ErrorClass::kAlreadyExists || request->timed_out) {
+    return on_refused(request, lease.error());
+  }
   start_timer(request);
   if (request->name_released) return ask(request);
-  if (!may_be_released_soon(request->asked.spec)) return finish(request, std::move(lease));
+  if (!may_be_released_soon(with_terms(request->asked))) return on_refused(request, lease.error());
   request->name_in_use = lease.error();
+}
+
+void OverlayLeases::on_refused(const RequestPtr& request, Error error) {
+  const bool taken = error.code == ErrorClass::kAlreadyExists;
+  // A manager before 0.2.0 cannot assign a MAC, and a network may have other subnets now.
+  const bool of_terms = taken || error.code == ErrorClass::kInvalidArgument ||
+                        error.code == ErrorClass::kUnimplemented;
+  if (of_terms && !request->fallbacks.empty()) {
+    request->asked.terms = std::move(request->fallbacks.back());
+    request->fallbacks.pop_back();
+    return ask(request);
+  }
+  if (taken && !request->asked.terms.replaces.empty()) {
+    error.reason = ErrorReason::kStaysDisconnected;
+  }
+  finish(request, std::move(error));
 }
 
 void OverlayLeases::start_timer(const RequestPtr& request) {
@@ -98,7 +168,7 @@ void OverlayLeases::start_timer(const RequestPtr& request) {
                             const RequestPtr late = weak.lock();
                             late->timed_out = true;
                             if (late->asked.preallocated) return take_assigned(late);
-                            if (const auto error = late->name_in_use) finish(late, *error);
+                            if (const auto error = late->name_in_use) on_refused(late, *error);
                           });
 }
 
@@ -113,7 +183,7 @@ void OverlayLeases::retry_waiting() {
     if (!requests_.contains(request)) continue;
     if (request->asked.preallocated) {
       take_assigned(request);
-    } else if (request->name_in_use && !may_be_released_soon(request->asked.spec)) {
+    } else if (request->name_in_use && !may_be_released_soon(with_terms(request->asked))) {
       ask(request);
     }
   }
@@ -163,7 +233,8 @@ void OverlayLeases::when_reachable(std::function<void(Status)> done) {
 
 void OverlayLeases::release(const manager::Endpoint& endpoint, bool awaited,
                             std::function<void()> done) {
-  if (revoked_.erase(endpoint.id) != 0 || !endpoint.task_id.empty()) {
+  if (revoked_.erase(endpoint.id) != 0 || !endpoint.task_id.empty() ||
+      ports_.sandboxes.leases().holds(endpoint.id)) {
     ports_.sandboxes.on_released(Scope::kOverlay, endpoint.id);
     retry_waiting();
     return done();
@@ -217,7 +288,7 @@ void OverlayLeases::send_release(const EndpointId& id, std::function<void()> don
         const std::string name = pending_.extract(id).mapped();
         for (const RequestPtr& request : requests_) {
           const bool same = name.empty() || name == short_form_of(request->asked.spec.name);
-          if (same || asks_for_addresses(request->asked.spec)) request->name_released = true;
+          if (same || asks_for_addresses(with_terms(request->asked))) request->name_released = true;
         }
         ports_.sandboxes.on_released(Scope::kOverlay, id);
         retry_waiting();

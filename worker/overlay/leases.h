@@ -6,6 +6,8 @@
 //     request waits for that release and is repeated. This is normal after a power failure.
 //   - If a manager is too old for a long name, the lease gets the name's abbreviation. This host
 //     and gossip still use the whole name.
+//   - A parked lease is resumed without a call, unless this host's identity is in doubt.
+//   - If the managers refuse a container's previous addresses, the request is repeated with fewer.
 //
 // The strand owns this object, and every callback runs on the strand.
 #pragma once
@@ -16,9 +18,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/types/backoff.h"
 #include "base/types/lifetime.h"
+#include "worker/overlay/lease_trust.h"
 #include "worker/overlay/ports.h"
 
 namespace shoal::worker {
@@ -52,6 +56,10 @@ class OverlayLeases {
   // The managers have revoked this lease, so release() need not call them.
   void note_revoked(const EndpointId& id) { revoked_.insert(id); }
 
+  bool is_releasing(const EndpointId& id) const { return pending_.contains(id); }
+  LeaseTrust trust() const { return trust_; }
+  void set_trust(LeaseTrust trust);
+
   void on_session();
   // `complete` means that the managers have now listed every lease of this host.
   void on_assignments(bool complete);
@@ -61,8 +69,9 @@ class OverlayLeases {
   struct Request {
     AllocateRequest asked;
     std::function<void(Result<Lease>)> done;
-    std::optional<Error> name_in_use;  // set while the request waits for a release
-    bool name_released = false;        // a release of that name finished during the call
+    std::optional<Error> name_in_use;   // set while the request waits for a release
+    bool name_released = false;         // a release of that name finished during the call
+    std::vector<LeaseTerms> fallbacks;  // for `asked.terms`; the last one is tried first
     bool abbreviated = false;
     bool timed_out = false;
     std::unique_ptr<Timer> timer;
@@ -74,6 +83,8 @@ class OverlayLeases {
   using RequestPtr = std::shared_ptr<Request>;
 
   void take_assigned(const RequestPtr& request);
+  void resume(const RequestPtr& request);
+  void on_refused(const RequestPtr& request, Error error);
   void ask(const RequestPtr& request);
   void on_answer(const RequestPtr& request, Result<Lease> lease);
   void start_timer(const RequestPtr& request);
@@ -94,6 +105,7 @@ class OverlayLeases {
   std::set<EndpointId> releasing_;
   std::set<EndpointId> revoked_;
   bool assigned_ = false;  // a complete assignment has arrived
+  LeaseTrust trust_ = LeaseTrust::kTrusted;
   std::unique_ptr<Timer> retry_timer_;
   Duration release_delay_{};  // before the last retry that no attach was waiting for
 };

@@ -31,6 +31,8 @@ EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
   if (!vxlan::kernel_has_ipv6()) std::erase_if(out.ips, [](const Ip& ip) { return ip.is_v6(); });
   out.mac = attachment.endpoint.mac;
   out.vtep = vtep;
+  if (attachment.generation) out.rank = {*attachment.generation, attachment.endpoint.version};
+  if (!carries_rank(out)) out.rank = {};  // This host must rank it as the others do.
   return out;
 }
 

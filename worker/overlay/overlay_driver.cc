@@ -21,10 +21,21 @@ OverlayDriver::OverlayDriver(WorkerContext& context, const Parts& parts)
     : context_(context),
       ports_(context.ports),
       parts_(parts),
-      leases_(context.ports, context.catalogue()) {
+      leases_(context.ports, context.catalogue()),
+      reconciler_(context, leases_, std::bind_front(&OverlayDriver::advertise, this)) {
+  // Gossip is in the middle of a change when it calls this.
+  parts_.peers.watch_locals([this](const std::string& key) {
+    ports_.post(context_.lifetime.guard([this, id = EndpointId(key)] {
+      const auto local = context_.locals().find(id);
+      if (local != context_.locals().end() && local->second.plumbed)
+        advertise(local->second.record);
+    }));
+  });
   context.assignments.subscribe(AssignmentStage::kSandboxes, "sandboxes",
                                 [this](const AssignmentChange& change) {
-                                  release_orphans(change.update);
+                                  for (const manager::Endpoint& each : change.update.endpoints) {
+                                    reconciler_.release_if_orphan(each);
+                                  }
                                   if (!networks_known_) sync_sandboxes();
                                 });
   context.assignments.subscribe(AssignmentStage::kEndpoints, "endpoints",
@@ -62,6 +73,21 @@ void OverlayDriver::resume() {
   sync_sandboxes();
   for (const auto& [id, local] : context_.locals()) advertise(local.record);
   mark_task_endpoints();
+  reconciler_.review_held();
+}
+
+void OverlayDriver::on_leases_restored() {
+  reconciler_.review_held();
+  for (const auto& [id, assigned] : context_.catalogue().endpoints()) {
+    reconciler_.release_if_orphan(assigned);
+  }
+  leases_.on_assignments(false);
+}
+
+bool OverlayDriver::can_allocate(const manager::Endpoint& endpoint) const {
+  if (!endpoint.task_id.empty()) return context_.catalogue().endpoints().contains(endpoint.id);
+  return leases_.trust() == LeaseTrust::kTrusted && network(endpoint.network_id) != nullptr &&
+         (ports_.managers.reachable() || ports_.sandboxes.leases().holds(endpoint.id));
 }
 
 void OverlayDriver::stop() {
@@ -85,13 +111,27 @@ void OverlayDriver::sync_sandboxes() {
 void OverlayDriver::advertise(const Attachment& attachment) {
   const manager::Endpoint& endpoint = attachment.endpoint;
   const EndpointRecord record = record_of(attachment, parts_.sites.vtep_on(endpoint.network_id));
-  ports_.sandboxes.names().upsert(name_entry(
-      endpoint.network_id, context_.network_name(endpoint.network_id), endpoint.id.str(), record));
+  const NetworkId& network = endpoint.network_id;
+  const std::string key = endpoint.id.str();
+  const uint64_t revision = parts_.peers.revision(network);
+  const bool loses = parts_.peers.put_local(network, key, record, attachment.is_pinned());
+  const bool changed = ports_.sandboxes.leases().set_suspended(endpoint.id, loses);
+  if (changed || parts_.peers.revision(network) != revision) parts_.kernel.mark_dirty();
   gossip::Gossip* const gossip = parts_.membership.running();
+  if (gossip != nullptr) gossip->join_network(network);
+  if (loses) {
+    if (changed) {
+      log::warn("worker",
+                "suspending an endpoint whose address has a later lease endpoint={} name={}", key,
+                endpoint.spec.name);
+    }
+    ports_.sandboxes.names().remove(network, key);
+    if (gossip != nullptr) gossip->remove(network, key);
+    return;
+  }
+  ports_.sandboxes.names().upsert(name_entry(network, context_.network_name(network), key, record));
   if (gossip == nullptr) return;
-  gossip->join_network(endpoint.network_id);
-  const Status announced =
-      gossip->upsert(endpoint.network_id, endpoint.id.str(), encode_record(record));
+  const Status announced = gossip->upsert(network, key, encode_record(record));
   if (!announced) {
     log::error("worker", "cannot announce an endpoint through gossip endpoint={} error={}",
                endpoint.id.str(), announced.error().message);
@@ -152,9 +192,11 @@ Result<NetworkId> OverlayDriver::validate(AttachRequest& request) const {
 
 void OverlayDriver::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
   const std::optional<Mac> mac = request.spec.mac;
-  leases_.acquire(std::move(request), [this, mac,
+  const bool resumed = request.resumed.has_value();
+  leases_.acquire(std::move(request), [this, mac, resumed,
                                        done = std::move(done)](const Result<Lease>& lease) {
     if (!lease) return done(lease.error());
+    if (resumed) return done(lease->endpoint);
     if (mac && lease->endpoint.mac != *mac) {
       // This class of error makes the caller release the lease.
       return done(unavailable(
@@ -288,6 +330,7 @@ void OverlayDriver::unplumb(const Attachment& record, std::function<void()> done
   ports_.sandboxes.names().remove(endpoint.network_id, endpoint.id.str());
   if (auto* const gossip = parts_.membership.running())
     gossip->remove(endpoint.network_id, endpoint.id.str());
+  parts_.peers.remove_local(endpoint.network_id, endpoint.id.str());
   ports_.ways_out.withdraw(endpoint.id);
   const auto finish = [this, id = endpoint.network_id, done = std::move(done)](const Status&) {
     const auto is_plumbed = [](const auto& item) { return item.second->plumbed; };
@@ -309,42 +352,12 @@ void OverlayDriver::release(const manager::Endpoint& endpoint, bool awaited,
   leases_.release(endpoint, awaited, std::move(done));
 }
 
-void OverlayDriver::release_orphans(const Assignments& update) {
-  for (const manager::Endpoint& endpoint : update.endpoints) {
-    if (!endpoint.task_id.empty() || context_.locals().contains(endpoint.id)) continue;
-    if (!leases_.queue_release(endpoint)) continue;
-    log::warn("worker",
-              "releasing the lease of an endpoint that this host does not have endpoint={} name={}",
-              endpoint.id.str(), endpoint.spec.name);
-    ++orphans_;
-  }
-}
-
 void OverlayDriver::reconcile_endpoints(const AssignmentChange& change) {
   const bool complete = change.update.complete;
-  std::vector<EndpointId> unassigned = change.update.removed_endpoints;
-  if (complete) {
-    for (const auto& [id, local] : context_.locals()) {
-      if (local.allocated_at < change.opened && !context_.catalogue().endpoints().contains(id)) {
-        unassigned.push_back(id);
-      }
-    }
-  }
-  for (const EndpointId& id : unassigned) remove_unassigned(id);
+  reconciler_.reconcile(change);
   if (complete) mark_task_endpoints();
   if (change.service_names) ports_.sandboxes.review_names();
   leases_.on_assignments(complete);
-}
-
-void OverlayDriver::remove_unassigned(const EndpointId& id) {
-  const auto found = context_.locals().find(id);
-  if (found == context_.locals().end() || found->second.leaving || !found->second.attached())
-    return;
-  log::warn("worker",
-            "removing an endpoint that is no longer assigned to this node endpoint={} name={}",
-            id.str(), found->second.record.endpoint.spec.name);
-  leases_.note_revoked(id);
-  ports_.sandboxes.remove(id, nullptr);
 }
 
 void OverlayDriver::mark_task_endpoints() {
@@ -353,11 +366,13 @@ void OverlayDriver::mark_task_endpoints() {
 }
 
 void OverlayDriver::leave(std::function<void(Status)> done) {
+  leases_.set_trust(LeaseTrust::kRemoved);  // No container may reconnect from now on.
   std::vector<EndpointId> ids;
   for (const auto& [id, local] : context_.locals()) ids.push_back(id);
   const std::function<void()> remove_all = context_.lifetime.guard(
       [this, done = std::move(done)] { ports_.kernel.remove_all(context_.lifetime.guard(done)); });
-  const auto pending = std::make_shared<size_t>(ids.size() + 1);
+  const std::vector<manager::Endpoint> parked = reconciler_.give_up_held();
+  const auto pending = std::make_shared<size_t>(ids.size() + parked.size() + 1);
   const auto part_done = [this, pending, remove_all] {
     if (--*pending != 0) return;
     gossip::Gossip* const gossip = parts_.membership.running();
@@ -365,6 +380,7 @@ void OverlayDriver::leave(std::function<void(Status)> done) {
     gossip->leave(remove_all);
   };
   for (const EndpointId& id : ids) ports_.sandboxes.remove(id, part_done);
+  for (const manager::Endpoint& endpoint : parked) leases_.release(endpoint, true, part_done);
   part_done();
 }
 

@@ -1,11 +1,8 @@
-// OverlayDriver is the overlay driver of the attach state machine (worker/sandbox/sandboxes.h). It
-// also reconciles this host's endpoints with those that the leader assigns.
+// OverlayDriver is the overlay driver of the attach state machine (worker/sandbox/sandboxes.h).
 //
-//   - An assigned endpoint that this host does not have is released.
-//   - A local endpoint is removed if a complete update lacks it, provided that the update's stream
-//     was opened after the endpoint was allocated.
-//   - The endpoint of a task is created and released with the task, and never by this host.
 //   - The absence of managers or other nodes never affects an attached endpoint.
+//   - An endpoint is suspended while gossip shows a later lease with one of its addresses. Only the
+//     leader ends a lease (lease_reconciler.h).
 //
 // The strand owns it, and every callback runs on the strand.
 #pragma once
@@ -15,7 +12,7 @@
 
 #include "worker/assignments/cache.h"
 #include "worker/overlay/desired_state.h"
-#include "worker/overlay/leases.h"
+#include "worker/overlay/lease_reconciler.h"
 
 namespace shoal::worker {
 
@@ -42,11 +39,12 @@ class OverlayDriver final : private NetworkDriver {
   // released if a manager answers. Otherwise the managers release them when they remove the node.
   void leave(std::function<void(Status)> done);
 
-  void on_session() { leases_.on_session(); }
+  void on_session(bool active) { active ? leases_.on_session() : reconciler_.on_session_lost(); }
+  void set_trust(LeaseTrust trust) { reconciler_.set_trust(trust); }
   // Announces every plumbed endpoint again.
   void advertise_all();
   size_t pending_releases() const { return leases_.pending_releases(); }
-  uint64_t orphans_released() const { return orphans_; }
+  uint64_t orphans_released() const { return reconciler_.orphans_released(); }
 
  private:
   Result<NetworkId> resolve(const std::string& network) const override;
@@ -65,6 +63,10 @@ class OverlayDriver final : private NetworkDriver {
   void when_releasable(const Done<void>& done) override { leases_.when_reachable(done); }
   void release(const manager::Endpoint& endpoint, bool awaited,
                std::function<void()> done) override;
+  bool can_allocate(const manager::Endpoint& endpoint) const override;
+  bool is_removed() const override { return leases_.trust() == LeaseTrust::kRemoved; }
+  std::optional<uint64_t> generation() const override { return ports_.generation(); }
+  void on_leases_restored() override;
   void join(const Attachment& record, const Done<void>& done) override;
   void update(const NamespaceRef& space) override;
   void plumb(const Attachment& record, Done<PlumbedInterface> done) override;
@@ -74,12 +76,10 @@ class OverlayDriver final : private NetworkDriver {
 
   // Waits until the namespace's default route and its service VIPs are up to date.
   void when_routed(const NamespaceRef& space, std::function<void(Status)> done);
-  // Publishes the endpoint in the local DNS records and through gossip.
+  // Publishes the endpoint in the local DNS records and through gossip, or suspends it.
   void advertise(const Attachment& attachment);
   void sync_sandboxes();
-  void release_orphans(const Assignments& update);
   void reconcile_endpoints(const AssignmentChange& change);
-  void remove_unassigned(const EndpointId& id);
   // The stored record of an endpoint does not say whether it belongs to a task.
   void mark_task_endpoints();
 
@@ -87,8 +87,8 @@ class OverlayDriver final : private NetworkDriver {
   Ports& ports_;
   const Parts parts_;
   OverlayLeases leases_;
+  LeaseReconciler reconciler_;
   bool networks_known_ = false;  // The catalogue had the network of every synced endpoint.
-  uint64_t orphans_ = 0;
 };
 
 }  // namespace shoal::worker

@@ -63,22 +63,76 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   const bool same = known != nullptr && *known == record;
   const bool was_hidden = unhide({network, key});
   if (same && !was_hidden) return false;
-  names_.upsert(name_entry(network, network_name, key, record));
-  const bool dropped = drop_taken(network, key, leased(record.ips), record.mac);
-  // A container that is recreated must not share its name with its predecessor.
-  for (const Place& old : hidden_with(record.name)) {
-    if (old.first == network) names_.remove(network, old.second);
-  }
-  if (same) return dropped;
-  erase(network, key);
-  RemoteEndpoint remote = remote_of(network, owner, record);
-  const auto position = remotes_.lower_bound(remote);
-  remotes_.insert(position, std::move(remote));
+  const bool dropped = drop_taken(network, key, leased(record.ips), record.mac, record.rank);
   Table& table = networks_[network];
-  table.addresses.insert(record.ips.begin(), record.ips.end());
-  table.endpoints.emplace(key, Known{owner, std::move(record), network_name});
-  table.revision = ++last_revision_;
-  return true;
+  if (!same) {
+    erase(network, key);
+    Known& added = table.endpoints[key] = {key, owner, std::move(record)};
+    ++count_;
+    table.claims.add(added);
+    added.loses = table.claims.must_lose(added);
+    if (!added.loses) set_routed(network, added, true);
+    review(network, table.claims.rivals_of(added));
+    table.revision = ++last_revision_;
+  }
+  Known& current = table.endpoints.at(key);
+  current.network_name = network_name;
+  update_names({network, key});
+  // A container that is recreated must not share its name with its predecessor.
+  for (const Place& old : hidden_with(current.record.name)) {
+    if (old.first != network || current.loses) continue;
+    names_.remove(network, old.second);
+    table.endpoints.at(old.second).superseded = true;
+  }
+  return dropped || !same;
+}
+
+void Peers::set_routed(const NetworkId& network, const Known& known, bool routed) {
+  RemoteEndpoint remote = remote_of(network, known.owner, known.record);
+  const auto position = remotes_.lower_bound(remote);
+  if (routed) {
+    remotes_.insert(position, std::move(remote));
+  } else {
+    remotes_.erase(position);
+  }
+}
+
+void Peers::review(const NetworkId& network, const std::vector<Known*>& claimants) {
+  Table& table = networks_.at(network);
+  for (Known* const each : claimants) {
+    const bool loses = table.claims.must_lose(*each);
+    if (std::exchange(each->loses, loses) == loses) continue;
+    if (each->owner.empty()) {
+      if (on_local_) on_local_(each->key);
+      continue;
+    }
+    set_routed(network, *each, !loses);
+    if (!each->superseded) update_names({network, each->key});
+    table.revision = ++last_revision_;
+  }
+}
+
+bool Peers::put_local(const NetworkId& network, const std::string& key, EndpointRecord record,
+                      bool pinned) {
+  Table& table = networks_[network];
+  const auto [entry, added] = table.locals.try_emplace(key);
+  Known& local = entry->second;
+  if (!added) table.claims.remove(local);
+  record.aliases.clear();
+  local = {.key = key, .record = std::move(record), .pinned = pinned};
+  table.claims.add(local);
+  local.loses = table.claims.must_lose(local);
+  review(network, table.claims.rivals_of(local));
+  return local.loses;
+}
+
+void Peers::remove_local(const NetworkId& network, const std::string& key) {
+  const auto table = networks_.find(network);
+  if (table == networks_.end()) return;
+  const auto local = table->second.locals.extract(key);
+  if (local.empty()) return;
+  table->second.claims.remove(local.mapped());
+  review(network, table->second.claims.rivals_of(local.mapped()));
 }
 
 std::vector<Peers::Trait> Peers::traits_of(const Known& known) {
@@ -115,10 +169,10 @@ void Peers::erase(const NetworkId& network, const std::string& key) {
   const auto known = table->second.endpoints.extract(key);
   if (known.empty()) return;
   unhide({network, key});
-  std::unordered_multiset<Ip>& addresses = table->second.addresses;
-  for (const Ip& ip : known.mapped().record.ips) addresses.erase(addresses.find(ip));
-  remotes_.erase(
-      remotes_.lower_bound(remote_of(network, known.mapped().owner, known.mapped().record)));
+  --count_;
+  table->second.claims.remove(known.mapped());
+  if (!known.mapped().loses) set_routed(network, known.mapped(), false);
+  review(network, table->second.claims.rivals_of(known.mapped()));
   table->second.revision = ++last_revision_;
 }
 
@@ -128,7 +182,7 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   if (find(network, key, owner) == nullptr) return false;
   if (liveness_.daemon_failed(owner)) {
     hide({network, key}, networks_.at(network).endpoints.at(key));
-    name_hidden({network, key});
+    update_names({network, key});
     return false;
   }
   names_.remove(network, key);
@@ -136,12 +190,16 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   return true;
 }
 
-void Peers::name_hidden(const Place& place) {
+void Peers::update_names(const Place& place) {
   const auto& [network, key] = place;
-  const Known& known = *hidden_.at(place);
+  Known& known = networks_.at(network).endpoints.at(key);
+  known.superseded = false;
   const auto kept = kept_.find(known.owner);
-  const std::optional<manager::TaskId> task = task_of(known.record);
-  if (kept != kept_.end() && (!task || kept->second.contains(*task))) {
+  const auto is_kept = [&] {
+    const std::optional<manager::TaskId> task = task_of(known.record);
+    return kept != kept_.end() && (!task || kept->second.contains(*task));
+  };
+  if (!known.loses && (!hidden_.contains(place) || is_kept())) {
     names_.upsert(name_entry(network, known.network_name, key, known.record));
   } else {
     names_.remove(network, key);
@@ -153,13 +211,13 @@ void Peers::keep(const NodeId& owner, std::set<manager::TaskId> backends) {
   if (!added && kept->second == backends) return;
   kept->second = std::move(backends);
   if (!liveness_.daemon_failed(owner)) return;
-  for (const Place& place : hidden_with(owner)) name_hidden(place);
+  for (const Place& place : hidden_with(owner)) update_names(place);
 }
 
 // A node that is back has until drop_hidden() to announce its endpoints again.
 void Peers::stop_keeping(const NodeId& owner) {
   if (kept_.erase(owner) == 0 || !liveness_.daemon_failed(owner)) return;
-  for (const Place& place : hidden_with(owner)) name_hidden(place);
+  for (const Place& place : hidden_with(owner)) update_names(place);
 }
 
 bool Peers::hides_endpoints_of(const NodeId& owner) const { return hidden_by_.contains(owner); }
@@ -183,11 +241,13 @@ bool Peers::drop_hidden() {
 }
 
 bool Peers::drop_taken(const NetworkId& network, const std::string& by, const std::vector<Ip>& ips,
-                       const Mac& mac) {
+                       const Mac& mac, LeaseRank rank) {
   std::set<Place> places = hidden_with(mac);
   for (const Ip& ip : ips) places.merge(hidden_with(ip));
-  std::erase_if(places,
-                [&](const Place& place) { return place.first != network || place.second == by; });
+  std::erase_if(places, [&](const Place& place) {
+    const bool is_later = rank != LeaseRank() && hidden_.at(place)->record.rank > rank;
+    return place.first != network || place.second == by || is_later;
+  });
   return drop(places);
 }
 
@@ -198,8 +258,9 @@ void Peers::remove_network(const NetworkId& network) {
   if (!table.empty()) {
     for (const auto& [key, known] : table.mapped().endpoints) {
       unhide({network, key});
-      remotes_.erase(remotes_.lower_bound(remote_of(network, known.owner, known.record)));
+      if (!known.loses) set_routed(network, known, false);
     }
+    count_ -= table.mapped().endpoints.size();
   }
   names_.remove_network(network);
 }
@@ -234,7 +295,7 @@ const EndpointRecord* Peers::find(const NetworkId& network, const std::string& k
 
 bool Peers::has_address(const NetworkId& network, const Ip& ip) const {
   const auto table = networks_.find(network);
-  return table != networks_.end() && table->second.addresses.contains(ip);
+  return table != networks_.end() && table->second.claims.contains(ip);
 }
 
 }  // namespace shoal::worker

@@ -8,19 +8,23 @@
 // The names stay while the node is kept, which means that its data plane process sends beacons.
 // Tasks that are no longer backends lose theirs even then, because the node cannot withdraw them.
 //
+// An endpoint that loses its address to a later lease (address_claims.h) has neither names nor a
+// route. This host's own endpoints take part in that decision.
+//
 // A change of one endpoint, or of one node, reads only the endpoints that it concerns.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
-#include <unordered_set>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "model/objects.h"
 #include "worker/dns/names/name_table.h"
+#include "worker/overlay/address_claims.h"
 #include "worker/overlay/reconcile/state.h"
 #include "worker/service/peer_liveness.h"
 #include "worker/session/record.h"
@@ -43,16 +47,28 @@ class Peers {
   bool remove(const NetworkId& network, const std::string& key, const NodeId& owner);
   void remove_network(const NetworkId& network);
 
+  // Adds or updates an endpoint of this host, and returns whether it loses. The caller manages its
+  // names. Both calls may change remotes(), which revision() then shows.
+  bool put_local(const NetworkId& network, const std::string& key, EndpointRecord record,
+                 bool pinned);
+  void remove_local(const NetworkId& network, const std::string& key);
+  // `changed` receives the key of a local endpoint that has begun or ceased to lose. It must not
+  // call this object.
+  void watch_locals(std::function<void(const std::string&)> changed) {
+    on_local_ = std::move(changed);
+  }
+
   // `backends` are the node's tasks that services still use.
   void keep(const NodeId& owner, std::set<manager::TaskId> backends);
   void stop_keeping(const NodeId& owner);
   bool hides_endpoints_of(const NodeId& owner) const;
   // Forgets hidden endpoints: of a node that does not come back, of all that are not failed, or
-  // that have one of these addresses. True when something changed for the data plane.
+  // that have one of these addresses. True when something changed for the data plane. If the new
+  // lease has a `rank`, the hidden endpoints with a higher one stay.
   bool drop_node(const NodeId& owner);
   bool drop_hidden();
   bool drop_taken(const NetworkId& network, const std::string& by, const std::vector<Ip>& ips,
-                  const Mac& mac);
+                  const Mac& mac, LeaseRank rank = {});
 
   const SharedList<RemoteEndpoint>& remotes() const { return remotes_; }
   // Returns a number that changes whenever records() of that network does.
@@ -66,14 +82,10 @@ class Peers {
                              const NodeId& owner) const;
   // Whether an endpoint of the network has the address. The endpoint may be hidden.
   bool has_address(const NetworkId& network, const Ip& ip) const;
-  size_t size() const { return remotes_.size() - hidden_.size(); }  // those that are not hidden
+  size_t size() const { return count_ - hidden_.size(); }  // those that are not hidden
 
  private:
-  struct Known {
-    NodeId owner;
-    EndpointRecord record;
-    std::string network_name;
-  };
+  using Known = Claimant;
   struct Ignored {
     std::string network_name;
     NodeId owner;
@@ -81,7 +93,8 @@ class Peers {
   };
   struct Table {
     std::map<std::string, Known> endpoints;  // by key
-    std::unordered_multiset<Ip> addresses;
+    std::map<std::string, Known> locals;
+    AddressClaims claims;  // of both
     uint64_t revision = 0;
   };
   using Place = std::pair<NetworkId, std::string>;
@@ -95,8 +108,10 @@ class Peers {
   // The result covers all networks.
   std::set<Place> hidden_with(const Trait& trait) const;
   void erase(const NetworkId& network, const std::string& key);
-  // Gives a hidden endpoint its names if it is kept, and removes them otherwise.
-  void name_hidden(const Place& place);
+  // Gives another node's endpoint its names, unless it loses, or is hidden and not kept.
+  void update_names(const Place& place);
+  void review(const NetworkId& network, const std::vector<Known*>& claimants);
+  void set_routed(const NetworkId& network, const Known& known, bool routed);
   // Returns whether there was anything to drop.
   bool drop(const std::set<Place>& places);
 
@@ -104,7 +119,9 @@ class Peers {
   Ip self_;
   const PeerLiveness& liveness_;
   std::map<NetworkId, Table> networks_;
-  SharedList<RemoteEndpoint> remotes_;  // one for each Known, sorted
+  SharedList<RemoteEndpoint> remotes_;  // one for each Known that does not lose, sorted
+  size_t count_ = 0;                    // of the other nodes' endpoints
+  std::function<void(const std::string&)> on_local_;
   std::map<Place, const Known*> hidden_;
   std::map<Trait, std::set<Place>> hidden_by_;
   uint64_t last_revision_ = 0;

@@ -24,6 +24,8 @@ struct Oracle {
     EndpointRecord record;
     bool hidden = false;
     bool named = true;
+    bool superseded = false;  // Another endpoint has taken its name.
+    bool loses = false;
   };
 
   void upsert(const Entry& added) {
@@ -36,14 +38,30 @@ struct Oracle {
       const std::vector<Ip>& ips = each.record.ips;
       const bool taken = each.record.mac == added.record.mac ||
                          std::ranges::find_first_of(ips, added.record.ips) != ips.end();
-      return each.network == added.network && (each.key == added.key || (each.hidden && taken));
+      const bool is_later =
+          added.record.rank != LeaseRank() && each.record.rank > added.record.rank;
+      return each.network == added.network &&
+             (each.key == added.key || (each.hidden && taken && !is_later));
     });
+    entries.push_back(added);
+    settle();
     for (Entry& each : entries) {
-      if (each.hidden && each.network == added.network && each.record.name == added.record.name) {
-        each.named = false;
+      if (each.hidden && each.network == added.network && each.record.name == added.record.name &&
+          !entries.back().loses) {
+        each.superseded = true;
       }
     }
-    entries.push_back(added);
+  }
+  void settle() {
+    for (Entry& each : entries) {
+      each.loses = std::ranges::any_of(entries, [&](const Entry& other) {
+        const std::vector<Ip>& ips = each.record.ips;
+        const bool shares = each.record.mac == other.record.mac ||
+                            std::ranges::find_first_of(ips, other.record.ips) != ips.end();
+        return shares && each.network == other.network &&
+               std::tie(other.record.rank, other.key) > std::tie(each.record.rank, each.key);
+      });
+    }
   }
   void remove(const Entry& removed, bool failed) {
     const auto found = std::ranges::find_if(entries, [&](const Entry& each) {
@@ -53,12 +71,15 @@ struct Oracle {
     if (found == entries.end()) return;
     found->hidden = true;
     found->named = kept.contains(removed.owner);
+    found->superseded = false;
     if (!failed) entries.erase(found);
   }
   void set_kept(const NodeId& owner, bool keep, bool failed) {
     const bool changed = keep ? kept.insert(owner).second : kept.erase(owner) != 0;
     for (Entry& each : entries) {
-      if (changed && failed && each.hidden && each.owner == owner) each.named = keep;
+      if (!changed || !failed || !each.hidden || each.owner != owner) continue;
+      each.named = keep;
+      each.superseded = false;
     }
   }
 
@@ -102,20 +123,23 @@ class PeersAndOracle {
   }
 
   // Returns the number of hidden endpoints.
-  size_t compare() const {
+  size_t compare() {
+    oracle_.settle();
     std::vector<RemoteEndpoint> remotes;
     std::set<std::pair<NetworkId, std::string>> named;
     std::set<std::pair<NetworkId, Ip>> addresses;
     std::multiset<NodeId> hiding;
-    for (const auto& [network, key, owner, record, hidden, has_name] : oracle_.entries) {
-      remotes.push_back({network, record.ips, record.mac, record.vtep, owner});
-      if (has_name) named.emplace(network, key);
+    for (const auto& [network, key, owner, record, hidden, has_name, superseded, loses] :
+         oracle_.entries) {
+      losers += loses ? 1 : 0;
+      if (!loses) remotes.push_back({network, record.ips, record.mac, record.vtep, owner});
+      if (has_name && !superseded && !loses) named.emplace(network, key);
       if (hidden) hiding.insert(owner);
       for (const Ip& ip : record.ips) addresses.emplace(network, ip);
     }
     std::ranges::sort(remotes);
     EXPECT_TRUE(peers_.remotes() == remotes);
-    EXPECT_EQ(peers_.size(), remotes.size() - hiding.size());
+    EXPECT_EQ(peers_.size(), oracle_.entries.size() - hiding.size());
     for (const dns::NameChange& change : names_.contents()) {
       const auto& name = std::get<dns::NameEntry>(change);
       EXPECT_EQ(named.erase({name.network, name.key}), 1U) << name.key;
@@ -131,6 +155,8 @@ class PeersAndOracle {
     return hiding.size();
   }
 
+  size_t losers = 0;
+
  private:
   Oracle::Entry random_entry() {
     const uint64_t key = rng_.below(kValues);
@@ -143,7 +169,8 @@ class PeersAndOracle {
              {},
              {address(value()), address(value())},
              Mac::from_random(value() << 8),
-             address(100)}};
+             address(100),
+             {value() % 2, value() % 3}}};
   }
 
   const std::vector<NetworkId> networks_{NetworkId("a"), NetworkId("b")};
@@ -156,6 +183,7 @@ class PeersAndOracle {
 
 TEST(Peers, AgreesWithAScanOfAllEndpoints) {
   size_t hidden = 0;
+  size_t losers = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     PeersAndOracle both(seed);
     for (int step = 0; step < 400; ++step) {
@@ -163,7 +191,9 @@ TEST(Peers, AgreesWithAScanOfAllEndpoints) {
       hidden += both.compare();
       ASSERT_FALSE(HasFailure()) << "seed " << seed << ", step " << step;
     }
+    losers += both.losers;
   }
+  EXPECT_GT(losers, 4000U);
   EXPECT_GT(hidden, 4000U);
 }
 

@@ -32,9 +32,9 @@ class ManagerCalls {
  public:
   virtual ~ManagerCalls() = default;
   // Idempotent by id; answered by `deadline` at the latest. kUnavailable and kDeadlineExceeded: it
-  // may have happened.
+  // may have happened. `spec` already includes the addresses and the MAC of `terms`.
   virtual void attach(const EndpointId& id, const std::string& network,
-                      const manager::EndpointSpec& spec, Instant deadline,
+                      const manager::EndpointSpec& spec, const LeaseTerms& terms, Instant deadline,
                       std::function<void(Result<Lease>)> done) = 0;
   // Idempotent: what is gone is detached.
   virtual void detach(const EndpointId& id, std::function<void(Status)> done) = 0;
@@ -143,6 +143,8 @@ struct Ports {
   std::function<void()> on_gossip_started = [] {};
   // The network namespace of one of this node's tasks is gone.
   std::function<void(const TaskId&)> on_task_gone = [](const TaskId&) {};
+  // Returns the generation of the last leader that accepted this node.
+  std::function<uint64_t()> generation = [] { return 0; };
 };
 
 }  // namespace shoal::worker

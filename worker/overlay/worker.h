@@ -61,13 +61,12 @@ class Worker final {
   const std::optional<ClusterInfo>& cluster() const { return context_.cluster; }
 
   // The session calls these three. `opened` is when the update's stream was opened.
-  void on_session(bool active) {
-    if (active) driver_.on_session();
-  }
+  void on_session(bool active) { driver_.on_session(active); }
   void on_cluster(ClusterInfo cluster);
   void on_assignments(const Assignments& update, Instant opened) {
     context_.assignments.publish(update, opened);
   }
+  void set_lease_trust(LeaseTrust trust) { driver_.set_trust(trust); }
   bool reaches_managers() const { return context_.ports.managers.reachable(); }
   // See PolicySubscriber::watch().
   void watch_policies(std::function<void()> changed) { policies_.watch(std::move(changed)); }

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -10,74 +9,18 @@
 #include <vector>
 
 #include "worker/assignments/cache_log.h"
+#include "worker/overlay/fake_loop.h"
 #include "worker/overlay/ports.h"
 
 namespace shoal::worker::fakes {
-
-// The strand and the clock: work runs in run(), time passes in advance().
-class FakeLoop final : public Clock {
- public:
-  class LoopTimer final : public Timer {
-   public:
-    explicit LoopTimer(FakeLoop& loop) : loop_(loop) { loop_.timers_.insert(this); }
-    ~LoopTimer() override { loop_.timers_.erase(this); }
-    void wake_at(Instant when, std::function<void()> callback) override {
-      when_ = when;
-      callback_ = std::move(callback);
-    }
-    void cancel() override { callback_ = nullptr; }
-
-   private:
-    friend class FakeLoop;
-    FakeLoop& loop_;
-    Instant when_;
-    std::function<void()> callback_;
-  };
-
-  Instant now() const override { return now_; }
-  WallTime wall() const override { return {now_.nanoseconds + 1'700'000'000'000'000'000}; }
-  void post(std::function<void()> work) { queue_.push_back(std::move(work)); }
-  // Returns false if no work was queued.
-  bool run_one() {
-    if (queue_.empty()) return false;
-    const auto work = std::move(queue_.front());
-    queue_.pop_front();
-    work();
-    return true;
-  }
-  void run() {
-    while (run_one()) {
-    }
-  }
-  void advance(Duration duration) {
-    const Instant until = now_ + duration;
-    run();
-    while (true) {
-      LoopTimer* next = nullptr;
-      for (LoopTimer* timer : timers_) {
-        const bool due = timer->callback_ && timer->when_ <= until;
-        if (due && (next == nullptr || timer->when_ < next->when_)) next = timer;
-      }
-      if (next == nullptr) break;
-      now_ = std::max(now_, next->when_);
-      std::exchange(next->callback_, nullptr)();
-      run();
-    }
-    now_ = until;
-  }
-
- private:
-  Instant now_{1'000'000'000};
-  std::deque<std::function<void()>> queue_;
-  std::set<LoopTimer*> timers_;
-};
 
 class FakeManagers final : public ManagerCalls {
  public:
   explicit FakeManagers(FakeLoop& loop) : loop_(loop) {}
 
   void attach(const EndpointId& id, const std::string& network, const manager::EndpointSpec& spec,
-              Instant deadline, std::function<void(Result<Lease>)> done) override {
+              const LeaseTerms&, Instant deadline,
+              std::function<void(Result<Lease>)> done) override {
     ++attach_calls;
     attach_deadline = deadline;
     std::optional<Error> error = attach_error;
@@ -116,6 +59,7 @@ class FakeManagers final : public ManagerCalls {
   std::vector<HostPort> doubted;
   std::map<std::string, manager::Network> networks;  // by name
   std::map<EndpointId, manager::Endpoint> leases;
+  NodeId node;  // It owns the leases.
   bool up = true;
   bool refuses_long_names = false;  // as 0.1.0 does
   std::optional<Error> attach_error;
@@ -136,6 +80,9 @@ class FakeManagers final : public ManagerCalls {
     for (const auto& [other, held] : leases) {
       const bool same = held.network_id == network->second.id && held.spec.name == spec.name;
       if (same && other != id) return already_exists(name + " has an endpoint " + spec.name);
+      for (const Ip& ip : spec.addresses) {
+        if (other != id && held.addresses.at(0).ip == ip) return already_exists(ip.str());
+      }
     }
     manager::Endpoint endpoint;
     endpoint.id = id;
@@ -143,7 +90,10 @@ class FakeManagers final : public ManagerCalls {
     endpoint.spec = spec;
     const uint32_t number = next_++;
     endpoint.addresses = {Prefix{Ip::v4(0x0a000100U + number), 24}};
-    endpoint.mac = Mac::from_random(number);
+    if (!spec.addresses.empty()) endpoint.addresses[0].ip = spec.addresses[0];
+    endpoint.mac = spec.mac.value_or(Mac::from_random(number));
+    endpoint.node_id = node;
+    endpoint.version = number;
     endpoint.created_at = {number};
     leases[id] = endpoint;
     return Lease{endpoint, network->second};

@@ -41,12 +41,14 @@ struct Host {
   fakes::FakeBalance balance{loop};
   fakes::FakeDisk disk{loop};
   fakes::GossipState gossip;
+  uint64_t generation = 0;
   Sandboxes sandboxes;
   std::unique_ptr<Worker> worker;
 
   explicit Host(std::shared_ptr<NamespaceWatch> namespaces = nullptr)
       : sandboxes(fakes::sandbox_ports(loop, resolvers, rng, std::move(namespaces))) {
     managers.networks = {{"front", network("front")}, {"back", network("back", true)}};
+    managers.node = kSelf;
     kernel.spaces = {{"/ns/a", 100}, {"/ns/b", 200}};
     boot({}, true);
   }
@@ -55,17 +57,24 @@ struct Host {
     worker.reset();
     disk.saved = state;
     managers.up = with_managers;
-    worker = std::make_unique<Worker>(
-        WorkerConfig{kSelf, kVtep},
-        Ports{managers, kernel, sandboxes, ways_out, balance, disk, loop, rng,
-              [this](std::function<void()> work) { loop.post(std::move(work)); },
-              [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop); },
-              [this](gossip::KeyRing, uint64_t epoch,
-                     gossip::Observer& observer) -> Result<std::unique_ptr<gossip::Gossip>> {
-                gossip.observer = &observer;
-                gossip.epoch = epoch;
-                return {std::make_unique<fakes::FakeGossip>(gossip, loop)};
-              }});
+    Ports ports{managers,
+                kernel,
+                sandboxes,
+                ways_out,
+                balance,
+                disk,
+                loop,
+                rng,
+                [this](std::function<void()> work) { loop.post(std::move(work)); },
+                [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop); },
+                [this](gossip::KeyRing, uint64_t epoch,
+                       gossip::Observer& observer) -> Result<std::unique_ptr<gossip::Gossip>> {
+                  gossip.observer = &observer;
+                  gossip.epoch = epoch;
+                  return {std::make_unique<fakes::FakeGossip>(gossip, loop)};
+                }};
+    ports.generation = [this] { return generation; };
+    worker = std::make_unique<Worker>(WorkerConfig{kSelf, kVtep}, std::move(ports));
     worker->start(std::move(state), disk.cluster, disk.assignments);
     loop.run();
     if (with_managers) connect();

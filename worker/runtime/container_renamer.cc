@@ -4,6 +4,7 @@
 
 #include "base/runtime/log.h"
 #include "model/container/name_rules.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/emit_event.h"
@@ -16,6 +17,11 @@ std::vector<std::string> endpoint_ids(const Container& container) {
   std::vector<std::string> ids;
   for (const common::Endpoint& endpoint : container.record.status().endpoints()) {
     ids.push_back(endpoint.id());
+  }
+  if (!ids.empty()) return ids;
+  // Between two runs, its name is reserved by its parked leases.
+  for (const StoredLease& lease : held_leases(container.record)) {
+    ids.push_back(lease.endpoint.id.str());
   }
   return ids;
 }

@@ -10,6 +10,7 @@
 #include "base/runtime/program.h"
 #include "model/spec/mount_rules.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/process_table.h"
@@ -83,7 +84,7 @@ Result<containers::ListResponse> ContainerReports::list(const containers::ListRe
   containers::ListResponse response;
   const std::lock_guard lock(table_.mutex());
   for (const ContainerPtr& of : newest_first(request.all()))
-    *response.add_containers() = of->record;
+    *response.add_containers() = as_connected(of->record);
   return response;
 }
 
@@ -95,7 +96,7 @@ Result<containers::InspectResponse> ContainerReports::inspect(
   response.set_names_directory(table_.directory_of(of) + "/names");
   response.set_log_path(json_log_path_of(table_.directory(), of->record));
   response.set_apparmor_profile(of->process.apparmor_profile);
-  *response.mutable_container() = of->record;
+  *response.mutable_container() = as_connected(of->record);
   response.mutable_container()->mutable_status()->mutable_health_log()->Assign(
       of->health_log.begin(), of->health_log.end());
   for (std::string& id : execs_.unfinished(of->id())) response.add_exec_ids(std::move(id));

@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "model/spec/runtime.h"
 #include "worker/runtime/apply_defaults.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/container_record.h"
@@ -75,7 +76,26 @@ Containers::Containers(RuntimePlaces places, ContainerNetworks networks, Service
              {[this] { return adopter_.ready(); },
               [this](const ContainerPtr& of) { return driver_.call(of, lifecycle::Settle{}); }},
              stopping_.get_token()),
-      writers_(std::move(services), containerd_, table_, images_, volumes_.store()) {}
+      writers_(std::move(services), containerd_, table_, images_, volumes_.store()) {
+  // The daemon destroys the keeper before this object.
+  const auto changed = [this](const EndpointId& id) {
+    crew_.post([this, id] { review_owner_of(id); });
+  };
+  networks_.async().with_leases([changed](LeaseKeeper* keeper) {
+    if (keeper != nullptr) keeper->watch(changed);
+  });
+}
+
+void Containers::review_owner_of(const EndpointId& endpoint) {
+  std::vector<ContainerPtr> owners;
+  {
+    const std::lock_guard lock(table_.mutex());
+    for (const auto& [id, of] : table_.all()) {
+      if (refers_to(of->record, endpoint)) owners.push_back(of);
+    }
+  }
+  for (const ContainerPtr& of : owners) driver_.post(of, lifecycle::ReviewNetworks{});
+}
 
 void Containers::stop() {
   stopping_.request_stop();
@@ -94,6 +114,10 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   SHOAL_TRY(table_.ready());
   SHOAL_TRY(check_container_spec(request.spec()));
   const auto label_warnings = SHOAL_TRY(check_container_labels(request.spec(), networks_, table_));
+  for (const containers::Attachment& each : request.spec().networks()) {
+    if (is_task_spec(request.spec()) || !request.spec().network_mode().empty()) break;
+    SHOAL_TRY(networks_.check_settings(each.network(), each.spec()));
+  }
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));

@@ -119,6 +119,7 @@ class Containers {
   void change_networks(const std::string& reference, Change change, Otherwise otherwise,
                        const Done<Response>& done);
   ContainerPtr connectable(const std::string& reference);
+  void review_owner_of(const EndpointId& endpoint);
 
   const RuntimePlaces places_;
   std::stop_source stopping_;

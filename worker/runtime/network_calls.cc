@@ -31,18 +31,44 @@ class NetworkAnswer {
   const std::shared_ptr<std::promise<Outcome>> promise_ = std::make_shared<std::promise<Outcome>>();
 };
 
-}  // namespace
-
-Result<control::AttachResponse> NetworkCalls::attach_one(
-    control::AttachRequest request, std::chrono::system_clock::time_point deadline) const {
-  // Compose repeats a container's name as an alias, even if no DNS query could carry it.
-  auto& aliases = *request.mutable_spec()->mutable_aliases();
+// Compose repeats a container's name as an alias, even if no DNS query could carry it.
+void drop_long_aliases(common::EndpointSpec& spec) {
+  auto& aliases = *spec.mutable_aliases();
   const auto is_too_long = [](const std::string& alias) {
     return is_long_name(alias) && !is_host_name(alias);
   };
   aliases.erase(std::remove_if(aliases.begin(), aliases.end(), is_too_long), aliases.end());
+}
+
+}  // namespace
+
+Result<control::AttachResponse> NetworkCalls::attach_one(
+    control::AttachRequest request, std::chrono::system_clock::time_point deadline) const {
+  drop_long_aliases(*request.mutable_spec());
   NetworkAnswer<Result<control::AttachResponse>> answer;
   networks_.attach(std::move(request), deadline, answer.taker());
+  return answer.wait(stopping_);
+}
+
+Result<Attached> NetworkCalls::lease(control::AttachRequest request,
+                                     std::optional<LeaseClaim> claim,
+                                     std::chrono::system_clock::time_point deadline) const {
+  drop_long_aliases(*request.mutable_spec());
+  NetworkAnswer<Result<Attached>> answer;
+  networks_.lease(std::move(request), std::move(claim), deadline, answer.taker());
+  return answer.wait(stopping_);
+}
+
+Result<LeaseReport> NetworkCalls::report_lease(const manager::Endpoint& endpoint, bool hold) const {
+  NetworkAnswer<Result<LeaseReport>> answer;
+  networks_.report_lease(endpoint, hold, answer.taker());
+  return answer.wait(stopping_);
+}
+
+Status NetworkCalls::check_settings(const std::string& network, common::EndpointSpec spec) const {
+  drop_long_aliases(spec);
+  NetworkAnswer<Status> answer;
+  networks_.check_settings(network, std::move(spec), answer.taker());
   return answer.wait(stopping_);
 }
 
@@ -72,16 +98,19 @@ bool NetworkCalls::is_same_network(const std::string& one, const std::string& ot
   return first.ok() && second.ok() && first->id == second->id;
 }
 
-std::vector<Result<control::DetachResponse>> NetworkCalls::detach_each(
-    std::vector<control::DetachRequest> requests) const {
-  std::vector<NetworkAnswer<Result<control::DetachResponse>>> answers;
-  for (control::DetachRequest& request : requests) {
-    networks_.detach(std::move(request), answers.emplace_back().taker());
+Status NetworkCalls::each(KeeperCall call, const std::vector<EndpointId>& ids) const {
+  std::vector<NetworkAnswer<Status>> answers;
+  for (const EndpointId& id : ids) {
+    networks_.with_leases([call, id, done = answers.emplace_back().taker()](LeaseKeeper* keeper) {
+      if (keeper == nullptr) return done(unavailable("shoald is stopping: try again when it runs"));
+      (keeper->*call)(id, done);
+    });
   }
-  std::vector<Result<control::DetachResponse>> results;
-  results.reserve(answers.size());
-  for (auto& answer : answers) results.push_back(answer.wait(stopping_));
-  return results;
+  Status result = ok_status();
+  for (NetworkAnswer<Status>& answer : answers) {
+    if (Status status = answer.wait(stopping_); !status) result = std::move(status);
+  }
+  return result;
 }
 
 Status NetworkCalls::rename_endpoint(const std::string& id, const std::string& name) const {

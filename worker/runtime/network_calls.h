@@ -7,6 +7,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <stop_token>
 #include <string>
@@ -16,6 +17,7 @@
 #include "base/types/ip.h"
 #include "base/types/result.h"
 #include "proto/control.pb.h"
+#include "worker/sandbox/lease_keeper.h"
 #include "worker/sandbox/naming/project_member.h"
 #include "worker/sandbox/network_order.h"
 
@@ -54,6 +56,17 @@ struct ContainerNetworks {
   std::function<void(std::set<Ip>)> report_fixed{};
   // Gives this host's endpoint with that ID another share of its container's settings.
   std::function<void(std::string id, EndpointShare, Done<common::Endpoint>)> set_share{};
+  // As `attach`, for a container's own networks. A task has no claim.
+  std::function<void(control::AttachRequest, std::optional<LeaseClaim>,
+                     std::chrono::system_clock::time_point deadline, Done<Attached>)>
+      lease{};
+  // As LeaseKeeper::report(). It fails with kUnavailable while the endpoint's driver restarts.
+  std::function<void(manager::Endpoint, bool hold, Done<LeaseReport>)> report_lease{};
+  // Runs its argument on the strand, before any later call. The keeper is null if the daemon stops.
+  std::function<void(std::function<void(LeaseKeeper*)>)> with_leases{};
+  // Refuses settings with which no attach to that network could ever succeed.
+  std::function<void(std::string network, common::EndpointSpec, std::function<void(Status)>)>
+      check_settings{};
 };
 
 class NetworkCalls {
@@ -67,9 +80,15 @@ class NetworkCalls {
   Result<control::AttachResponse> attach_one(control::AttachRequest request,
                                              std::chrono::system_clock::time_point deadline) const;
   Result<control::DetachResponse> detach_one(control::DetachRequest request) const;
-  // Sends all requests before it waits for the first answer.
-  std::vector<Result<control::DetachResponse>> detach_each(
-      std::vector<control::DetachRequest> requests) const;
+  Result<Attached> lease(control::AttachRequest request, std::optional<LeaseClaim> claim,
+                         std::chrono::system_clock::time_point deadline) const;
+  // These three are LeaseKeeper's.
+  Status park(const std::vector<EndpointId>& ids) const { return each(&LeaseKeeper::park, ids); }
+  Status release(const std::vector<EndpointId>& ids) const {
+    return each(&LeaseKeeper::release, ids);
+  }
+  Result<LeaseReport> report_lease(const manager::Endpoint& endpoint, bool hold) const;
+  Status check_settings(const std::string& network, common::EndpointSpec spec) const;
   Result<FoundNetwork> find_network(const std::string& network) const;
   Result<common::Endpoint> find_endpoint(const std::string& network,
                                          const std::string& endpoint) const;
@@ -79,6 +98,10 @@ class NetworkCalls {
   Result<common::Endpoint> set_share(const std::string& id, EndpointShare share) const;
 
  private:
+  using KeeperCall = void (LeaseKeeper::*)(const EndpointId&, const std::function<void(Status)>&);
+  // Makes all calls before it waits for the first answer.
+  Status each(KeeperCall call, const std::vector<EndpointId>& ids) const;
+
   const ContainerNetworks networks_;
   const std::stop_token stopping_;
 };

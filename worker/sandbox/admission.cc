@@ -55,7 +55,7 @@ Result<std::optional<Attached>> admit(const AttachRequest& request, const manage
     if (is_further_interface(request, record)) continue;
     const char* const option = differing_option(request, record);
     if (option == nullptr) {
-      return std::optional(Attached{record.endpoint, record.ifname, record.mtu});
+      return std::optional(Attached{record.endpoint, record.ifname, record.mtu, record.generation});
     }
     return already_exists("this namespace is already attached to network " + record.network_name +
                           " as endpoint " + record.endpoint.spec.name + " (" + record.ifname +

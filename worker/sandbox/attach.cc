@@ -153,8 +153,11 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
 
   void allocate(const Status& saved) {
     if (!saved) return refuse(saved.error().wrap("cannot persist the attach"));
-    driver_.allocate({id_, request_.network, request_.spec, preallocated(), request_.deadline},
-                     then(&Attach::join));
+    AllocateRequest request{id_, request_.network, request_.spec, preallocated(),
+                            request_.deadline};
+    request.resumed = request_.resumed;
+    request.terms = request_.terms;
+    driver_.allocate(std::move(request), then(&Attach::join));
   }
 
   void join(const Result<manager::Endpoint>& allocated) {
@@ -173,6 +176,11 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
     Attachment record = endpoint().record;
     const bool leaving = endpoint().leaving;
     record.endpoint = *allocated;
+    record.generation = driver_.generation();
+    if (const auto held = owner_.leases_.entries().find(id_);
+        held != owner_.leases_.entries().end()) {
+      record.generation = held->second.lease.generation;
+    }
     // The managers and plugins lease an address of each family regardless.
     manager::drop_disabled_ipv6(request_.spec.driver_options, record.endpoint.addresses);
     record.network_name = driver_.network(allocated->network_id)->spec.name;
@@ -232,7 +240,7 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
     const Attachment& record = endpoint().record;
     log::info("sandbox", "attached endpoint={} name={} network={} ifname={}", id_.str(),
               record.endpoint.spec.name, record.network_name, record.ifname);
-    answer(Attached{record.endpoint, record.ifname, record.mtu});
+    answer(Attached{record.endpoint, record.ifname, record.mtu, record.generation});
   }
 
   // Ends an attach that has allocated nothing.
@@ -275,6 +283,7 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
 void Sandboxes::attach(Scope scope, AttachRequest request,
                        std::function<void(Result<Attached>)> done) {
   if (slot(scope).driver == nullptr) return done(daemon_stopping());
+  if (request.claim) return leases_.attach(scope, std::move(request), std::move(done));
   if (table_.all(scope).size() >= kMaxAttachments) {
     return done(resource_exhausted("this host has reached its limit of " +
                                    std::to_string(kMaxAttachments) +

@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/types/time.h"
 #include "model/objects.h"
 #include "worker/overlay/reconcile/state.h"
+#include "worker/sandbox/lease_claim.h"
 #include "worker/sandbox/state/attachments.h"
 
 namespace shoal::worker {
@@ -27,12 +29,17 @@ struct AttachRequest {
   // As LocalEndpoint::handed_over. It needs an owner and an overlay, and `space` is left empty.
   bool handed_over = false;
   bool for_task = false;
+  std::optional<LeaseClaim> claim{};  // set for a standalone container
+  // LeaseKeeper turns the claim into one of these two. A resumed lease also sets `endpoint_id`.
+  std::optional<manager::Endpoint> resumed{};
+  LeaseTerms terms{};
 };
 
 struct Attached {
   manager::Endpoint endpoint;
   std::string ifname;
   uint32_t mtu = 0;
+  std::optional<uint64_t> generation{};  // as in Attachment
 };
 
 }  // namespace shoal::worker

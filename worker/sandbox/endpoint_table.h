@@ -29,6 +29,8 @@ struct SandboxEndpoint {
   Instant allocated_at;
   bool plumbed = false;  // part of the desired kernel state
   bool leaving = false;  // its removal is queued or running
+  // A later lease has one of its addresses. It has no names and, unless it is pinned, no interface.
+  bool suspended = false;
 
   bool attached() const { return record.phase == Attachment::Phase::kAttached; }
 };

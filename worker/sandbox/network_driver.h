@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,8 @@ struct AllocateRequest {
   // The managers created this endpoint with a task, and they release it with the task.
   bool preallocated = false;
   Instant deadline = Instant::max();
+  std::optional<manager::Endpoint> resumed{};  // a parked lease (lease_keeper.h) with that ID
+  LeaseTerms terms{};
 };
 
 struct PlumbedInterface {
@@ -70,9 +73,21 @@ class NetworkDriver {
   // Delays a detach without --force until release() can succeed.
   virtual void when_releasable(const Done<void>& done) { done(ok_status()); }
   // Calls Sandboxes::on_released() once the endpoint is free, which may be long after `done`.
-  // `awaited` is false if no client waits, so the driver may queue the work.
+  // `awaited` is false if no client waits, so the driver may queue the work. A lease that the
+  // LeaseKeeper holds counts as free, but keeps its name, its addresses and its MAC.
   virtual void release(const manager::Endpoint& endpoint, bool awaited,
                        std::function<void()> done) = 0;
+
+  // LeaseKeeper uses the next five methods.
+  virtual bool can_park(const manager::Endpoint& /*endpoint*/) const { return true; }
+  // Returns whether allocate() could resume or replace this lease without waiting.
+  virtual bool can_allocate(const manager::Endpoint& /*endpoint*/) const { return true; }
+  // Returns whether this node knows that its cluster has removed it.
+  virtual bool is_removed() const { return false; }
+  // Returns the generation of the cluster that allocates now, if a cluster does.
+  virtual std::optional<uint64_t> generation() const { return std::nullopt; }
+  // The driver must reserve the restored leases, or report them as lost.
+  virtual void on_leases_restored() = 0;
 
   // Runs before the endpoint becomes part of the desired kernel state.
   virtual void join(const Attachment& /*record*/, const Done<void>& done) { done(ok_status()); }

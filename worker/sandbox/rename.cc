@@ -9,7 +9,9 @@ void Sandboxes::rename(const EndpointId& id, const std::string& name,
                        const std::function<void(Status)>& done) {
   const Error missing = not_found("this host has no endpoint " + id.str());
   const SandboxEndpoint* const found = table_.find(id);
-  if (found == nullptr) return done(missing);
+  if (found == nullptr || found->leaving) {
+    return leases_.holds(id) ? leases_.rename(id, name, done) : done(missing);
+  }
   const OperationPtr operation = begin(found->scope, done);
   const auto finish = [this, operation, done](const Status& status) {
     end(operation);
@@ -31,7 +33,11 @@ void Sandboxes::rename(const EndpointId& id, const std::string& name,
   });
   lock(operation, lock_key(id, found->record.space, found->record.handed_over), [=, this] {
     const SandboxEndpoint* const endpoint = table_.find(id);
-    if (endpoint == nullptr || endpoint->leaving || !endpoint->attached()) return finish(missing);
+    if (endpoint == nullptr || endpoint->leaving || !endpoint->attached()) {
+      if (!leases_.holds(id)) return finish(missing);
+      end(operation);
+      return leases_.rename(id, name, done);
+    }
     operation->may_have_happened = true;
     slot(operation->scope).driver->rename(endpoint->record.endpoint, name, persist);
   });

@@ -138,6 +138,7 @@ void Sandboxes::restore(Scope scope, Attachment record) {
   const bool moved = record.handed_over && handovers_->restore(record);
   const auto project = pending_projects_.extract(record.endpoint.id);
   if (!project.empty()) record.project = project.mapped();
+  leases_.on_restored(record);
   SandboxEndpoint& endpoint = table_.insert(scope, std::move(record));
   endpoint.allocated_at = ports_.clock.now();
   table_.set_plumbed(endpoint, true);
@@ -234,15 +235,25 @@ void Sandboxes::detach(Scope scope, const std::string& network, const std::strin
       end(operation);
       return done(releasable);
     }
-    queue_removal(operation, record, true, [this, operation, record, done] {
-      ++slot(operation->scope).counters.detaches;
-      log::info("sandbox", "detached endpoint={} name={} network={}", record.endpoint.id.str(),
-                record.endpoint.spec.name, record.network_name);
-      done(ok_status());
+    const EndpointId& id = record.endpoint.id;
+    leases_.lose(id, LeaseReport::State::kDisconnected);
+    finish_detach(operation, record, [this, id, done](const Status& detached) {
+      leases_.notify(id);
+      done(detached);
     });
   });
   if (force) return start(ok_status());
   slot(operation->scope).driver->when_releasable(start);
+}
+
+void Sandboxes::finish_detach(const OperationPtr& operation, const Attachment& record,
+                              const std::function<void(Status)>& done) {
+  queue_removal(operation, record, true, [this, operation, record, done] {
+    ++slot(operation->scope).counters.detaches;
+    log::info("sandbox", "detached endpoint={} name={} network={}", record.endpoint.id.str(),
+              record.endpoint.spec.name, record.network_name);
+    done(ok_status());
+  });
 }
 
 void Sandboxes::remove(const EndpointId& id, std::function<void()> done) {
@@ -308,7 +319,7 @@ void Sandboxes::take_down(const OperationPtr& operation, const EndpointId& id, b
     wake_waiting();
     slot(scope).driver->release(record.endpoint, awaited, step(operation, done));
   });
-  if (of_task || !endpoint.attached()) {
+  if (of_task || !endpoint.attached() || leases_.holds(id)) {
     part_done();
   } else {
     save_intent(scope, record, [part_done](const Status& saved) {

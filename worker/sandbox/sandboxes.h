@@ -15,6 +15,7 @@
 //     never restores an endpoint whose address may have another owner.
 //   - A start restores every attachment and undoes every intent.
 //   - The endpoint of a task is never persisted as an intent, because only the managers release it.
+//   - Nor is that of a container's held lease, which outlives the endpoint (lease_keeper.h).
 //
 // The strand owns this object, and every callback runs on the strand.
 #pragma once
@@ -31,6 +32,7 @@
 #include "base/types/lifetime.h"
 #include "worker/sandbox/endpoint_store.h"
 #include "worker/sandbox/endpoint_table.h"
+#include "worker/sandbox/lease_keeper.h"
 #include "worker/sandbox/network_driver.h"
 #include "worker/sandbox/resolvers.h"
 
@@ -100,6 +102,7 @@ class Sandboxes {
   void detach(Scope scope, const std::string& network, const std::string& endpoint, bool force,
               std::function<void(Status)> done);
   // Renames an attached endpoint in its driver, on disk and in DNS. Its interface stays as it is.
+  // A parked lease is renamed in its driver.
   void rename(const EndpointId& id, const std::string& name,
               const std::function<void(Status)>& done);
   // Edits an attached endpoint's record, calls sync() and persists the result. `edit` must not
@@ -129,6 +132,7 @@ class Sandboxes {
 
   void set_observer(Observer observer) { observer_ = std::move(observer); }
   ExternalEndpoints& external() { return *external_; }
+  LeaseKeeper& leases() { return leases_; }
   const EndpointTable& table() const { return table_; }
   std::set<EndpointId> take_changed_overlays() { return table_.take_changed_overlays(); }
   const std::map<EndpointId, Removal>& removals(Scope scope) const { return slot(scope).removals; }
@@ -154,6 +158,7 @@ class Sandboxes {
   class Attach;
   friend class ExternalEndpoints;
   friend class Handovers;
+  friend class LeaseKeeper;
   friend class NameRegistrar;
 
   Slot& slot(Scope scope) { return slots_.at(static_cast<size_t>(scope)); }
@@ -180,6 +185,8 @@ class Sandboxes {
     };
   }
 
+  void finish_detach(const OperationPtr& operation, const Attachment& record,
+                     const std::function<void(Status)>& done);
   void queue_removal(const OperationPtr& operation, const Attachment& record, bool awaited,
                      std::function<void()> done);
   // The operation must hold the lock of the endpoint's namespace.
@@ -200,6 +207,7 @@ class Sandboxes {
   // These attaches wait for a predecessor. The callback checks whether one may continue.
   std::map<OperationPtr, std::function<void()>> waiting_;
   std::map<EndpointId, std::string> pending_projects_;
+  LeaseKeeper leases_{*this};
   std::unique_ptr<NameRegistrar> registrar_;
   std::unique_ptr<Handovers> handovers_;
   std::unique_ptr<ExternalEndpoints> external_;

@@ -134,7 +134,8 @@ class SessionClient final : public ManagerCalls {
                     std::function<void(Result<dispatch::SyncVolumesResponse>)> done);
 
   void attach(const EndpointId& id, const std::string& network, const manager::EndpointSpec& spec,
-              Instant deadline, std::function<void(Result<Lease>)> done) override;
+              const LeaseTerms& terms, Instant deadline,
+              std::function<void(Result<Lease>)> done) override;
   void detach(const EndpointId& id, std::function<void(Status)> done) override;
   void rename(const EndpointId& id, const std::string& name, Instant deadline,
               std::function<void(Status)> done) override;

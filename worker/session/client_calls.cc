@@ -185,12 +185,15 @@ void SessionClient::Impl::again(const std::shared_ptr<C>& call, const Error& err
 }
 
 void SessionClient::attach(const EndpointId& id, const std::string& network,
-                           const manager::EndpointSpec& spec, Instant deadline,
-                           std::function<void(Result<Lease>)> done) {
+                           const manager::EndpointSpec& spec, const LeaseTerms& terms,
+                           Instant deadline, std::function<void(Result<Lease>)> done) {
   dispatch::AttachEndpointRequest request;
   request.set_endpoint_id(id.str());
   request.set_network(network);
   *request.mutable_spec() = manager::wire::to_wire(spec);
+  for (const Ip& ip : terms.addresses) request.add_preferred_addresses(ip.str());
+  request.set_replaces(terms.replaces.str());
+  request.set_confirmed_at(terms.confirmed_at.nanoseconds);
   const auto read = [](const dispatch::AttachEndpointResponse& response) -> Result<Lease> {
     Lease lease;
     lease.endpoint = SHOAL_TRY(manager::wire::from_wire(response.endpoint()));

@@ -1,6 +1,10 @@
 #include "worker/session/record.h"
 
 #include <algorithm>
+#include <array>
+#include <charconv>
+#include <optional>
+#include <string_view>
 
 namespace shoal::worker {
 namespace {
@@ -9,11 +13,38 @@ bool can_be_given(const Ip& ip) {
   return !ip.is_unspecified() && !ip.is_loopback() && !ip.is_multicast();
 }
 
-Bytes encode(const EndpointRecord& record, size_t aliases) {
+constexpr std::string_view kRankTag = ".lease";
+constexpr int kRankBase = 36;
+
+std::string rank_tag(const LeaseRank& rank) {
+  std::string tag(kRankTag);
+  for (const uint64_t number : {rank.generation, rank.index}) {
+    std::array<char, 16> digits{};
+    tag.append(".").append(digits.data(),
+                           std::to_chars(digits.begin(), digits.end(), number, kRankBase).ptr);
+  }
+  return tag;
+}
+
+std::optional<LeaseRank> parse_rank_tag(std::string_view tag) {
+  if (!tag.starts_with(kRankTag)) return std::nullopt;
+  tag.remove_prefix(kRankTag.size());
+  LeaseRank rank;
+  for (uint64_t* const number : {&rank.generation, &rank.index}) {
+    if (!tag.starts_with('.')) return std::nullopt;
+    const auto [end, error] = std::from_chars(tag.begin() + 1, tag.end(), *number, kRankBase);
+    if (error != std::errc()) return std::nullopt;
+    tag = {end, tag.end()};
+  }
+  return tag.empty() && rank != LeaseRank() ? std::optional(rank) : std::nullopt;
+}
+
+Bytes encode(const EndpointRecord& record, size_t aliases, bool ranked) {
   ByteWriter out;
   out.u8(EndpointRecord::kVersion);
   out.text(std::string_view(record.name).substr(0, EndpointRecord::kMaxName));
-  out.varint(aliases);
+  out.varint(aliases + (ranked ? 1 : 0));
+  if (ranked) out.text(rank_tag(record.rank));
   for (size_t i = 0; i < aliases; ++i) out.text(record.aliases[i]);
   const size_t ips = std::min(record.ips.size(), EndpointRecord::kMaxIps);
   out.varint(ips);
@@ -23,17 +54,27 @@ Bytes encode(const EndpointRecord& record, size_t aliases) {
   return out.take();
 }
 
-}  // namespace
-
-Bytes encode_record(const EndpointRecord& record) {
+size_t aliases_that_fit(const EndpointRecord& record) {
   size_t aliases = 0;
   while (aliases < record.aliases.size() && aliases < EndpointRecord::kMaxAliases &&
          record.aliases[aliases].size() <= EndpointRecord::kMaxName) {
     ++aliases;
   }
-  Bytes out = encode(record, aliases);
-  while (out.size() > EndpointRecord::kMaxSize && aliases > 0) out = encode(record, --aliases);
-  return out;
+  while (aliases > 0 && encode(record, aliases, false).size() > EndpointRecord::kMaxSize) --aliases;
+  return aliases;
+}
+
+}  // namespace
+
+bool carries_rank(const EndpointRecord& record) {
+  if (record.rank == LeaseRank()) return false;
+  const size_t aliases = aliases_that_fit(record);
+  return aliases < EndpointRecord::kMaxAliases &&
+         encode(record, aliases, true).size() <= EndpointRecord::kMaxSize;
+}
+
+Bytes encode_record(const EndpointRecord& record) {
+  return encode(record, aliases_that_fit(record), carries_rank(record));
 }
 
 Result<EndpointRecord> decode_record(ByteView bytes) {
@@ -45,7 +86,12 @@ Result<EndpointRecord> decode_record(ByteView bytes) {
   const uint64_t aliases = in.varint();
   if (aliases > EndpointRecord::kMaxAliases) return malformed;
   for (uint64_t i = 0; i < aliases && in.ok(); ++i) {
-    out.aliases.push_back(in.text(EndpointRecord::kMaxName));
+    std::string alias = in.text(EndpointRecord::kMaxName);
+    if (const auto rank = i == 0 ? parse_rank_tag(alias) : std::nullopt) {
+      out.rank = *rank;
+    } else {
+      out.aliases.push_back(std::move(alias));
+    }
   }
   const uint64_t ips = in.varint();
   if (ips == 0 || ips > EndpointRecord::kMaxIps) return malformed;

@@ -5,8 +5,12 @@
 //
 // Text is a varint length and the bytes. A higher version is refused: it is another format, and the
 // managers still know the endpoint.
+//
+// The rank travels as the first alias, ".lease.GENERATION.INDEX" in base 36. It begins with an
+// empty label, so no release serves it as a DNS name.
 #pragma once
 
+#include <compare>
 #include <string>
 #include <vector>
 
@@ -15,6 +19,14 @@
 #include "base/types/result.h"
 
 namespace shoal::worker {
+
+// Of two leases with one address, the one with the higher rank is the later one.
+struct LeaseRank {
+  uint64_t generation = 0;  // of the cluster
+  uint64_t index = 0;       // of the raft entry; 0 for a lease of 0.5.0 or earlier
+
+  friend auto operator<=>(const LeaseRank&, const LeaseRank&) = default;  // NOLINT
+};
 
 struct EndpointRecord {
   static constexpr uint8_t kVersion = 1;
@@ -29,10 +41,13 @@ struct EndpointRecord {
   std::vector<Ip> ips;  // leased ones, then link-local ones, which others may have too
   Mac mac;
   Ip vtep;
+  LeaseRank rank{};
 
   friend bool operator==(const EndpointRecord&, const EndpointRecord&) = default;
 };
 
+// Returns whether the encoding has the rank, which never displaces an alias.
+bool carries_rank(const EndpointRecord& record);
 // At most kMaxSize bytes.
 Bytes encode_record(const EndpointRecord& record);
 // kDataLoss when malformed, out of bounds, or an address or MAC no endpoint can have.

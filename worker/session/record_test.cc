@@ -68,5 +68,18 @@ TEST(EndpointRecord, SurvivesNoise) {
   }
 }
 
+TEST(EndpointRecordRank, TravelsAsAnAliasButDisplacesNone) {
+  EndpointRecord record{
+      "db", {"a"}, {Ip::v4(0x0a000002)}, Mac::from_random(1), Ip::v4(0x0a010001), {UINT64_MAX, 37}};
+  EXPECT_EQ(*decode_record(encode_record(record)), record);
+  EndpointRecord released = record;
+  released.rank = {};
+  released.aliases = {".lease.3w5e11264sgsf.11", "a"};
+  EXPECT_EQ(encode_record(released), encode_record(record));
+  record.aliases.assign(EndpointRecord::kMaxAliases, "a");
+  EXPECT_FALSE(carries_rank(record));
+  EXPECT_EQ(decode_record(encode_record(record))->aliases, record.aliases);
+}
+
 }  // namespace
 }  // namespace shoal::worker

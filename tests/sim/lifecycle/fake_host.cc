@@ -25,7 +25,8 @@ StepDone FakeHost::apply(const Step& step, const State& published, Moment at) {
       listed_.clear();
       attach();
       first_endpoint_ = last_endpoint_;
-      break;
+      holds_leases = true;
+      return {.has_leases = true};
     case kStartTask:
       return start_task(at);
     case kSignal:
@@ -57,6 +58,11 @@ StepDone FakeHost::apply(const Step& step, const State& published, Moment at) {
       break;
     case kChangeNetworks:
       if (published.pid != 0) attach();
+      break;
+    case kReviewNetworks:
+      break;
+    case kReleaseLeases:
+      holds_leases = false;
       break;
     case kSave:
       if (!record) return {not_found("no record")};

@@ -31,6 +31,7 @@ class FakeHost {
   std::optional<State> record;
   bool has_snapshot = false;
   bool holds_volume = false;
+  bool holds_leases = false;
   Task task;
   WallTime booted_at;
   int programs_started = 0;

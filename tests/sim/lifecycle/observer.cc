@@ -45,6 +45,8 @@ void Observer::step_begins(const Step& step, Moment at) {
     restarts_ = 0;
     delay_ = {};
   }
+  require(step.kind != kReleaseLeases || !state_.is_active(),
+          "an active container loses its leases");
   if (step.kind == kSignal && state_.is_running()) check_signal(step, at);
   if (step.kind == kRemoveSnapshot) {
     require(!host_.task.is_live(), "the files of a live process are removed");
@@ -232,6 +234,7 @@ void Observer::check_at_rest() const {
   }
   require(host_.task.status == Task::Status::kAbsent, "a task is leaked");
   check_released();
+  require(!host_.holds_leases, "a lease is leaked");
   require(!settings_.auto_remove || state_.phase == Phase::kCreated || restart_requested_ ||
               removal_refused_,
           "auto_remove leaves an exited container");

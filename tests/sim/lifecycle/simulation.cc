@@ -148,6 +148,7 @@ class Simulation {
     if (choice < 76) return request(Remove{percent(50), percent(50)});
     if (choice < 88) return request(Wait{static_cast<Wait::Until>(rng_.below(4))});
     if (choice < 90) return request(Settle{});
+    if (choice < 91) return feed(ReviewNetworks{});
     if (choice < 92) return feed(OutOfMemory{observer_.state().run});
     if (choice < 94) return change_policy();
     if (choice < 96) return begin_host_shutdown();
@@ -270,7 +271,7 @@ class Simulation {
     }
     if (percent(50)) return {unavailable("no answer")};
     (void)host_.apply(step, observer_.state(), at());
-    return {deadline_exceeded("the answer was lost")};
+    return {.status = deadline_exceeded("the answer was lost"), .has_leases = host_.holds_leases};
   }
 
   void crash() {
@@ -291,7 +292,7 @@ class Simulation {
 
   void adopt() {
     core_ = std::make_unique<Core>(settings_);
-    Adopt adopt{*host_.record, host_.task, host_.booted_at};
+    Adopt adopt{*host_.record, host_.task, host_.booted_at, host_.holds_leases};
     if (host_.task.status == Task::Status::kAbsent || fault()) adopt.listed.reset();
     if (fault()) adopt.listed = Task{Task::Status::kUnknown};
     adopter_ = last_client_ + 1;

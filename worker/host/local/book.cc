@@ -213,10 +213,6 @@ bool Book::has_name(const Entry& entry, std::string_view name) {
 
 Status Book::check_mac(const Entry& entry, const Mac& mac) {
   const std::string network = told(entry.network.spec.name);
-  if (!entry.driver->gives_addresses() || !entry.driver->has_macs(entry.network)) {
-    return invalid_argument("cannot use --mac-address on network " + network +
-                            ": its endpoints have no MAC address of their own; remove the flag");
-  }
   for (const auto& [id, other] : entry.endpoints) {
     if (other.mac != mac) continue;
     return already_exists("MAC address " + mac.str() + " is already used by endpoint " +
@@ -232,18 +228,33 @@ void Book::hold(Entry& entry, const manager::Endpoint& endpoint) {
   for (const Prefix& address : holder.addresses) entry.space->take(address.ip, &holder);
 }
 
+Status Book::check_settings(const NetworkId& network, const manager::EndpointSpec& spec) const {
+  const Entry& entry = networks_.at(network);
+  SHOAL_TRY(manager::check_endpoint_spec(spec));
+  SHOAL_TRY(check_attachable(entry.network.spec));
+  SHOAL_TRY(check_joining(entry.network.spec, spec));
+  SHOAL_TRY(manager::check_has_family(spec.driver_options, entry.network.spec));
+  if (spec.mac && (!entry.driver->gives_addresses() || !entry.driver->has_macs(entry.network))) {
+    return invalid_argument("cannot use --mac-address on network " + told(entry.network.spec.name) +
+                            ": its endpoints have no MAC address of their own; remove the flag");
+  }
+  std::vector<Ip> requested = spec.addresses;
+  std::erase_if(requested, [&](const Ip& ip) { return is_untracked(entry.network, ip); });
+  if (requested.empty()) return ok_status();
+  SHOAL_TRY(manager::AddressSpace(entry.network).choose(requested, WallTime()));
+  return ok_status();
+}
+
 Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId& id,
                                       const manager::EndpointSpec& spec, const Mac& mac,
-                                      WallTime now, const std::set<Ip>& avoided) {
+                                      WallTime now, const std::set<Ip>& avoided,
+                                      std::span<const Ip> preferred) {
   const auto found = networks_.find(network);
   if (found == networks_.end())
     return not_found("this host has no network " + network.str())
         .because(ErrorReason::kNetworkNotOnHost);
   Entry& entry = found->second;
-  SHOAL_TRY(manager::check_endpoint_spec(spec));
-  SHOAL_TRY(check_attachable(entry.network.spec));
-  SHOAL_TRY(check_joining(entry.network.spec, spec));
-  SHOAL_TRY(manager::check_has_family(spec.driver_options, entry.network.spec));
+  SHOAL_TRY(check_settings(network, spec));
   if (has_name(entry, spec.name)) {
     return already_exists("network " + told(entry.network.spec.name) +
                           " already has an endpoint named " + told(spec.name) +
@@ -258,6 +269,13 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
   if (spec.mac) SHOAL_TRY(check_mac(entry, *spec.mac));
   std::vector<Ip> requested = spec.addresses;
   std::erase_if(requested, [&](const Ip& ip) { return is_untracked(entry.network, ip); });
+  for (const Ip& ip : preferred) {
+    const bool is_free = entry.space->can_be_given(ip) && entry.space->holder(ip) == nullptr;
+    if (is_free && !avoided.contains(ip) &&
+        std::ranges::count(requested, ip.family(), &Ip::family) == 0) {
+      requested.push_back(ip);
+    }
+  }
   const auto choice =
       SHOAL_TRY(entry.space->choose(requested, now, manager::AddressSpace::Reuse::kNever, avoided));
   manager::Endpoint endpoint;

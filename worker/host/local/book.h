@@ -63,11 +63,15 @@ class Book {
   // kConflict while it has endpoints, or networks have their configuration from it, naming some.
   Status remove(const NetworkId& id);
 
+  // Refuses the settings that lease() would refuse on an empty network. The network must exist.
+  Status check_settings(const NetworkId& network, const manager::EndpointSpec& spec) const;
   // One address of each family of the network, as `spec` asks. kInvalidArgument, kAlreadyExists
-  // (the name, an address that is held), kResourceExhausted.
+  // (the name, an address that is held), kResourceExhausted. Where `spec` asks for none, a free
+  // address of `preferred` comes first, unless it is avoided.
   Result<manager::Endpoint> lease(const NetworkId& network, const EndpointId& id,
                                   const manager::EndpointSpec& spec, const Mac& mac, WallTime now,
-                                  const std::set<Ip>& avoided = {});
+                                  const std::set<Ip>& avoided = {},
+                                  std::span<const Ip> preferred = {});
   // kNotFound, kInvalidArgument, kAlreadyExists.
   Status rename(const EndpointId& id, const std::string& name);
   // What is not held is released.
@@ -80,6 +84,7 @@ class Book {
   const manager::Network* network(const NetworkId& id) const;
   const Driver& driver(const NetworkId& id) const;  // of a network that is there
   bool in_use(const NetworkId& id) const;
+  bool has_lease(const EndpointId& id) const { return homes_.contains(id); }
   // By id, name, or unique prefix of an id (in this order). kNotFound, or kInvalidArgument when
   // several ids begin so.
   Result<const manager::Network*> find_network(std::string_view reference) const;

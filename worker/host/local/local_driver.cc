@@ -1,4 +1,6 @@
 // This file holds LocalNetworks' side of NetworkDriver. See local_networks.h.
+#include <algorithm>
+
 #include "base/runtime/log.h"
 #include "model/container/ipv6_option.h"
 #include "model/quote.h"
@@ -98,15 +100,33 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     free_lease(id);
     plugins_->leave(id, [done, error = endpoint.error()](const Status&) { done(error); });
   };
-  const Mac mac = request.spec.mac.value_or(Mac::from_random(ports_.rng.next()));
+  if (request.resumed) {
+    for (const Prefix& each : request.resumed->addresses)
+      request.terms.addresses.push_back(each.ip);
+    if (!request.resumed->mac.is_zero()) request.terms.mac = request.resumed->mac;
+  }
+  const auto has_mac = [&](const manager::Endpoint* other) {
+    return other->id != request.id && other->mac == request.terms.mac;
+  };
+  if (request.terms.mac && std::ranges::any_of(book_->endpoints_of(network), has_mac)) {
+    request.terms.mac.reset();
+  }
+  const Mac random = Mac::from_random(ports_.rng.next());
+  const Mac mac = request.spec.mac.value_or(request.terms.mac.value_or(random));
   const auto lease = lifetime_.guard([this, request, network, mac, finish, done = std::move(done)](
                                          const Result<std::vector<Prefix>>& addresses) {
     if (!addresses) return done(addresses.error());
     manager::EndpointSpec spec = request.spec;
     if (!addresses->empty()) spec.addresses.clear();
     for (const Prefix& address : *addresses) spec.addresses.push_back(address.ip);
-    Result<manager::Endpoint> leased =
-        book_->lease(network, request.id, spec, mac, ports_.clock.wall(), fixed_);
+    if (parked_.erase(request.id) != 0) book_->release(request.id);
+    // A container that holds an address keeps it, even if a stopped one has it as a fixed address.
+    std::set<Ip> avoided = fixed_;
+    for (const Ip& ip : request.terms.addresses) {
+      if (request.resumed) avoided.erase(ip);
+    }
+    Result<manager::Endpoint> leased = book_->lease(
+        network, request.id, spec, mac, ports_.clock.wall(), avoided, request.terms.addresses);
     if (leased.ok() && is_of_plugin(*leased)) {
       // An IPAM plugin also chooses the prefix length, such as /32.
       if (!addresses->empty()) leased->addresses = *addresses;
@@ -150,8 +170,33 @@ void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager
 }
 
 void LocalNetworks::free_lease(const EndpointId& id) {
-  book_->release(id);
   ports_.host_ports.release(id);
+  if (ports_.sandboxes.leases().holds(id)) {
+    parked_.insert(id);
+    return;
+  }
+  parked_.erase(id);
+  book_->release(id);
+}
+
+// A plugin's allocations end with the endpoint.
+bool LocalNetworks::can_park(const manager::Endpoint& endpoint) const {
+  const manager::Network* const network = book_->network(endpoint.network_id);
+  return network != nullptr && !plugin::Plugins::concerned(network->spec);
+}
+
+void LocalNetworks::on_leases_restored() {
+  LeaseKeeper& keeper = ports_.sandboxes.leases();
+  for (const auto& [id, entry] : keeper.entries()) {
+    const manager::Endpoint& endpoint = entry.lease.endpoint;
+    if (LeaseKeeper::scope_of(endpoint) != Scope::kLocal || !keeper.holds(id)) continue;
+    if (book_->has_lease(id)) continue;
+    if (book_->restore(endpoint)) {
+      parked_.insert(id);
+    } else {
+      keeper.lose(id, LeaseReport::State::kRevoked);
+    }
+  }
 }
 
 void LocalNetworks::release(const manager::Endpoint& endpoint, bool /*awaited*/,

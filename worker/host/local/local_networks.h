@@ -152,6 +152,8 @@ class LocalNetworks final : private NetworkDriver {
                std::function<void()> done) override;
   void rename(const manager::Endpoint& endpoint, const std::string& name,
               const Done<void>& done) override;
+  bool can_park(const manager::Endpoint& endpoint) const override;
+  void on_leases_restored() override;
   void join(const Attachment& record, const Done<void>& done) override;
   void update(const NamespaceRef& space) override;
   void plumb(const Attachment& record, Done<PlumbedInterface> done) override;
@@ -159,7 +161,8 @@ class LocalNetworks final : private NetworkDriver {
   void announce(const Attachment& record, std::function<void()> done) override;
   void unplumb(const Attachment& record, std::function<void()> done) override;
   void reserve_ports(manager::Endpoint endpoint, const Done<manager::Endpoint>& done);
-  // Frees the name, the addresses and the host ports of an endpoint. It is idempotent.
+  // Frees the host ports of an endpoint and, unless its lease is held, its name and its addresses.
+  // It is idempotent.
   void free_lease(const EndpointId& id);
 
   // The steps of set_share() (local_shares.cc).
@@ -173,6 +176,7 @@ class LocalNetworks final : private NetworkDriver {
   // Networks that every host has (local_predefined.cc).
   Status predefine(const LocalRecords& records, const EndpointRecords& attachments,
                    const std::vector<Prefix>& routes);
+  bool default_bridge_in_use() const;
   bool renew_default_bridge(std::vector<Prefix> avoid);
   void review_default_bridge(std::function<void()> done);
   void prepare_network(const NetworkId& network, std::function<void()> done);
@@ -265,6 +269,7 @@ class LocalNetworks final : private NetworkDriver {
   Unanswered unanswered_;  // creates and removals of networks
   std::vector<std::string> problems_;
   std::function<void()> on_ranges_;
+  std::set<EndpointId> parked_;  // These leases of the book have no interface.
   std::set<Ip> fixed_;
   bool fixed_unknown_ = true;
 };

@@ -87,15 +87,25 @@ Status LocalNetworks::predefine(const LocalRecords& records, const EndpointRecor
   return ok_status();
 }
 
+// A parked lease does not keep the bridge on a subnet that it must leave.
+bool LocalNetworks::default_bridge_in_use() const {
+  return on_default_bridge_ > 0 ||
+         std::ranges::any_of(book_->endpoints_of(default_bridge_),
+                             [this](const auto* each) { return !parked_.contains(each->id); });
+}
+
 // True when it is another now.
 bool LocalNetworks::renew_default_bridge(std::vector<Prefix> avoid) {
-  if (book_->in_use(default_bridge_)) return false;
+  if (default_bridge_in_use()) return false;
   bridge_problem_.clear();
   avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
   std::optional<manager::Network> before;
   if (const manager::Network* const found = book_->network(default_bridge_)) {
     if (found->spec == wanted_bridge_ && !is_misplaced(*found, book_->pools(), avoid)) return false;
     before = *found;
+    for (const manager::Endpoint* each : book_->endpoints_of(default_bridge_)) {
+      book_->release(EndpointId(each->id));
+    }
     const Status removed = book_->remove(default_bridge_);
     SHOAL_CHECK(removed.ok(), "nobody is on it");
   }
@@ -123,7 +133,7 @@ void LocalNetworks::prepare_network(const NetworkId& network, std::function<void
 }
 
 void LocalNetworks::review_default_bridge(std::function<void()> done) {
-  if (book_->in_use(default_bridge_)) return done();
+  if (default_bridge_in_use()) return done();
   ports_.kernel.host_routes(lifetime_.guard([this, done = std::move(done)](
                                                 const Result<std::vector<Prefix>>& routes) {
     std::vector<Prefix> avoid = ports_.cluster_subnets();

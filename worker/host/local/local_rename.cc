@@ -24,7 +24,8 @@ void LocalNetworks::rename_endpoint(const EndpointId& id, const std::string& nam
 
 void LocalNetworks::rename(const manager::Endpoint& endpoint, const std::string& name,
                            const Done<void>& done) {
-  done(book_->rename(endpoint.id, name));
+  // The default bridge may have dropped a parked lease.
+  done(book_->has_lease(endpoint.id) ? book_->rename(endpoint.id, name) : ok_status());
 }
 
 }  // namespace shoal::worker

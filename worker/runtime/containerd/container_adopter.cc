@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/runtime/log.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/docker_directory.h"
@@ -123,10 +124,12 @@ void ContainerAdopter::adopt_one(const containerd::Container& stored,
   }
   const auto of = std::make_shared<Container>();
   of->record = std::move(*record);
+  adopt_leases(of->record);
   of->made = true;
   of->project = stored_project(stored, of->spec());
   of->process = parse_oci_process(stored.spec().value());
-  lifecycle::Adopt command{lifecycle_state_of(of->record.status()), {}, {boot_time()}};
+  lifecycle::Adopt command{
+      lifecycle_state_of(of->record.status()), {}, {boot_time()}, has_leases(of->record)};
   if (listed != nullptr) command.listed = lifecycle_task_of(*listed);
   if (of->record.status().renaming()) renamer_.restore_endpoint_names_later(of);
   {
@@ -142,7 +145,9 @@ void ContainerAdopter::adopt_one(const containerd::Container& stored,
   processes_.adopt(of);
   const std::string name = of->spec().name();
   driver_.reconfigure(of);
-  if (driver_.call(of, std::move(command))) return;
+  const Status adopted = driver_.call(of, std::move(command));
+  driver_.post(of, lifecycle::ReviewNetworks{});
+  if (adopted) return;
   log::warn(kLog, "waiting for a container's shim to answer id={} name={}", of->id(), name);
 }
 

@@ -8,13 +8,12 @@
 
 #include "base/runtime/log.h"
 #include "base/types/error_reason.h"
-#include "model/container/ipv6_option.h"
 #include "model/container/name_rules.h"
 #include "model/port.h"
-#include "model/spec/ipv6_sysctls.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/own_name_table.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/lifecycle_events.h"
@@ -23,110 +22,15 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kLog[] = "containers";
-constexpr char kDefaultNetwork[] = "bridge";
-// In the place of the last network that a container left, with its ports and settings of names.
-constexpr char kNoNetwork[] = "none";
 // Managers may be electing, and a port may become free.
 constexpr std::chrono::seconds kAttachTime{20};
+// A `stop` waits behind a reconnect, which is repeated anyway.
+constexpr std::chrono::seconds kReconnectTime{5};
 
-using Attachments = std::vector<containers::Attachment>;
-
-// One at least.
-Attachments attachments_of(const containers::ContainerSpec& spec) {
-  Attachments out(spec.networks().begin(), spec.networks().end());
-  if (out.empty()) out.emplace_back().set_network(kDefaultNetwork);
-  return out;
-}
-
-bool is_gateway(const std::string& host) { return host.ends_with("host-gateway"); }
-
-// Docker starts a container whose networks cannot publish its ports, such as a macvlan network.
-// `shoal run` refuses it.
-bool may_lack_ports(const containers::ContainerSpec& spec) {
-  return spec.client_settings().contains("NetworkMode") || is_task_spec(spec);
-}
-
-// What the first attachment says of names is the container's, but for links, which are of one
-// network.
-void share_names(const containers::Attachment& first, common::EndpointSpec& to) {
-  common::NameSettings names = first.spec().names();
-  *names.mutable_links() = to.names().links();
-  *to.mutable_names() = std::move(names);
-}
-
-// The next one inherits from the first.
-void take_out(Attachments& all, size_t index) {
-  if (all.size() == 1) all.emplace_back().set_network(kNoNetwork);
-  if (index == 0) {
-    share_names(all[0], *all[1].mutable_spec());
-    all[1].mutable_spec()->mutable_ports()->MergeFrom(all[0].spec().ports());
-  }
-  all.erase(all.begin() + static_cast<ptrdiff_t>(index));
-}
-
-// The settings that a request leaves out stay as they were.
-void replace_settings(const common::EndpointSpec& requested, common::EndpointSpec& spec) {
-  std::vector<const google::protobuf::FieldDescriptor*> fields;
-  common::EndpointSpec::GetReflection()->ListFields(requested, &fields);
-  for (const google::protobuf::FieldDescriptor* field : fields) {
-    if (field->is_repeated()) common::EndpointSpec::GetReflection()->ClearField(&spec, field);
-  }
-  spec.MergeFrom(requested);
-}
-
-control::AttachRequest request_of(const containers::Container& record, const Attachments& all,
-                                  size_t index, uint32_t pid) {
-  const containers::ContainerSpec& spec = record.spec();
-  control::AttachRequest request;
-  request.set_network(all[index].network());
-  request.set_pid(pid);
-  request.set_endpoint_id(all[index].endpoint_id());
-  request.set_for_task(is_task_spec(spec));
-  *request.mutable_spec() = all[index].spec();
-  request.mutable_spec()->set_name(spec.name());
-  request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
-  request.mutable_spec()->clear_policy();
-  if (record.has_policy()) *request.mutable_spec()->mutable_policy() = record.policy();
-  if (container_disables_ipv6(spec)) {
-    auto& options = *request.mutable_spec()->mutable_driver_options();
-    manager::append_disable_ipv6(options[manager::kEndpointSysctlsOption]);
-  }
-  return request;
-}
-
-EndpointShare share_of(const containers::Container& record, const Attachments& all, size_t index) {
-  const common::EndpointSpec spec = request_of(record, all, index, 0).spec();
-  EndpointShare out;
-  out.ports.assign(spec.ports().begin(), spec.ports().end());
-  out.hosts.assign(spec.names().hosts().begin(), spec.names().hosts().end());
-  out.ranked = record.ranks_networks();
-  for (const common::Endpoint& endpoint : record.status().endpoints()) {
-    std::ranges::copy(endpoint.ports(), std::back_inserter(out.earlier_bindings));
-  }
-  return out;
-}
-
-// Returns the network that publishes a container's ports in Docker's order. All overlays use one
-// gateway endpoint, so the first of them stands for the others.
-size_t best_publisher(const Attachments& all, const NetworkCalls& networks, size_t otherwise) {
-  std::vector<std::tuple<int64_t, bool, NetworkRank, size_t>> candidates;
-  size_t first_overlay = all.size();
-  for (size_t i = 0; i < all.size(); ++i) {
-    const Result<FoundNetwork> found = networks.find_network(all[i].network());
-    if (!found || !found->publishes) continue;
-    // Another network would open the ports on addresses that the first one keeps closed.
-    const auto binding = found->options.find("com.docker.network.bridge.host_binding_ipv4");
-    if (candidates.empty() && binding != found->options.end() && binding->second != "0.0.0.0") {
-      return i;
-    }
-    const bool overlay = found->driver == "overlay";
-    if (overlay) first_overlay = std::min(first_overlay, i);
-    candidates.emplace_back(-int64_t{all[i].spec().gateway_priority()}, overlay,
-                            NetworkRank{0, false, found->gateways.size() > 1, found->name},
-                            overlay ? first_overlay : i);
-  }
-  if (candidates.empty()) return otherwise;
-  return std::get<size_t>(*std::min_element(candidates.begin(), candidates.end()));
+Error suspended(const std::string& name) {
+  return conflict("the lease of container " + name +
+                  " on that network is in doubt until this node reaches a manager: see `shoal "
+                  "status`");
 }
 
 // Only a project's task has links, which make its own names resolve to its first endpoint.
@@ -177,52 +81,22 @@ Status ContainerEndpoints::link_names(const ContainerPtr& of, uint32_t pid) cons
                : ok_status();
 }
 
-// What each network is asked for. The first attachment keeps the container's ports and names of
-// the host; they go to the first network that can have them. Where none can, a container that has
-// run does without, and a new one is refused by its first network.
-Attachments ContainerEndpoints::share_out(Attachments all, bool has_run, bool ranked) {
-  const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
-    if (all.size() == 1 && !has_run) return 0;
-    for (size_t i = 0; i < all.size(); ++i) {
-      const auto found = networks_.find_network(all[i].network());
-      if (!found || (*found).*can) return i;  // what is wrong with it is the attach's to say
-    }
-    return has_run ? all.size() : 0;
-  };
-  const containers::Attachment first = all[0];
-  // The networks of a task are chosen already.
-  const bool chosen = !first.endpoint_id().empty();
-  const bool has_ports = !chosen && !first.spec().ports().empty();
-  const bool has_gateway = !chosen && std::ranges::any_of(first.spec().names().hosts(), is_gateway);
-  size_t with_ports = has_ports ? first_that(&FoundNetwork::publishes) : 0;
-  if (with_ports == all.size()) with_ports = first_that(&FoundNetwork::is_plugin);
-  if (has_ports && ranked && all.size() > 1)
-    with_ports = best_publisher(all, networks_, with_ports);
-  const size_t with_gateway = has_gateway ? first_that(&FoundNetwork::has_host) : 0;
-  all[0].mutable_spec()->clear_ports();
-  for (size_t i = 0; i < all.size(); ++i) {
-    common::EndpointSpec& spec = *all[i].mutable_spec();
-    if (i == with_ports) spec.mutable_ports()->MergeFrom(first.spec().ports());
-    share_names(first, spec);
-    if (i == with_gateway) continue;
-    auto& hosts = *spec.mutable_names()->mutable_hosts();
-    hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_gateway), hosts.end());
-  }
-  return all;
-}
-
 Status ContainerEndpoints::set_shares(const ContainerPtr& of, const Attachments& shared,
                                       const containers::Container& before) {
   std::unique_lock lock(table_.mutex());
   const auto endpoints = of->record.status().endpoints();
   lock.unlock();
+  const bool connects = endpoints.size() > before.status().endpoints_size();
   // One endpoint must release the ports before another can reserve them.
   for (const bool gaining : {false, true}) {
     for (int i = 0; i < endpoints.size() && static_cast<size_t>(i) < shared.size(); ++i) {
       EndpointShare share = share_of(before, shared, static_cast<size_t>(i));
+      share.connects = connects;
       if (gaining != (std::ssize(share.ports) > endpoints[i].spec().ports_size())) continue;
       Result<common::Endpoint> changed = networks_.set_share(endpoints[i].id(), std::move(share));
-      if (!changed && !gaining && changed.error().code == ErrorClass::kNotFound) continue;
+      const bool may_be_gone =
+          !gaining || has_lost(before, shared[static_cast<size_t>(i)].network());
+      if (!changed && may_be_gone && changed.error().code == ErrorClass::kNotFound) continue;
       if (!changed) return changed.error();
       const std::lock_guard writing(table_.mutex());
       *of->record.mutable_status()->mutable_endpoints(i) = std::move(*changed);
@@ -234,10 +108,10 @@ Status ContainerEndpoints::set_shares(const ContainerPtr& of, const Attachments&
 void ContainerEndpoints::reshare(const ContainerPtr& of, const containers::Container& before) {
   if (is_task_spec(before.spec()) || before.status().endpoints().empty()) return;
   const Attachments all = attachments_of(of->spec());
-  Status moved = set_shares(of, share_out(all, true, before.ranks_networks()), before);
+  Status moved = set_shares(of, share_out(all, networks_, true, before.ranks_networks()), before);
   // The best network may bind another address, on which a port is in use.
   if (!moved && before.ranks_networks())
-    moved = set_shares(of, share_out(all, true, false), before);
+    moved = set_shares(of, share_out(all, networks_, true, false), before);
   if (moved) return;
   log::warn(kLog, "cannot move a container's ports to another network id={} name={} error={}",
             of->id(), of->spec().name(), moved.error().message);
@@ -255,7 +129,7 @@ void ContainerEndpoints::hand_ports_over(const containers::Container& record, si
   const common::Endpoint& old = endpoints[static_cast<int>(leaving)];
   if (is_task_spec(record.spec()) || old.ports().empty() || !is_overlay(leaving)) return;
   take_out(rest, leaving);
-  rest = share_out(std::move(rest), true, record.ranks_networks());
+  rest = share_out(std::move(rest), networks_, true, record.ranks_networks());
   for (size_t i = 0; i < rest.size(); ++i) {
     const int at = static_cast<int>(i < leaving ? i : i + 1);
     if (at >= endpoints.size() || rest[i].spec().ports().empty() || !is_overlay(i)) continue;
@@ -269,9 +143,9 @@ void ContainerEndpoints::hand_ports_over(const containers::Container& record, si
 void ContainerEndpoints::note_networks(const ContainerPtr& of) {
   std::vector<std::string> references;
   const std::string& mode = of->spec().network_mode();
-  if (mode == "host" || mode == kNoNetwork) references.push_back(mode);
+  if (mode == "host" || mode == kNoneNetwork) references.push_back(mode);
   for (const containers::Attachment& each : attachments_of(of->spec())) {
-    if (mode.empty() && each.network() != kNoNetwork) references.push_back(each.network());
+    if (mode.empty() && each.network() != kNoneNetwork) references.push_back(each.network());
   }
   google::protobuf::Map<std::string, containers::NetworkInfo> all;
   for (const std::string& reference : references) {
@@ -287,13 +161,33 @@ void ContainerEndpoints::note_networks(const ContainerPtr& of) {
   of->record.mutable_status()->mutable_networks()->swap(all);
 }
 
-Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
+Result<control::AttachResponse> ContainerEndpoints::attach(
+    const ContainerPtr& of, const std::string& network, control::AttachRequest request,
+    bool automatic, std::chrono::system_clock::time_point deadline) {
+  control::AttachResponse response;
+  if (automatic && stays_off(of->record, network)) {
+    *response.mutable_endpoint() = of->record.status().leases().at(network).endpoint();
+    return response;
+  }
+  const Result<Attached> attached =
+      networks_.lease(std::move(request), claim_of(of->record, network, automatic), deadline);
+  const std::lock_guard lock(table_.mutex());
+  *response.mutable_endpoint() = SHOAL_TRY(note_attach(of->record, network, attached));
+  if (attached) {
+    response.set_ifname(attached->ifname);
+    response.set_mtu(attached->mtu);
+  }
+  return response;
+}
+
+Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid, bool automatic) {
   Attachments wanted = attachments_of(of->spec());
   const std::string& mode = of->spec().network_mode();
-  const bool elsewhere = mode.empty() ? wanted[0].network() != kDefaultNetwork : mode != kNoNetwork;
+  const bool elsewhere =
+      mode.empty() ? wanted[0].network() != kDefaultNetwork : mode != kNoneNetwork;
   if (elsewhere && places_.provide_gateway) places_.provide_gateway();
   if (!of->spec().network_mode().empty()) note_networks(of);
-  if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
+  if (!of->spec().network_mode().empty() || wanted[0].network() == kNoneNetwork) return ok_status();
   bool has_run = false;
   {
     const std::lock_guard lock(table_.mutex());
@@ -306,13 +200,13 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
         return mapping && mapping->host_ip.value_or(Ip()).is_v6();
       });
   const bool ranked = of->record.ranks_networks() && (wanted.size() > 1 || names_ipv6);
-  wanted = share_out(std::move(wanted), has_run || may_lack_ports(of->spec()), ranked);
+  wanted = share_out(std::move(wanted), networks_, has_run || may_lack_ports(of->spec()), ranked);
   SHOAL_TRY(link_names(of, pid));
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
   for (size_t i = 0; i < wanted.size(); ++i) {
-    auto attached = networks_.attach_one(request_of(of->record, wanted, i, pid),
-                                         std::chrono::system_clock::now() + kAttachTime);
+    auto attached = attach(of, wanted[i].network(), request_of(of->record, wanted, i, pid),
+                           automatic, std::chrono::system_clock::now() + kAttachTime);
     if (!attached) {
       const std::lock_guard lock(table_.mutex());
       of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
@@ -332,27 +226,76 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
 }
 
 void ContainerEndpoints::detach_all(const ContainerPtr& of) {
-  std::vector<control::DetachRequest> requests;
-  std::vector<common::Endpoint> endpoints;
+  std::vector<EndpointId> ids;
   {
     const std::lock_guard lock(table_.mutex());
     auto& list = *of->record.mutable_status()->mutable_endpoints();
-    endpoints.assign(list.begin(), list.end());
+    for (const common::Endpoint& endpoint : list) ids.emplace_back(endpoint.id());
     list.Clear();
   }
-  for (const common::Endpoint& endpoint : endpoints) {
-    control::DetachRequest request;
-    request.set_network(endpoint.network_id());
-    request.set_endpoint(endpoint.id());
-    request.set_force(true);
-    requests.push_back(std::move(request));
-  }
-  for (const auto& detached : networks_.detach_each(std::move(requests))) {
-    // Its namespace went, and it with it.
-    if (detached || detached.error().code == ErrorClass::kNotFound) continue;
+  if (const Status parked = networks_.park(ids); !parked) {
     log::info(kLog, "cannot disconnect a container from a network id={} name={} error={}", of->id(),
-              of->spec().name(), detached.error().message);
+              of->spec().name(), parked.error().message);
   }
+}
+
+Status ContainerEndpoints::release_leases(const ContainerPtr& of) {
+  std::unique_lock lock(table_.mutex());
+  const std::vector<EndpointId> ids = end_leases(of->record);
+  lock.unlock();
+  if (must_save_before_release(of->record)) SHOAL_TRY(records_.save(of));
+  return networks_.release(ids);
+}
+
+Status ContainerEndpoints::review(const ContainerPtr& of) {
+  const containers::Container before = of->record;
+  const Attachments all = attachments_of(before.spec());
+  bool waits = false;
+  for (size_t i = 0; i < all.size(); ++i) {
+    const std::optional<manager::Endpoint> endpoint = endpoint_to_review(of->record, i);
+    if (!endpoint) continue;
+    const LeaseReport report = SHOAL_TRY(networks_.report_lease(*endpoint, !of->is_task()));
+    std::unique_lock lock(table_.mutex());
+    const LeaseVerdict verdict = note_report(of->record, i, report);
+    lock.unlock();
+    if (verdict == LeaseVerdict::kReconnect && reconnect(of, i, endpoint->network_id)) continue;
+    waits = waits || verdict != LeaseVerdict::kSettled;
+  }
+  if (!have_same_leases(before, of->record)) {
+    {
+      const std::lock_guard lock(table_.mutex());
+      emit_network_changes(as_connected(before), as_connected(of->record));
+    }
+    // The next start or stop saves the record again.
+    std::ignore = records_.save(of);
+  }
+  return waits ? Status(unavailable("a network cannot be reconnected yet")) : ok_status();
+}
+
+// The network is named by its ID, because another cluster may have one with the same name.
+bool ContainerEndpoints::reconnect(const ContainerPtr& of, size_t index, const NetworkId& network) {
+  const containers::Container before = of->record;
+  const uint32_t pid = before.status().pid();
+  const Attachments shared =
+      share_out(attachments_of(before.spec()), networks_, true, before.ranks_networks());
+  const std::string& reference = shared[index].network();
+  control::AttachRequest request = request_of(before, shared, index, pid);
+  request.set_network(network.str());
+  const Status linked = link_names(of, pid);
+  const Result<control::AttachResponse> attached =
+      linked ? attach(of, reference, std::move(request), true,
+                      std::chrono::system_clock::now() + kReconnectTime)
+             : linked.error();
+  std::unique_lock lock(table_.mutex());
+  if (!attached) note_problem(of->record, reference, attached.error());
+  if (has_lost(of->record, reference)) return attached.ok();
+  *of->record.mutable_status()->mutable_endpoints(static_cast<int>(index)) = attached->endpoint();
+  lock.unlock();
+  reshare(of, before);
+  note_networks(of);
+  log::info(kLog, "reconnected a container id={} name={} network={}", of->id(), of->spec().name(),
+            reference);
+  return true;
 }
 
 Result<control::AttachResponse> ContainerEndpoints::connect(
@@ -361,7 +304,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   std::unique_lock lock(table_.mutex());
   const containers::Container before = of->record;
   lock.unlock();
-  if (request.network() == kNoNetwork || request.network() == "host") {
+  if (request.network() == kNoneNetwork || request.network() == "host") {
     return invalid_argument("cannot connect an existing container to the " + request.network() +
                             " network: create a new container with `shoal run --network " +
                             request.network() + "`");
@@ -373,6 +316,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   Attachments all = attachments_of(before.spec());
   if (before.status().pid() == 0) {
     const FoundNetwork network = SHOAL_TRY(networks_.find_network(request.network()));
+    SHOAL_TRY(networks_.check_settings(request.network(), request.spec()));
     SHOAL_TRY(check_network_enforces(before.policy(), network));
   }
   const auto same = std::ranges::find_if(all, [&](const containers::Attachment& each) {
@@ -382,15 +326,19 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   int index = static_cast<int>(same - all.begin());
   if (reconnects) {
     // A running container loses its endpoint when the managers drop it, as after a restore.
-    if (index >= before.status().endpoints_size()) return already;
-    const auto found =
-        networks_.find_endpoint(request.network(), before.status().endpoints(index).id());
-    if (found || found.error().code != ErrorClass::kNotFound) return already;
+    if (index < before.status().endpoints_size()) {
+      const auto found =
+          networks_.find_endpoint(request.network(), before.status().endpoints(index).id());
+      if (found && has_lost(before, same->network())) return suspended(before.spec().name());
+      if (found || found.error().code != ErrorClass::kNotFound) return already;
+    } else if (before.status().pid() != 0 || !has_lost(before, same->network())) {
+      return already;
+    }
     replace_settings(request.spec(), *same->mutable_spec());
   } else {
     all.emplace_back().set_network(request.network());
     *all.back().mutable_spec() = request.spec();
-    if (all[0].network() == kNoNetwork) take_out(all, 0);
+    if (all[0].network() == kNoneNetwork) take_out(all, 0);
     index = static_cast<int>(all.size()) - 1;
   }
   control::AttachResponse response;
@@ -401,14 +349,20 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
     // The link goes with the last endpoint, and the record may list endpoints that are gone.
     SHOAL_TRY(link_names(of, pid));
     // Ports that another endpoint has stay there until reshare() moves them.
-    const Attachments shared = share_out(all, true, reconnects && before.ranks_networks());
+    const Attachments shared =
+        share_out(all, networks_, true, reconnects && before.ranks_networks());
     control::AttachRequest own = request_of(before, shared, static_cast<size_t>(index), pid);
     own.set_ifname(request.ifname());
-    response = SHOAL_TRY(networks_.attach_one(std::move(own), deadline));
+    const std::string& network = all[static_cast<size_t>(index)].network();
+    response = SHOAL_TRY(attach(of, network, std::move(own), false, deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {
-      if (endpoint.id() == response.endpoint().id()) return already;
+      if (reconnects || endpoint.id() != response.endpoint().id()) continue;
+      lock.lock();
+      of->record.mutable_status()->mutable_leases()->erase(network);
+      return already;
     }
   }
+  if (reconnects && has_lost(of->record, same->network())) forget_lease(of, same->network());
   lock.lock();
   of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
   if (response.has_endpoint()) {
@@ -419,7 +373,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   reshare(of, before);
   note_networks(of);
   lock.lock();
-  emit_network_changes(before, of->record);
+  emit_network_changes(as_connected(before), as_connected(of->record));
   return response;
 }
 
@@ -441,13 +395,19 @@ Result<control::DetachResponse> ContainerEndpoints::disconnect(
       own.set_endpoint(before.status().endpoints(at).id());
       if (meant) hand_ports_over(before, i);
       auto detached = networks_.detach_one(std::move(own));
-      if (!detached && detached.error().code != ErrorClass::kNotFound) {
+      // A node that has left its cluster cannot even look the network up.
+      const bool is_gone = !detached && (detached.error().code == ErrorClass::kNotFound ||
+                                         detached.error().reason == ErrorReason::kNotInCluster);
+      if (!detached && !is_gone) {
         reshare(of, before);
         return detached;
       }
       meant = meant || detached.ok();
     }
     if (!meant) continue;
+    // A task belongs on the networks of its service, so review() reconnects it.
+    if (attached && !all[i].endpoint_id().empty()) return control::DetachResponse();
+    forget_lease(of, all[i].network());
     take_out(all, i);
     lock.lock();
     of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
@@ -456,10 +416,21 @@ Result<control::DetachResponse> ContainerEndpoints::disconnect(
     reshare(of, before);
     note_networks(of);
     lock.lock();
-    emit_network_changes(before, of->record);
+    emit_network_changes(as_connected(before), as_connected(of->record));
     return control::DetachResponse();
   }
   return networks_.detach_one(request);
+}
+
+void ContainerEndpoints::forget_lease(const ContainerPtr& of, const std::string& network) {
+  std::unique_lock lock(table_.mutex());
+  auto& leases = *of->record.mutable_status()->mutable_leases();
+  const auto lease = leases.find(network);
+  if (lease == leases.end()) return;
+  const EndpointId id(lease->second.endpoint().id());
+  leases.erase(lease);
+  lock.unlock();
+  std::ignore = networks_.release({id});  // It fails only while the daemon stops.
 }
 
 Status ContainerEndpoints::recover(const ContainerPtr& of) {
@@ -468,11 +439,15 @@ Status ContainerEndpoints::recover(const ContainerPtr& of) {
     const std::string& id = attachment.endpoint_id();
     auto found = networks_.find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
     if (!found && found.error().code == ErrorClass::kUnavailable) return found.error();
+    if (!found && has_lost(of->record, attachment.network())) {
+      found = of->record.status().leases().at(attachment.network()).endpoint();
+    }
     if (!found) break;  // endpoints are listed in the order of the networks, without gaps
     endpoints.push_back(std::move(*found));
   }
   const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
+  adopt_leases(of->record);
   return ok_status();
 }
 

@@ -1,5 +1,6 @@
 // ContainerEndpoints connects containers to their networks and disconnects them. It keeps the
-// endpoints in the container's record, and leaves saving the record to its caller.
+// endpoints and their leases in the container's record. Unless a method says otherwise, its caller
+// saves the record.
 //
 // Thread rule: any thread, with the container's turn held and the table's lock free. The calls
 // block.
@@ -8,6 +9,7 @@
 #include <chrono>
 #include <vector>
 
+#include "worker/runtime/container_attachments.h"
 #include "worker/runtime/containerd/record_store.h"
 #include "worker/runtime/places.h"
 
@@ -19,9 +21,14 @@ class ContainerEndpoints {
                      const NetworkCalls& networks, RecordStore& records)
       : places_(places), table_(table), networks_(networks), records_(records) {}
 
-  // After a failure, the record lists the endpoints that detach_all() must release.
-  Status attach_all(const ContainerPtr& of, uint32_t pid);
+  // After a failure, the record lists the endpoints that detach_all() must remove.
+  // A start is `automatic` if the restart policy makes it.
+  Status attach_all(const ContainerPtr& of, uint32_t pid, bool automatic);
   void detach_all(const ContainerPtr& of);
+  // These two are the lifecycle's steps kReleaseLeases and kReviewNetworks. They may save the
+  // record.
+  Status release_leases(const ContainerPtr& of);
+  Status review(const ContainerPtr& of);
   // Finds the endpoints of a container whose daemon was killed before it had saved the start.
   Status recover(const ContainerPtr& of);
 
@@ -34,8 +41,13 @@ class ContainerEndpoints {
 
  private:
   Status link_names(const ContainerPtr& of, uint32_t pid) const;
-  std::vector<containers::Attachment> share_out(std::vector<containers::Attachment> all,
-                                                bool has_run, bool ranked);
+  // If the container stays off `network`, the result has the endpoint that it lost.
+  Result<control::AttachResponse> attach(const ContainerPtr& of, const std::string& network,
+                                         control::AttachRequest request, bool automatic,
+                                         std::chrono::system_clock::time_point deadline);
+  // Returns false if it must be tried again.
+  bool reconnect(const ContainerPtr& of, size_t index, const NetworkId& network);
+  void forget_lease(const ContainerPtr& of, const std::string& network);
   Status set_shares(const ContainerPtr& of, const std::vector<containers::Attachment>& shared,
                     const containers::Container& before);
   // Moves the ports and "host-gateway" to the endpoints that should have them now.

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/runtime/log.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/containerd/docker_socket.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/host_shutdown.h"
@@ -152,6 +153,7 @@ void LifecycleDriver::drive_later(const ContainerPtr& of) {
 void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Step& step) {
   lifecycle::StepDone done;
   done.status = execute(of, step, done);
+  done.has_leases = has_leases(of->record);
   feed(of, std::move(done));
 }
 
@@ -205,7 +207,7 @@ Status LifecycleDriver::execute(const ContainerPtr& of, const lifecycle::Step& s
       done.task.pid = SHOAL_TRY(tasks.create(of));
       break;
     case kAttach:
-      return endpoints.attach_all(of, step.pid);
+      return endpoints.attach_all(of, step.pid, step.client == lifecycle::kNoClient);
     case kStartTask:
       SHOAL_TRY(run_client_work(of->lifecycle, step));
       SHOAL_TRY(tasks.start(of, step.pid));
@@ -234,6 +236,10 @@ Status LifecycleDriver::execute(const ContainerPtr& of, const lifecycle::Step& s
       break;
     case kFindEndpoints:
       return endpoints.recover(of);
+    case kReviewNetworks:
+      return endpoints.review(of);
+    case kReleaseLeases:
+      return endpoints.release_leases(of);
     case kSave:
       return records.save(of);
     case kRemoveSnapshot:

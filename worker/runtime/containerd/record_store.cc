@@ -6,6 +6,7 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -149,15 +150,24 @@ Status RecordStore::save(const ContainerPtr& of) {
 
 void RecordStore::report_stored(const std::vector<containerd::Container>& records) {
   FixedAddresses found;
+  std::vector<StoredLease> held;
   for (const containerd::Container& stored : records) {
-    if (const auto record = unpack_record(stored)) found.put(*record);
+    auto record = unpack_record(stored);
+    if (!record) continue;
+    found.put(*record);
+    adopt_leases(*record);
+    std::ranges::move(held_leases(*record), std::back_inserter(held));
   }
+  networks_.async().with_leases([held = std::move(held)](LeaseKeeper* keeper) {
+    if (keeper != nullptr) keeper->restore(held);
+  });
   const std::lock_guard lock(table_.mutex());
   fixed_ = std::move(found);
   if (networks_.async().report_fixed) networks_.async().report_fixed(fixed_.all());
 }
 
 void RecordStore::report_claims(const Container& container) {
+  container.gone ? lost_.remove(container.id()) : lost_.put(container.record);
   const bool changed = container.gone ? fixed_.erase(container.id()) : fixed_.put(container.record);
   if (changed && networks_.async().report_fixed) networks_.async().report_fixed(fixed_.all());
   if (container.project.empty() || !networks_.async().report_project) return;

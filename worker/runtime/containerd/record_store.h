@@ -12,6 +12,7 @@
 #include "worker/runtime/containerd/containerd.h"
 #include "worker/runtime/fixed_addresses.h"
 #include "worker/runtime/lifecycle/messages.h"
+#include "worker/runtime/lost_network_warnings.h"
 #include "worker/runtime/network_calls.h"
 
 namespace shoal::worker {
@@ -40,7 +41,8 @@ class RecordStore {
   ContainerTable& table_;
   const NetworkCalls& networks_;
   const std::stop_token stopping_;
-  FixedAddresses fixed_;  // guarded by the table's lock
+  FixedAddresses fixed_;      // guarded by the table's lock
+  LostNetworkWarnings lost_;  // likewise
 };
 
 }  // namespace shoal::worker

@@ -15,6 +15,7 @@ void Core::receive(Input input, Moment at) {
   at_ = at;
   if (const auto* done = std::get_if<StepDone>(&input)) {
     SHOAL_CHECK(then_ != nullptr, "no step is in progress");
+    leases_.note(done->has_leases);
     std::exchange(then_, nullptr)(*done);
   } else if (const auto* changed = std::get_if<Reconfigure>(&input)) {
     settings_ = changed->settings;
@@ -27,8 +28,8 @@ void Core::receive(Input input, Moment at) {
 void Core::tick(Moment at) {
   at_ = at;
   while (!then_) {
-    publish();
-    if (gone_ || (state_.settled && !unsaved_ && !task_remains_ && !doomed_ && !lacks_endpoints_)) {
+    outbox_.publish(state_);
+    if (gone_ || !needs_repair()) {
       repair_backoff_.reset();
       repair_at_ = Instant::max();
     } else if (repair_at_ == Instant::max()) {
@@ -56,9 +57,12 @@ void Core::handle(const Input& input) {
   } else if (const auto* left = std::get_if<HangUp>(&input)) {
     waiters_.hang_up(left->client);
   } else if (const auto* probed = std::get_if<Probed>(&input)) {
-    health_.finish(*probed, state_, change_, at_);
+    health_.finish(*probed, state_, outbox_.change, at_);
   } else if (const auto* exited = std::get_if<Exited>(&input)) {
     if (watching_ && exited->run == state_.run) finish_run(exited->exit_code, finished);
+  } else if (std::holds_alternative<ReviewNetworks>(input)) {
+    leases_.request_review();
+    if (state_.is_active()) tend_leases(finished);
   } else if (watching_ && std::get<OutOfMemory>(input).run == state_.run) {
     note_oom();
     save(finished);
@@ -97,6 +101,7 @@ void Core::on(ClientId client, const Create&) {
 void Core::on(ClientId client, const Adopt& adopt) {
   created_ = true;
   booted_at_ = adopt.booted_at;
+  leases_.note(adopt.has_leases);
   state_ = adopt.stored;
   state_.run = 1;
   state_.settled = false;
@@ -121,7 +126,10 @@ void Core::on(ClientId client, const Start& start) {
 
 void Core::on(ClientId client, const Stop& stop) {
   restart_event_due_ = stop.restarting;
-  if (!state_.is_active()) return reply(client, ok_status());
+  if (!state_.is_active()) {
+    leases_.hold_for_restart(stop.restarting, at_.now);
+    return tend_leases([=, this](const StepDone&) { reply(client, ok_status()); });
+  }
   halt(
       {.client = client, .announces = !stop.silent, .restarts = stop.restarting, .escalates = true},
       stop.signal, stop.timeout.value_or(settings_.stop_timeout));
@@ -224,9 +232,9 @@ void Core::start_task(ClientId client, uint32_t pid) {
       return delete_task(true, [=, this](const StepDone&) { fail_start(client, done); });
     }
     state_.begin_run(pid, at_.wall, settings_.health.has_value());
-    change_.events.push_back(Event::kStart);
-    if (std::exchange(restart_event_due_, false)) change_.events.push_back(Event::kRestart);
-    change_.notify = true;
+    outbox_.change.events.push_back(Event::kStart);
+    if (std::exchange(restart_event_due_, false)) outbox_.change.events.push_back(Event::kRestart);
+    outbox_.change.notify = true;
     restart_at_ = Instant::max();
     task_remains_ = false;
     watching_ = true;
@@ -258,7 +266,7 @@ void Core::fail_start(ClientId client, const StepDone& failure) {
     } else if (restart_at_ == Instant::max()) {
       schedule_restart(std::clamp(last_delay_ * 2, kFirstRestartDelay, kLongestRestartDelay));
     }
-    change_.notify = unsaved_ = true;
+    outbox_.change.notify = unsaved_ = true;
     conclude(!goes_on, [=, this](const StepDone&) { reply(client, failure.status); });
   });
 }
@@ -279,8 +287,8 @@ void Core::halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeou
       restart_at_ = Instant::max();
       // An exit from before the boot would make the next daemon start the container again.
       if (state_.finished_at < booted_at_) state_.finished_at = at_.wall;
-      if (stopper.announces) change_.events.push_back(Event::kStop);
-      state_.stopped = change_.notify = unsaved_ = true;
+      if (stopper.announces) outbox_.change.events.push_back(Event::kStop);
+      state_.stopped = outbox_.change.notify = unsaved_ = true;
     }
     waiters_.add(stopper);
     return conclude(cancels, finished);
@@ -299,8 +307,8 @@ void Core::halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeou
 }
 
 void Core::send_signal(uint32_t signal, bool all, const Then& then) {
-  change_.events.push_back(Event::kKill);
-  change_.signal = signal;
+  outbox_.change.events.push_back(Event::kKill);
+  outbox_.change.signal = signal;
   run({.kind = Kind::kSignal, .signal = signal, .all = all}, [=, this](const StepDone& sent) {
     // kNotFound means that the process has just exited.
     if (!sent.status)
@@ -330,13 +338,13 @@ void Core::set_paused(bool paused) {
     state_.health = Health::kUnhealthy;
   }
   health_.pause_changed(state_, at_);
-  change_.events.push_back(paused ? Event::kPause : Event::kUnpause);
+  outbox_.change.events.push_back(paused ? Event::kPause : Event::kUnpause);
   unsaved_ = true;
 }
 
 void Core::note_oom() {
   if (std::exchange(state_.oom_killed, true)) return;
-  change_.events.push_back(Event::kOom);
+  outbox_.change.events.push_back(Event::kOom);
   unsaved_ = true;
 }
 
@@ -360,20 +368,15 @@ void Core::finish_run(int32_t exit_code, const Then& then) {
 }
 
 void Core::note_exit(int32_t exit_code) {
-  state_.phase = Phase::kExited;
-  state_.exit_code = exit_code;
-  state_.finished_at = at_.wall;
-  state_.pid = 0;
-  state_.health = Health::kNone;
-  state_.paused = false;
-  state_.settled = change_.notify = unsaved_ = true;
+  state_.end_run(exit_code, at_.wall);
+  outbox_.change.notify = unsaved_ = true;
   const std::optional<Duration> delay =
       restart_delay(settings_.restart, {exit_code, state_.stopped, state_.restarts,
                                         state_.finished_at - state_.started_at, last_delay_});
   if (delay) schedule_restart(*delay);
   doomed_ = settings_.auto_remove && !delay && !waiters_.any(&Stopper::restarts);
-  change_.events.push_back(Event::kDie);
-  if (waiters_.any(&Stopper::announces)) change_.events.push_back(Event::kStop);
+  outbox_.change.events.push_back(Event::kDie);
+  if (waiters_.any(&Stopper::announces)) outbox_.change.events.push_back(Event::kStop);
 }
 
 // Removes or saves a container that does not run. The replies come last, so that a client finds
@@ -388,11 +391,15 @@ void Core::conclude(bool exited, const Then& then) {
       then({});
     });
   };
-  if (!doomed_ && !waiters_.any(&Stopper::removes)) return answer({});
-  if (!created_) return erase(answer);
-  // A process that may still run keeps its files.
-  delete_task(true,
-              [=, this](const StepDone& done) { done.status ? erase(answer) : answer(done); });
+  const bool removes = doomed_ || waiters_.any(&Stopper::removes);
+  leases_.hold_for_restart(restart_event_due_ && !removes, at_.now);
+  tend_leases([=, this](const StepDone&) {
+    if (!removes) return answer({});
+    if (!created_) return erase(answer);
+    // A process that may still run keeps its files.
+    delete_task(true,
+                [=, this](const StepDone& done) { done.status ? erase(answer) : answer(done); });
+  });
 }
 
 void Core::delete_task(bool kill, const Then& then) {
@@ -413,7 +420,7 @@ void Core::erase(const Then& then) {
     run({Kind::kDeleteRecord}, [=, this](const StepDone& deleted) {
       if (!deleted.status) return then(deleted);
       gone_ = true;
-      run({Kind::kForget}, then);
+      tend_leases([=, this](const StepDone&) { run({Kind::kForget}, then); });
     });
   });
 }
@@ -422,7 +429,7 @@ void Core::inspect(ClientId adopter, const Then& then) {
   run({Kind::kInspectTask}, [=, this](const StepDone& found) {
     if (!found.status) return then(found);
     if (found.task.status == Task::Status::kUnknown) return then({shim_does_not_answer(settings_)});
-    change_.notify = true;
+    outbox_.change.notify = true;
     if (!watching_) return resume(found.task, adopter, then);
     // Only the result of a pause or an unpause was in doubt.
     state_.settled = true;
@@ -457,7 +464,9 @@ void Core::resume(const Task& task, ClientId adopter, const Then& then) {
 // Makes one attempt at the work that is left over. tick() schedules the next one.
 void Core::repair(const Then& then) {
   if (doomed_) return conclude(false, then);
-  const Then save_rest = [=, this](const StepDone&) { save([=](const StepDone&) { then({}); }); };
+  const Then save_rest = [=, this](const StepDone&) {
+    tend_leases([=, this](const StepDone&) { save([=](const StepDone&) { then({}); }); });
+  };
   if (task_remains_) return delete_task(true, save_rest);
   if (!lacks_endpoints_) return save_rest({});
   run({Kind::kFindEndpoints}, [=, this](const StepDone& found) {
@@ -467,33 +476,20 @@ void Core::repair(const Then& then) {
   });
 }
 
+void Core::tend_leases(const Then& then) {
+  const std::optional<Kind> step = leases_.due(state_, at_.now);
+  if (!step || !state_.settled || lacks_endpoints_) return then({});
+  run({*step}, [=, this](const StepDone& done) {
+    leases_.finish(*step, done.status);
+    then({});
+  });
+}
+
 void Core::save(const Then& then) {
   run_if(unsaved_ && created_ && !gone_, {Kind::kSave}, [=, this](const StepDone& saved) {
     unsaved_ = is_transient(saved.status);
     then(saved);
   });
-}
-
-void Core::run(const Step& step, Then then) {
-  emit(step);
-  then_ = std::move(then);
-}
-
-void Core::reply(ClientId client, Status status) {
-  if (client != kNoClient) emit(Reply{client, std::move(status), state_.exit_code});
-}
-
-// Every effect sees the state that the core had when it decided on that effect.
-void Core::emit(Effect effect) {
-  publish();
-  effects_.push_back(std::move(effect));
-}
-
-void Core::publish() {
-  if (change_.state == state_ && change_.events.empty() && !change_.probe && !change_.notify)
-    return;
-  change_.state = state_;
-  effects_.emplace_back(std::exchange(change_, {state_}));
 }
 
 }  // namespace shoal::worker::lifecycle

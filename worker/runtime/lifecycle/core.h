@@ -11,7 +11,7 @@
 // operation, so a `kill` can overtake a `stop`.
 //
 //     start    prepare, create task, attach, start task, reply, save
-//     exit     delete task, detach, release, then remove or save, reply
+//     exit     delete task, detach, release, end the leases, then remove or save, reply
 //     stop     save, signal, and SIGKILL after the timeout; the exit brings the reply
 //     remove   delete task, detach, remove snapshot, delete record, forget, reply
 //
@@ -27,7 +27,9 @@
 
 #include "base/types/backoff.h"
 #include "worker/runtime/lifecycle/health.h"
+#include "worker/runtime/lifecycle/lease_duties.h"
 #include "worker/runtime/lifecycle/messages.h"
+#include "worker/runtime/lifecycle/outbox.h"
 #include "worker/runtime/lifecycle/waiters.h"
 
 namespace shoal::worker::lifecycle {
@@ -44,7 +46,7 @@ class Core {
 
   void receive(Input input, Moment at);
   void tick(Moment at);
-  std::vector<Effect> take_effects() { return std::exchange(effects_, {}); }
+  std::vector<Effect> take_effects() { return std::exchange(outbox_.effects, {}); }
   // There is no deadline while a step is in progress.
   Instant next_deadline() const;
 
@@ -89,17 +91,26 @@ class Core {
 
   void inspect(ClientId adopter, const Then& then);
   void resume(const Task& task, ClientId adopter, const Then& then);
+  bool needs_repair() const {
+    return !state_.settled || unsaved_ || task_remains_ || doomed_ || lacks_endpoints_ ||
+           leases_.pending(state_);
+  }
   void repair(const Then& then);
+  void tend_leases(const Then& then);
   void save(const Then& then);
 
-  void run(const Step& step, Then then);
+  void run(const Step& step, Then then) {
+    emit(step);
+    then_ = std::move(then);
+  }
   // Skips the step, as if it had succeeded, unless it is `needed`.
   void run_if(bool needed, const Step& step, const Then& then) {
     needed ? run(step, then) : then({});
   }
-  void reply(ClientId client, Status status);
-  void emit(Effect effect);
-  void publish();
+  void reply(ClientId client, Status status) {
+    if (client != kNoClient) emit(Reply{client, std::move(status), state_.exit_code});
+  }
+  void emit(Effect effect) { outbox_.emit(state_, std::move(effect)); }
 
   Settings settings_;
   State state_;
@@ -122,11 +133,11 @@ class Core {
   Instant restart_at_ = Instant::max();
   HealthMonitor health_{settings_.health};
   Waiters waiters_;
+  LeaseDuties leases_;
 
   std::deque<Input> queue_;
-  Then then_;       // It is set while a step is in progress.
-  Publish change_;  // the state that was published last, and the events since then
-  std::vector<Effect> effects_;
+  Then then_;  // It is set while a step is in progress.
+  Outbox outbox_;
 };
 
 }  // namespace shoal::worker::lifecycle

@@ -53,6 +53,7 @@ class Bench {
   Moment at{{1'000'000'000}, {1'000'000'000}};
   State state;
   std::string log;
+  bool leases = false;  // An attach gives the container leases.
 
  private:
   void write(const std::string& word) { log += (log.empty() ? "" : " ") + word; }
@@ -63,13 +64,14 @@ class Bench {
     return *this;
   }
   void take(const Step& step) {
-    static constexpr std::array kNames = {"create",  "prepare", "task",     "attach",  "run",
-                                          "signal",  "freeze",  "thaw",     "inspect", "oom?",
-                                          "delete",  "detach",  "release",  "abort",   "find",
-                                          "network", "save",    "snapshot", "record",  "forget"};
+    static constexpr std::array kNames = {
+        "create",  "prepare",  "task",   "attach", "run",     "signal", "freeze", "thaw",
+        "inspect", "oom?",     "delete", "detach", "release", "abort",  "find",   "network",
+        "save",    "snapshot", "record", "forget", "review",  "unlease"};
     write(kNames.at(static_cast<size_t>(step.kind)) +
           (step.signal != 0 ? std::to_string(step.signal) : ""));
     StepDone done{ok_status(), {Task::Status::kRunning, 7}};
+    done.has_leases = leases && step.kind == Step::Kind::kAttach;
     if (auto failure = failures_.extract(step.kind)) done.status = failure.mapped();
     core_.receive(done, at);
   }
@@ -352,6 +354,46 @@ TEST(LifecycleAdoption, ContinuesFromTheRecordAndTheTask) {
     EXPECT_EQ(plan.action, row.action) << row.name;
     EXPECT_EQ(plan.exit_code, row.exit_code) << row.name;
   }
+}
+
+Bench& run_with_leases(Bench& bench) {
+  bench.leases = true;
+  return bench.run();
+}
+
+TEST(LifecycleCore, OnlyTheLastExitReleasesTheLeases) {
+  Bench bench({.restart = {RestartCondition::kOnFailure}});
+  run_with_leases(bench).exit(1).after(100ms);
+  EXPECT_EQ(bench.log,
+            "oom? delete detach release [die] save prepare task attach run [start] save");
+  EXPECT_EQ(bench.forget().exit(0).log, "delete detach release [die] unlease save");
+}
+
+TEST(LifecycleCore, ARestartKeepsTheLeasesUnlessItsClientVanishes) {
+  Bench bench({});
+  run_with_leases(bench).ask(Stop{.restarting = true}).exit(0).after(20s).ask(Start{});
+  bench.ask(Stop{.restarting = true}).exit(0).after(LeaseDuties::kRestartHold - 1s);
+  EXPECT_EQ(bench.log.find("unlease"), std::string::npos) << bench.log;
+  EXPECT_EQ(bench.forget().after(5s).log, "unlease");
+  EXPECT_EQ(bench.forget().after(1h).log, "");
+}
+
+TEST(LifecycleCore, AStopBetweenTheHalvesOfARestartReleasesTheLeases) {
+  Bench bench({});
+  run_with_leases(bench).ask(Stop{.restarting = true}).exit(0).forget().ask(Stop{});
+  EXPECT_EQ(bench.log, "unlease (ok)");
+}
+
+TEST(LifecycleCore, AFailedReleaseIsRepeated) {
+  Bench bench({});
+  run_with_leases(bench).fail(Step::Kind::kReleaseLeases, internal_error("")).exit(0).forget();
+  EXPECT_EQ(bench.after(1s).log, "unlease");
+}
+
+TEST(LifecycleCore, AReviewIsRepeatedUntilItSucceeds) {
+  Bench bench({});
+  run_with_leases(bench).fail(Step::Kind::kReviewNetworks, unavailable(""));
+  EXPECT_EQ(bench.feed(ReviewNetworks{}).after(1s).after(1h).log, "review review");
 }
 
 }  // namespace

@@ -23,6 +23,7 @@ struct Adopt {
   State stored;
   std::optional<Task> listed;  // It is absent if containerd's list of tasks omits the container.
   WallTime booted_at;
+  bool has_leases = false;  // as in StepDone
 };
 struct Start {
   bool lacks_files = false;  // The container has secrets or configs, and the client has not.
@@ -86,6 +87,8 @@ struct Exited {
 struct OutOfMemory {
   uint64_t run = 0;
 };
+// One of its endpoints may have been lost, suspended or given back.
+struct ReviewNetworks {};
 
 struct ProbeResult {
   WallTime started_at;
@@ -104,9 +107,11 @@ struct StepDone {
   Status status;
   Task task;                // from kInspectTask; kCreateTask reports only the pid
   bool oom_killed = false;  // from kCheckOom
+  bool has_leases = false;  // The container has leases that kReleaseLeases must end.
 };
 
-using Input = std::variant<Request, HangUp, Reconfigure, Exited, OutOfMemory, Probed, StepDone>;
+using Input = std::variant<Request, HangUp, Reconfigure, Exited, OutOfMemory, Probed,
+                           ReviewNetworks, StepDone>;
 
 // Blocking work. At most one step is in progress.
 struct Step {
@@ -122,7 +127,7 @@ struct Step {
     kInspectTask,     // Reports the task's state.
     kCheckOom,        // Reads the cgroup's count of OOM kills.
     kDeleteTask,      // Succeeds if no task is left.
-    kDetach,          // Releases the endpoints. It cannot fail.
+    kDetach,          // Removes the endpoints, but keeps their leases. It cannot fail.
     kRelease,         // Releases the volumes, and hangs up attached clients. It cannot fail.
     kAbortStart,      // Does the same after a failed start, and ends the logger. It cannot fail.
     kFindEndpoints,   // Records the endpoints of a start that was never saved.
@@ -131,6 +136,8 @@ struct Step {
     kRemoveSnapshot,  // Marks the removal, and whether `volumes` go too. Removes the snapshot.
     kDeleteRecord,    // Succeeds if no record is left.
     kForget,          // Removes the marked volumes, and frees the name. It cannot fail.
+    kReviewNetworks,  // Records the lost networks, and reconnects them. It fails while one waits.
+    kReleaseLeases,   // It fails if the stored record would still let a restart use the leases.
   };
   Kind kind = Kind::kSave;
   ClientId client = kNoClient;

@@ -73,6 +73,15 @@ struct State {
              .health = has_health_check ? Health::kStarting : Health::kNone,
              .run = run + 1};
   }
+  void end_run(int32_t code, WallTime at) {
+    phase = Phase::kExited;
+    exit_code = code;
+    finished_at = at;
+    pid = 0;
+    health = Health::kNone;
+    paused = false;
+    settled = true;
+  }
 
   friend bool operator==(const State&, const State&) = default;
 };

@@ -280,19 +280,36 @@ Result<Attachment> decode_unranked(ByteView file, const std::string& path) {
   return out;
 }
 
-}  // namespace
-
-Bytes encode_attachment(const Attachment& attachment) {
-  const Bytes file = encode_unranked(attachment);
-  return attachment.ranked ? encode_frame(kRankedEndpointKind, file) : file;
-}
-
-Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
+Result<Attachment> decode_ranked(ByteView file, const std::string& path) {
   Result<Attachment> out = decode_unranked(file, path);
   if (out || out.error().code != ErrorClass::kUnimplemented) return out;
   const Bytes inner = SHOAL_TRY(decode_frame(kRankedEndpointKind, file, path));
   out = decode_unranked(inner, path);
   if (out) out->ranked = true;
+  return out;
+}
+
+}  // namespace
+
+Bytes encode_attachment(const Attachment& attachment) {
+  Bytes file = encode_unranked(attachment);
+  if (attachment.ranked) file = encode_frame(kRankedEndpointKind, file);
+  if (!attachment.generation) return file;
+  ByteWriter out;
+  out.u64(*attachment.generation);
+  out.raw(file);
+  return encode_frame(kGenerationEndpointKind, out.view());
+}
+
+Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
+  Result<Attachment> out = decode_ranked(file, path);
+  if (out || out.error().code != ErrorClass::kUnimplemented) return out;
+  const Bytes payload = SHOAL_TRY(decode_frame(kGenerationEndpointKind, file, path));
+  ByteReader in(payload);
+  const uint64_t generation = in.u64();
+  if (!in.ok()) return data_loss(path + kImpossible);
+  out = decode_ranked(ByteView(payload).subspan(sizeof generation), path);
+  if (out) out->generation = generation;
   return out;
 }
 

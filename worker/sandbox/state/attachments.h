@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -75,9 +76,14 @@ struct Attachment {
   // The networks of its namespace have Docker's order (network_order.h), not that of their
   // attaches.
   bool ranked = false;
+  // The cluster's generation when a leader last confirmed the lease. A local network has none, and
+  // 0.5.0 stored none.
+  std::optional<uint64_t> generation{};
 
   // The ingress endpoint has no namespace either, but it is never handed over.
   bool is_gate() const { return space.is_host() && !handed_over; }
+  // The overlay's reconcile loop could not give this endpoint its interface back.
+  bool is_pinned() const { return handed_over || is_gate(); }
 
   friend bool operator==(const Attachment&, const Attachment&) = default;
 };
@@ -112,6 +118,9 @@ inline constexpr FrameKind kPolicyEndpointKind{kEndpointKind.magic, 4, kEndpoint
 // Format 5 is for a ranked record. It holds a whole file of another format.
 inline constexpr FrameKind kRankedEndpointKind{kEndpointKind.magic, 5, kEndpointKind.noun,
                                                kEndpointKind.remedy};
+// Format 6 is for a record with a generation. A whole file of another format follows that number.
+inline constexpr FrameKind kGenerationEndpointKind{kEndpointKind.magic, 6, kEndpointKind.noun,
+                                                   kEndpointKind.remedy};
 Bytes encode_attachment(const Attachment& attachment);
 Result<Attachment> decode_attachment(ByteView file, const std::string& path);
 

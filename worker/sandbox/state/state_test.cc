@@ -157,5 +157,17 @@ TEST(LocalEndpoint, RoundTripsWithItsPorts) {
   EXPECT_EQ(*decoded, attachment);
 }
 
+TEST(EndpointGeneration, SurvivesWithAndWithoutTheNetworkOrder) {
+  Attachment record;
+  record.endpoint.id = EndpointId(std::string(kIdLength, 'a'));
+  for (const bool ranked : {false, true}) {
+    for (const std::optional<uint64_t> generation : {std::optional<uint64_t>(), {0}, {1U << 31}}) {
+      record.ranked = ranked;
+      record.generation = generation;
+      EXPECT_EQ(*decode_attachment(encode_attachment(record), "file"), record);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace shoal::worker
