@@ -44,6 +44,10 @@ void LeaseReconciler::reconcile(const AssignmentChange& change) {
   }
   for (const EndpointId& id : unassigned) revoke(id);
   review_held();
+  // Their containers may be waiting for a session.
+  for (const auto& [id, entry] : keeper().entries()) {
+    if (entry.loss == LeaseReport::State::kRevoked) keeper().notify(id);
+  }
 }
 
 void LeaseReconciler::review_held() {

@@ -40,12 +40,22 @@ containers::Lease lease_of(common::Endpoint endpoint, bool held) {
   return lease;
 }
 
+// The decoder of the managers' messages would refuse a local endpoint, which has no node.
 std::optional<StoredLease> stored_lease(const containers::Container& record,
                                         const containers::Lease& lease) {
-  Result<manager::Endpoint> endpoint = manager::wire::from_wire(lease.endpoint());
-  if (!endpoint) return std::nullopt;
-  endpoint->spec.name = record.spec().name();
-  StoredLease out{std::move(*endpoint), std::nullopt, {lease.confirmed_at()}};
+  const common::Endpoint& stored = lease.endpoint();
+  if (!is_id(stored.id())) return std::nullopt;
+  StoredLease out{.endpoint = {EndpointId(stored.id()), NetworkId(stored.network_id()),
+                               NodeId(stored.node_id())},
+                  .confirmed_at = {lease.confirmed_at()}};
+  manager::Endpoint& endpoint = out.endpoint;
+  endpoint.spec.name = record.spec().name();
+  for (const std::string& text : stored.addresses()) {
+    if (const Result<Prefix> address = Prefix::parse(text)) endpoint.addresses.push_back(*address);
+  }
+  if (const Result<Mac> mac = Mac::parse(stored.mac())) endpoint.mac = *mac;
+  endpoint.version = stored.version();
+  endpoint.task_id = manager::TaskId(stored.task_id());
   if (lease.has_generation()) out.generation = lease.generation();
   return out;
 }
