@@ -91,7 +91,7 @@ class FakeManagers final : public ManagerCalls {
     const uint32_t number = next_++;
     endpoint.addresses = {Prefix{Ip::v4(0x0a000100U + number), 24}};
     if (!spec.addresses.empty()) endpoint.addresses[0].ip = spec.addresses[0];
-    endpoint.mac = spec.mac.value_or(Mac::from_random(number));
+    endpoint.mac = spec.mac.value_or(Mac::from_random(number << 8));
     endpoint.node_id = node;
     endpoint.version = number;
     endpoint.created_at = {number};

@@ -40,6 +40,7 @@ class ContainerLeaseTest : public testing::Test {
   }
   // A power failure loses the endpoints' records, and containerd starts after the daemon.
   void reboot(bool with_managers) {
+    park();
     host_.worker.reset();
     keeper().release(lease_.endpoint.id, [](const Status&) {});
     keeper().await_containers();

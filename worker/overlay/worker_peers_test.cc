@@ -33,8 +33,11 @@ TEST(Worker, PeersComeAndGoWithGossip) {
 
 void add_peer(Host& host, uint32_t number) {
   const std::string name = "peer" + std::to_string(number);
-  const EndpointRecord record{
-      name, {}, {Ip::v4(0x0a010000 + number)}, Mac::from_random(100'000 + number), kOtherVtep};
+  const EndpointRecord record{name,
+                              {},
+                              {Ip::v4(0x0a010000 + number)},
+                              Mac::from_random((100'000 + number) << 8),
+                              kOtherVtep};
   host.gossip.observer->on_entry(network("front").id, id_text(name), kOther, encode_record(record));
 }
 
