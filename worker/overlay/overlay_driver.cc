@@ -51,8 +51,12 @@ void OverlayDriver::restore(OverlayRecords records) {
       continue;
     }
     log::info("worker", "rolling back an interrupted attach endpoint={}", id.str());
-    leases_.queue_release(attachment.endpoint);
-    sandboxes.resume_removal(Scope::kOverlay, std::move(attachment), true);
+    // A power failure can turn a container's attachment back into its intent. The lease is released
+    // as an orphan if no container turns out to hold it.
+    const bool releases =
+        !sandboxes.leases().may_hold(attachment.endpoint) && !sandboxes.leases().holds(id);
+    if (releases) leases_.queue_release(attachment.endpoint);
+    sandboxes.resume_removal(Scope::kOverlay, std::move(attachment), releases);
   }
   for (const auto& [id, local] : context_.locals()) {
     const Attachment& record = local.record;

@@ -39,12 +39,23 @@ class ContainerLeaseTest : public testing::Test {
     host_.loop.run();
   }
   // A power failure loses the endpoints' records, and containerd starts after the daemon.
-  void reboot(bool with_managers) {
+  void reboot(bool with_managers, OverlayRecords records = {}) {
     park();
     host_.worker.reset();
     keeper().release(lease_.endpoint.id, [](const Status&) {});
     keeper().await_containers();
-    host_.boot({}, with_managers);
+    host_.boot(std::move(records), with_managers);
+  }
+  // Returns what a power failure leaves if it loses the write that completed the attach. A release
+  // that reaches no manager leaves the same.
+  OverlayRecords only_an_intent() {
+    host_.managers.detach_error = unavailable("no manager");
+    keeper().release(lease_.endpoint.id, [](const Status&) {});
+    park();
+    host_.managers.detach_error.reset();
+    EXPECT_EQ(host_.disk.intents(), 1U);
+    EXPECT_EQ(host_.managers.leases.size(), 1U);
+    return host_.disk.saved;
   }
   void gossip_rival(LeaseRank rank) {
     const EndpointRecord rival{
@@ -100,6 +111,21 @@ TEST_F(ContainerLeaseTest, ARebootNeedsNoManager) {
 TEST_F(ContainerLeaseTest, ALeaseIsAnOrphanOnlyOnceTheContainersAreKnown) {
   reboot(true);
   EXPECT_EQ(host_.managers.leases.size(), 1U);
+  keeper().restore({});
+  host_.loop.run();
+  host_.expect_clean();
+}
+
+TEST_F(ContainerLeaseTest, AnIntentThatOutlivesAPowerFailureReleasesNoHeldLease) {
+  reboot(true, only_an_intent());
+  keeper().restore({lease_});
+  expect_same(restart());
+  EXPECT_EQ(host_.managers.attach_calls, 1);
+  EXPECT_TRUE(host_.managers.leases.contains(lease_.endpoint.id));
+}
+
+TEST_F(ContainerLeaseTest, AnIntentThatNoContainerHoldsIsReleased) {
+  reboot(true, only_an_intent());
   keeper().restore({});
   host_.loop.run();
   host_.expect_clean();

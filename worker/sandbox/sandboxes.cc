@@ -343,6 +343,7 @@ void Sandboxes::save_intent(Scope scope, const Attachment& record,
   intent.endpoint.id = record.endpoint.id;
   intent.endpoint.network_id = record.endpoint.network_id;
   intent.endpoint.spec.name = record.endpoint.spec.name.substr(0, kMaxName);
+  intent.endpoint.spec.names.hostname = record.endpoint.spec.names.hostname.substr(0, kMaxName);
   intent.network_name = record.network_name;
   intent.space = record.space;
   intent.owner = record.owner;
