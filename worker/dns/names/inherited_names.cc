@@ -6,6 +6,9 @@ InheritedNames::InheritedNames(std::vector<NameChange> contents) {
   for (NameChange& change : contents) {
     if (const auto* const entry = std::get_if<NameEntry>(&change)) {
       if (!entry->name.empty()) by_name_.emplace(entry->network, entry->name, entry->key);
+      for (const Ip& ip : entry->ips) {
+        if (entry->service.empty()) by_ip_.emplace(entry->network, ip, entry->key);
+      }
       entries_[entry->network].insert_or_assign(entry->key, *entry);
     } else if (const auto* const reserved = std::get_if<ReservedNames>(&change)) {
       reservations_.insert_or_assign({reserved->project, reserved->holder}, *reserved);
@@ -33,6 +36,14 @@ void InheritedNames::follow(const NameChange& change, std::vector<NameChange>& r
       if (old == inherited.end() || old->second.service != entry.service) continue;
       removals.emplace_back(RemovedName{network, key});
       inherited.erase(old);
+    }
+    if (!entry.service.empty()) return;
+    for (const Ip& ip : entry.ips) {
+      for (auto at = by_ip_.lower_bound({entry.network, ip, ""}); at != by_ip_.end(); ++at) {
+        const auto& [network, address, key] = *at;
+        if (network != entry.network || address != ip) break;
+        if (inherited.erase(key) != 0) removals.emplace_back(RemovedName{network, key});
+      }
     }
   }
 }

@@ -25,7 +25,8 @@ class InheritedNames {
   explicit InheritedNames(std::vector<NameChange> contents);
 
   // Notes a change of the new daemon. Appends the removals that it implies: an endpoint or service
-  // that was recreated meanwhile must not share its name with its predecessor.
+  // that was recreated meanwhile must not share its name with its predecessor, and an old
+  // endpoint's name must not lead to the new owner of its address.
   void follow(const NameChange& change, std::vector<NameChange>& removals);
   // Returns what is still inherited, for a new process.
   std::vector<NameChange> contents() const;
@@ -38,6 +39,8 @@ class InheritedNames {
   std::map<NetworkId, std::map<std::string, NameEntry>> entries_;  // by their keys
   // The network, the name and the key of each entry that was inherited.
   std::set<std::tuple<NetworkId, std::string, std::string>> by_name_;
+  // The same with each address of an endpoint. A service's entry lists addresses that others own.
+  std::set<std::tuple<NetworkId, Ip, std::string>> by_ip_;
   std::map<Key, ReservedNames> reservations_;  // by project and holder
 };
 

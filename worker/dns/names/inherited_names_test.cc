@@ -70,6 +70,20 @@ TEST_F(InheritedNamesTest, ARecreatedEndpointReplacesItsPredecessorAtOnce) {
   EXPECT_EQ(resolve(process_, "db"), std::vector{Ip::v4(2)});
 }
 
+TEST_F(InheritedNamesTest, ANameEndsWhenAnotherEndpointHasItsAddress) {
+  NameEntry tasks = entry("service", "web", 1);
+  tasks.service = "web";
+  restart();
+  daemon_.upsert(entry("old", "db", 1));
+  restart();
+  daemon_.upsert(tasks);
+  EXPECT_EQ(resolve(process_, "db"), std::vector{Ip::v4(1)}) << "a service owns no task's address";
+  restart();
+  daemon_.upsert(entry("new", "cache", 1));
+  EXPECT_TRUE(resolve(process_, "db").empty());
+  EXPECT_EQ(resolve(process_, "web"), std::vector{Ip::v4(1)});
+}
+
 TEST_F(InheritedNamesTest, IncludeReservations) {
   restart();
   daemon_.upsert(entry("1", "db", 1));
