@@ -38,7 +38,9 @@ class Links(OneHostTest):
         self.lab("restart", "h1")
         self.shoal("kill", "db", "web")
         self.refused("Cannot link to a non running container: db", "start", "web")
-        self.start("other")  # takes the old address, should that be allocated first
+        # A restarted daemon allocates from the subnet's start, so one of these takes the address.
+        for number in range(2, int(first.rpartition(".")[2]) + 1):
+            self.start(f"other{number}")
         self.shoal("start", "db", "web")
         self.assertNotEqual(self.address("db"), first)
         self.assertEqual(self.env("web")["DB_PORT"], f"tcp://{self.address('db')}:80")

@@ -190,6 +190,24 @@ class Rejoin(LeaseTest):
 
 
 @slow
+class Restore(LeaseTest):
+    def test_the_containers_that_the_backup_lacks_are_reconnected(self):
+        self.serve("h2", "early", "--network", "net")
+        self.lab.shoal("h1", "backup", self.files / "backup")
+        for host in self.hosts:
+            self.serve(host, f"late-{host}", "--network", "net")
+        before = {host: self.leases(host, f"late-{host}") for host in self.hosts}
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "restore", self.files / "backup", "--advertise-addr",
+                       self.lab.env("h1")["ADDRESS"])
+        wait_until(lambda: self.lab.endpoint_names("h1", "net") == ["early", "late-h1", "late-h2"],
+                   "the restored cluster knows all containers", 60)
+        for host in self.hosts:
+            self.await_answer("h2", "early", f"late-{host}", f"late-{host}")
+            self.assertEqual(self.leases(host, f"late-{host}"), before[host])
+
+
+@slow
 class ForcedDisconnect(LeaseTest):
     HOSTS = 3
 
