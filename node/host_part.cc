@@ -184,7 +184,8 @@ void HostPart::finish_restoring(worker::InheritedNamesExpiry::WorkerView worker)
   interim_timer_->wake_at(clock_.now() + worker::dataplane::BeaconSender::kAfterRestart,
                           [this] { interim_beacons_.reset(); });
   inherited_names_ = std::make_unique<worker::InheritedNamesExpiry>(
-      strand_, clock_, std::move(worker), [this] { dns_->drop_inherited_names(); });
+      strand_, clock_, std::move(worker),
+      [this](const auto& awaited) { dns_->drop_inherited_names(awaited); });
 }
 
 void HostPart::close_gwbridge() {

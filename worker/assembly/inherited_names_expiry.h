@@ -1,13 +1,13 @@
 // InheritedNamesExpiry decides when to drop the DNS names that an earlier daemon left in the data
-// plane process. It waits for gossip, and then for every kept node whose own daemon is down,
-// because nobody else can announce that node's names.
+// plane process. It waits for gossip. The names of a kept node whose own daemon is down then stay,
+// because nobody else can announce them.
 //
 // Thread rule: the strand. It belongs to the host, and so outlives a worker.
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "base/runtime/strand.h"
@@ -19,10 +19,11 @@ class InheritedNamesExpiry {
  public:
   // It returns null while no worker runs.
   using WorkerView = std::function<const Worker*()>;
+  // See dns::InheritedNames::take_removals().
+  using Drop = std::function<void(const std::set<NodeId>& awaited)>;
 
-  // Create it when the daemon has restored its endpoints. It calls `drop` at most once.
-  InheritedNamesExpiry(Strand& strand, const Clock& clock, WorkerView worker,
-                       std::function<void()> drop)
+  // Create it when the daemon has restored its endpoints. Its last call of `drop` awaits no node.
+  InheritedNamesExpiry(Strand& strand, const Clock& clock, WorkerView worker, Drop drop)
       : clock_(clock),
         worker_(std::move(worker)),
         drop_(std::move(drop)),
@@ -31,23 +32,28 @@ class InheritedNamesExpiry {
   }
 
  private:
-  static bool awaits_kept_node(const Worker& worker) {
-    return std::ranges::any_of(worker.catalogue().nodes(), [&worker](const auto& node) {
-      return worker.kept_until(node.first) &&
-             !worker.remote_endpoints().hides_endpoints_of(node.first);
-    });
+  static std::set<NodeId> awaited_nodes(const Worker* worker) {
+    std::set<NodeId> nodes;
+    if (worker == nullptr) return nodes;
+    for (const auto& [id, node] : worker->catalogue().nodes()) {
+      if (worker->kept_until(id) && !worker->remote_endpoints().hides_endpoints_of(id))
+        nodes.insert(id);
+    }
+    return nodes;
   }
   void check_after(Duration delay) {
     timer_->wake_at(clock_.now() + delay, [this] {
-      const Worker* const worker = worker_();
-      if (worker == nullptr || !awaits_kept_node(*worker)) return drop_();
+      const std::set<NodeId> awaited = awaited_nodes(worker_());
+      if (awaited.empty()) return drop_(awaited);
+      if (std::exchange(awaited_, awaited) != awaited) drop_(awaited);
       check_after(std::chrono::seconds(1));
     });
   }
 
   const Clock& clock_;
   const WorkerView worker_;
-  const std::function<void()> drop_;
+  const Drop drop_;
+  std::set<NodeId> awaited_;
   const std::unique_ptr<Timer> timer_;
 };
 

@@ -4,6 +4,7 @@
 
 #include "model/container/project.h"
 #include "model/ingress.h"
+#include "worker/dns/names/inherited_names.h"
 
 namespace shoal::worker {
 namespace {
@@ -200,7 +201,9 @@ void Peers::update_names(const Place& place) {
     return kept != kept_.end() && (!task || kept->second.contains(*task));
   };
   if (!known.loses && (!hidden_.contains(place) || is_kept())) {
-    names_.upsert(name_entry(network, known.network_name, key, known.record));
+    dns::NameEntry entry = name_entry(network, known.network_name, key, known.record);
+    entry.aliases.push_back(dns::owner_tag(known.owner));
+    names_.upsert(std::move(entry));
   } else {
     names_.remove(network, key);
   }

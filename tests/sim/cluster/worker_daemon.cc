@@ -105,7 +105,7 @@ class WorkerDaemon::Host {
     resolvers_.finish_restoring();
     inherited_names_.emplace(
         process_.strand(), process_.world(), [this] { return &assembly_.worker(); },
-        [this] { resolvers_.drop_inherited_names(); });
+        [this](const auto& awaited) { resolvers_.drop_inherited_names(awaited); });
   }
 
  private:

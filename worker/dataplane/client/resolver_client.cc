@@ -223,8 +223,8 @@ void ResolverClient::finish_restoring() {
   flush_soon();
 }
 
-void ResolverClient::drop_inherited_names() {
-  std::ranges::move(inherited_.take_removals(), std::back_inserter(pending_.names));
+void ResolverClient::drop_inherited_names(const std::set<NodeId>& awaited) {
+  std::ranges::move(inherited_.take_removals(awaited), std::back_inserter(pending_.names));
   flush_soon();
 }
 

@@ -58,7 +58,7 @@ class ResolverClient {
   // The daemon has restored all its endpoints. Adopted sandboxes that it did not claim are stopped.
   void finish_restoring();
   // The daemon has heard from the other nodes. Adopted names that it did not confirm are removed.
-  void drop_inherited_names();
+  void drop_inherited_names(const std::set<NodeId>& awaited = {});
   // The daemon is stopping. The process gets no further changes, and keeps what it has.
   void freeze();
   bool frozen() const { return frozen_; }

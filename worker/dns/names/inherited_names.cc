@@ -1,5 +1,7 @@
 #include "worker/dns/names/inherited_names.h"
 
+#include <algorithm>
+
 namespace shoal::worker::dns {
 
 InheritedNames::InheritedNames(std::vector<NameChange> contents) {
@@ -57,8 +59,22 @@ std::vector<NameChange> InheritedNames::contents() const {
   return out;
 }
 
-std::vector<NameChange> InheritedNames::take_removals() {
+std::vector<NameChange> InheritedNames::take_removals(const std::set<NodeId>& awaited) {
   std::vector<NameChange> out;
+  if (!awaited.empty()) {
+    const std::string prefix = owner_tag(NodeId());
+    const auto is_other_owner = [&](const std::string& alias) {
+      return alias.starts_with(prefix) && !awaited.contains(NodeId(alias.substr(prefix.size())));
+    };
+    for (auto& [network, entries] : entries_) {
+      std::erase_if(entries, [&](const auto& item) {
+        if (std::ranges::none_of(item.second.aliases, is_other_owner)) return false;
+        out.emplace_back(RemovedName{item.second.network, item.first});
+        return true;
+      });
+    }
+    return out;
+  }
   for (const auto& [network, entries] : entries_) {
     for (const auto& [key, entry] : entries) out.emplace_back(RemovedName{network, key});
   }

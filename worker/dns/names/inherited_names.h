@@ -18,6 +18,9 @@
 
 namespace shoal::worker::dns {
 
+// An entry of another node has this among its aliases. It is no DNS name, so no release serves it.
+inline std::string owner_tag(const NodeId& node) { return ".node." + node.str(); }
+
 class InheritedNames {
  public:
   InheritedNames() = default;
@@ -30,8 +33,9 @@ class InheritedNames {
   void follow(const NameChange& change, std::vector<NameChange>& removals);
   // Returns what is still inherited, for a new process.
   std::vector<NameChange> contents() const;
-  // Returns the changes that remove everything that is still inherited, and forgets it.
-  std::vector<NameChange> take_removals();
+  // Returns the changes that remove everything that is still inherited, and forgets it. While any
+  // nodes are `awaited`, it removes only the entries with the tag of another node.
+  std::vector<NameChange> take_removals(const std::set<NodeId>& awaited = {});
 
  private:
   using Key = std::pair<std::string, std::string>;

@@ -95,5 +95,17 @@ TEST_F(InheritedNamesTest, IncludeReservations) {
   EXPECT_EQ(resolve(process_, "db", "shop"), std::vector{Ip::v4(1)});
 }
 
+TEST(InheritedNames, OnlyTheNamesOfAwaitedOrUnknownNodesStay) {
+  const NetworkId network("net");
+  InheritedNames names(
+      {NameEntry{.network = network, .key = "a", .aliases = {owner_tag(NodeId("down"))}},
+       NameEntry{.network = network, .key = "b", .aliases = {"db", owner_tag(NodeId("up"))}},
+       NameEntry{.network = network, .key = "c"}});
+  const std::vector<NameChange> removals = names.take_removals({NodeId("down")});
+  ASSERT_EQ(removals.size(), 1U);
+  EXPECT_EQ(std::get<RemovedName>(removals[0]).key, "b");
+  EXPECT_EQ(names.take_removals().size(), 2U);
+}
+
 }  // namespace
 }  // namespace shoal::worker::dns

@@ -40,7 +40,9 @@ void FakeResolvers::start_over() {
   tables_.lost = false;
 }
 
-void FakeResolvers::drop_inherited_names() { send(inherited_.take_removals()); }
+void FakeResolvers::drop_inherited_names(const std::set<NodeId>& awaited) {
+  send(inherited_.take_removals(awaited));
+}
 
 Result<uint16_t> FakeResolvers::serve(const std::string& sandbox, const worker::NamespaceRef& space,
                                       std::vector<NetworkId> networks, bool may_forward) {

@@ -24,7 +24,7 @@ class FakeResolvers final : public worker::Resolvers {
 
   // These two are as in ResolverClient.
   void finish_restoring() { tables_.views = views_; }
-  void drop_inherited_names();
+  void drop_inherited_names(const std::set<NodeId>& awaited);
 
   Result<uint16_t> serve(const std::string& sandbox, const worker::NamespaceRef& space,
                          std::vector<NetworkId> networks, bool may_forward) override;
