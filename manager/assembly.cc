@@ -38,7 +38,8 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
   api_.set_exec_ports(
       {[this](const NodeId& node) { return dispatcher_.core().stream_of(node).has_value(); },
        std::bind_front(&DispatcherServer::call_node, &dispatcher_),
-       std::bind_front(&DispatcherServer::emit_service_event, &dispatcher_)});
+       std::bind_front(&DispatcherServer::emit_service_event, &dispatcher_),
+       std::bind_front(&DispatcherServer::emit_node_event, &dispatcher_)});
   api_.set_yield(hooks_.yield);
 }
 

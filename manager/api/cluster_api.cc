@@ -196,7 +196,8 @@ void ClusterApi::raft_status(const CallPtr& call) {
 }
 
 void ClusterApi::call_node(const CallPtr& call, rpc::Deadline deadline, StatusDone done) {
-  if (request_of<shoal::control::CallNodeRequest>(*call).method() == rpc::kExecOnNode.name) {
+  const std::string& method = request_of<shoal::control::CallNodeRequest>(*call).method();
+  if (method == rpc::kExecOnNode.name || method == rpc::kStartInContainer.name) {
     return done(permission_denied("CallNode cannot run commands in tasks: use ExecInTask"));
   }
   node_relay_(

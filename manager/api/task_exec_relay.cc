@@ -17,6 +17,8 @@ namespace {
 constexpr size_t kMaxEventCommand = 4096;
 // The rest of a relayed request holds the names of the service and the task.
 constexpr size_t kMaxProcessBytes = kMaxRelayedRequest - 4096;
+// The events repeat the name that the client gave.
+constexpr size_t kMaxContainerReference = 1024;
 
 // As in Docker, an event shows the command with its arguments, and never the environment.
 Result<std::string> command_line_of(const agent::TaskExecRequest::Start& start) {
@@ -44,10 +46,14 @@ Status check_forwarding(const Store& store, const NodeId& id) {
 }
 
 Result<agent::TaskExecResponse> exec_response_of(const Result<std::string>& answer,
+                                                 const agent::TaskExec& exec,
                                                  const std::string& node) {
   if (!answer && answer.error().code == ErrorClass::kUnimplemented) {
-    return unimplemented("node " + node + " runs an older shoald, which does not support " +
-                         "`shoal service exec`: upgrade it, or run `shoal exec` on that node");
+    return unimplemented(
+        "node " + node + " runs an older shoald, which does not support " +
+        (exec.service_id().empty()
+             ? "--node: upgrade it, or run the command on that node"
+             : "`shoal service exec`: upgrade it, or run `shoal exec` on that node"));
   }
   if (!answer) return answer.error();
   agent::TaskExecResponse response;
@@ -61,10 +67,7 @@ Result<agent::TaskExec> TaskExecRelay::choose_task(const std::string& target) {
   const auto found =
       SHOAL_TRY(control::find_exec_target(replica_.store(), target, ports_.has_session));
   const Task& task = *found.task;
-  std::array<uint8_t, 32> random{};
-  replica_.rng().fill(random);
   agent::TaskExec exec;
-  exec.set_id(to_hex(random));
   exec.set_service_id(found.service->id.str());
   exec.set_service_name(found.service->spec.name);
   exec.set_task_id(task.id.str());
@@ -76,16 +79,41 @@ Result<agent::TaskExec> TaskExecRelay::choose_task(const std::string& target) {
   return exec;
 }
 
-events::Attributes TaskExecRelay::attributes_of(const agent::TaskExec& exec,
-                                                const NodeId& manager) const {
-  return {{"name", exec.service_name()},
-          {"execID", exec.id()},
-          {"task.id", exec.task_id()},
-          {"task.name", exec.task_name()},
-          {"node.id", exec.node_id()},
-          {"node.name", replica_.store().node_name(NodeId(exec.node_id()))},
-          {"manager.id", manager.str()},
-          {"manager.name", replica_.store().node_name(manager)}};
+Result<agent::TaskExec> TaskExecRelay::choose_node(const agent::TaskExecRequest::Start& start,
+                                                   const NodeId& manager) const {
+  if (!start.target().empty() || start.port() != 0) {
+    return invalid_argument("a request that names a node cannot name a service or a port");
+  }
+  if (start.container().size() > kMaxContainerReference) {
+    return invalid_argument("the container's name exceeds " +
+                            std::to_string(kMaxContainerReference) + " bytes");
+  }
+  const std::string node = start.node() == "self" ? manager.str() : start.node();
+  agent::TaskExec exec;
+  exec.set_node_id(SHOAL_TRY(replica_.store().find_node(node))->id.str());
+  exec.set_container(start.container());
+  exec.set_query(start.query());
+  return exec;
+}
+
+void TaskExecRelay::emit(const agent::TaskExec& exec, const NodeId& manager,
+                         const std::string& action, events::Attributes attributes) const {
+  // As in Docker, reading causes no event.
+  if (exec.query() != agent::CONTAINER_QUERY_NONE) return;
+  const std::string node = replica_.store().node_name(NodeId(exec.node_id()));
+  attributes.insert({{"execID", exec.id()},
+                     {"node.id", exec.node_id()},
+                     {"node.name", node},
+                     {"manager.id", manager.str()},
+                     {"manager.name", replica_.store().node_name(manager)}});
+  if (exec.service_id().empty()) {
+    attributes.insert({{"name", node}, {"container.name", exec.container()}});
+    return ports_.emit_for_node(exec.node_id(), action, attributes);
+  }
+  attributes.insert({{"name", exec.service_name()},
+                     {"task.id", exec.task_id()},
+                     {"task.name", exec.task_name()}});
+  ports_.emit_for_service(exec.service_id(), action, attributes);
 }
 
 void TaskExecRelay::serve(const std::shared_ptr<rpc::Call>& call, rpc::Deadline deadline,
@@ -110,49 +138,51 @@ void TaskExecRelay::relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline 
                           StatusDone done) {
   agent::TaskExecRequest request = rpc::request_of<agent::TaskExecRequest>(*call);
   const NodeId manager = call->self_or(replica_.self());
+  const bool names_node = !request.start().node().empty();
   std::string command;
   if (request.has_start()) {
     const auto line = command_line_of(request.start());
     if (!line) return done(line.error());
-    const auto exec = choose_task(request.start().target());
+    const auto exec =
+        names_node ? choose_node(request.start(), manager) : choose_task(request.start().target());
     if (!exec) return done(exec.error());
     command = *line;
     *request.mutable_exec() = *exec;
+    std::array<uint8_t, 32> random{};
+    replica_.rng().fill(random);
+    request.mutable_exec()->set_id(to_hex(random));
     if (const uint32_t port = request.start().port(); port != 0) {
       const Status supported = check_forwarding(replica_.store(), NodeId(exec->node_id()));
       if (!supported) return done(supported);
       request.mutable_exec()->set_port(port);
     } else {
       // This event comes first, so that no command runs without one if the node's answer is lost.
-      ports_.emit(exec->service_id(), "exec_create:" + command, attributes_of(*exec, manager));
+      emit(request.exec(), manager, "exec_create:" + command);
     }
   }
   shoal::control::CallNodeRequest relayed;
   relayed.set_node_id(request.exec().node_id());
-  relayed.set_method(rpc::kExecOnNode.name);
+  relayed.set_method(names_node ? rpc::kStartInContainer.name : rpc::kExecOnNode.name);
   relayed.set_request(request.SerializeAsString());
   request.clear_write();  // Only the events need the request from here on.
   auto answered = [this, call, request = std::move(request), manager, command,
                    done = std::move(done)](const Result<std::string>& answer) {
     const agent::TaskExec& exec = request.exec();
-    auto response = exec_response_of(answer, replica_.store().node_name(NodeId(exec.node_id())));
+    auto response =
+        exec_response_of(answer, exec, replica_.store().node_name(NodeId(exec.node_id())));
     if (!response) return done(response.error());
     response->clear_exec();
     if (request.has_start()) *response->mutable_exec() = exec;
     if (exec.port() != 0) {
       if (request.has_start() && !request.start().only_check()) {
-        events::Attributes attributes = attributes_of(exec, manager);
-        attributes["port"] = std::to_string(exec.port());
-        ports_.emit(exec.service_id(), "port_forward", attributes);
+        emit(exec, manager, "port_forward", {{"port", std::to_string(exec.port())}});
       }
     } else if (request.has_start()) {
-      ports_.emit(exec.service_id(), "exec_start:" + command, attributes_of(exec, manager));
+      emit(exec, manager, "exec_start:" + command);
     } else if (request.stop().detach()) {
-      ports_.emit(exec.service_id(), "exec_detach", attributes_of(exec, manager));
+      emit(exec, manager, "exec_detach");
     } else if (response->has_exit_code()) {
-      events::Attributes attributes = attributes_of(exec, manager);
-      attributes["exitCode"] = std::to_string(response->exit_code());
-      ports_.emit(exec.service_id(), "exec_die", attributes);
+      emit(exec, manager, "exec_die", {{"exitCode", std::to_string(response->exit_code())}});
     }
     rpc::response_of<agent::TaskExecResponse>(*call) = std::move(*response);
     done(ok_status());

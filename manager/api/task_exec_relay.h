@@ -1,6 +1,7 @@
 // TaskExecRelay is the leader's part of `shoal service exec` (agent_exec.proto). It chooses the
 // task, relays each step over the session of the task's node, and emits the events. It keeps no
-// state, so a change of leader leaves nothing behind here.
+// state, so a change of leader leaves nothing behind here. With `--node`, the client names the
+// node and the container, and the events belong to that node.
 //
 // Thread rule: strand.
 #pragma once
@@ -25,10 +26,11 @@ class TaskExecRelay {
     std::function<void(const shoal::control::CallNodeRequest&, Duration timeout,
                        std::function<void(Result<std::string>)>)>
         call_node;
-    // Emits an event of a service on all managers.
-    std::function<void(const std::string& service_id, const std::string& action,
-                       const events::Attributes&)>
-        emit;
+    // These emit an event on all managers.
+    using Emit = std::function<void(const std::string& id, const std::string& action,
+                                    const events::Attributes&)>;
+    Emit emit_for_service;
+    Emit emit_for_node;
   };
 
   TaskExecRelay(Replica& replica, Ports ports) : replica_(replica), ports_(std::move(ports)) {}
@@ -39,7 +41,10 @@ class TaskExecRelay {
  private:
   void relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline deadline, StatusDone done);
   Result<agent::TaskExec> choose_task(const std::string& target);
-  events::Attributes attributes_of(const agent::TaskExec& exec, const NodeId& manager) const;
+  Result<agent::TaskExec> choose_node(const agent::TaskExecRequest::Start& start,
+                                      const NodeId& manager) const;
+  void emit(const agent::TaskExec& exec, const NodeId& manager, const std::string& action,
+            events::Attributes attributes = {}) const;
 
   Replica& replica_;
   const Ports ports_;

@@ -20,11 +20,12 @@ class TaskExecAccessTest : public ManagerTest {
 
   // Returns one request of each kind. They name a service and a node that do not exist.
   static std::vector<agent::TaskExecRequest> steps() {
-    std::vector<agent::TaskExecRequest> all(4);
+    std::vector<agent::TaskExecRequest> all(5);
     all[0].mutable_start()->set_target("web");
     all[1].mutable_read();
     all[2].mutable_write()->set_input("x");
     all[3].mutable_stop();
+    all[4].mutable_start()->set_node("absent");
     for (auto& step : all) step.mutable_exec()->set_node_id(std::string(kIdLength, 'n'));
     return all;
   }
@@ -52,14 +53,27 @@ TEST_F(TaskExecAccessTest, ADemotedManagerIsRefusedAlthoughItsCertificateIsValid
 }
 
 TEST_F(TaskExecAccessTest, CallNodeCannotBypassTheEvents) {
-  grpc::ClientContext context;
-  set_deadline(context);
-  rpc::CallNodeRequest request;
-  request.set_node_id(hosts_[0]->id.str());
-  request.set_method(shoal::rpc::kExecOnNode.name);
-  rpc::CallNodeResponse response;
-  EXPECT_EQ(hosts_[0]->stub->CallNode(&context, request, &response).error_code(),
-            grpc::StatusCode::PERMISSION_DENIED);
+  for (const char* method : {shoal::rpc::kExecOnNode.name, shoal::rpc::kStartInContainer.name}) {
+    grpc::ClientContext context;
+    set_deadline(context);
+    rpc::CallNodeRequest request;
+    request.set_node_id(hosts_[0]->id.str());
+    request.set_method(method);
+    rpc::CallNodeResponse response;
+    EXPECT_EQ(hosts_[0]->stub->CallNode(&context, request, &response).error_code(),
+              grpc::StatusCode::PERMISSION_DENIED);
+  }
+}
+
+TEST_F(TaskExecAccessTest, ANodeExcludesAServiceAndAPort) {
+  std::vector<agent::TaskExecRequest> starts(2);
+  starts[0].mutable_start()->set_target("web");
+  starts[1].mutable_start()->set_port(80);
+  for (auto& request : starts) {
+    request.mutable_start()->set_node(hosts_[0]->id.str());
+    EXPECT_EQ(send(*hosts_[0], *hosts_[0], request).error_code(),
+              grpc::StatusCode::INVALID_ARGUMENT);
+  }
 }
 
 }  // namespace

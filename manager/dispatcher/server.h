@@ -63,6 +63,8 @@ class DispatcherServer {
   // Emits the event here, and sends it to the other managers.
   void emit_service_event(const std::string& service_id, const std::string& action,
                           const events::Attributes& attributes);
+  void emit_node_event(const std::string& node_id, const std::string& action,
+                       const events::Attributes& attributes);
 
   // Takes a new session, whose stream `make` creates before this call returns.
   using MakeStream = std::function<std::shared_ptr<SessionStream>(SessionStream::Events)>;

@@ -128,6 +128,15 @@ void DispatcherServer::emit_on_managers(const dispatch::NodeEvent& event) {
   send_to_managers(message);
 }
 
+void DispatcherServer::emit_node_event(const std::string& node_id, const std::string& action,
+                                       const events::Attributes& attributes) {
+  dispatch::NodeEvent event;
+  event.set_node_id(node_id);
+  event.set_action(action);
+  event.mutable_attributes()->insert(attributes.begin(), attributes.end());
+  emit_on_managers(event);
+}
+
 void DispatcherServer::emit_service_event(const std::string& service_id, const std::string& action,
                                           const events::Attributes& attributes) {
   events::emit("service", action, service_id, attributes, events::Scope::kSwarm);
