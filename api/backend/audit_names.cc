@@ -6,6 +6,7 @@
 #include "api/backend/parts.h"
 #include "base/runtime/strand.h"
 #include "manager/store/store.h"
+#include "proto/agent_exec.pb.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
@@ -73,6 +74,8 @@ std::function<std::string()> AuditNames::look_up(const google::protobuf::Message
   const auto found = std::make_shared<FoundNames>();
   for (const AuditedReference& reference : audited_references(request)) {
     if (reference.field == "container" || reference.field == "endpoint") {
+      // The container is on another node, so one of this host must not lend it its name.
+      if (dynamic_cast<const agent::TaskExecRequest*>(&request) != nullptr) continue;
       found->add(reference, audited_container_name(runtime_.table(), reference.text));
     } else if (!reference.field.empty() && reference.field != "name") {
       // The request reaches the strand after this lookup.

@@ -62,6 +62,9 @@ void collect_names(const google::protobuf::Message& message, std::vector<Audited
     containers::ExecRequest command;
     if (command.ParseFromString(start->process())) out.push_back({"", program_of(command)});
     if (start->port() != 0) out.push_back({"", std::to_string(start->port()) + "/tcp"});
+    if (start->query() == agent::CONTAINER_QUERY_PS) out.push_back({"", "ps"});
+    if (start->query() == agent::CONTAINER_QUERY_INSPECT) out.push_back({"", "inspect"});
+    if (start->query() == agent::CONTAINER_QUERY_LOGS) out.push_back({"", "logs"});
   }
 }
 

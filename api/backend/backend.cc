@@ -25,7 +25,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_external_routes(routes_, external);
   add_service_volume_routes(routes_, runtime, external);
   add_stream_routes(routes_, runtime);
-  add_task_exec_routes(routes_, cluster, runtime, exec_steps_);
+  add_task_exec_routes(routes_, *this, cluster, runtime, exec_steps_);
   add_image_routes(routes_, runtime, supply);
   add_archive_routes(routes_, runtime);
   add_event_routes(routes_, runtime.stop_token());

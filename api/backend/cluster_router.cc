@@ -1,5 +1,6 @@
 #include "api/backend/cluster_router.h"
 
+#include <algorithm>
 #include <map>
 
 #include "api/backend/default_driver.h"
@@ -64,7 +65,25 @@ Status inspect_network(const worker::Worker& worker, const ClusterCall& call) {
   return ok_status();
 }
 
-Status inspect_endpoint(const worker::Worker& worker, const ClusterCall& call) {
+// Returns a sentence, or "" if gossip knows no other node's endpoint with this name or alias.
+std::string place_in_gossip(const worker::Worker& worker, const std::string& name) {
+  const worker::Peers& peers = worker.remote_endpoints();
+  for (const auto& [network, unused] : worker.catalogue().networks()) {
+    for (const worker::EndpointRecord* record : peers.view(network)) {
+      if (record->name != name && std::ranges::count(record->aliases, name) == 0) continue;
+      for (const worker::RemoteEndpoint& remote : peers.remotes()) {
+        if (remote.network != network || remote.mac != record->mac) continue;
+        const auto node = worker.catalogue().nodes().find(remote.node);
+        if (node == worker.catalogue().nodes().end()) continue;
+        return name + (record->name == name ? " is" : " is an alias of " + record->name) +
+               " on node " + node->second.description.hostname;
+      }
+    }
+  }
+  return "";
+}
+
+Status inspect_endpoint(const worker::Worker& worker, ClusterCall& call) {
   const auto& request = request_of<control::InspectEndpointRequest>(call);
   NetworkId only;
   if (!request.network().empty()) {
@@ -82,6 +101,7 @@ Status inspect_endpoint(const worker::Worker& worker, const ClusterCall& call) {
     if (network != networks.end()) *response.mutable_network() = to_wire(*network->second);
     return ok_status();
   }
+  call.notice = place_in_gossip(worker, request.endpoint());
   return not_here(worker);
 }
 
@@ -139,7 +159,7 @@ void add_floating_notes(const worker::Worker& worker, ClusterCall& call) {
 }
 
 // A worker's answer: networks and its own endpoints; the rest is refused naming the managers.
-Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
+Status answer_as_worker(const worker::Worker& worker, ClusterCall& call) {
   switch (call.method) {
     case ClusterMethod::kListNetworks:
       for (const auto& [id, network] : worker.catalogue().networks()) {

@@ -3,8 +3,10 @@
 #include <atomic>
 #include <utility>
 
+#include "api/backend/query_output.h"
 #include "api/backend/runtime_calls.h"
 #include "model/task_exec_limits.h"
+#include "proto/resources.pb.h"
 #include "worker/tasks/task_execs.h"
 
 namespace shoal::api {
@@ -82,6 +84,54 @@ class TaskOutputSender : public std::enable_shared_from_this<TaskOutputSender> {
   std::atomic<bool> ended_ = false;
 };
 
+// Answers the Start of a query. Only an answer of several chunks takes one of the node's places.
+struct QueryStart {
+  std::shared_ptr<worker::TaskExecs> execs;
+  const agent::TaskExecRequest& request;
+  Reply<agent::TaskExecResponse> reply;
+
+  void answer(const std::shared_ptr<QueryOutput>& output) const {
+    agent::TaskExecResponse first = output->read();
+    Status status = output->status();
+    if (status && !first.has_exit_code()) status = execs->add_query(request.exec().id(), output);
+    if (status) return reply(std::move(first));
+    output->hang_up();
+    reply(status.error());
+  }
+
+  template <typename Method, typename Request>
+  void call(rpc::Handler& backend, const Method& method, const Request& query) const {
+    backend.call(method, query, reply.deadline(), [*this](const auto& got, const std::string&) {
+      answer(std::make_shared<QueryOutput>(got ? Result<std::string>(got->SerializeAsString())
+                                               : Result<std::string>(got.error())));
+    });
+  }
+
+  // This blocks until a log is open.
+  void run(rpc::Handler& backend) const {
+    const agent::TaskExecRequest::Start& start = request.start();
+    const auto is = [&](agent::ContainerQuery kind, auto& query) {
+      return start.query() == kind && query.ParseFromString(start.request());
+    };
+    if (resources::FindContainersRequest list; is(agent::CONTAINER_QUERY_PS, list)) {
+      return call(backend, rpc::kFindContainers, list);
+    }
+    if (containers::InspectRequest inspect; is(agent::CONTAINER_QUERY_INSPECT, inspect)) {
+      inspect.set_container(start.container());
+      return call(backend, rpc::kInspectContainer, inspect);
+    }
+    containers::LogsRequest logs;
+    if (!is(agent::CONTAINER_QUERY_LOGS, logs)) {
+      return reply(invalid_argument("the query is malformed, or unknown to this node"));
+    }
+    logs.set_container(start.container());
+    logs.set_announce(true);
+    const auto output = std::make_shared<QueryOutput>(std::move(logs));
+    backend.open(output);
+    answer(output);
+  }
+};
+
 }  // namespace
 
 void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later) {
@@ -91,8 +141,8 @@ void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later
   });
 }
 
-void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime,
-                          worker::Crew& waits) {
+void add_task_exec_routes(Routes& routes, rpc::Handler& backend, rpc::Handler& cluster,
+                          worker::Containers& runtime, worker::Crew& waits) {
   add_task_output_route(routes, cluster, std::bind_front(&worker::Crew::after, &runtime.crew()));
   const auto execs = std::make_shared<worker::TaskExecs>(runtime);
   routes.add(rpc::kExecOnNode, [execs, &runtime, &waits](const auto& request, const auto& reply) {
@@ -102,8 +152,16 @@ void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Contain
     const auto step = [execs, &request, reply] { reply(execs->serve(request)); };
     if (!(only_waits ? waits : runtime.crew()).post(step)) reply(stopping_error());
   });
-  routes.add(rpc::kStartInContainer, [](const auto&, const auto& reply) {
-    reply(unimplemented("this node does not support --node"));
+  routes.add(rpc::kStartInContainer, [execs, &backend, &waits](const auto& request,
+                                                               const auto& reply) {
+    if (request.start().query() == agent::CONTAINER_QUERY_NONE) {
+      const auto pass = [reply](auto response, const std::string&) { reply(std::move(response)); };
+      return backend.call(rpc::kExecOnNode, request, reply.deadline(), pass);
+    }
+    const auto start = [query = QueryStart{execs, request, reply}, &backend] {
+      query.run(backend);
+    };
+    if (!waits.post(start)) reply(stopping_error());
   });
 }
 

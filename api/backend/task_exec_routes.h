@@ -1,4 +1,5 @@
 // The routes of `shoal service exec`: on the manager that the client asks, and on the task's node.
+// They also serve `exec`, `ps`, `inspect` and `logs` with `--node`.
 #pragma once
 
 #include <functional>
@@ -12,9 +13,9 @@ namespace shoal::api {
 // Runs a job after a delay, on any thread. It returns false if the daemon is stopping.
 using RunLater = std::function<bool(Duration, std::function<void()>)>;
 
-// `cluster` and `runtime` must outlive `routes`.
+// `backend`, `cluster` and `runtime` must outlive `routes`.
 void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later);
-void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime,
-                          worker::Crew& waits);
+void add_task_exec_routes(Routes& routes, rpc::Handler& backend, rpc::Handler& cluster,
+                          worker::Containers& runtime, worker::Crew& waits);
 
 }  // namespace shoal::api

@@ -68,7 +68,9 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
     return invalid_argument("the exec request is malformed");
   }
   SHOAL_TRY(check_exec_limits(wanted.process()));
-  const Result<ContainerPtr> found = container_for_exec(runtime_, exec);
+  const Result<ContainerPtr> found = start.node().empty()
+                                         ? container_for_exec(runtime_, exec)
+                                         : runtime_.table().running(start.container());
   // The leader has not heard yet that the task has ended, and a connection waits for the next one.
   if (!found && start.port() != 0 && found.error().code == ErrorClass::kConflict) {
     return unavailable(found.error().message);
@@ -94,6 +96,10 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
   });
 }
 
+Status TaskExecs::add_query(const std::string& id, const std::shared_ptr<TaskChannel>& output) {
+  return add(id, true, [&]() -> Result<std::shared_ptr<TaskChannel>> { return output; });
+}
+
 Status TaskExecs::add(const std::string& id, bool is_connection,
                       const std::function<Result<std::shared_ptr<TaskChannel>>()>& open) {
   {
@@ -101,12 +107,14 @@ Status TaskExecs::add(const std::string& id, bool is_connection,
     const auto count = static_cast<size_t>(std::ranges::count(
         execs_, is_connection, [](const auto& each) { return each.second.is_connection; }));
     if (is_connection && count >= manager::kMaxTaskConnectionsPerNode) {
-      return resource_exhausted("the node already has " + std::to_string(count) +
-                                " connections of `shoal port-forward`: close some");
+      return resource_exhausted(
+          "the node already has " + std::to_string(count) +
+          " connections of `shoal port-forward` and `shoal logs --node`: close some");
     }
     if (!is_connection && count >= manager::kMaxTaskExecsPerNode) {
-      return resource_exhausted("the node already runs " + std::to_string(count) +
-                                " commands for `shoal service exec`: wait for one to exit");
+      return resource_exhausted(
+          "the node already runs " + std::to_string(count) +
+          " commands for `shoal service exec` and `shoal exec --node`: wait for one to exit");
     }
     // The entry reserves the place. Steps find the process only once it has started.
     if (!execs_.try_emplace(id, Entry{.is_connection = is_connection}).second) {

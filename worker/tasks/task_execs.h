@@ -1,5 +1,6 @@
 // TaskExecs runs the commands of `shoal service exec` in this node's tasks (agent_exec.proto).
-// The connections of `shoal port-forward` take the same steps.
+// The connections of `shoal port-forward` take the same steps, and so do `exec`, `ps`, `inspect`
+// and `logs` with `--node`.
 //
 // Input and output stay in the process's pipes until a step moves one chunk, so a slow reader
 // blocks the writer and nothing queues up here. Each step renews the exec's lease. When the lease
@@ -27,6 +28,8 @@ class TaskExecs : public std::enable_shared_from_this<TaskExecs> {
   explicit TaskExecs(Containers& runtime) : runtime_(runtime) {}
 
   Result<agent::TaskExecResponse> serve(const agent::TaskExecRequest& request);
+  // Lets the later steps read the answer to a query. It counts as a connection.
+  Status add_query(const std::string& id, const std::shared_ptr<TaskChannel>& output);
 
  private:
   struct Entry {
