@@ -58,6 +58,8 @@ struct ListCommand {
   bool latest = false;
   int last = 0;  // if positive, lists only that many of the newest containers, in any state
   std::vector<std::string> filters;
+  std::string node{};  // empty: this host
+  bool all_nodes = false;
 };
 struct ExecCommand {
   bool in_service = false;  // for `service exec`; `container` is then SERVICE[.SLOT]
@@ -70,6 +72,7 @@ struct ExecCommand {
   std::vector<std::string> env;
   std::string working_dir;
   std::string user;
+  std::string node{};  // empty: this host
 };
 struct LogsCommand {
   std::string container;
@@ -79,6 +82,7 @@ struct LogsCommand {
   std::string tail = "all";
   std::string since;
   std::string until;
+  std::string node{};  // empty: this host
 };
 struct ContainerAttachCommand {
   std::string container;
@@ -86,6 +90,7 @@ struct ContainerAttachCommand {
 };
 struct ContainerInspectCommand {
   std::vector<std::string> containers;
+  std::string node{};  // empty: this host
 };
 struct ImageListCommand {
   std::string reference;  // a pattern for REPOSITORY[:TAG]; empty for all images

@@ -79,7 +79,8 @@ Status exec_in_replica(const Context& context, int& code) {
       isatty(STDIN_FILENO) != 0 && isatty(STDOUT_FILENO) != 0 && arguments.is_on("tty", true);
   request.set_tty(!request.detach() && !arguments.is_on("no-tty", !terminal));
   request.set_open_stdin(!request.detach() && arguments.is_on("interactive", true));
-  if (!arguments.is_on("dry-run")) code = SHOAL_TRY(exec_in_service(context.client, request));
+  if (!arguments.is_on("dry-run"))
+    code = SHOAL_TRY(exec_through_leader(context.client, request, ""));
   return ok_status();
 }
 

@@ -15,6 +15,7 @@
 #include "base/types/error_reason.h"
 #include "cli/client/containers/container_spec.h"
 #include "cli/client/containers/id_file.h"
+#include "cli/client/containers/other_nodes.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/image_pull.h"
 #include "cli/client/registries/registry_commands.h"
@@ -133,11 +134,15 @@ class Executor {
   }
 
   Status operator()(const ListCommand& command) {
-    containers::ListRequest request;
+    resources::FindContainersRequest request;
     const int last = command.latest ? 1 : command.last;
-    request.set_all(command.all || last > 0);
-    const auto response = SHOAL_TRY(
-        list_filtered(client_, kListContainers, kFindContainers, request, command.filters));
+    request.mutable_list()->set_all(command.all || last > 0);
+    *request.mutable_filters() = SHOAL_TRY(parse_filters(command.filters));
+    if (command.all_nodes) return list_cluster(request, last);
+    const auto response =
+        SHOAL_TRY(command.node.empty() ? list_filtered(client_, kListContainers, kFindContainers,
+                                                       request.list(), command.filters)
+                                       : list_on_node(client_, command.node, request));
     Value::Array rows;
     for (const containers::Container& container : response.containers()) {
       rows.push_back(container_row(container, wall_now(), output_.no_trunc));
@@ -181,7 +186,7 @@ class Executor {
     if (!command.until.empty()) {
       request.set_until(SHOAL_TRY(parse_until(command.until, wall_now())).nanoseconds);
     }
-    return logs(request, command.timestamps, command.details);
+    return logs(request, command.timestamps, command.details, command.node);
   }
 
   Status operator()(const ContainerInspectCommand& command) {
@@ -189,7 +194,9 @@ class Executor {
     for (const std::string& name : command.containers) {
       containers::InspectRequest request;
       request.set_container(name);
-      const auto response = SHOAL_TRY(client_.call(kInspectContainer, request));
+      const auto response =
+          SHOAL_TRY(command.node.empty() ? client_.call(kInspectContainer, request)
+                                         : inspect_on_node(client_, command.node, request));
       items.push_back(container_document(response));
     }
     out_ += SHOAL_TRY(render_inspect(output_.format, items));
@@ -383,8 +390,8 @@ class Executor {
     request.set_open_stdin(command.interactive);
     request.set_detach(command.detach);
     request.set_privileged(command.privileged);
-    if (command.in_service) {
-      exit_code_ = SHOAL_TRY(exec_in_service(client_, request));
+    if (command.in_service || !command.node.empty()) {
+      exit_code_ = SHOAL_TRY(exec_through_leader(client_, request, command.node));
       return ok_status();
     }
     const auto prepared = SHOAL_TRY(client_.call(kExec, request));
@@ -429,8 +436,9 @@ class Executor {
   }
 
   // Printed as it comes.
-  Status logs(const containers::LogsRequest& request, bool timestamps, bool details = false) {
-    return client_.each(kLogs, request, kForEver, [&](const containers::LogsResponse& response) {
+  Status logs(const containers::LogsRequest& request, bool timestamps, bool details = false,
+              const std::string& node = "") {
+    const auto print = [&](const containers::LogsResponse& response) {
       for (const auto& line : response.lines()) {
         std::FILE* const to = line.from_stderr() ? stderr : stdout;
         if (timestamps) std::fprintf(to, "%s ", to_rfc3339({line.time()}).c_str());
@@ -438,7 +446,23 @@ class Executor {
         std::fwrite(line.text().data(), 1, line.text().size(), to);
       }
       std::fflush(stdout);
-    });
+    };
+    if (!node.empty()) return logs_on_node(client_, node, request, print);
+    return client_.each(kLogs, request, kForEver, print);
+  }
+
+  Status list_cluster(const resources::FindContainersRequest& request, int last) {
+    const ClusterContainers cluster = SHOAL_TRY(list_on_all_nodes(client_, request));
+    Value::Array rows;
+    for (const auto& [hostname, container] : cluster.entries) {
+      rows.push_back(container_row(container, wall_now(), output_.no_trunc));
+      rows.back().set("Node", hostname);
+      if (std::ssize(rows) == last) break;
+    }
+    std::vector<Column> columns = kContainerColumns;
+    columns.insert(columns.end() - 1, {"NODE", "{{.Node}}"});  // Scripts expect the name last.
+    SHOAL_TRY(print_list(columns, rows));
+    return cluster.complete;
   }
 
   Status print_list(const std::vector<Column>& columns, const Value::Array& rows) {

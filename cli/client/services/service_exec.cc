@@ -17,6 +17,7 @@
 #include <thread>
 #include <utility>
 
+#include "cli/client/containers/other_nodes.h"
 #include "cli/client/terminal/session.h"
 #include "model/task_exec_limits.h"
 
@@ -37,8 +38,9 @@ class RemoteCommand {
     Result<int32_t> code = receive_output();
     if (code) return code;
     const std::lock_guard lock(mutex_);
-    return input_error_.value_or(code.error())
-        .wrap("the command in task " + exec_.task_name() + " was interrupted");
+    const std::string place =
+        exec_.task_id().empty() ? "container " + exec_.container() : "task " + exec_.task_name();
+    return input_error_.value_or(code.error()).wrap("the command in " + place + " was interrupted");
   }
 
   // A step that fails may have delivered its input or not, so the command cannot continue.
@@ -144,24 +146,29 @@ auto run_in_background(Job job) {
   return result;
 }
 
-Result<agent::TaskExec> start_in_service(Client& client, const containers::ExecRequest& process) {
+Result<agent::TaskExec> start_through_leader(Client& client, const containers::ExecRequest& process,
+                                             const std::string& node) {
   agent::TaskExecRequest request;
   agent::TaskExecRequest::Start& start = *request.mutable_start();
-  start.set_target(process.container());
+  start.set_node(node);
+  *(node.empty() ? start.mutable_target() : start.mutable_container()) = process.container();
   start.set_process(process.SerializeAsString());
   winsize size{};
   if (process.tty() && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
     start.mutable_size()->set_height(size.ws_row);
     start.mutable_size()->set_width(size.ws_col);
   }
-  return SHOAL_TRY(client.call(kExecInTask, request, kExecStepSeconds)).exec();
+  const auto started = client.call(kExecInTask, request, kExecStepSeconds);
+  if (started) return started->exec();
+  return node.empty() ? started.error() : error_on_node(started.error(), node);
 }
 
 }  // namespace
 
-Result<int32_t> exec_in_service(Client& client, const containers::ExecRequest& process) {
+Result<int32_t> exec_through_leader(Client& client, const containers::ExecRequest& process,
+                                    const std::string& node) {
   if (process.detach()) {
-    SHOAL_TRY(start_in_service(client, process));
+    SHOAL_TRY(start_through_leader(client, process, node));
     return 0;
   }
   if (process.tty() && process.open_stdin() && isatty(STDIN_FILENO) == 0) {
@@ -169,8 +176,8 @@ Result<int32_t> exec_in_service(Client& client, const containers::ExecRequest& p
   }
   ExecPipe input = process.open_stdin() ? SHOAL_TRY(make_exec_pipe()) : ExecPipe();
   ExecPipe end = SHOAL_TRY(make_exec_pipe());
-  const auto command =
-      std::make_shared<RemoteCommand>(client, SHOAL_TRY(start_in_service(client, process)));
+  const auto command = std::make_shared<RemoteCommand>(
+      client, SHOAL_TRY(start_through_leader(client, process, node)));
 
   auto output = run_in_background([command, writer = std::move(end.writer)]() mutable {
     const UniqueFd closed_at_the_end = std::move(writer);

@@ -1,5 +1,6 @@
 #include "cli/client/services/service_hint.h"
 
+#include "cli/client/containers/node_hint.h"
 #include "proto/containers.pb.h"
 
 namespace shoal::cli {
@@ -25,10 +26,6 @@ std::string service_command_for(const std::string& verb, const std::string& type
 }
 
 std::string hint_for(Client& client, const std::string& verb, const std::string& typed) {
-  containers::InspectRequest container;
-  container.set_container(typed);
-  const auto found = client.call(kInspectContainer, container);
-  if (found || found.error().code != ErrorClass::kNotFound) return "";
   const std::string name = typed.substr(0, typed.find('.'));
   control::InspectServiceRequest request;
   request.set_service(name);
@@ -42,7 +39,14 @@ std::string hint_for(Client& client, const std::string& verb, const std::string&
 std::string service_hint(const Invocation& invocation) {
   Client client(invocation.socket, kHintSeconds);
   for (size_t i = 0; i < std::min(invocation.containers.size(), kMaxHintLookups); ++i) {
-    std::string hint = hint_for(client, invocation.verb, invocation.containers[i]);
+    const std::string& typed = invocation.containers[i];
+    containers::InspectRequest container;
+    container.set_container(typed);
+    const auto found = client.call(kInspectContainer, container);
+    if (found || found.error().code != ErrorClass::kNotFound) continue;
+    std::string hint = node_hint(Client(invocation.socket, kHintSeconds), invocation, typed);
+    const std::string service = hint_for(client, invocation.verb, typed);
+    hint += (hint.empty() || service.empty() ? "" : "; ") + service;
     if (!hint.empty()) return hint;
   }
   return "";

@@ -1,4 +1,5 @@
-// Points to the right command when a container command was given a service's name.
+// Points to the right command when a container command was given the name of a service,
+// or of a container on another node.
 #pragma once
 
 #include <string>
@@ -8,7 +9,7 @@
 
 namespace shoal::cli {
 
-// Returns a sentence, or "" if no missing container has the name of a service.
+// Returns a sentence, or "" if no missing container has such a name.
 std::string service_hint(const Invocation& invocation);
 
 }  // namespace shoal::cli

@@ -1,0 +1,44 @@
+// `ps`, `inspect` and `logs` for the containers of other nodes. They take the steps of
+// `shoal service exec` (agent_exec.proto). Each `node` is a hostname or an ID.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cli/client/client.h"
+#include "proto/containers.pb.h"
+#include "proto/resources.pb.h"
+
+namespace shoal::cli {
+
+// Adapts the error of a start to `--node`, because the node's remedies are meant for its own host.
+Error error_on_node(const Error& error, const std::string& node);
+
+Result<containers::ListResponse> list_on_node(const Client& client, const std::string& node,
+                                              const resources::FindContainersRequest& request);
+Result<containers::InspectResponse> inspect_on_node(const Client& client, const std::string& node,
+                                                    const containers::InspectRequest& request);
+// Gives each part of the log to `take`, as it comes.
+Status logs_on_node(const Client& client, const std::string& node,
+                    const containers::LogsRequest& request,
+                    const std::function<void(const containers::LogsResponse&)>& take);
+
+struct NodeContainers {
+  std::string hostname;
+  Result<containers::ListResponse> listed;
+};
+struct ClusterContainers {
+  struct Entry {
+    std::string hostname;
+    containers::Container container;
+  };
+  std::vector<Entry> entries;  // the newest first
+  Status complete;             // Its error names the nodes that did not answer.
+};
+// Fails if the nodes refuse the request itself.
+Result<ClusterContainers> merge_node_lists(std::vector<NodeContainers> lists);
+Result<ClusterContainers> list_on_all_nodes(Client& client,
+                                            const resources::FindContainersRequest& request);
+
+}  // namespace shoal::cli
