@@ -50,7 +50,10 @@ class TaskOutputSender : public std::enable_shared_from_this<TaskOutputSender> {
   void pass(const Result<agent::TaskExecResponse>& response) {
     if (!response) {
       stop();
-      return stream_->finish(response.error());
+      // With that reason, the client would blame this daemon and its own timeout.
+      if (response.error().reason != ErrorReason::kCallTimedOut)
+        return stream_->finish(response.error());
+      return stream_->finish(deadline_exceeded("the node or the leader did not answer in time"));
     }
     if (!response->has_exit_code()) {
       return stream_->write(*response, [self = shared_from_this()] { self->read(); });
@@ -94,7 +97,10 @@ struct QueryStart {
     agent::TaskExecResponse first = output->read();
     Status status = output->status();
     if (status && !first.has_exit_code()) status = execs->add_query(request.exec().id(), output);
-    if (status) return reply(std::move(first));
+    // The leader would take this class for a sign of an older node.
+    const bool unsupported =
+        first.has_exit_code() && !status && status.error().code == ErrorClass::kUnimplemented;
+    if (status || unsupported) return reply(std::move(first));
     output->hang_up();
     reply(status.error());
   }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/types/error_reason.h"
 #include "proto/agent_exec.pb.h"
 
 namespace shoal::api {
@@ -90,6 +91,13 @@ TEST_F(TaskOutputTest, AStalledClientCausesOnlyRenewals) {
   answer(std::string("b"));
   EXPECT_EQ(client_->output, "ab");
   take();
+}
+
+TEST_F(TaskOutputTest, AStepThatTimesOutIsNotTheClientsTimeout) {
+  answer(deadline_exceeded("Deadline Exceeded").because(ErrorReason::kCallTimedOut));
+  ASSERT_TRUE(client_->end.has_value());
+  EXPECT_EQ(client_->end->error(),
+            deadline_exceeded("the node or the leader did not answer in time"));
 }
 
 TEST_F(TaskOutputTest, TheExitCodeEndsEverything) {

@@ -23,6 +23,7 @@ struct NodeQuery {
   std::string container{};
 };
 
+Error node_is_down() { return unavailable("the node is down"); }
 Error malformed_answer() { return data_loss("the node's answer is malformed"); }
 
 // Gives each chunk of the answer to `take`, which returns a Status.
@@ -38,6 +39,7 @@ Status query_node(Client client, const NodeQuery& query, uint32_t seconds, Take 
   if (!started) return error_on_node(started.error(), query.node);
   agent::TaskExecResponse chunk = std::move(*started);
   SHOAL_TRY(take(chunk.stdout()));
+  if (chunk.exit_code() != 0) return unimplemented(chunk.stderr());  // such as a log that is off
   if (chunk.has_exit_code()) return ok_status();
 
   Call call = SHOAL_TRY(Call::open(client.socket(), kFollowTaskExec.name, seconds));
@@ -129,7 +131,10 @@ Result<ClusterContainers> merge_node_lists(std::vector<NodeContainers> lists) {
   // One node's refusal must not hide the containers that others have listed.
   for (size_t i = 0; failed == lists.size() && i < lists.size(); ++i) {
     const Error& error = lists[i].listed.error();
-    if (error.code == ErrorClass::kInvalidArgument || error.code == ErrorClass::kUnimplemented) {
+    const bool of_the_leader =
+        i > 0 && error == lists[i - 1].listed.error() && error != node_is_down();
+    if (of_the_leader || error.code == ErrorClass::kInvalidArgument ||
+        error.code == ErrorClass::kUnimplemented) {
       return error;
     }
   }
@@ -151,7 +156,7 @@ Result<ClusterContainers> list_on_all_nodes(Client& client,
   const auto all = SHOAL_TRY(client.call(kListNodes, control::ListNodesRequest()));
   std::vector<NodeContainers> lists;
   for (const common::Node& node : all.nodes()) {
-    lists.push_back({node.description().hostname(), unavailable("the node is down")});
+    lists.push_back({node.description().hostname(), node_is_down()});
   }
   std::atomic<size_t> next = 0;
   std::vector<std::jthread> threads;

@@ -36,7 +36,7 @@ struct ClusterContainers {
   std::vector<Entry> entries;  // the newest first
   Status complete;             // Its error names the nodes that did not answer.
 };
-// Fails if the nodes refuse the request itself.
+// Fails if no node has answered, because of the request itself or of the leader.
 Result<ClusterContainers> merge_node_lists(std::vector<NodeContainers> lists);
 Result<ClusterContainers> list_on_all_nodes(Client& client,
                                             const resources::FindContainersRequest& request);

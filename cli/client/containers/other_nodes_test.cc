@@ -39,7 +39,8 @@ TEST(OtherNodes, EveryMissingNodeIsNamedAndTheFirstHaveReasons) {
 }
 
 TEST(OtherNodes, ARequestThatNoNodeAcceptsIsOneError) {
-  for (const Error& refusal : {invalid_argument("bad filter"), unimplemented("old leader")}) {
+  for (const Error& refusal :
+       {invalid_argument("bad filter"), unimplemented("old leader"), unavailable("no quorum")}) {
     const auto merged =
         merge_node_lists({{"h1", unavailable("down")}, {"h2", refusal}, {"h3", refusal}});
     ASSERT_FALSE(merged.ok());

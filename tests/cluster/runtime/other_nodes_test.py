@@ -15,7 +15,7 @@ from docker_api import Api, DockerTest
 from lab import COMMAND_SECONDS, wait_until
 from service_exec_test import SHOAL_FAILED, Terminal
 
-INVALID, NOT_FOUND, CONFLICT, UNAVAILABLE, TIMED_OUT = 2, 3, 5, 9, 10
+INVALID, NOT_FOUND, CONFLICT, UNAVAILABLE, TIMED_OUT, UNIMPLEMENTED = 2, 3, 5, 9, 10, 12
 ROWS = ("--format", "{{.Node}} {{.Names}}")
 COMMANDS = (("ps",), ("logs", "db"), ("inspect", "db"), ("exec", "db", "true"))
 
@@ -151,6 +151,12 @@ class OtherNodes(DockerTest):
                 ("ps --node h9", NOT_FOUND, "no such node: h9")):
             with self.subTest(line[:40]):
                 self.assertIn(text, self.shoal(*line.split(), code=code).stderr)
+
+    def test_a_log_that_is_off_has_the_error_of_the_node_itself(self):
+        self.addCleanup(self.shoal, "rm", "-f", "quiet", host="h3")
+        self.start("h3", "quiet", "true", "--log-driver", "none")
+        self.assertEqual(self.shoal("logs", "--node", "h3", "quiet", code=UNIMPLEMENTED).stderr,
+                         self.shoal("logs", "quiet", host="h3", code=UNIMPLEMENTED).stderr)
 
     def test_no_such_container_names_the_node(self):
         for line, code, output in (("logs db", NOT_FOUND, "out\n"),
