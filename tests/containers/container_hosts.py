@@ -6,7 +6,9 @@ nothing.
 import contextlib
 import functools
 import math
+import os
 import re
+import signal
 import sys
 import time
 from dataclasses import dataclass, field
@@ -20,6 +22,7 @@ from probes import PORT, Prober  # noqa: E402
 
 HOST_NAME = "host.docker.internal"
 POLICY_SECONDS = 45  # A restart policy has started its container after this long.
+LEASE_FIELDS = {"4": "IPAddress", "6": "GlobalIPv6Address", "mac": "MacAddress"}
 
 
 class StepFailed(Exception):
@@ -61,6 +64,17 @@ class Container:
     endpoints: dict[str, tuple[str, ...]]  # the options for each network
     pid: int = 0  # 0 unless the container runs
     document: dict = field(default_factory=dict)
+    # leases() after the last step. It is empty if the test has started the container since.
+    earlier_leases: dict[tuple[str, str], str] = field(default_factory=dict)
+
+    def leases(self) -> dict[tuple[str, str], str]:
+        """Returns the addresses ("4", "6") and the MAC ("mac") for each network."""
+        links = Path(f"/proc/{self.pid}/root/sys/class/net").glob("*/address")
+        macs = {file.read_text().strip() for file in links}
+        return {(network, kind): endpoint[key]
+                for network, endpoint in self.document["NetworkSettings"]["Networks"].items()
+                for kind, key in LEASE_FIELDS.items()
+                if endpoint.get(key) and (kind != "mac" or endpoint[key] in macs)}
 
     def addresses(self) -> dict[tuple[str, int], str]:
         """Returns the address for each network and family. `inspect` omits the gateway bridge."""
@@ -301,6 +315,7 @@ class Hosts:
         self.names.add(new)
 
     def _start(self, name: str) -> None:
+        self._container(name).earlier_leases = {}
         self._act(name, "start")
 
     def _stop(self, name: str) -> None:
@@ -310,6 +325,19 @@ class Hosts:
     def _restart(self, name: str) -> None:
         self.prober.leave(name)
         self._act(name, "restart")
+
+    def _crash(self, name: str) -> None:
+        def has_reacted() -> bool:
+            self.refresh()
+            return container.pid not in (0, old) if "restart" in container.options else \
+                not container.pid
+        container = self._container(name)
+        if not (old := container.pid):
+            raise StepFailed(f"{name} does not run")
+        self.prober.leave(name)
+        os.kill(old, signal.SIGKILL)
+        with contextlib.suppress(AssertionError):  # The comparison reports the wrong state.
+            wait_until(has_reacted, f"the daemon has seen {name} exit", POLICY_SECONDS, pause=0.5)
 
     def _remove(self, name: str) -> None:
         container = self._container(name)

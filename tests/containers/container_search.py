@@ -175,7 +175,7 @@ def search_new_seeds(options: argparse.Namespace, world: type[DockerOnly]) -> bo
 
 def main() -> bool:
     parser = option_parser(__doc__)
-    parser.set_defaults(seeds="1-29", steps=20)
+    parser.set_defaults(seeds="1-30", steps=20)
     parser.add_argument("--minutes", type=float, help="start new random seeds for this long")
     parser.add_argument("--docker-only", action="store_true", help="only record Docker")
     options = parser.parse_args()

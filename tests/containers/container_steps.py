@@ -24,6 +24,10 @@ WRITTEN = {
         restart-daemon h2; reboot h2; refused connect c1 a2 ip=2""",
     29: """create z1 h1 overlay; run c1 h1 z1 tcp=any6:8001 udp=host6:8002 only4; run c2 h2 z1;
         restart c1; restart-daemon h1; stop c1""",
+    30: """create z1 h1 overlay ipv6; create a2 h2 bridge ipv6; run c1 h1 z1 restart=always;
+        run c2 h2 a2 restart=unless-stopped tcp=any:8001; run c3 h2 z1 restart=unless-stopped;
+        connect c3 a2; run c4 h2 bridge restart=always; restart c2; restart c3; crash c1; crash c2;
+        crash c3; crash c4; reboot h2; reboot h1; remove c2; crash c3""",
 }
 
 

@@ -14,7 +14,7 @@ from reference import swarm_cache
 from verdicts import NOBODY, Facts
 
 # Raise this number after a change to the steps' meaning or to the facts.
-RECORDING_VERSION = 1
+RECORDING_VERSION = 2
 DISTURBANCES = ("restart-daemon", "reboot")
 DAD_SECONDS = 2  # IPv6 works on a new bridge only after duplicate address detection.
 GOSSIP_SECONDS = 40  # Swarm's nodes exchange their whole tables every 30 seconds.

@@ -5,6 +5,7 @@
     port h1 h1 loopback 6 tcp/8001  h1 connects to a published port on an address of h1
     name c1 db 4                    c1 resolves a name, and connects to each IPv4 address
     reverse c1 c2 m3 4              c1 looks up the name of that address
+    kept c1 m3 4                    c1 still has its earlier IPv4 address on m3; also 6 and mac
     open KEY                        the connection or UDP flow that KEY opened before the step
 """
 import ipaddress
@@ -37,6 +38,7 @@ class Observer:
         direct = {key: probe for key, probe in (*self._by_address(), *self._by_port())
                   if only is None or key in only}
         facts, named = self._resolve(only, quiet)
+        facts |= {key: value for key, value in self._kept() if only is None or key in only}
         clients = self.prober.connect(
             [*direct.values(), *(probe for probes in named.values() for probe in probes)])
         kept = {key: pair for key, pair in self.open.items() if only is None or key in only}
@@ -73,6 +75,17 @@ class Observer:
             if self.open.setdefault(key, pair) is not pair:
                 self.prober.drop(pair[0])
         self.fresh = {}
+        for container in self.hosts.containers.values():
+            container.earlier_leases = container.leases() if container.pid else {}
+
+    def _kept(self) -> Iterator[tuple[str, str]]:
+        for name in self.addresses:
+            container = self.hosts.containers[name]
+            leases = container.leases()
+            for (network, kind), earlier in container.earlier_leases.items():
+                if network in container.endpoints:
+                    yield (f"kept {name} {network} {kind}",
+                           name if leases.get((network, kind)) == earlier else NOBODY)
 
     def _is_flow(self, key: str, probe: Probe) -> bool:
         return key.startswith("port") and key.endswith(f"udp/{probe.port}") and \

@@ -102,7 +102,9 @@ def differences(scene: Scene) -> list[Difference]:
         # A fault of Docker's overlays must not hide the same fault in Shoal.
         both_fail = shoal == NOBODY and key.startswith(("address", "reverse")) and \
             scene.among_members(key, "overlay")
-        if docker != shoal or both_fail:
+        # Docker keeps an address on a bridge only while no lower one is free. Shoal always must.
+        lost = key.startswith("kept") and scene.shoal.get(key) == NOBODY
+        if docker != shoal or both_fail or lost:
             found.append(Difference(key, docker, shoal, scene))
     return found
 
@@ -154,6 +156,10 @@ def connection_survives(each: Difference) -> bool:
         each.scene.shoal.get(each.key.removeprefix("open "), "").split()[:1] == [each.shoal]
 
 
+def lease_survives(each: Difference) -> bool:
+    return each.key.startswith("kept") and each.shoal == each.key.split()[1]
+
+
 def overlay_ipv6_egress(each: Difference) -> bool:
     words, scene = each.key.split(), each.scene
     return words[0] in ("egress", "port") and "6" in words and each.docker == NOBODY and \
@@ -193,5 +199,5 @@ def no_ipv6_proxy(each: Difference) -> bool:
 LISTED: dict[str, Callable[[Difference], bool]] = {
     rule.__name__.replace("_", "-"): rule
     for rule in (overlay_members, overlay_ipv6_egress, overlay_priority, rename_updates_dns,
-                 ipv6_from_next_network, localhost_falls_back, connection_survives, client_address,
-                 host_gateway, no_ipv6_proxy)}
+                 ipv6_from_next_network, localhost_falls_back, connection_survives, lease_survives,
+                 client_address, host_gateway, no_ipv6_proxy)}

@@ -52,6 +52,13 @@ class Verdicts(unittest.TestCase):
         self.assertEqual(verdicts(f"open {key}", "-", "outside", **{key: "outside"}),
                          ["connection-survives"])
 
+    def test_a_lease_must_survive_even_where_dockers_does_not(self):
+        for key in ("kept c3 z2 4", "kept c3 z2 mac", "kept c3 a1 6"):
+            self.assertEqual(verdicts(key, "c3", "-"), ["unlisted"], key)
+            self.assertEqual(verdicts(key, "-", "-"), ["unlisted"], key)
+            self.assertEqual(verdicts(key, "-", "c3"), ["lease-survives"], key)
+            self.assertEqual(verdicts(key, "c3", "c3"), [], key)
+
     def test_a_rename_changes_only_the_names(self):
         before = {"name c1 c1.a1 4": "c1", "name c1 c12 4": "c12", "reverse c1 c1 a1 4": "c1.a1"}
         self.assertEqual(renamed(before, "c1", "new"), {
