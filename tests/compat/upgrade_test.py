@@ -4,6 +4,7 @@
 SHOAL_RELEASE_BIN_DIR lists the released programs. Without it they are built from git history.
 """
 import contextlib
+import filecmp
 import os
 import threading
 import time
@@ -123,9 +124,10 @@ class Upgrade(ReleasedLab, ContainerdTest):
             for number, (host, bin_dir) in enumerate(steps):
                 self.replace_daemon(host, bin_dir)
                 self.check_cluster(scenario, f"step{number}")
-                process = self.lab.env(host)["DATA_PLANE"]
-                self.assertEqual(Path(f"/proc/{process}/exe").resolve(),
-                                 (bin_dir / "shoal-dataplane").resolve())
+                # A daemon keeps the process if the release has the very same program.
+                running = Path(f"/proc/{self.lab.env(host)['DATA_PLANE']}/exe").resolve()
+                self.assertTrue(filecmp.cmp(running, bin_dir / "shoal-dataplane", shallow=False),
+                                f"{host} runs {running}, and not the program of {bin_dir}")
                 if number == 0:
                     for manager in ("h2", "h1"):
                         scenario.check_redeployment(manager)
