@@ -59,7 +59,8 @@ def join_all(machines: list[Machine], managers: int) -> None:
     # Managers one after the other: each changes the members of the quorum that accepts the next.
     for machine in others[:managers - 1]:
         join_as("manager", machine)
-        if (machine.dir / "joined").read_text() == "worker":
+        if ((machine.dir / "joined").read_text() == "worker" and
+                machine.must("shoal", "status", "--format", "{{.Role}}").strip() == "worker"):
             say(f"{machine.name} has joined as a worker, and keeps its role. To change that, run: "
                 f"{first.cluster.command} exec h1 -- shoal node promote {machine.name}")
     in_parallel(lambda machine: join_as("worker", machine), others[managers - 1:])
@@ -113,7 +114,7 @@ def choose_accelerator(cluster: Cluster, plan: Plan, settings: Settings) -> None
             say("KVM does not work on this machine, so the CPUs are emulated.")
         elif any(machine.pid() for machine in cluster.machines()):
             say(f"The running machines use KVM after: {cluster.command} reboot all")
-    elif cluster.accelerator() != "kvm" and os.access("/dev/kvm", os.R_OK | os.W_OK):
+    elif not (cluster.root / "accelerator").exists() and os.access("/dev/kvm", os.R_OK | os.W_OK):
         say("The CPUs are emulated. This machine has /dev/kvm, so --kvm may be much faster.")
 
 
