@@ -44,8 +44,8 @@ class Kernels(OuterTest):
         for name, (host, peer) in itertools.product(OVERLAYS, itertools.permutations(HOSTS, 2)):
             self.reaches(host, f"box-{peer}.{name}", peer)
 
-    def step_the_tunnels_segment_size_is_set_at_the_attach(self):
-        """Old kernels overwrite that of a new veth peer, which the daemon would later repair."""
+    def step_attach_a_namespace_to_the_tunnel(self):
+        """Old kernels overwrite the gso_max_size of a new veth peer. No repair may be needed."""
         for host in HOSTS:
             self.vm.on(host, "ip", "netns", "add", "plain")
             self.vm.shoal(host, "attach", "tunnel", "--netns=/run/netns/plain", f"--name=ns-{host}")
@@ -88,7 +88,7 @@ class Kernels(OuterTest):
 
     def test_a_mixed_cluster(self):
         self.run_steps(self.step_up, self.step_overlays,
-                       self.step_the_tunnels_segment_size_is_set_at_the_attach,
+                       self.step_attach_a_namespace_to_the_tunnel,
                        self.step_virtual_ip_and_routing_mesh, self.step_policy, self.step_ipvlan,
                        self.step_nothing_was_repaired)
 
