@@ -5,8 +5,10 @@
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
+#include <set>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster/calibration.h"
@@ -133,8 +135,12 @@ bool check_coverage(const std::map<std::string, uint64_t>& seen) {
 }
 
 bool run_seeds(const Options& options, const Scenario* scenario) {
-  std::ifstream expected(options.expect);
-  Tally tally(read_kinds(expected));
+  std::ifstream file(options.expect);
+  std::set<std::string> expected = read_kinds(file);
+  if (scenario != nullptr && !scenario->expected_kind.empty()) {
+    expected.emplace(scenario->expected_kind);
+  }
+  Tally tally(std::move(expected));
   for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
     RunResult result = run_seed(options, seed, scenario);
     const bool repeats = options.coverage && seed % 10 == 1;
@@ -162,7 +168,7 @@ int run(int argc, char** argv) {
   std::vector<std::string> names;
   for (const Scenario& scenario : scenarios()) names.emplace_back(scenario.name);
   CLI::App app("Runs whole Shoal clusters in virtual time");
-  app.add_option("--seed", options.seed, "First seed (default 1)");
+  app.add_option("--seed", options.seed, "First seed (default 1, or that of a saved plan)");
   app.add_option("--seeds", options.seeds, "Number of seeds (default 1)")
       ->check(CLI::PositiveNumber);
   auto* const hosts =
@@ -210,6 +216,7 @@ int run(int argc, char** argv) {
     throw std::invalid_argument("the scenario " + options.scenario +
                                 " has a fixed size: omit --hosts");
   }
+  if (found != scenarios().end() && app.count("--seed") == 0) options.seed = found->first_seed;
   return run_seeds(options, found == scenarios().end() ? nullptr : &*found) ? EXIT_SUCCESS
                                                                             : EXIT_FAILURE;
 }

@@ -18,6 +18,7 @@ std::span<const Scenario> scenarios() {
              paths_scenarios(),
              rejoin_scenarios(),
              runtime_scenarios(),
+             saved_plans_scenarios(),
              scale_scenarios(),
              sessions_scenarios(),
              stalls_scenarios(),

@@ -1,6 +1,7 @@
 // Scripted runs. Each one shows how the cluster should behave under one partial failure.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string_view>
 
@@ -15,6 +16,9 @@ struct Scenario {
   Report (*run)(World& world) = nullptr;
   // A scenario that works with any number of hosts has this function instead.
   Report (*run_on)(World& world, size_t hosts) = nullptr;
+  uint64_t first_seed = 1;  // It applies without --seed.
+  // The product is known to show this kind of failure here, so only other kinds fail the scenario.
+  std::string_view expected_kind{};
 };
 
 std::span<const Scenario> scenarios();

@@ -43,6 +43,7 @@ std::vector<Scenario> host_faults_scenarios();
 std::vector<Scenario> paths_scenarios();
 std::vector<Scenario> rejoin_scenarios();
 std::vector<Scenario> runtime_scenarios();
+std::vector<Scenario> saved_plans_scenarios();
 std::vector<Scenario> scale_scenarios();
 std::vector<Scenario> schedule_scenarios();
 std::vector<Scenario> sessions_scenarios();
