@@ -22,6 +22,11 @@ void OwnWithdrawals::namespace_gone(const TaskId& task, Instant now) {
   presume(task, Withdrawal::Kind::kLost, now);
 }
 
+void OwnWithdrawals::reported_ended(const TaskId& task, Instant now) {
+  if (known_.contains(task) || entries_.contains(task)) return;
+  set(task, {Withdrawal::Kind::kFailed, lifecycle::kLostExitCode}, now);
+}
+
 void OwnWithdrawals::presume(const TaskId& task, Withdrawal::Kind kind, Instant now) {
   known_.at(task).presumed = kind;
   doubts_.set(task, now + TaskCore::kDoubtAfter);

@@ -34,6 +34,9 @@ class OwnWithdrawals {
   void start(const std::set<TaskId>& earlier, bool rebooted, Instant now);
   void changed(const TaskId& task, const TaskContainer& container, Instant now);
   void namespace_gone(const TaskId& task, Instant now);
+  // The leader lists the task as ended. An earlier daemon may have withdrawn it, and without
+  // containerd this one has no other way to repeat that.
+  void reported_ended(const TaskId& task, Instant now);
   // `listed` returns the tasks that the leader takes for running. Their withdrawals always stay.
   void tick(Instant now, const std::function<std::set<TaskId>()>& listed);
 

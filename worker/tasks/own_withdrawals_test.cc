@@ -41,6 +41,15 @@ TEST_F(OwnWithdrawalsTest, ARebootEndsEarlierTasksUnlessContainerdObjects) {
   EXPECT_EQ(said(), Said::kRevoked);
 }
 
+TEST_F(OwnWithdrawalsTest, TheLeaderRecallsAnEndOnlyIfContainerdHasNotSpoken) {
+  own.reported_ended(id, now);
+  EXPECT_EQ(said(), Said::kFailed);
+  see(State::kRuns);
+  EXPECT_EQ(said(), Said::kRevoked);
+  own.reported_ended(id, now);
+  EXPECT_EQ(said(), std::nullopt);
+}
+
 TEST_F(OwnWithdrawalsTest, AnUnhealthyTaskHasNotEndedUntilItExits) {
   see(State::kRuns, Health::kUnhealthy);
   EXPECT_EQ(said(std::chrono::hours(1)), Said::kDoubtful);

@@ -87,6 +87,11 @@ void TaskRunner::on_assignments(const Assignments& news, Duration distance) {
   const Duration delay = TaskCore::stop_delay(distance);
   drained_at_ = std::max(drained_at_, clock_.now() + delay);
   core_.assign(news, now(), delay);
+  for (const AssignedTask& each : news.tasks) {
+    // A rejected task was never a backend.
+    const bool ran = each.task.is_over() && each.task.status.state != manager::TaskState::kRejected;
+    if (news.complete && ran) withdrawals_.reported_ended(each.task.id, clock_.now());
+  }
   turn_soon();
 }
 
