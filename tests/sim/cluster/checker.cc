@@ -3,6 +3,8 @@
 #include <vector>
 
 #include "tests/sim/cluster/judge/dead_is_replaced.h"
+#include "tests/sim/cluster/judge/leases_last.h"
+#include "tests/sim/cluster/judge/names_are_true.h"
 #include "tests/sim/cluster/judge/operators_do_no_harm.h"
 #include "tests/sim/cluster/judge/overlays_hold.h"
 #include "tests/sim/cluster/judge/rest.h"
@@ -20,10 +22,11 @@ constexpr uint64_t kRefreshesPerRound = 3;
 }  // namespace
 
 struct Checker::Parts {
-  explicit Parts(Cluster& judged) : cluster(judged) {}
+  Parts(Cluster& judged, Ledger& requests) : cluster(judged), ledger(requests) {}
 
   void refresh() {
     truth.refresh();
+    containers.refresh();
     if (!watches_outcomes || ++refreshes % kRefreshesPerRound != 0) return;
     traffic.check();
     const std::vector<judge::Outage> found = outages.find();
@@ -31,9 +34,12 @@ struct Checker::Parts {
     operators.check(found);
     status.check();
     overlays.check();
+    leases.check();
+    names.check();
   }
 
   Cluster& cluster;
+  Ledger& ledger;
   judge::Verdicts verdicts{cluster.world()};
   judge::History history{cluster.world(), verdicts};
   judge::Truth truth{cluster, history};
@@ -44,26 +50,40 @@ struct Checker::Parts {
   judge::DeadIsReplaced replacement{outages, verdicts};
   judge::OperatorsDoNoHarm operators{truth, outages, verdicts};
   judge::StatusIsTrue status{truth, verdicts};
-  judge::OverlaysHold overlays{truth, verdicts};
+  judge::ContainerTruth containers{truth, ledger};
+  judge::OverlaysHold overlays{truth, containers, verdicts};
+  judge::LeasesLast leases{truth, containers, verdicts};
+  judge::NamesAreTrue names{truth, containers, verdicts};
   bool watches_outcomes = false;
   uint64_t refreshes = 0;
 };
 
-Checker::Checker(Cluster& cluster) : parts_(std::make_unique<Parts>(cluster)) {
+Checker::Checker(Cluster& cluster, Ledger& ledger)
+    : parts_(std::make_unique<Parts>(cluster, ledger)) {
   Parts& parts = *parts_;
   cluster.watch_store([&parts](raft::Index index, const std::vector<manager::Change>& changes) {
     if (!parts.history.apply(index, changes)) return;
     parts.owners.applied(changes);
     parts.stops.applied(changes);
+    parts.containers.follow_ledger();
+    parts.leases.applied(changes);
+    parts.names.applied(changes);
   });
   for (HostIndex host = 0; host < cluster.size(); ++host) {
     Containerd::Observer& observer = cluster.machine(host).containerd.observer;
     observer.starting = [&parts, host](const Container& container) {
+      if (container.is_standalone()) {
+        parts.containers.starting(container.record.container.id());
+        return parts.leases.starting(host, container);
+      }
       parts.verdicts.saw("a task starts");
       parts.owners.starting(parts.truth.starting(host, container));
     };
     observer.stopping = [&parts](const Container& container) {
       parts.stops.stopping(parts.truth.stopping(container), container);
+    };
+    observer.exited = [&parts](const Container& container, int code) {
+      if (container.is_standalone()) parts.containers.exited(container.record.container.id(), code);
     };
   }
   cluster.world().every(judge::Truth::kInterval, [&parts] { parts.refresh(); });
@@ -73,8 +93,8 @@ Checker::~Checker() = default;
 
 void Checker::watch_outcomes() { parts_->watches_outcomes = true; }
 
-void Checker::expect_rest(Duration timeout) {
-  judge::expect_rest(parts_->truth, parts_->verdicts, timeout);
+bool Checker::expect_rest(Duration timeout) {
+  return judge::expect_rest(parts_->truth, parts_->verdicts, timeout);
 }
 
 void Checker::violation(const std::string& kind, const std::string& text) {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/ledger.h"
 #include "tests/sim/cluster/report.h"
 
 namespace shoal::cluster_sim {
@@ -29,19 +30,27 @@ class Checker {
                                              "a client uses a virtual IP",
                                              "a client uses DNS",
                                              "two endpoints are compared",
-                                             "a peer knows of a removal"};
+                                             "a peer knows of a removal",
+                                             "a container restarts without a manager",
+                                             "a container boots without a manager",
+                                             "a container gets its last address back",
+                                             "a container's last address is taken",
+                                             "a client resolves a container's name",
+                                             "two leases have one address"};
 
   // It must be created before the first daemon starts. From then on, it checks that addresses and
   // slots have one owner, and that no task is stopped without a reason.
-  explicit Checker(Cluster& cluster);
+  Checker(Cluster& cluster, Ledger& ledger);
   ~Checker();
   Checker(const Checker&) = delete;
   Checker& operator=(const Checker&) = delete;
 
-  // Also judges the five outcomes for the rest of the run. Their cost is quadratic in the hosts.
+  // Also judges the five outcomes and the containers' leases for the rest of the run. Their cost is
+  // quadratic in the hosts.
   void watch_outcomes();
-  // Runs the world until the cluster has been at rest for a while, or reports a violation.
-  void expect_rest(Duration timeout);
+  // Runs the world until the cluster has been at rest for a while, or reports a violation and
+  // returns false.
+  bool expect_rest(Duration timeout);
 
   // The report keeps the first violation of each kind.
   void violation(const std::string& kind, const std::string& text);

@@ -12,7 +12,7 @@ constexpr uint64_t kPacketsOfRetries = 50;
 
 bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
   return std::ranges::any_of(cluster.machine(host).containerd.containers, [&](const auto& each) {
-    return each.second.serves(cluster.world().now()) &&
+    return !each.second.is_standalone() && each.second.serves(cluster.world().now()) &&
            std::ranges::count(each.second.addresses, address) > 0;
   });
 }
@@ -101,6 +101,29 @@ Delivery deliver(Cluster& cluster, const Client& client, const Ip& address) {
   return peer.kernel.node_of(client.network, *client.address) == own.node.id
              ? Delivery::kAnswered
              : Delivery::kNoReturnRoute;
+}
+
+std::pair<HostIndex, const worker::LocalEndpoint*> receiver_of(Cluster& cluster, HostIndex host,
+                                                               const NetworkId& network,
+                                                               const Ip& address) {
+  const auto interface_on = [&](HostIndex at) -> const worker::LocalEndpoint* {
+    for (const auto& [id, each] : cluster.machine(at).kernel.local) {
+      if (each.network == network && each.addresses.front().ip == address) return &each;
+    }
+    return nullptr;
+  };
+  if (const worker::LocalEndpoint* const own = interface_on(host)) return {host, own};
+  const KernelTables& kernel = cluster.machine(host).kernel;
+  const std::optional<NodeId> node = kernel.node_of(network, address);
+  const std::optional<HostIndex> target = node ? cluster.network().host_of(*node) : std::nullopt;
+  const worker::LocalEndpoint* const found = target ? interface_on(*target) : nullptr;
+  if (found == nullptr) return {host, nullptr};
+  // An interface ignores frames for the MAC of its address's previous owner.
+  for (const worker::RemoteEndpoint& remote : kernel.remote) {
+    if (remote.network == network && remote.ips.front() == address && remote.mac == found->mac)
+      return {*target, found};
+  }
+  return {host, nullptr};
 }
 
 void retry(Cluster& cluster, const Client& client, Delivery delivery) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster/cluster.h"
@@ -49,6 +50,11 @@ std::vector<Ip> destinations(Cluster& cluster, const Client& client,
                              const manager::Service& service, Way way);
 // It has no side effect.
 Delivery deliver(Cluster& cluster, const Client& client, const Ip& address);
+// Returns the interface that receives what a host sends to an address, or null, and that
+// interface's host. It follows the host's tables, and ignores the faults of the network.
+std::pair<HostIndex, const worker::LocalEndpoint*> receiver_of(Cluster& cluster, HostIndex host,
+                                                               const NetworkId& network,
+                                                               const Ip& address);
 // A client without an answer sends more packets, which its host can notice.
 void retry(Cluster& cluster, const Client& client, Delivery delivery);
 // Whether the tunnel of `own` has the right key for `peer`.

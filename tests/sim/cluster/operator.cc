@@ -285,6 +285,21 @@ Operator::Outcome Operator::create_network(const std::string& name, std::optiona
   return ask_leader("create the network " + name, api_call(rpc::kCreateNetwork, message));
 }
 
+Operator::Outcome Operator::remove_network(const std::string& name) {
+  control::RemoveNetworkRequest message;
+  message.set_network(name);
+  return ask_leader("remove the network " + name, api_call(rpc::kRemoveNetwork, message));
+}
+
+Operator::Outcome Operator::disconnect_by_force(const std::string& network,
+                                                const std::string& endpoint) {
+  control::ReleaseEndpointRequest message;
+  message.set_network(network);
+  message.set_endpoint(endpoint);
+  return ask_leader("disconnect " + endpoint + " from " + network + " by force",
+                    api_call(rpc::kReleaseEndpoint, message));
+}
+
 Operator::Outcome Operator::attach(HostIndex host, const std::string& network) {
   // The name must not be a prefix of another endpoint's ID, which a detach would also accept.
   const std::string name = "guest-" + std::to_string(++namespaces_);

@@ -9,6 +9,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 #include "manager/control/commands.h"
 #include "tests/sim/cluster/cluster.h"
@@ -31,6 +32,7 @@ class Operator {
  public:
   // It holds the answer once there is one. An unanswered request is repeated until its deadline.
   using Outcome = std::shared_ptr<std::optional<Status>>;
+  using Done = manager::StatusDone;
   using Edit = std::function<void(manager::ServiceSpec&)>;
 
   struct Record {
@@ -67,6 +69,15 @@ class Operator {
   Outcome attach(HostIndex host, const std::string& network = "net");
   // Detaches the host's oldest standalone namespace.
   Outcome detach(HostIndex host, bool force = false);
+  // Has the managers release the endpoint of a node that is down.
+  Outcome disconnect_by_force(const std::string& network, const std::string& endpoint);
+  Outcome remove_network(const std::string& name);
+  // Runs `ask` in a job of the host's daemon.
+  Outcome ask_worker(HostIndex host, const std::string& what,
+                     const std::function<void(WorkerDaemon&, const Done&)>& ask);
+  static Outcome ended_with(Status status) {
+    return std::make_shared<std::optional<Status>>(std::move(status));
+  }
 
   // Returns every request so far, the oldest first.
   const std::deque<Record>& records() const { return records_; }
@@ -77,7 +88,6 @@ class Operator {
   void must(const Outcome& outcome);
 
  private:
-  using Done = manager::StatusDone;
   // It is one attempt at a request, and runs on the leader's strand.
   using Attempt =
       std::function<void(manager::Assembly&, const manager::control::Request&, const Done&)>;
@@ -91,8 +101,6 @@ class Operator {
   Outcome ask_leader(const std::string& what, const Attempt& attempt);
   void try_leader(const Outcome& outcome, const manager::control::Request& request,
                   const Attempt& attempt, const Done& done);
-  Outcome ask_worker(HostIndex host, const std::string& what,
-                     const std::function<void(WorkerDaemon&, const Done&)>& ask);
   void init();
   void join_all(HostIndex first, HostIndex end);
 

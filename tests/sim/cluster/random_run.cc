@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/sim/cluster/clients.h"
+#include "tests/sim/cluster/container_workload.h"
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/workload.h"
 
@@ -29,7 +30,11 @@ ClusterShape shape_of(const RunPlan& plan) {
 class PlannedRun {
  public:
   PlannedRun(World& world, const RunPlan& plan)
-      : plan_(plan), run_(world, shape_of(plan)), faults_(run_.cluster), workload_(run_, plan) {
+      : plan_(plan),
+        run_(world, shape_of(plan)),
+        faults_(run_.cluster),
+        workload_(run_, plan),
+        containers_(run_, plan) {
     for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
       run_.cluster.machine(host).loses_unsynced_files = plan.loses_unsynced_files;
     }
@@ -48,7 +53,7 @@ class PlannedRun {
     run_.world.run_for(end + 1s);
     if (heals) {
       workload_.restore();
-      run_.checker.expect_rest(kRestTimeout);
+      if (run_.checker.expect_rest(kRestTimeout)) containers_.wind_up();
     }
     Report report = run_.checker.report();
     for (const Step& step : plan_.steps) {
@@ -81,7 +86,8 @@ class PlannedRun {
     run_.world.trace("step",
                      describe(step) + " host=" + host_name(host) + " peer=" + host_name(peer));
     if (is_lasting(step.action)) return faults_.begin(step, host, peer);
-    events_.emplace_back(&step, workload_.perform(step, host));
+    events_.emplace_back(&step, concerns_container(step.action) ? containers_.perform(step, host)
+                                                                : workload_.perform(step, host));
   }
 
   // This is the run's control: before the first fault, nothing may fail.
@@ -102,6 +108,7 @@ class PlannedRun {
   Run run_;
   ActiveFaults faults_;
   Workload workload_;
+  ContainerWorkload containers_;
   std::map<Target, HostIndex> hosts_;
   std::vector<std::pair<const Step*, Operator::Outcome>> events_;
 };

@@ -11,11 +11,12 @@ namespace shoal::cluster_sim {
 struct Run {
   // Throws SetUpFailed.
   Run(World& world, const ClusterShape& shape)
-      : world(world), cluster(world, shape), checker(cluster), user(cluster) {
+      : world(world), cluster(world, shape), checker(cluster, ledger), user(cluster) {
     user.form_cluster();
   }
 
   World& world;
+  Ledger ledger;
   Cluster cluster;
   Checker checker;
   Operator user;

@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/worker_daemon.h"
 
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -73,7 +74,13 @@ class WorkerDaemon::Host {
         resolvers_(machine.kernel, machine.data_plane, process),
         sandboxes_({resolvers_, process.world(), process.world().rng(),
                     [&process](Job job) { process.post(std::move(job)); },
-                    [&process] { return process.make_timer(); }}) {}
+                    [&process] { return process.make_timer(); }}),
+        containers_(machine.containerd, machine.disk, process, sandboxes_,
+                    [this](const std::set<Ip>& fixed) {
+                      assembly_.session().set_local_ranges({.fixed = {fixed.begin(), fixed.end()}});
+                    }) {}
+
+  FakeContainers& containers() { return containers_; }
 
   worker::AssemblyPorts ports(Network& network, DataPlane& data_plane) {
     worker::AssemblyPorts out{kernel_, sandboxes_, kernel_, balance_, disk_};
@@ -88,7 +95,7 @@ class WorkerDaemon::Host {
       return std::make_unique<PresenceUntilExit>(data_plane.connect(std::move(on_lost)), process_);
     };
     out.make_runtime = [this] {
-      return make_fake_runtime(machine_.containerd, machine_.disk, process_, sandboxes_);
+      return make_fake_runtime(machine_.containerd, process_, containers_);
     };
     out.make_host_probes = [this] {
       return make_fake_probes(machine_.containerd, machine_.disk, process_);
@@ -141,6 +148,7 @@ class WorkerDaemon::Host {
   WorkerDisk disk_;
   FakeResolvers resolvers_;
   worker::Sandboxes sandboxes_;
+  FakeContainers containers_;
   std::optional<worker::InheritedNamesExpiry> inherited_names_;
 };
 
@@ -157,6 +165,8 @@ WorkerDaemon::WorkerDaemon(const node::Identity& identity, Machine& machine, Net
 }
 
 WorkerDaemon::~WorkerDaemon() { assembly_.stop(); }
+
+FakeContainers& WorkerDaemon::containers() { return host_->containers(); }
 
 void WorkerDaemon::relocate(const node::Identity& identity) {
   assembly_.relocate(simulated_location(identity), machine_.node.description.hostname);

@@ -15,6 +15,8 @@
 
 namespace shoal::cluster_sim {
 
+class FakeContainers;
+
 class WorkerDaemon {
  public:
   WorkerDaemon(const node::Identity& identity, Machine& machine, Network& network, Process& process,
@@ -26,6 +28,7 @@ class WorkerDaemon {
 
   worker::Assembly& assembly() { return assembly_; }
   const worker::Catalogue& catalogue() const { return assembly_.worker().catalogue(); }
+  FakeContainers& containers();
   void relocate(const node::Identity& identity);
 
   // Attaches the standalone namespace `name`, whose endpoint has that name too. Neither method

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <utility>
 
 #include "model/settings/service_labels.h"
 #include "proto/containers.pb.h"
@@ -18,10 +17,6 @@ constexpr Duration kChangeTimeout = 60s;
 
 const char* image_of(const PlannedService& service) {
   return service.is_job() ? kJobImage : kServerImage;
-}
-
-Operator::Outcome ended_with(Status status) {
-  return std::make_shared<std::optional<Status>>(std::move(status));
 }
 
 void describe_container(const PlannedService& service, manager::ServiceSpec& spec) {
@@ -119,10 +114,10 @@ Operator::Outcome Workload::perform(const Step& step, HostIndex host) {
   switch (step.action) {
     case Action::kTaskExit:
     case Action::kUnhealthyTask:
-      return ended_with(fail_task(step, host));
+      return Operator::ended_with(fail_task(step, host));
     case Action::kDataPlaneCrash:
       run_.cluster.kill_data_plane(host);
-      return ended_with(ok_status());
+      return Operator::ended_with(ok_status());
     case Action::kDeploy:
       return user.create(spec_of(step.service));
     case Action::kScale:

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_leases.h"
 #include "worker/runtime/containerd/record_store.h"
 #include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/runtime/lifecycle/rules.h"
@@ -17,7 +18,6 @@ namespace lifecycle = worker::lifecycle;
 constexpr Duration kRuncLatency = 60ms;
 constexpr Duration kCallTime = worker::Containerd::kCallTime;
 constexpr Duration kTaskTime = worker::Containerd::kTaskTime;
-constexpr Duration kAttachTime = 20s;
 constexpr Duration kWatchRetry = 2s;
 
 lifecycle::Settings settings_of(const containers::Container& record) {
@@ -33,6 +33,8 @@ ContainerDriver::ContainerDriver(const Host& host, containers::Container record)
       world_(host.process.world()),
       record_(std::move(record)),
       core_(settings_of(record_)),
+      endpoints_(record_, host.containerd, host.process, host.sandboxes,
+                 std::bind_front(&ContainerDriver::save, this)),
       timer_(host.process.make_timer()),
       watch_timer_(host.process.make_timer()) {}
 
@@ -40,6 +42,19 @@ void ContainerDriver::request(lifecycle::Request::Command command, Done done,
                               std::function<Status()> may_run) {
   clients_[++last_client_] = {std::move(done), std::move(may_run)};
   feed(lifecycle::Request{last_client_, std::move(command)});
+}
+
+void ContainerDriver::adopt(const lifecycle::Adopt& command) {
+  endpoints_.restore_names_later();
+  request(command, [](const Status&) {});
+  review_networks();
+}
+
+// The real rename holds the container's turn, as this request does.
+void ContainerDriver::rename(const std::string& name, Done done,
+                             std::function<Status()> may_rename) {
+  clients_[++last_client_] = {std::move(done), std::move(may_rename), name};
+  feed(lifecycle::Request{last_client_, lifecycle::ChangeNetworks{}});
 }
 
 void ContainerDriver::feed(lifecycle::Input input) {
@@ -61,6 +76,7 @@ void ContainerDriver::collect() {
 void ContainerDriver::carry_out(const lifecycle::Step& step) {
   using enum lifecycle::Step::Kind;
   Containerd* const containerd = &host_.containerd;
+  const Done finish = [this](Status status) { finish_step(std::move(status)); };
   switch (step.kind) {
     case kCreate:
       return create();
@@ -68,10 +84,11 @@ void ContainerDriver::carry_out(const lifecycle::Step& step) {
       return work(kRuncLatency, kTaskTime,
                   std::bind_front(&Containerd::create_process, containerd));
     case kAttach:
-      return attach(0);
+      return endpoints_.attach_all(step.client == lifecycle::kNoClient, finish);
     case kStartTask:
-      if (Status allowed = clients_.at(step.client).may_run(); !allowed) {
-        return finish_step(std::move(allowed));
+      if (const auto client = clients_.find(step.client);
+          client != clients_.end() && client->second.may_run) {
+        if (Status allowed = client->second.may_run(); !allowed) return finish(std::move(allowed));
       }
       return call(kContainerdLatency, kTaskTime,
                   std::bind_front(&Containerd::start_process, containerd));
@@ -83,12 +100,18 @@ void ContainerDriver::carry_out(const lifecycle::Step& step) {
       return call(kContainerdLatency, kTaskTime,
                   std::bind_front(&Containerd::delete_process, containerd));
     case kDetach:
-      return detach(0);
+      return endpoints_.detach_all(finish);
+    case kReviewNetworks:
+      return endpoints_.review(finish);
+    case kReleaseLeases:
+      return endpoints_.release_leases(finish);
+    case kFindEndpoints:
+      endpoints_.recover();
+      return finish_step(ok_status());
+    case kChangeNetworks:
+      return carry_out_rename(clients_.at(step.client));
     case kSave:
-      // containerd's database is on the host's disk.
-      return host_.disk.submit(host_.process, kFileLatency, [this] {
-        call(kContainerdLatency, kCallTime, [this](Container&) { return store(); });
-      });
+      return save(finish);
     case kDeleteRecord:
       return call(kRuncLatency, kCallTime, [this](Container&) {
         host_.containerd.containers.erase(record_.id());
@@ -104,12 +127,10 @@ void ContainerDriver::carry_out(const lifecycle::Step& step) {
     case kPrepare:
     case kRelease:
     case kAbortStart:
-    case kFindEndpoints:
       return finish_step(ok_status());
     case kPause:
     case kResume:
-    case kChangeNetworks:
-      return finish_step(unimplemented("the simulator runs only tasks"));
+      return finish_step(unimplemented("the simulator pauses no container"));
   }
 }
 
@@ -160,7 +181,8 @@ void ContainerDriver::carry_out(const lifecycle::Reply& reply) {
 void ContainerDriver::finish_step(Status status) {
   const Container* const container = host_.containerd.find(record_.id());
   feed(lifecycle::StepDone{std::move(status),
-                           container != nullptr ? container->process : lifecycle::Task()});
+                           container != nullptr ? container->process : lifecycle::Task(), false,
+                           worker::has_leases(record_)});
 }
 
 // Only the cleanup after a failed creation finds no container, and it then has nothing to do.
@@ -196,44 +218,33 @@ Status ContainerDriver::store() {
   const containers::ContainerSpec& spec = record_.spec();
   const auto [entry, is_new] = host_.containerd.containers.try_emplace(record_.id());
   Container& container = entry->second;
-  if (is_new) {
-    container.record.container = record_;
+  if (is_new && worker::is_task_spec(spec)) {
     container.task = manager::TaskId(spec.labels().at(worker::kTaskLabel));
     container.service = spec.name().substr(0, spec.name().find('.'));
   }
+  if (is_new || container.is_standalone()) container.record.container = record_;
   *container.record.container.mutable_status() = record_.status();
   return ok_status();
 }
 
-// Attaches the container's overlays from the one at `next` on. A bridge has no endpoint ID.
-void ContainerDriver::attach(int next) {
-  const auto& networks = record_.spec().networks();
-  if (next == networks.size()) return finish_step(ok_status());
-  if (networks[next].endpoint_id().empty()) return attach(next + 1);
-  Container& container = host_.containerd.containers.at(record_.id());
-  worker::AttachRequest request;
-  request.network = networks[next].network();
-  request.endpoint_id = EndpointId(networks[next].endpoint_id());
-  request.space = container.space;
-  request.deadline = world_.now() + kAttachTime;
-  const auto go_on = [this, next, &container](const Result<worker::Attached>& attached) {
-    if (!host_.process.alive()) return;
-    if (!attached) return finish_step(attached.error());
-    for (const Prefix& each : attached->endpoint.addresses) container.addresses.push_back(each.ip);
-    attach(next + 1);
+// containerd's database is on the host's disk. A record that was deleted stays deleted.
+void ContainerDriver::save(const Done& done) {
+  host_.saving(record_);
+  const auto update = [this, alive = lifetime_.watch()] {
+    return alive.ended() || host_.containerd.find(record_.id()) == nullptr ? ok_status() : store();
   };
-  host_.sandboxes.attach(worker::Scope::kOverlay, std::move(request), lifetime_.guard(go_on));
+  host_.disk.submit(host_.process, kFileLatency, lifetime_.guard([this, update, done] {
+    host_.containerd.call(host_.process, kContainerdLatency, kCallTime, update,
+                          lifetime_.guard(done));
+  }));
 }
 
-void ContainerDriver::detach(int next) {
-  const auto& networks = record_.spec().networks();
-  if (next == networks.size()) return finish_step(ok_status());
-  if (networks[next].endpoint_id().empty()) return detach(next + 1);
-  // The endpoint may have gone with its namespace, which is as good.
-  host_.sandboxes.detach(worker::Scope::kOverlay, "", networks[next].endpoint_id(), true,
-                         lifetime_.guard([this, next](const Status&) {
-                           if (host_.process.alive()) detach(next + 1);
-                         }));
+void ContainerDriver::carry_out_rename(const Client& client) {
+  if (Status allowed = client.may_run(); !allowed) return finish_step(std::move(allowed));
+  endpoints_.rename(client.new_name, [this](const Status& renamed) {
+    feed(lifecycle::Reconfigure{settings_of(record_)});
+    finish_step(renamed);
+  });
 }
 
 }  // namespace shoal::cluster_sim

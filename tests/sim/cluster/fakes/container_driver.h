@@ -6,9 +6,10 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "base/types/lifetime.h"
-#include "tests/sim/cluster/fakes/containerd.h"
+#include "tests/sim/cluster/fakes/container_endpoints.h"
 #include "worker/runtime/lifecycle/core.h"
 #include "worker/sandbox/sandboxes.h"
 
@@ -26,6 +27,7 @@ class ContainerDriver {
     Process& process;
     worker::Sandboxes& sandboxes;
     std::function<void(const containers::Container&, bool gone)> report;
+    std::function<void(const containers::Container&)> saving;
   };
 
   ContainerDriver(const Host& host, containers::Container record);
@@ -34,6 +36,10 @@ class ContainerDriver {
   // A start calls `may_run` as the last thing before the program runs.
   void request(worker::lifecycle::Request::Command command, Done done,
                std::function<Status()> may_run = nullptr);
+  void adopt(const worker::lifecycle::Adopt& command);
+  // It calls `may_rename` when it has the container's turn.
+  void rename(const std::string& name, Done done, std::function<Status()> may_rename);
+  void review_networks() { feed(worker::lifecycle::ReviewNetworks{}); }
   // If the process has ended, the core learns of it as soon as containerd can say so.
   void check_exit();
 
@@ -41,6 +47,7 @@ class ContainerDriver {
   struct Client {
     Done done;
     std::function<Status()> may_run;
+    std::string new_name{};  // of a rename
   };
 
   void feed(worker::lifecycle::Input input);
@@ -57,13 +64,14 @@ class ContainerDriver {
   void work(Duration latency, Duration timeout, std::function<Status(Container&)> operation);
   void create();
   Status store();
-  void attach(int next);
-  void detach(int next);
+  void save(const Done& done);
+  void carry_out_rename(const Client& client);
 
   const Host& host_;
   World& world_;
   containers::Container record_;
   worker::lifecycle::Core core_;
+  FakeEndpoints endpoints_;
   std::map<worker::lifecycle::ClientId, Client> clients_;
   worker::lifecycle::ClientId last_client_ = worker::lifecycle::kNoClient;
   std::optional<uint64_t> watched_run_;

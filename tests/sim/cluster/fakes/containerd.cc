@@ -89,7 +89,10 @@ void Containerd::exit_after(Duration delay, const Container& container, int code
 
 void Containerd::exit(Container& container, int code) {
   if (!has_process(container)) return;
-  if (container.runs()) container.ended_at = world.now();
+  if (container.runs()) {
+    container.ended_at = world.now();
+    observer.exited(container, code);
+  }
   container.process.status = ProcessStatus::kStopped;
   container.process.exit_code = code;
   container.process.exited_at = world.wall();
@@ -98,6 +101,7 @@ void Containerd::exit(Container& container, int code) {
 }
 
 void Containerd::lose_power() {
+  booted_at = world.wall();
   for (auto& [id, container] : containers) {
     exit(container, kKilledExitCode);
     container.process = {};

@@ -19,18 +19,22 @@ namespace shoal::cluster_sim {
 
 struct Container {
   worker::ContainerNews record;  // A daemon saved it, so its status may be outdated.
-  manager::TaskId task;
+  manager::TaskId task;          // empty for a standalone container
   std::string service;
 
   // The remaining members are the truth, whatever a daemon knows.
   worker::lifecycle::Task process;
   worker::NamespaceRef space;
-  std::vector<Ip> addresses;  // while it runs
+  std::vector<Ip> addresses;  // at its latest start
   Instant started_at = Instant::max();
   Instant ended_at = Instant::max();
   Instant serves_from;
   Instant unhealthy_from = Instant::max();  // It then fails its requests and its health checks.
 
+  bool is_standalone() const { return task.empty(); }
+  bool is_listed_as_restarting() const {
+    return record.container.status().state() == containers::ContainerStatus::RESTARTING;
+  }
   bool runs() const { return process.is_live(); }
   bool serves(Instant now) const { return runs() && serves_from <= now && now < unhealthy_from; }
 };
@@ -47,6 +51,7 @@ struct Containerd {
   struct Observer {
     std::function<void(const Container&)> starting;  // The program is about to run.
     std::function<void(const Container&)> stopping;  // A daemon asks for a stop, which may fail.
+    std::function<void(const Container&, int code)> exited;
   };
   using Done = std::function<void(Status)>;
 
@@ -81,6 +86,7 @@ struct Containerd {
   Observer observer;
   std::map<std::string, Container> containers;  // by ID
   uint64_t changes = 0;
+  WallTime booted_at;
   // The daemon that runs now sets it.
   std::function<void(const std::string& id)> on_exit;
 

@@ -58,6 +58,7 @@ auto server_of(std::string_view method) {
       {"DetachEndpoint", &serve_call<d::DetachEndpointRequest, d::DetachEndpointResponse>},
       {"ForwardCall", &serve_call<d::ForwardCallRequest, d::ForwardCallResponse>},
       {"ProbeLeader", &serve_call<d::ProbeLeaderRequest, d::ProbeLeaderResponse>},
+      {"RenameEndpoint", &serve_call<d::RenameEndpointRequest, d::RenameEndpointResponse>},
   };
   SHOAL_CHECK(kMethods.contains(method), "an unsimulated call");
   return kMethods.at(method);

@@ -3,18 +3,15 @@
 
 #include <memory>
 
-#include "tests/sim/cluster/fakes/containerd.h"
-#include "worker/sandbox/sandboxes.h"
+#include "tests/sim/cluster/fakes/containers.h"
 #include "worker/tasks/host_probes.h"
 #include "worker/tasks/task_runtime.h"
 
 namespace shoal::cluster_sim {
 
-// The tasks' endpoints are attached through `sandboxes`. A new container's files need `disk`. Both
-// results must live until the process has exited.
-std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Device& disk,
-                                                       Process& process,
-                                                       worker::Sandboxes& sandboxes);
+// Both results must live until the process has exited.
+std::unique_ptr<worker::TaskRuntime> make_fake_runtime(Containerd& containerd, Process& process,
+                                                       FakeContainers& containers);
 std::unique_ptr<worker::HostProbes> make_fake_probes(Containerd& containerd, Device& disk,
                                                      Process& process);
 

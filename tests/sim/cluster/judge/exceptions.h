@@ -21,6 +21,7 @@ enum class Exception : uint8_t {
   kStandIn,
   kLateStart,
   kRemovedOwner,
+  kUninformedLoser,
 };
 
 struct ExceptionRow {
@@ -31,7 +32,8 @@ struct ExceptionRow {
 
 inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"unobserved-exit",
-     "A task has ended on a live host whose daemon does not work, or cannot ask containerd.",
+     "A task or container has ended on a live host whose daemon does not work, or cannot ask "
+     "containerd.",
      "Nothing can tell that task from one that still serves."},
     {"frozen-peer",
      "A task runs, but a route or key for it is missing, and its host cannot change its tables.",
@@ -65,6 +67,10 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "The start was under way before the node could learn of the move."},
     {"removed-owner", "One of the two owners of an address is on a removed node.",
      "A removal frees the node's addresses without waiting for it, and its peers refuse it."},
+    {"uninformed-loser",
+     "An address has a second owner whose lease was released by force. That owner's host is not "
+     "healthy, or has heard neither the managers nor the new owner's host.",
+     "A forced disconnect does not wait for the node, which can only act on what it learns."},
 });
 
 }  // namespace shoal::cluster_sim

@@ -140,6 +140,7 @@ void History::note(const manager::Endpoint& endpoint, bool removed) {
 }
 
 void History::note(const manager::Network& network, bool /*removed*/) {
+  names_[network.id] = network.spec.name;
   if (network.spec.options.contains("encrypted")) encrypted_.insert(network.id);
 }
 

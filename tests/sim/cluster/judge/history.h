@@ -4,6 +4,7 @@
 
 #include <map>
 #include <set>
+#include <string>
 #include <tuple>
 #include <vector>
 
@@ -88,6 +89,7 @@ class History {
   bool moves_back(const TaskFacts& older, const TaskFacts& newer) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
+  const std::string& network_name(const NetworkId& network) const { return names_.at(network); }
   Instant last_removal() const { return last_removal_; }  // of a node
   Duration eviction_hold() const { return eviction_hold_; }
 
@@ -111,6 +113,7 @@ class History {
   std::map<NodeId, NodeFacts> nodes_;
   std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist
   std::set<NetworkId> encrypted_;
+  std::map<NetworkId, std::string> names_;
   Instant last_removal_ = kLongAgo;
   Duration eviction_hold_{};
 };

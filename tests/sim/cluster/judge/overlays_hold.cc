@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 namespace shoal::cluster_sim::judge {
 namespace {
@@ -22,9 +23,18 @@ const char* OverlaysHold::lack_of(const Client& client, HostIndex host,
         (!own.kernel.is_encrypted(endpoint.network) || !has_key(own, cluster.machine(host))))
       return "key";
   }
-  return std::ranges::count(own.data_plane.resolve(*client.space, endpoint.name), address) == 0
-             ? "name"
-             : nullptr;
+  std::string name = endpoint.name;
+  if (const Standalone* const owner = containers_.owner_of(host, endpoint)) {
+    const containers::Container& record = containers_.stored(*owner)->record.container;
+    if (record.status().renaming()) return nullptr;  // It may have either name.
+    name = record.spec().name();
+  }
+  // As in Docker, a client on several networks gets the answer of the first that has the name.
+  const auto answers = [&](const Ip& ip) {
+    return ip == address || !endpoint.addresses.front().contains(ip);
+  };
+  const std::vector<Ip> answer = own.data_plane.resolve(*client.space, name);
+  return std::ranges::any_of(answer, answers) ? nullptr : "name";
 }
 
 void OverlaysHold::compare(const Client& client, HostIndex host) {
@@ -45,6 +55,14 @@ void OverlaysHold::compare(const Client& client, HostIndex host) {
     if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
     const Instant event = std::max(truth_.host(client.host).changed, truth_.host(host).changed);
     if (!pairs_.overdue({client.host, id}, event, kOverlayLimit, exception)) continue;
+    const Ip& address = endpoint.addresses.front().ip;
+    const auto [other, rival] = receiver_of(truth_.cluster(), client.host, client.network, address);
+    if (rival != nullptr && !truth_.history().endpoints().contains(rival->id)) {
+      verdicts_.violation("address/earlier-lease-wins",
+                          host_name(client.host) + " sends " + address.str() + " to " +
+                              host_name(other) + ", and not to " + host_name(host));
+      continue;
+    }
     verdicts_.violation(
         std::string("overlay/no-") + lack + "/" + truth_.trouble_between(client.host, host),
         "an endpoint on " + host_name(client.host) + " lacks the " + lack + " of " + endpoint.name +
@@ -81,21 +99,33 @@ void OverlaysHold::check_removal(HostIndex peer, HostIndex removed) {
       host_name(peer) + " still has a " + kept + " for the removed node " + host_name(removed));
 }
 
+std::optional<Exception> OverlaysHold::excuse_for(HostIndex host, const EndpointId& id,
+                                                  HostIndex rival) const {
+  const HostTruth& own = truth_.host(host);
+  if (own.node->removed()) return Exception::kRemovedOwner;
+  if (truth_.history().endpoints().contains(id)) return std::nullopt;
+  if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
+  const bool hears = truth_.host(rival).healthy() && truth_.reaches(host, rival) &&
+                     !truth_.are_strangers(host, rival);
+  const bool informed = hears || own.managed.age(truth_.now()) >= kTimeToLearn;
+  return own.healthy() && informed ? std::nullopt : std::optional(Exception::kUninformedLoser);
+}
+
 void OverlaysHold::check_addresses() {
-  std::map<std::pair<NetworkId, Ip>, HostIndex> owners;
+  std::map<std::pair<NetworkId, Ip>, std::pair<HostIndex, EndpointId>> owners;
   for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
     for (const auto& [id, endpoint] : truth_.cluster().machine(host).kernel.local) {
       const auto [owner, is_first] =
-          owners.try_emplace({endpoint.network, endpoint.addresses.front().ip}, host);
+          owners.try_emplace({endpoint.network, endpoint.addresses.front().ip}, host, id);
       if (is_first) continue;
-      const bool removed =
-          truth_.host(host).node->removed() || truth_.host(owner->second).node->removed();
-      if (!addresses_.overdue(owner->first, kLongAgo, kOverlayLimit,
-                              removed ? std::optional(Exception::kRemovedOwner) : std::nullopt))
-        continue;
-      verdicts_.violation("address/two-endpoints",
-                          "endpoints on " + host_name(owner->second) + " and " + host_name(host) +
-                              " have the address " + owner->first.second.str());
+      const auto& [first, first_id] = owner->second;
+      verdicts_.saw("two leases have one address");
+      std::optional<Exception> exception = excuse_for(host, id, first);
+      if (!exception) exception = excuse_for(first, first_id, host);
+      if (!addresses_.overdue(owner->first, kLongAgo, kOverlayLimit, exception)) continue;
+      verdicts_.violation("address/two-endpoints", "endpoints on " + host_name(first) + " and " +
+                                                       host_name(host) + " have the address " +
+                                                       owner->first.second.str());
     }
   }
 }

@@ -94,6 +94,34 @@ Unrest unrest_of_service(const Truth& truth, const ServiceFacts& service) {
   return stored.has_ingress() ? unrest_of_port(truth, stored, running) : std::nullopt;
 }
 
+// The leases of containers and namespaces match the host's interfaces. Only a container that waits
+// for its restart has a lease without an interface.
+Unrest unrest_of_leases(const Truth& truth, HostIndex host) {
+  Machine& machine = truth.cluster().machine(host);
+  const auto& leases = truth.history().endpoints();
+  for (const auto& [id, interface] : machine.kernel.local) {
+    if (leases.contains(id)) continue;
+    return Violation{"interface-without-lease",
+                     interface.name + " on " + host_name(host) + " has no lease"};
+  }
+  for (const auto& [id, lease] : leases) {
+    const std::string& name = lease.spec.name;
+    if (lease.node_id != machine.node.id || !lease.task_id.empty() || name.starts_with("ingress-"))
+      continue;
+    const Container* const owner = machine.containerd.find(lease.spec.names.hostname);
+    const bool attached = machine.kernel.local.contains(id);
+    if (!attached && (owner == nullptr || !owner->is_listed_as_restarting())) {
+      return Violation{"lease-left-over", name + " on " + host_name(host) + " still has a lease"};
+    }
+    if (owner == nullptr) continue;
+    const std::string& wanted = owner->record.container.spec().name();
+    if (name != wanted) {
+      return Violation{"lease-has-another-name", "an endpoint of " + wanted + " has another name"};
+    }
+  }
+  return std::nullopt;
+}
+
 Unrest unrest_of_host(const Truth& truth, HostIndex host, const ManagerDaemon& leader,
                       uint64_t committed) {
   const NodeFacts& node = *truth.host(host).node;
@@ -109,13 +137,13 @@ Unrest unrest_of_host(const Truth& truth, HostIndex host, const ManagerDaemon& l
     return Violation{"manager-behind", "the manager on " + host_name(host) + " is behind"};
   }
   for (const auto& [id, container] : truth.cluster().machine(host).containerd.containers) {
-    if (leader.store().task(container.task) != nullptr) continue;
+    if (container.is_standalone() || leader.store().task(container.task) != nullptr) continue;
     if (never_rests(truth, truth.history().service_of(truth.history().task(container.task))))
       continue;
     return Violation{"container-left-over", container.record.container.spec().name() +
                                                 " is left over on " + host_name(host)};
   }
-  return std::nullopt;
+  return unrest_of_leases(truth, host);
 }
 
 // `committed` is the last entry at the time of the previous call.
@@ -139,7 +167,7 @@ Unrest find_unrest(const Truth& truth, uint64_t committed) {
 
 }  // namespace
 
-void expect_rest(const Truth& truth, Verdicts& verdicts, Duration timeout) {
+bool expect_rest(const Truth& truth, Verdicts& verdicts, Duration timeout) {
   const Instant deadline = truth.now() + timeout;
   for (Instant quiet_since = truth.now(); truth.now() - quiet_since < kQuietTime;) {
     const uint64_t committed = truth.history().index();
@@ -148,9 +176,11 @@ void expect_rest(const Truth& truth, Verdicts& verdicts, Duration timeout) {
     if (!unrest) continue;
     quiet_since = truth.now();
     if (quiet_since <= deadline) continue;
-    return verdicts.violation("rest/" + unrest->kind,
-                              "the cluster does not come to rest: " + unrest->text);
+    verdicts.violation("rest/" + unrest->kind,
+                       "the cluster does not come to rest: " + unrest->text);
+    return false;
   }
+  return true;
 }
 
 }  // namespace shoal::cluster_sim::judge

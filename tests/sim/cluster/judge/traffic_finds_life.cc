@@ -9,7 +9,6 @@ namespace shoal::cluster_sim::judge {
 namespace {
 
 constexpr Duration kTrafficLimit = 15s;
-constexpr Duration kTimeToLearn = 75s;
 
 bool has_ingress_lease(const Truth& truth, HostIndex host) {
   const NodeId& node = truth.host(host).node->stored.id;
@@ -77,7 +76,9 @@ std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& t
     return "no-backend/" + first_of({managers, truth_.trouble_of(own)});
   if (!truth_.host(target.host).powered) return "dead-host";
   if (!truth_.hears_of(own, target.host)) return "partition";
-  if (target.serves && !truth_.reaches(own, target.host)) return "broken-path";
+  // After a pause of its daemon, a host's ended tasks come back into use with its live ones.
+  const bool paused = truth_.host(target.host).paused.ended >= truth_.now() - kTrafficLimit;
+  if ((target.serves || paused) && !truth_.reaches(own, target.host)) return "broken-path";
   if (target.serves)
     return (delivery == Delivery::kNoKey ? "no-key/" : "no-route/") +
            truth_.trouble_between(own, target.host);

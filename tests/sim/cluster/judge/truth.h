@@ -14,6 +14,9 @@
 
 namespace shoal::cluster_sim::judge {
 
+// A node in reach of the managers has found them after this time, in spite of TCP's backoff.
+inline constexpr Duration kTimeToLearn = 75s;
+
 // The best way in which a host's packets could reach the managers, whether or not a daemon runs.
 enum class Contact : uint8_t {
   kLeader,     // on the cluster port

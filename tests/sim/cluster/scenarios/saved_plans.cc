@@ -1,8 +1,5 @@
 // Plans that random seeds once yielded, shrunk and saved as data. A change of the generator leaves
 // them as they are.
-//
-// In each of them, packets pass between one host and the others in only one direction, while a
-// daemon pauses. The other hosts' tasks then stay in use for too long.
 #include <utility>
 
 #include "tests/sim/cluster/random_run.h"
@@ -12,6 +9,7 @@ namespace shoal::cluster_sim {
 namespace {
 
 constexpr char kBrokenPath[] = "traffic/broken-path";
+constexpr PlannedService kGlobalService{.mode = PlannedService::Mode::kGlobal, .restart_delay = 1s};
 
 RunPlan plan_with(uint32_t hosts, const PlannedService& service, uint32_t index) {
   RunPlan plan{.hosts = hosts, .managers = 3, .path_checks = true};
@@ -25,6 +23,8 @@ void add(RunPlan& plan, Step step) {
   plan.steps.push_back(std::move(step));
 }
 
+// In the next three, packets pass between one host and the others in only one direction, while a
+// daemon pauses. The other hosts' tasks then stay in use for too long.
 Report mute_manager_while_leaders_pause(World& world) {
   RunPlan plan = plan_with(4, {.replicas = 4, .parallelism = 3, .restart_delay = 1s}, 1);
   plan.encrypted = true;
@@ -59,6 +59,49 @@ Report deaf_worker_pauses(World& world) {
   return run_plan(world, plan);
 }
 
+// The daemon of h4 is down while box-0 stops, and returns while that of h5 is down.
+RunPlan stop_during_two_daemon_crashes() {
+  RunPlan plan = plan_with(6, kGlobalService, 0);
+  plan.containers.assign(2, {.networks = PlannedContainer::Networks::kSmall});
+  add(plan, {.action = Action::kRunContainer, .at = 6s, .host = {.host = 5}, .container = 0});
+  add(plan, {.action = Action::kRunContainer, .at = 6s, .host = {.host = 3}, .container = 1});
+  add(plan, {.action = Action::kDaemonCrash, .at = 25s, .lasts = 30s, .host = {.host = 3}});
+  add(plan, {.action = Action::kDaemonCrash, .at = 30s, .lasts = 2min, .host = {.host = 4}});
+  add(plan, {.action = Action::kStopContainer, .at = 35s, .container = 0});
+  return plan;
+}
+
+Report restarted_daemon_drops_a_name(World& world) {
+  return run_plan(world, stop_during_two_daemon_crashes());
+}
+
+Report kept_name_loses_its_address(World& world) {
+  RunPlan plan = stop_during_two_daemon_crashes();
+  plan.containers.push_back(
+      {.networks = PlannedContainer::Networks::kSmall, .takes_address_of = 0});
+  add(plan, {.action = Action::kRunContainer, .at = 40s, .host = {.host = 0}, .container = 2});
+  return run_plan(world, plan);
+}
+
+// The daemon of h4 is down while h5 reboots twice without containerd, and returns without a
+// manager.
+Report withdrawal_outlives_two_reboots(World& world) {
+  RunPlan plan = plan_with(6, kGlobalService, 0);
+  add(plan, {.action = Action::kBlockedClusterPort, .at = 20s, .lasts = 140s, .host = {.host = 3}});
+  add(plan, {.action = Action::kDaemonCrash, .at = 24s, .lasts = 70s, .host = {.host = 3}});
+  add(plan, {.action = Action::kRebootWithoutContainerd,
+             .at = 29s,
+             .lasts = 18s,
+             .host = {.host = 4},
+             .amount = 3});
+  add(plan, {.action = Action::kRebootWithoutContainerd,
+             .at = 50s,
+             .lasts = 2min,
+             .host = {.host = 4},
+             .amount = 21});
+  return run_plan(world, plan);
+}
+
 }  // namespace
 
 std::vector<Scenario> saved_plans_scenarios() {
@@ -68,6 +111,9 @@ std::vector<Scenario> saved_plans_scenarios() {
       {"mute-worker-while-leaders-pause", mute_worker_while_leaders_pause, nullptr, 103243,
        kBrokenPath},
       {"deaf-worker-pauses", deaf_worker_pauses, nullptr, 770183, kBrokenPath},
+      {"restarted-daemon-drops-a-name", restarted_daemon_drops_a_name},
+      {"kept-name-loses-its-address", kept_name_loses_its_address},
+      {"withdrawal-outlives-two-reboots", withdrawal_outlives_two_reboots},
   };
 }
 

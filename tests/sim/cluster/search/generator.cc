@@ -4,6 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "tests/sim/cluster/search/container_generator.h"
+#include "tests/sim/cluster/search/dice.h"
+
 namespace shoal::cluster_sim {
 namespace {
 
@@ -23,9 +26,9 @@ bool breaks_paths(Action action) {
          action == Action::kBlockedDataPort || action == Action::kBlockedTunnelPort;
 }
 
-class PlanGenerator {
+class PlanGenerator : private Dice {
  public:
-  explicit PlanGenerator(uint64_t seed) : rng_(seed ^ kPlanSalt) {}
+  explicit PlanGenerator(uint64_t seed) : Dice(seed ^ kPlanSalt), seed_(seed) {}
 
   RunPlan generate(uint32_t max_hosts) {
     // In a long plan, a later step often ends an outage before it is due. A focused plan has one or
@@ -48,6 +51,7 @@ class PlanGenerator {
         start += time(20s, 60s);
       }
     }
+    add_containers(seed_, plan_);
     // Path checks are expensive to simulate.
     plan_.path_checks = one_in(8) || std::ranges::any_of(plan_.steps, breaks_paths, &Step::action);
     std::ranges::stable_sort(plan_.steps, {}, &Step::at);
@@ -57,17 +61,6 @@ class PlanGenerator {
   }
 
  private:
-  bool one_in(uint32_t cases) { return rng_.below(cases) == 0; }
-  uint32_t number(uint32_t min, uint32_t max) {
-    return min + static_cast<uint32_t>(rng_.below(max - min + 1));
-  }
-  Duration time(Duration min, Duration max) {
-    return min + 100ms * number(0, static_cast<uint32_t>((max - min) / 100ms));
-  }
-  template <typename T>
-  T pick(const std::vector<T>& choices) {
-    return choices.at(rng_.below(choices.size()));
-  }
   bool uses(Action action) const {
     return std::ranges::count(is_lasting(action) ? faults_ : events_, action) > 0;
   }
@@ -75,7 +68,7 @@ class PlanGenerator {
   std::vector<Action> choose_actions(bool lasting, uint32_t count) {
     std::vector<Action> weighted;
     for (const ActionInfo& info : all_actions()) {
-      if (is_lasting(info.action) == lasting)
+      if (is_lasting(info.action) == lasting && !concerns_container(info.action))
         weighted.insert(weighted.end(), info.weight, info.action);
     }
     std::vector<Action> chosen(count);
@@ -176,7 +169,7 @@ class PlanGenerator {
     if (action == Action::kDeploy && !one_in(3)) step.service = kPlannedServices - 1;
     step.amount = number(info.min_amount, info.max_amount);
     if (one_in(2)) step.amount = number(info.min_amount, step.amount);
-    step.variant = rng_.next();
+    step.variant = bits();
     concerned_.push_back(step.host);
     if (action == Action::kAttach) attached_.push_back(step.host);
     return plan_.steps.emplace_back(step);
@@ -212,7 +205,7 @@ class PlanGenerator {
     }
   }
 
-  SeededRng rng_;
+  const uint64_t seed_;
   RunPlan plan_;
   std::vector<Action> faults_;
   std::vector<Action> events_;

@@ -51,6 +51,14 @@ constexpr auto kActions = std::to_array<ActionInfo>({
     {Action::kPromote, "promote", "HOST"},
     {Action::kDemote, "demote", "HOST"},
     {Action::kRemoveNode, "remove the node", "HOST"},
+    {Action::kRunContainer, "run", "CONTAINER on HOST"},
+    {Action::kCrashContainer, "crash", "of CONTAINER with code AMOUNT", 1, 0, 3},
+    {Action::kRestartContainer, "restart", "CONTAINER"},
+    {Action::kStopContainer, "stop", "CONTAINER"},
+    {Action::kStartContainer, "start", "CONTAINER"},
+    {Action::kRenameContainer, "rename", "CONTAINER to box-AMOUNT", 1, 0, 12},
+    {Action::kRemoveContainer, "remove", "CONTAINER"},
+    {Action::kForceDisconnect, "forced disconnect", "of CONTAINER"},
 });
 
 std::string seconds_text(Duration time) {
@@ -84,6 +92,18 @@ std::string service_text(const PlannedService& service) {
   return text;
 }
 
+std::string container_text(const PlannedContainer& container) {
+  constexpr std::array kPolicies = {"no restart", "on-failure", "always", "unless-stopped"};
+  constexpr std::array kNetworks = {", main network", ", small network", ", both networks"};
+  std::string text = kPolicies.at(static_cast<size_t>(container.policy));
+  text += kNetworks.at(static_cast<size_t>(container.networks));
+  if (container.fixed_address) text += ", fixed address";
+  if (container.takes_name_of) text += ", name of " + container_name(*container.takes_name_of);
+  if (container.takes_address_of)
+    text += ", address of " + container_name(*container.takes_address_of);
+  return text;
+}
+
 void fill_in(std::string& text, std::string_view field, const std::string& value) {
   const size_t position = text.find(field);
   if (position != std::string::npos) text.replace(position, field.size(), value);
@@ -100,6 +120,7 @@ std::string describe(const Step& step) {
   fill_in(text, "HOST", target_text(step.host));
   fill_in(text, "PEER", target_text(step.peer));
   fill_in(text, "SERVICE", service_name(step.service));
+  fill_in(text, "CONTAINER", container_name(step.container));
   fill_in(text, "AMOUNT", std::to_string(step.amount));
   if (is_lasting(step.action))
     text += step.forever ? ", forever" : ", for " + seconds_text(step.lasts);
@@ -115,6 +136,8 @@ std::string describe(const RunPlan& plan) {
   if (plan.frequent_snapshots) text += ", frequent snapshots";
   for (const Step& step : plan.steps) {
     text += "\n  " + describe(step);
+    if (step.action == Action::kRunContainer)
+      text += " (" + container_text(plan.containers.at(step.container)) + ")";
     if (step.action != Action::kDeploy) continue;
     text += " (" + service_text(plan.services.at(step.service)) + ")";
   }

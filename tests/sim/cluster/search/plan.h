@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -57,12 +58,22 @@ enum class Action : uint8_t {
   kPromote,
   kDemote,
   kRemoveNode,
+  // These are single events of a standalone container.
+  kRunContainer,
+  kCrashContainer,
+  kRestartContainer,
+  kStopContainer,
+  kStartContainer,
+  kRenameContainer,
+  kRemoveContainer,
+  kForceDisconnect,
 };
 
 struct ActionInfo {
   Action action;
   const char* name;
-  // It follows the name in a description. HOST, PEER, SERVICE and AMOUNT stand for a step's fields.
+  // It follows the name in a description. HOST, PEER, SERVICE, CONTAINER and AMOUNT stand for a
+  // step's fields.
   const char* details;
   uint32_t weight = 1;  // The generator prefers common events.
   uint32_t min_amount = 0;
@@ -75,6 +86,7 @@ inline const ActionInfo& info_of(Action action) {
   return all_actions()[static_cast<size_t>(action)];
 }
 inline bool is_lasting(Action action) { return action < Action::kTaskExit; }
+inline bool concerns_container(Action action) { return action >= Action::kRunContainer; }
 
 // A target names a host. The run looks it up when a step first uses it, and later steps with the
 // same target get the same host, even if the leader or the task has moved since.
@@ -98,6 +110,7 @@ struct Step {
   Target host;
   Target peer;
   uint32_t service = 0;
+  uint32_t container = 0;
   uint32_t amount = 0;
   uint64_t variant = 0;  // It decides the remaining details, such as the sides of a partition.
 
@@ -123,8 +136,23 @@ struct PlannedService {
   bool is_job() const { return mode >= Mode::kJob; }
 };
 
+// The small network has this many addresses for containers.
+inline constexpr uint32_t kSmallNetworkSize = 5;
+
+struct PlannedContainer {
+  enum class Policy : uint8_t { kNo, kOnFailure, kAlways, kUnlessStopped };
+  enum class Networks : uint8_t { kMain, kSmall, kBoth };  // The tasks use the main one.
+
+  Policy policy = Policy::kNo;
+  Networks networks = Networks::kMain;
+  std::optional<uint32_t> fixed_address{};  // its position in the small network
+  // These two name an earlier container. Its last address becomes this one's fixed address.
+  std::optional<uint32_t> takes_name_of{};
+  std::optional<uint32_t> takes_address_of{};
+};
+
 struct RunPlan {
-  // Only the first deployments and attachments happen before this time.
+  // Only the first deployments, attachments and containers happen before this time.
   static constexpr Duration kCalmTime = std::chrono::seconds(10);
   // The slowest outcome of a step is due after 75 s and the configured delays.
   static constexpr Duration kOutcomeTime = std::chrono::seconds(100);
@@ -137,10 +165,12 @@ struct RunPlan {
   bool loses_unsynced_files = false;
   bool frequent_snapshots = false;
   std::vector<PlannedService> services;  // A service exists once a step has deployed it.
-  std::vector<Step> steps;               // in the order of time
+  std::vector<PlannedContainer> containers;
+  std::vector<Step> steps;  // in the order of time
 };
 
 inline std::string service_name(uint32_t service) { return "s" + std::to_string(service); }
+inline std::string container_name(uint32_t container) { return "box-" + std::to_string(container); }
 inline uint16_t service_port(uint32_t service) { return static_cast<uint16_t>(8080 + service); }
 
 std::string describe(const Step& step);

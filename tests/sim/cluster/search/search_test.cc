@@ -49,6 +49,7 @@ TEST(GeneratorTest, PlansRepeatAndStayWithinTheirCluster) {
     for (const Step& step : plan.steps) {
       ASSERT_LT(std::max(step.host.host, step.peer.host), plan.hosts + plan.spare_hosts);
       ASSERT_LT(step.service, plan.services.size());
+      ASSERT_TRUE(!concerns_container(step.action) || step.container < plan.containers.size());
     }
   }
 }

@@ -1,0 +1,67 @@
+// The ledger lists what users have asked of standalone containers. The judge reads it, as it reads
+// the services' specs from the store. It holds nothing that a daemon has decided.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/types/ip.h"
+#include "base/types/result.h"
+#include "tests/sim/cluster/engine/process.h"
+#include "tests/sim/cluster/search/plan.h"
+
+namespace shoal::cluster_sim {
+
+// A request that has reached the container's daemon.
+struct ContainerRequest {
+  enum class Kind : uint8_t { kStart, kRestart, kStop, kRemove };
+
+  Kind kind = Kind::kStart;
+  std::weak_ptr<Process> daemon;
+  Instant asked;
+  Instant ended = Instant::max();  // The user may have stopped waiting earlier.
+  Status status = ok_status();
+
+  bool is_open() const { return ended == Instant::max(); }
+};
+
+struct Standalone {
+  std::string id;  // It is also the container's hostname, which its leases carry.
+  HostIndex host = 0;
+  PlannedContainer::Policy policy = PlannedContainer::Policy::kNo;
+  std::vector<std::string> networks;
+  std::optional<Ip> fixed;      // on the first network
+  std::set<std::string> names;  // all that a user has asked for
+  std::deque<ContainerRequest> requests;
+};
+
+struct ForcedDisconnect {
+  std::string network;
+  std::string name;
+  Instant asked;
+  std::shared_ptr<std::optional<Status>> outcome;
+};
+
+struct Ledger {
+  // Ends the requests whose daemons have exited.
+  void end_abandoned(Instant now) {
+    for (auto& [id, container] : containers) {
+      for (ContainerRequest& request : container.requests) {
+        const std::shared_ptr<Process> daemon = request.daemon.lock();
+        if (!request.is_open() || (daemon && daemon->alive())) continue;
+        request.ended = now;
+        request.status = unavailable("the daemon has exited");
+      }
+    }
+  }
+
+  std::map<std::string, Standalone> containers;  // by ID, also after their removal
+  std::vector<ForcedDisconnect> forced;
+};
+
+}  // namespace shoal::cluster_sim
