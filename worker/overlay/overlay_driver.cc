@@ -120,7 +120,8 @@ void OverlayDriver::advertise(const Attachment& attachment) {
   const uint64_t revision = parts_.peers.revision(network);
   const bool loses = parts_.peers.put_local(network, key, record, attachment.is_pinned());
   const bool changed = ports_.sandboxes.leases().set_suspended(endpoint.id, loses);
-  if (changed || parts_.peers.revision(network) != revision) parts_.kernel.mark_dirty();
+  // An endpoint that loses during its attach keeps its interface until it is announced.
+  if (changed || loses || parts_.peers.revision(network) != revision) parts_.kernel.mark_dirty();
   gossip::Gossip* const gossip = parts_.membership.running();
   if (gossip != nullptr) gossip->join_network(network);
   if (loses) {
