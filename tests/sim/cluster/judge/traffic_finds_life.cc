@@ -82,6 +82,11 @@ std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& t
   if (target.serves)
     return (delivery == Delivery::kNoKey ? "no-key/" : "no-route/") +
            truth_.trouble_between(own, target.host);
+  const worker::Catalogue* const known = truth_.cluster().catalogue(target.host);
+  const bool forgotten = known != nullptr && !known->tasks().contains(target.task->stored.id) &&
+                         truth_.host(target.host).changed > target.ended;
+  if (forgotten && truth_.host(own).cut_off.holds() && truth_.host(own).changed > target.ended)
+    return "ended-task/forgotten-by-its-host";
   // Once the managers know of the end, only the client's node can be behind.
   const bool listed = target.task->wanted() && target.task->reported;
   return "ended-task/" +

@@ -85,8 +85,8 @@ Report kept_name_loses_its_address(World& world) {
 
 // The daemon of h4 is down while h5 reboots twice without containerd, and returns without a
 // manager.
-Report withdrawal_outlives_two_reboots(World& world) {
-  RunPlan plan = plan_with(6, kGlobalService, 0);
+Report miss_a_withdrawal(World& world, const PlannedService& service) {
+  RunPlan plan = plan_with(6, service, 0);
   add(plan, {.action = Action::kBlockedClusterPort, .at = 20s, .lasts = 140s, .host = {.host = 3}});
   add(plan, {.action = Action::kDaemonCrash, .at = 24s, .lasts = 70s, .host = {.host = 3}});
   add(plan, {.action = Action::kRebootWithoutContainerd,
@@ -102,6 +102,32 @@ Report withdrawal_outlives_two_reboots(World& world) {
   return run_plan(world, plan);
 }
 
+Report withdrawal_outlives_two_reboots(World& world) {
+  return miss_a_withdrawal(world, {.replicas = 6, .restart_delay = 1s});
+}
+
+// The rejected successors of the task push it out of its slot's history.
+Report deleted_task_stays_a_backend(World& world) {
+  return miss_a_withdrawal(world, kGlobalService);
+}
+
+// Gossip tells h5 of the successor while its own container is being attached.
+Report loser_boots_without_a_manager(World& world) {
+  RunPlan plan{.hosts = 8, .managers = 3, .encrypted = true, .loses_unsynced_files = true};
+  constexpr auto kOnFailure = PlannedContainer::Policy::kOnFailure;
+  plan.containers = {{.policy = kOnFailure}, {.policy = kOnFailure, .takes_address_of = 0}};
+  plan.steps = {{.number = 1, .action = Action::kRunContainer, .at = 6s, .host = {.host = 4}}};
+  add(plan, {.action = Action::kBlockedClusterPort,
+             .at = 62600ms,
+             .lasts = 158500ms,
+             .host = {.host = 4}});
+  add(plan,
+      {.action = Action::kPowerFailure, .at = 67200ms, .lasts = 66800ms, .host = {.host = 4}});
+  add(plan, {.action = Action::kForceDisconnect, .at = 119400ms});
+  add(plan, {.action = Action::kRunContainer, .at = 123300ms, .host = {.host = 1}, .container = 1});
+  return run_plan(world, plan);
+}
+
 }  // namespace
 
 std::vector<Scenario> saved_plans_scenarios() {
@@ -114,6 +140,9 @@ std::vector<Scenario> saved_plans_scenarios() {
       {"restarted-daemon-drops-a-name", restarted_daemon_drops_a_name},
       {"kept-name-loses-its-address", kept_name_loses_its_address},
       {"withdrawal-outlives-two-reboots", withdrawal_outlives_two_reboots},
+      {"deleted-task-stays-a-backend", deleted_task_stays_a_backend, nullptr, 1,
+       "traffic/ended-task/forgotten-by-its-host"},
+      {"loser-boots-without-a-manager", loser_boots_without_a_manager, nullptr, 1377},
   };
 }
 
