@@ -65,6 +65,10 @@ class LeaseTest(DockerTest):
         wait_until(lambda: self.docker("node", "inspect", "-f", "{{.Status.State}}", host)
                    .stdout.strip() == state, f"{host} is {state}", 90)
 
+    def join(self, host):
+        token = self.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
+        self.lab.shoal(host, "join", "--token", token, self.lab.env("h1")["ADDRESS"])
+
     def warning(self, host):
         return wait_until(lambda: advice.warnings(self.lab, host).get(WARNING), f"{host} warns")
 
@@ -175,8 +179,7 @@ class Rejoin(LeaseTest):
         self.assertNotIn("net", self.leases("h2", "ledger"))
         self.assertIn('"ledger"', self.lab.shoal("h2", "status").stdout)
         self.serve("h1", "new", "--network", "net", "--network-alias", "primary")
-        token = self.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
-        self.lab.shoal("h2", "join", "--token", token, self.lab.env("h1")["ADDRESS"])
+        self.join("h2")
 
         self.await_answer("h1", "client", "ledger", "ledger")
         self.assertEqual(self.leases("h2", "ledger")["net"], before)
@@ -187,6 +190,26 @@ class Rejoin(LeaseTest):
         self.follow("h2", self.warning("h2")["Remedy"], "connect")
         self.await_answer("h1", "client", "primary", "old")
         self.assertNotIn(WARNING, advice.warnings(self.lab, "h2"))
+
+
+@slow
+class LeaveUnheard(LeaseTest):
+    def test_removing_the_former_node_lets_its_containers_reconnect(self):
+        self.serve("h1", "client", "--network", "net")
+        self.serve("h2", "spare", "--network", "net")
+        self.serve("h2", "db", "--network", "net", "--restart", "always")
+        self.lab("cut", "h2")
+        self.lab.shoal("h2", "leave", "--force")
+        self.lab.shoal("h2", "network", "disconnect", "--force", "net", "spare")
+        self.lab("restart", "h2")
+        self.lab("heal")
+        self.join("h2")
+        cause = wait_until(lambda: "node rm" in (cause := self.warning("h2")["Cause"]) and cause,
+                           "the warning names the former node")
+        wait_until(lambda: advice.follow(self.lab, "h1", cause, check=False).returncode == 0,
+                   "the former node is down, and is removed", 90)
+        self.await_answer("h1", "client", "db", "db")
+        self.assertEqual(self.lab.endpoint_names("h1", "net"), ["client", "db"])
 
 
 @slow
