@@ -4,6 +4,7 @@
 #include "model/bound_port.h"
 #include "model/command.h"
 #include "model/container/long_names.h"
+#include "model/forced_release.h"
 #include "model/ipam/address_space.h"
 #include "model/nat.h"
 #include "model/placement/runtime.h"
@@ -158,6 +159,7 @@ bool says_more_than_sentences(const Operation& operation) {
 // Version 12 brought node conditions and task reasons that their messages do not imply.
 // It also brought the tasks that stand in for a held node, and stopped services.
 // It also brought the earlier specs of services.
+// Version 13 brought the record of a forced release, which an older manager would not store.
 uint32_t version_of(const Operation& operation) {
   if (const auto* op = std::get_if<UpdateService>(&operation)) {
     if (op->keeps_earlier || op->to_earlier) return kEarlierSpecVersion;
@@ -206,6 +208,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kConditionsVersion; }
+uint32_t state_version() { return kForcedReleaseVersion; }
 
 }  // namespace shoal::manager

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/control/queries.h"
+#include "model/forced_release.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -43,7 +44,17 @@ Result<Command> release_endpoint(const Store& store, std::string_view network,
     return conflict(subject + " is attached on node " + store.node_name(found.node_id) +
                     ", which is not down: detach it there");
   }
-  return propose(store, DetachEndpoint{found.id, found.node_id}, draw);
+  Command command = SHOAL_TRY(propose(store, DetachEndpoint{found.id, found.node_id}, draw));
+  // A request that is already on record would have no effect.
+  if (store.check_version(kForcedReleaseVersion) && !was_released_by_force(store, found.id)) {
+    command.request = found.id.str();
+  }
+  return command;
+}
+
+bool was_released_by_force(const Store& store, const EndpointId& id) {
+  const auto record = store.handled(id.str(), 0);
+  return record && record->has_value();
 }
 
 Error advise_release(const Store& store, std::string_view network, const EndpointSpec& spec,

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "manager/control/down_nodes.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -38,6 +39,9 @@ Result<Command> attach_returning(const Store& store, EndpointId id, std::string_
     const std::string owner = old->node_id.str();
     return conflict("its previous lease still belongs to node " + owner +
                     "; if that node has left, run `shoal node rm " + owner + "` on a manager");
+  }
+  if (!previous.replaces.empty() && was_released_by_force(store, previous.replaces)) {
+    return already_exists("it was disconnected by force");
   }
   Command command =
       SHOAL_TRY(attach_endpoint(store, std::move(id), network, node, std::move(spec), draw));

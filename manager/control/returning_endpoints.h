@@ -16,8 +16,8 @@ struct PreviousLease {
 };
 
 // As attach_endpoint(). It also fails with kAlreadyExists if a preferred address is a container's
-// fixed address, or if a name has gained another owner, and with kConflict while the lease to
-// replace still exists.
+// fixed address, if a name has gained another owner, or if the lease to replace was released by
+// force. It fails with kConflict while that lease still exists.
 Result<Command> attach_returning(const Store& store, EndpointId id, std::string_view network,
                                  const NodeId& node, EndpointSpec spec,
                                  const PreviousLease& previous, Draw draw);

@@ -151,6 +151,9 @@ Result<Store::Plan> Store::plan(const DetachEndpoint& op, const Context& context
   }
   Plan result{*found, {}};
   plan_release(*found, context.now, result.changes);
+  if (!context.request.empty()) {  // See model/forced_release.h.
+    remember_removal(context.request, NetworkId(op.id.str()), context.index, result.changes);
+  }
   return result;
 }
 

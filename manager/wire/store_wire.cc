@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "manager/wire/store_messages.h"
+#include "model/forced_release.h"
 #include "model/ipam/address_space.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
@@ -76,7 +77,10 @@ std::string encode_command(const Command& command) {
   store::Command message;
   const uint32_t reuse_version = command.reuse_quarantined ? kAddressReuseVersion : 0;
   const uint32_t avoid_version = command.avoided.empty() ? 0 : kAvoidedAddressesVersion;
-  message.set_version(std::max({version_of(command.operation), reuse_version, avoid_version}));
+  const bool forced =
+      std::holds_alternative<DetachEndpoint>(command.operation) && !command.request.empty();
+  message.set_version(std::max({version_of(command.operation), reuse_version, avoid_version,
+                                forced ? kForcedReleaseVersion : 0}));
   for (const Ip& ip : command.avoided) message.add_avoided_addresses(ip.str());
   message.set_reuse_quarantined(command.reuse_quarantined);
   message.set_proposed_at(command.proposed_at.nanoseconds);

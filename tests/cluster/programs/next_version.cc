@@ -3,12 +3,12 @@
 // protocol.
 #include "gossip/wire/guard.h"
 #include "model/command.h"
-#include "model/released_sentences.h"
+#include "model/forced_release.h"
 
 namespace shoal::manager {
 
 uint32_t version_of(const Operation& operation) {
-  if (std::holds_alternative<RotateJoinToken>(operation)) return kConditionsVersion + 1;
+  if (std::holds_alternative<RotateJoinToken>(operation)) return kForcedReleaseVersion + 1;
   if (operation.index() > Operation(SetCertificateGrace()).index()) return kDockerApiVersion;
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
@@ -19,7 +19,7 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kConditionsVersion + 1; }
+uint32_t state_version() { return kForcedReleaseVersion + 1; }
 
 }  // namespace shoal::manager
 

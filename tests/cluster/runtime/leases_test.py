@@ -212,6 +212,25 @@ class LeaveUnheard(LeaseTest):
         self.assertEqual(self.lab.endpoint_names("h1", "net"), ["client", "db"])
 
 
+class ForcedDisconnectUnheard(LeaseTest):
+    def test_the_container_stays_off_the_network_after_its_node_has_joined_again(self):
+        self.serve("h1", "client", "--network", "net")
+        self.serve("h2", "db", "--network", "net")
+        self.serve("h2", "other", "--network", "net")
+        self.lab("cut", "h2")
+        self.lab.shoal("h2", "leave", "--force")
+        self.await_state("h2", "down")
+        self.lab.shoal("h1", "network", "disconnect", "--force", "net", "db")
+        self.docker("node", "rm", "h2")
+        self.lab("heal")
+        self.join("h2")
+        self.await_answer("h1", "client", "other", "other")
+        wait_until(lambda: "by force" in self.warning("h2")["Cause"], "the leader refuses")
+        self.assertNotIn("net", self.listed("h2", "db"))
+        self.follow("h2", self.warning("h2")["Remedy"], "connect")
+        self.await_answer("h1", "client", "db", "db")
+
+
 @slow
 class Restore(LeaseTest):
     def test_the_containers_that_the_backup_lacks_are_reconnected(self):
