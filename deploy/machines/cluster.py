@@ -2,7 +2,7 @@
 
   ROOT/             /var/lib/shoal-vm/NAME
     accelerator bin_dir shoal.deb    what they run on, and the Shoal that they run
-    internet        exists if they have a way out
+    internet        exists if they have Internet access
     hI/             settings, disk, log (of its daemon), console, pid (of its QEMU), joined,
                     kernel and initramfs, and the files of forwards.py
 

@@ -1,4 +1,4 @@
-"""The machines' way out. slirp4netns is their router, and opens ordinary sockets for them.
+"""The machines' uplink. slirp4netns is their router, and opens ordinary sockets for them.
 
 The outer machine therefore needs no interface, route or firewall rule. Its loopback address stays
 out of reach, because the servers there trust their clients.

@@ -1,7 +1,7 @@
 """The base of the tests of deploy/vm itself.
 
 A test can move into a network namespace of its own, which stands for the outer machine. Its
-forwarded ports cannot collide with others, and a machine with a way out cannot leave it.
+forwarded ports cannot collide with others, and a machine with an uplink cannot leave it.
 """
 import ctypes
 import os
