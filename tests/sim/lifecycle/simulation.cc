@@ -17,10 +17,11 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr std::array kStepNames = {
-    "create",          "prepare", "create task",     "attach",        "start task",
-    "signal",          "pause",   "resume",          "inspect task",  "check oom",
-    "delete task",     "detach",  "release",         "abort start",   "find endpoints",
-    "change networks", "save",    "remove snapshot", "delete record", "forget"};
+    "create",          "prepare",       "create task",     "attach",        "start task",
+    "signal",          "pause",         "resume",          "inspect task",  "check oom",
+    "delete task",     "detach",        "release",         "abort start",   "find endpoints",
+    "change networks", "save",          "remove snapshot", "delete record", "forget",
+    "review networks", "release leases"};
 constexpr std::array kCommandNames = {"create", "adopt",          "start",   "stop",
                                       "kill",   "pause",          "unpause", "change networks",
                                       "remove", "finish removal", "settle",  "wait"};

@@ -125,12 +125,15 @@ uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
   const size_t backends = catalogue.backend_count();
   // Complete assignments replace this object.
   const worker::NetworkPtr marker = catalogue.networks().begin()->second;
-  const uint64_t before = network.host(host).session_bytes;
+  uint64_t before = network.host(host).session_bytes;
   const HostIndex former = run.cluster.leader()->process().host();
   run.cluster.kill_daemon(former);
   run.cluster.start_daemon(former);
   require(world.run_until(20s, [&] { return run.cluster.leader() != nullptr; }), "no election");
-  if (forwarded) network.block(run.cluster.leader()->process().host(), host);
+  if (forwarded) {
+    network.block(run.cluster.leader()->process().host(), host);
+    before = network.host(host).session_bytes;  // The worker may have had a direct session already.
+  }
   const worker::SessionClient& session = run.cluster.worker(host)->assembly().session();
   const auto resumed = [&] {
     return catalogue.networks().begin()->second != marker &&
