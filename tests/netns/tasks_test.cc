@@ -107,6 +107,9 @@ class TasksTest : public ::testing::Test {
         [](const control::DetachRequest&, const auto& done) { done(control::DetachResponse()); },
         [](const std::string&, const auto& done) { done(FoundNetwork()); },
         [](const std::string&, const std::string&, const auto& done) { done(common::Endpoint()); }};
+    none.lease = [](const auto&, const auto&, auto, const auto& done) { done(Attached()); };
+    none.report_lease = [](const auto&, bool, const auto& done) { done(LeaseReport()); };
+    none.with_leases = [](const auto& use) { use(nullptr); };
     containers_ = std::make_unique<Containers>(
         RuntimePlaces{containerd_->socket, directory_ + "/containers", directory_ + "/run",
                       "/etc/resolv.conf", SHOAL_LOG_PROGRAM},
