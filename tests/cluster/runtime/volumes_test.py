@@ -108,9 +108,9 @@ class Restore(ContainerdTest):
                        self.lab.env("h1")["ADDRESS"])
         kept = wait_until(lambda: self.shoal("ps", "-aqf", "is-task=false", "-f", "name=newer"),
                           "the unknown task is stopped", 60)
-        wait_until(lambda: "eth0" not in self.shoal("exec", "late", "ip", "link"), "it is detached")
-        self.shoal("network", "connect", "shop", "late")
-        self.shoal("exec", "late", "ping", "-c1", "front")
+        wait_until(lambda: "late" in self.lab.endpoint_names("h1", "shop"), "it has a new lease")
+        wait_until(lambda: self.lab.shoal("h2", "exec", "late", "ping", "-c1", "-W1", "front",
+                                          check=False).returncode == 0, "it is reconnected")
         again = self.lab.shoal("h2", "network", "connect", "shop", "late", check=False)
         self.assertIn("already connected", again.stderr)
 
