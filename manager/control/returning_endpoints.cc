@@ -43,8 +43,7 @@ Result<Command> attach_returning(const Store& store, EndpointId id, std::string_
   if (!previous.replaces.empty() && was_released_by_force(store, previous.replaces)) {
     return already_exists("it was disconnected by force");
   }
-  Command command =
-      SHOAL_TRY(attach_endpoint(store, std::move(id), network, node, std::move(spec), draw));
+  Command command = SHOAL_TRY(attach_endpoint(store, id, network, node, std::move(spec), draw));
   const auto& attach = std::get<AttachEndpoint>(command.operation);
   if (store.endpoint(attach.id) != nullptr) return command;  // The node repeats its request.
   if (!previous.preferred.empty()) {

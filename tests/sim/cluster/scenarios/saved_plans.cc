@@ -20,7 +20,7 @@ RunPlan plan_with(uint32_t hosts, const PlannedService& service, uint32_t index)
 
 void add(RunPlan& plan, Step step) {
   step.number = plan.steps.back().number + 1;
-  plan.steps.push_back(std::move(step));
+  plan.steps.push_back(step);
 }
 
 // In the next three, packets pass between one host and the others in only one direction, while a
