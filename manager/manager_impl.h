@@ -18,6 +18,7 @@
 #include "manager/quorum.h"
 #include "manager/raft_gate.h"
 #include "manager/raft_guard.h"
+#include "manager/recovery/new_group.h"
 #include "manager/recovery/quorum_survey.h"
 #include "manager/recovery/succession.h"
 #include "manager/security/data_key.h"
@@ -97,11 +98,6 @@ class ManagerImpl final : public Manager {
   void wait_until_caught_up();
   void finish_pending(const Status& status);
   void follow_unlock_key();
-  // What is saved as the beginning of the new group, and as whom it goes on.
-  struct NewGroup {
-    raft::LogStore::Batch batch;
-    RaftMemberFile member;
-  };
   Result<NewGroup> plan_refound(std::optional<Restoration> from);
   void start_refounded(const RaftMemberFile& member);
   void finish_refound();

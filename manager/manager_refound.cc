@@ -6,9 +6,8 @@
 #include "base/runtime/log.h"
 #include "manager/backup/backup.h"
 #include "manager/manager_impl.h"
-#include "manager/store/refound.h"
 #include "manager/wire/store_wire.h"
-#include "raft/driver/refound.h"
+#include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {
 
@@ -17,61 +16,38 @@ namespace {
 // Longer than it takes to notice that the quorum is lost (kNoLeaderPatience), and a read.
 constexpr std::chrono::seconds kQuorumTrial{8};
 
+struct CompareCall {
+  grpc::ClientContext context;
+  ca::CompareGenerationsRequest request;
+  ca::CompareGenerationsResponse response;
+  std::unique_ptr<ca::Membership::Stub> stub;
+};
+
+void compare_generations(LeaderCalls& calls, const std::string& address,
+                         const ca::CompareGenerationsRequest& request,
+                         const Succession::Compared& done) {
+  const auto call = std::make_shared<CompareCall>();
+  call->context.set_deadline(std::chrono::system_clock::now() + Succession::kCompareTimeout);
+  call->request = request;
+  call->stub = ca::Membership::NewStub(calls.channel_to(address));
+  call->stub->async()->CompareGenerations(
+      &call->context, &call->request, &call->response,
+      [post = calls.poster(), call, done](const grpc::Status& status) {
+        post([call, done, status] { done(status, call->response); });
+      });
+}
+
 }  // namespace
 
-Result<ManagerImpl::NewGroup> ManagerImpl::plan_refound(std::optional<Restoration> from) {
-  raft::LogEnd end;
-  Refounding how;
-  how.control = config_.control_address;
-  how.now = clock_.wall();
-  // With the time as its generation, a cluster that is restored from an old backup still ranks
-  // above all that were forced or restored before it.
-  const auto time = std::chrono::duration_cast<std::chrono::milliseconds>(how.now - WallTime{});
-  how.min_generation = static_cast<uint64_t>(std::max<int64_t>(time.count(), 0));
-  std::vector<Object> objects;
-  NewGroup out;
-  if (from) {
-    end = {from->index, from->term};
-    how.self = std::move(from->self);
-    objects = std::move(from->objects);
-    Store restored;
-    for (const Object& object : objects) restored.load(object);
-    SHOAL_TRY(restored.finish_load(end.index));
-    SHOAL_TRY(succession_->record(restored, baseline_of(restored)));
-    while (out.member.raft_id == 0) out.member.raft_id = rng_.next();
-  } else {
-    // The raft id stays: it is in two files, and only one can change in one step. Nobody who knew
-    // it is listened to any more.
-    out.member.raft_id = SHOAL_TRY(read_raft_member(config_.state_dir)).raft_id;
-    const Baseline committed = baseline_of(store());
-    end = SHOAL_TRY(raft::replay_to_end(*log_, *machine_));
-    const Node* self = store().node(config_.self);
-    if (self == nullptr) {
-      return data_loss(
-          "cannot force a new cluster: this manager is missing from its own copy of the cluster "
-          "state; use another manager, or a backup");
-    }
-    how.self = *self;
-    objects = store().objects();
-    if (const ca::Successor* rival = succession_->successor()) {
-      how.min_generation = std::max(how.min_generation, rival->generation() + 1);
-    }
-    SHOAL_TRY(succession_->record(store(), either_of(committed, baseline_of(store()))));
-  }
-  how.raft_id = out.member.raft_id;
-  how.index = end.index + 1;
-  objects = SHOAL_TRY(refounded(std::move(objects), how));
-  // What could not be loaded must not become the cluster.
-  Store trial;
-  for (const Object& object : objects) trial.load(object);
-  SHOAL_TRY(trial.finish_load(how.index));
-  const raft::Member self{how.raft_id, config_.control_address.str(), false};
-  out.member.members = {self};
-  out.batch = raft::new_group(self, end, wire::encode_snapshot(objects));
-  if (out.batch.snapshot->data->size() > raft::kMaxSnapshotBytes) {
-    return resource_exhausted("the cluster state exceeds the maximum snapshot size");
-  }
-  return out;
+Result<NewGroup> ManagerImpl::plan_refound(std::optional<Restoration> from) {
+  Founder founder{.node = config_.self,
+                  .address = config_.control_address,
+                  .log = *log_,
+                  .machine = *machine_,
+                  .store = store(),
+                  .succession = *succession_};
+  if (!from) founder.raft_id = SHOAL_TRY(read_raft_member(config_.state_dir)).raft_id;
+  return plan_new_group(founder, std::move(from), clock_.wall(), rng_);
 }
 
 void ManagerImpl::require_no_quorum(Done done) {
@@ -101,8 +77,9 @@ std::unique_ptr<Succession> ManagerImpl::make_succession() {
     driver()->stop();
     if (removed_callback_) removed_callback_();
   };
-  return std::make_unique<Succession>(strand_, clock_, *assembly_, assembly_->calls(),
-                                      config_.state_dir, config_.control_address, std::move(ports));
+  ports.compare = std::bind_front(compare_generations, std::ref(assembly_->calls()));
+  return std::make_unique<Succession>(strand_, clock_, *assembly_, config_.state_dir,
+                                      config_.control_address, std::move(ports));
 }
 
 void ManagerImpl::refused_by(raft::RaftId member, uint64_t generation) {

@@ -7,14 +7,12 @@
 #include "base/runtime/log.h"
 #include "manager/quorum.h"
 #include "manager/state_layout.h"
-#include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {
 namespace {
 
 constexpr Duration kSuccessionPeriod = std::chrono::milliseconds(500);
 constexpr Duration kRivalPeriod = std::chrono::seconds(2);
-constexpr std::chrono::seconds kCompareTimeout{2};
 // Former managers repeat their report every period, so a longer silence means that it is over.
 constexpr Duration kSplitReportLifetime = std::chrono::seconds(5);
 // Former managers that missed more generations than this are compared with the newest baseline.
@@ -53,20 +51,12 @@ const ca::Baseline* baseline_for(const ca::Baselines& all, uint64_t generation) 
   return newest;
 }
 
-struct CompareCall {
-  grpc::ClientContext context;
-  ca::CompareGenerationsRequest request;
-  ca::CompareGenerationsResponse response;
-  std::unique_ptr<ca::Membership::Stub> stub;
-};
-
 }  // namespace
 
-Succession::Succession(Strand& strand, Clock& clock, Replica& replica, LeaderCalls& calls,
-                       std::string state_dir, HostPort address, Ports ports)
+Succession::Succession(Strand& strand, Clock& clock, Replica& replica, std::string state_dir,
+                       HostPort address, Ports ports)
     : clock_(clock),
       replica_(replica),
-      calls_(calls),
       state_dir_(std::move(state_dir)),
       address_(address),
       ports_(std::move(ports)),
@@ -206,14 +196,13 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
 
 void Succession::send(const std::string& address, const ca::Successor* news, uint64_t claimed,
                       std::function<void(bool)> done) {
-  const auto call = std::make_shared<CompareCall>();
-  call->context.set_deadline(std::chrono::system_clock::now() + kCompareTimeout);
-  call->request.set_generation(generation().value_or(0));
-  if (news != nullptr) *call->request.mutable_successor() = *news;
-  call->stub = ca::Membership::NewStub(calls_.channel_to(address));
-  const auto finish = [this, call, address, claimed,
-                       done = std::move(done)](const grpc::Status& status) {
-    ca::Successor found = status.ok() ? call->response.successor() : ca::Successor();
+  ca::CompareGenerationsRequest request;
+  request.set_generation(generation().value_or(0));
+  if (news != nullptr) *request.mutable_successor() = *news;
+  const auto finish = [this, address, claimed, done = std::move(done)](
+                          const grpc::Status& status,
+                          const ca::CompareGenerationsResponse& response) {
+    ca::Successor found = status.ok() ? response.successor() : ca::Successor();
     // A manager before 0.3.0 can neither compare nor yield, and demotes whoever connects.
     if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
       found.set_generation(claimed);
@@ -223,13 +212,7 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
     learn(std::move(found));
     done(status.ok());
   };
-  call->stub->async()->CompareGenerations(
-      &call->context, &call->request, &call->response,
-      [post = calls_.poster(), alive = lifetime_.watch(), finish](const grpc::Status& status) {
-        post([alive, finish, status] {
-          if (!alive.ended()) finish(status);
-        });
-      });
+  ports_.compare(address, request, lifetime_.guard(finish));
 }
 
 void Succession::ask(const HostPort& address, uint64_t claimed) {

@@ -9,6 +9,8 @@
 // Thread rule: strand.
 #pragma once
 
+#include <grpcpp/support/status.h>
+
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,7 +21,6 @@
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
-#include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
 #include "manager/recovery/baseline.h"
 #include "manager/recovery/verdict.h"
@@ -29,15 +30,21 @@ namespace shoal::manager {
 
 class Succession {
  public:
+  using Compared = std::function<void(const grpc::Status&, const ca::CompareGenerationsResponse&)>;
+  static constexpr std::chrono::seconds kCompareTimeout{2};
+
   struct Ports {
     std::function<bool()> quorum_is_lost;     // and each reachable manager was asked
     std::function<uint64_t()> last_index;     // of this manager's raft log
     std::function<uint64_t()> applied_index;  // of the same log
     std::function<void()> yield;              // called at most once
+    // Calls answer() of the manager at an address, and then the last argument on the strand.
+    std::function<void(const std::string&, const ca::CompareGenerationsRequest&, const Compared&)>
+        compare;
   };
 
-  Succession(Strand& strand, Clock& clock, Replica& replica, LeaderCalls& calls,
-             std::string state_dir, HostPort address, Ports ports);
+  Succession(Strand& strand, Clock& clock, Replica& replica, std::string state_dir,
+             HostPort address, Ports ports);
 
   // Call these when raft starts and stops.
   void start();
@@ -76,7 +83,6 @@ class Succession {
 
   Clock& clock_;
   Replica& replica_;
-  LeaderCalls& calls_;
   const std::string state_dir_;
   const HostPort address_;
   const Ports ports_;
