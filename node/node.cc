@@ -251,7 +251,10 @@ void Node::stop() {
   });
   // The current operation must end first, so that it can undo what it has begun.
   std::promise<void> drained;
-  c.lifecycle.post([&drained] { drained.set_value(); });
+  c.lifecycle.post([&] {
+    c.member.rejoin().review();
+    drained.set_value();
+  });
   drained.get_future().wait();
   c.keeper->join();
   if (c.image_keeper) c.image_keeper->join();
@@ -294,7 +297,7 @@ void Node::init(control::InitRequest request, api::Done<control::InitResponse> d
 
 void Node::join(control::JoinRequest request, api::Done<control::JoinResponse> done) {
   context_.lifecycle.post([this, request = std::move(request), done = std::move(done)] {
-    done(serve_join(context_, request));
+    serve_join(context_, request, done);
   });
 }
 

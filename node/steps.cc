@@ -13,7 +13,6 @@
 #include "base/runtime/mirrored_file.h"
 #include "base/runtime/spare_threads.h"
 #include "diagnose/observe/host.h"
-#include "diagnose/observe/live_swarm.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
 #include "model/ingress.h"
@@ -223,6 +222,9 @@ class RealWorker final : public membership::WorkerSteps {
   void reconnect_soon() override {
     context_.on_strand([this] { client().hurry(); });
   }
+  void try_manager(const HostPort& manager) override {
+    context_.on_strand([&] { client().try_manager(manager); });
+  }
   void follow_successor() override {
     context_.on_strand([this] {
       if (!context_.manager) return;
@@ -395,8 +397,7 @@ class RealDaemon final : public membership::DaemonSteps {
     return c.host_watch->follow(identity, c.clock.now());
   }
   Result<Identity> with_advertise(Identity identity, const std::string& advertise) override {
-    const uint16_t port = diagnose::default_ports(diagnose::is_swarm_running()).cluster;
-    const AdvertiseChoice chosen = SHOAL_TRY(resolve_advertise(advertise, port));
+    const AdvertiseChoice chosen = SHOAL_TRY(resolve_advertise(advertise, identity.advertise.port));
     set_advertise(identity, chosen.address, context_.host_watch->network(identity));
     identity.advertise_name = chosen.name;
     return identity;

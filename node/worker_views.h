@@ -35,7 +35,7 @@ inline std::vector<HostPort> known_managers(const worker::Assembly& assembly) {
     if (address && std::ranges::count(out, *address) == 0) out.push_back(*address);
   };
   add(assembly.session().manager());
-  for (const HostPort& address : assembly.session().managers()) add(address);
+  for (const HostPort& address : assembly.session().dialed_managers()) add(address);
   if (const auto& cluster = assembly.worker().cluster()) {
     for (const manager::Node& node : cluster->managers) add(node.addresses.control);
   }
@@ -45,7 +45,7 @@ inline std::vector<HostPort> known_managers(const worker::Assembly& assembly) {
 inline membership::SessionView session_view(const worker::Assembly& assembly) {
   const worker::SessionClient& client = assembly.session();
   membership::SessionView out{client.reachable(), assembly.session_status().error(),
-                              client.managers(), known_managers(assembly),
+                              client.dialed_managers(), known_managers(assembly),
                               client.fence().confirmed()};
   const worker::IdentityGuard& guard = client.identity_guard();
   const std::optional<HealthWarning> warning = guard.warning();

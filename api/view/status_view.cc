@@ -104,6 +104,10 @@ std::string init_text(const control::InitResponse& created) {
 }
 
 std::string join_text(const control::JoinResponse& joined) {
+  if (joined.reconnected()) {
+    return "This node (" + joined.node_id() +
+           ") has reconnected to its cluster, and keeps its role and its settings.\n";
+  }
   std::string out = "This node (" + joined.node_id() + ") joined the cluster as a " +
                     (joined.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
   if (!joined.nat_address().empty()) {

@@ -56,6 +56,7 @@ class Driver : public std::enable_shared_from_this<Driver> {
   void leave(std::function<void()> done);
   Status relocate(const Location& location);
   Status set_second_network(std::optional<SecondNetwork> network);
+  void send_as_is(const HostPort& to, ByteView datagram);
 
   Core& core() { return core_; }
   Instant now() const { return clock_.now(); }
@@ -262,7 +263,9 @@ bool Driver::receive_from(Transport& transport) {
 }
 
 void Driver::receive(const Transport::Received& received, Instant now) {
-  if (is_port_probe(received.packet)) return observer_.on_marked_datagram(received.packet);
+  if (is_port_probe(received.packet)) {
+    return observer_.on_marked_datagram(received.from, received.packet);
+  }
   ++packets_received_;
   bytes_received_ += received.packet.size();
   if (!received.whole) return core_.count_drop(DropReason::kTooLong);
@@ -294,6 +297,13 @@ void Driver::send(const Effects::Datagram& datagram) {
   const bool second = second_transport_ && second_->address.contains(to.ip);
   Transport& out = second ? *second_transport_ : *transport_;
   out.add(to, guard_.seal(out.next(), PacketKind::kDatagram, datagram.peer, datagram.plain));
+}
+
+void Driver::send_as_is(const HostPort& to, ByteView datagram) {
+  if (stopped_ || datagram.size() > transport_->next().size()) return;
+  std::ranges::copy(datagram, transport_->next().begin());
+  transport_->add(to, datagram.size());
+  transport_->flush();
 }
 
 Bytes Driver::answer(std::span<uint8_t> question) {
@@ -408,6 +418,9 @@ class Handle final : public Gossip, public Relays {
   void ping(const std::vector<NodeId>& nodes) override {
     driver_->core().ping(nodes);
     driver_->wake_soon();
+  }
+  void send_marked_datagram(const HostPort& to, ByteView datagram) override {
+    driver_->send_as_is(to, datagram);
   }
   void send_note(const NodeId& to, Bytes body, bool every_route) override {
     driver_->core().send_note(to, std::move(body), every_route);

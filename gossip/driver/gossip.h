@@ -86,7 +86,7 @@ class Observer {
   virtual void on_member(const MemberInfo& member) = 0;
   virtual void on_note(const NodeId& /*from*/, const Bytes& /*body*/) {}
   // A datagram that begins with kPortProbeMarker, and so is not gossip. It is not authenticated.
-  virtual void on_marked_datagram(ByteView /*datagram*/) {}
+  virtual void on_marked_datagram(const HostPort& /*from*/, ByteView /*datagram*/) {}
 };
 
 class Transport;
@@ -144,6 +144,8 @@ class Gossip {
   // Sends up to kMaxNoteSize bytes to a live member's observer, as a datagram that may be lost.
   // With `every_route`, copies also go through two other members and over TCP.
   virtual void send_note(const NodeId& to, Bytes body, bool every_route) = 0;
+  // Sends a datagram as it is, for Observer::on_marked_datagram() at that address.
+  virtual void send_marked_datagram(const HostPort& to, ByteView datagram) = 0;
   // Says good-bye (about half a second) and calls `done` on the strand; then call stop().
   virtual void leave(std::function<void()> done) = 0;
   // Closes the sockets; no observer call after it. To others it looks like a crash unless leave()

@@ -158,13 +158,11 @@ Result<Renewed> checked_renewal(const std::string& certificate, const std::strin
   return Renewed{certificate, private_key, roots, info.claims.role};
 }
 
-Result<Issued> request_certificate(const std::string& token, const std::vector<HostPort>& remotes,
-                                   const manager::NodeDescription& description,
-                                   manager::Availability availability, bool avoid_swarm_vnis,
-                                   Clock& clock, const std::stop_token& stop) {
+Result<diagnose::ManagerProbe> probe_with_token(const std::string& token,
+                                                const std::vector<HostPort>& remotes, Clock& clock,
+                                                const std::stop_token& stop) {
   const manager::JoinToken parsed = SHOAL_TRY(manager::parse_token(token));
-  Issued out;
-  const diagnose::ManagerProbe probe = SHOAL_TRY(first_contact(remotes, clock, stop));
+  diagnose::ManagerProbe probe = SHOAL_TRY(first_contact(remotes, clock, stop));
   if (!manager::token_names_root(parsed, probe.root_certificate)) {
     return unauthenticated("the manager at " + probe.address.str() +
                            " does not match the join token: the token is for another cluster, the "
@@ -173,6 +171,15 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
                            "manager");
   }
   SHOAL_TRY(check_clock(probe, clock.wall()));
+  return probe;
+}
+
+Result<Issued> request_certificate(const std::string& token, const std::vector<HostPort>& remotes,
+                                   const manager::NodeDescription& description,
+                                   manager::Availability availability, bool avoid_swarm_vnis,
+                                   Clock& clock, const std::stop_token& stop) {
+  Issued out;
+  const diagnose::ManagerProbe probe = SHOAL_TRY(probe_with_token(token, remotes, clock, stop));
   manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
   out.private_key = signing.private_key;
   ca::IssueCertificateRequest request;

@@ -34,6 +34,11 @@ struct Issued {
   std::vector<std::string> alternates;
 };
 
+// Returns the first of `remotes` that answers, if it has the root certificate that `token` names.
+Result<diagnose::ManagerProbe> probe_with_token(const std::string& token,
+                                                const std::vector<HostPort>& remotes, Clock& clock,
+                                                const std::stop_token& stop);
+
 // `token` as `shoal join-token` prints it. It names the cluster, so the root certificate is fetched
 // from a stranger, compared, and only then is the secret shown. kUnavailable when nobody listens;
 // kUnauthenticated when the root is another one or the secret is not (any more) the cluster's;

@@ -217,6 +217,7 @@ Status Member::leave(bool force) {
 
 void Member::erase() {
   steps_.worker.stop();
+  rejoin_.review();
   manager_.reset();
   steps_.error_if_failed(steps_.disk.create(File::kUnfinished),
                          "cannot record the start of the cleanup");
@@ -246,6 +247,7 @@ void Member::on_standing(bool accepted, bool may_manage) {
 }
 
 void Member::tick() {
+  rejoin_.review();
   // While a manager has no state, a superseded copy may be the only one.
   if (clock_.now() >= next_expiry_ && !manager_.lacks_state()) {
     next_expiry_ = clock_.now() + kExpiryPeriod;
@@ -289,7 +291,7 @@ const Identity& Member::self() const {
 Status Member::require_no_cluster() const {
   SHOAL_TRY(steps_.daemon.require_running());
   if (!identity_) return ok_status();
-  return conflict("this node is already part of a cluster: use `shoal leave` first");
+  return already_in_cluster();
 }
 
 void Member::set_identity(const std::optional<Identity>& identity) {

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "node/membership/local_manager.h"
+#include "node/membership/rejoin.h"
 
 namespace shoal::node::membership {
 
@@ -59,6 +60,8 @@ class Member {
   Status start();
   Result<Identity> init(const Plan<Founding>& plan);
   Result<Joined> join(const Plan<Joining>& plan);
+  // It takes the place of join() while identity() is set.
+  Rejoin& rejoin() { return rejoin_; }
   Status leave(bool force);
   Status unlock(const Result<std::string>& key);
   // The check for a cloned host (worker/session/identity_guard.h) has a new result.
@@ -100,6 +103,7 @@ class Member {
   std::optional<Identity> identity_;
   RoleTracker roles_;
   LocalManager manager_;
+  Rejoin rejoin_{steps_, clock_};
   bool join_undone_ = false;  // The forced leave that is next in the queue has canceled a join.
   Instant next_expiry_;
 };

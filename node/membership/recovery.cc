@@ -1,5 +1,7 @@
 #include "node/membership/recovery.h"
 
+#include <algorithm>
+
 #include "base/codec/shell_word.h"
 
 namespace shoal::node::membership {
@@ -105,6 +107,18 @@ Status refound(Member& member, Identity identity, std::optional<Snapshot> from) 
 }
 
 }  // namespace
+
+std::optional<manager::NodeAddresses> former_manager(const std::vector<manager::Object>& objects,
+                                                     const std::vector<Ip>& own) {
+  std::optional<manager::NodeAddresses> first;
+  for (const manager::Object& object : objects) {
+    const auto* const node = std::get_if<manager::Node>(&object);
+    if (node == nullptr || node->raft_id == 0 || !node->addresses.control) continue;
+    if (std::ranges::count(own, node->addresses.control->ip) > 0) return node->addresses;
+    if (!first) first = node->addresses;
+  }
+  return first;
+}
 
 Result<Identity> force_new_cluster(Member& member, const RecoveryOptions& options) {
   const Steps& steps = member.steps();

@@ -20,6 +20,11 @@ struct Restored {
   bool locked = false;    // The cluster has autolock.
 };
 
+// Returns the addresses of the manager whose ports a restore on a new node keeps. That is a former
+// manager with one of the host's `own` addresses, because the workers dial it, or else the first.
+std::optional<manager::NodeAddresses> former_manager(const std::vector<manager::Object>& objects,
+                                                     const std::vector<Ip>& own);
+
 Result<Identity> force_new_cluster(Member& member, const RecoveryOptions& options);
 
 // `plan_node` is called only on a host that is in no cluster.

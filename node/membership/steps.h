@@ -109,6 +109,8 @@ class WorkerSteps {
   virtual void report_addresses(const Identity& identity) = 0;    // quick
   virtual void report_certificate(const Identity& identity) = 0;  // quick
   virtual void reconnect_soon() = 0;                              // quick
+  // See SessionClient::try_manager().
+  virtual void try_manager(const HostPort& manager) = 0;  // quick
   // Points the session at the newer cluster that the manager has met, if there is one.
   virtual void follow_successor() = 0;  // quick
 };

@@ -12,6 +12,7 @@
 #include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/address/addresses.h"
+#include "node/membership/recovery.h"
 #include "worker/overlay/attach/data_path_port.h"
 
 namespace shoal::node {
@@ -104,20 +105,40 @@ std::optional<HostPort> loopback_address(const control::JoinRequest&, uint16_t) 
   return std::nullopt;
 }
 
+diagnose::NodePorts usual_ports() { return diagnose::default_ports(diagnose::is_swarm_running()); }
+
+// Returns the ports of the backup's cluster, except for those that Swarm needs on this host.
+Result<diagnose::NodePorts> restored_ports(const control::InitRequest& request,
+                                           const std::vector<manager::Object>& objects) {
+  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(diagnose::interface_addresses());
+  std::vector<Ip> own;
+  if (const Result<Ip> named = Ip::parse(request.advertise_addr())) own.push_back(*named);
+  for (const InterfaceAddress& each : addresses) own.push_back(each.address);
+  diagnose::NodePorts ports = usual_ports();
+  const auto former = membership::former_manager(objects, own).value_or(manager::NodeAddresses());
+  if (former.control && former.control->port != diagnose::kStandardPorts.cluster) {
+    ports.cluster = former.control->port;
+  }
+  if (former.gossip && former.gossip->port != diagnose::kStandardPorts.gossip) {
+    ports.gossip = former.gossip->port;
+  }
+  return ports;
+}
+
 // Chooses the addresses of init, restore or join. `routed` is the address to advertise if neither
-// a flag nor a configuration key names one.
+// a flag nor a configuration key names one. The request overrides `ports`.
 template <typename Request>
 Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>& routed,
-                                HostWatch& watch) {
+                                diagnose::NodePorts ports, HostWatch& watch) {
   const std::vector<InterfaceAddress> addresses = SHOAL_TRY(diagnose::interface_addresses());
   const AddressSettings& settings = watch.settings();
   const std::string& advertise =
       request.advertise_addr().empty() ? settings.advertise : request.advertise_addr();
   const std::string& data_path =
       request.data_path_addr().empty() ? settings.data_path : request.data_path_addr();
-  const bool beside_swarm = diagnose::is_swarm_running();
-  diagnose::NodePorts ports = diagnose::default_ports(beside_swarm);
-  if (beside_swarm) ports.cluster = named_port(request.listen_addr()).value_or(ports.cluster);
+  if (ports.cluster != diagnose::kStandardPorts.cluster) {
+    ports.cluster = named_port(request.listen_addr()).value_or(ports.cluster);
+  }
   Identity out;
   if (const std::optional<HostPort> loopback = loopback_address(request, ports.cluster)) {
     out.advertise = *loopback;
@@ -153,8 +174,8 @@ Status check_ports(const Identity& identity) {
 }
 
 Result<Identity> plan_manager(const Context& c, const control::InitRequest& request,
-                              uint16_t data_path_port) {
-  Identity out = SHOAL_TRY(plan_addresses(request, std::nullopt, *c.host_watch));
+                              diagnose::NodePorts ports, uint16_t data_path_port) {
+  Identity out = SHOAL_TRY(plan_addresses(request, std::nullopt, ports, *c.host_watch));
   out.role = manager::Role::kManager;
   out.data_path_port = data_path_port;
   out.managers = {out.advertise};
@@ -192,7 +213,7 @@ Result<Identity> plan_init(const Context& c, const control::InitRequest& request
   // As in Docker, the ports below 1024 are left to system services.
   const uint16_t data_path_port =
       SHOAL_TRY(port_or(request.data_path_port(), kDataPathPort, 1024, "--data-path-port"));
-  Identity out = SHOAL_TRY(plan_manager(c, request, data_path_port));
+  Identity out = SHOAL_TRY(plan_manager(c, request, usual_ports(), data_path_port));
   SHOAL_TRY(set_pools(request, c.rng, init.cluster));
   SHOAL_TRY(set_expiry(request, c.shortest_cert_expiry, kLongestCertExpiry, init.cluster));
   out.cluster = random_id<ClusterId>(c.rng);
@@ -239,7 +260,8 @@ Result<Identity> plan_restore(const Context& c, const control::InitRequest& sett
     }
     SHOAL_TRY(manager::check_no_swarm_vnis(cluster, networks));
   }
-  Identity out = SHOAL_TRY(plan_manager(c, settings, cluster.data_path_port));
+  const diagnose::NodePorts ports = SHOAL_TRY(restored_ports(settings, restoration.objects));
+  Identity out = SHOAL_TRY(plan_manager(c, settings, ports, cluster.data_path_port));
   out.cluster = cluster.id;
   const WallTime now = c.clock.wall();
   const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
@@ -276,7 +298,7 @@ Result<membership::Joining> plan_join(const Context& c, const control::JoinReque
   std::optional<Ip> routed;
   if (request.advertise_addr().empty())
     routed = SHOAL_TRY(diagnose::address_towards(remotes.front()));
-  Identity addresses = SHOAL_TRY(plan_addresses(request, routed, *c.host_watch));
+  Identity addresses = SHOAL_TRY(plan_addresses(request, routed, usual_ports(), *c.host_watch));
   addresses.manager_names = names;
   addresses.data_path_port = 0;  // The managers name it.
   SHOAL_TRY(check_ports(addresses));
@@ -297,6 +319,21 @@ Result<membership::Joining> plan_join(const Context& c, const control::JoinReque
     return ok_status();
   };
   return membership::Joining{addresses, certify};
+}
+
+// The token's secret stays unused, because the node's certificate proves its membership.
+Result<HostPort> plan_rejoin(const Context& c, const control::JoinRequest& request) {
+  std::vector<HostPort> remotes;
+  for (const std::string& text : request.remotes()) {
+    const std::vector<HostPort> resolved = SHOAL_TRY(diagnose::resolve_remote(text, kClusterPort));
+    remotes.insert(remotes.end(), resolved.begin(), resolved.end());
+  }
+  const diagnose::ManagerProbe probe =
+      SHOAL_TRY(probe_with_token(request.token(), remotes, c.clock, c.join_work.token()));
+  const manager::CertificateInfo shown = SHOAL_TRY(manager::read_certificate(probe.certificate));
+  if (shown.claims.cluster == c.member.self().cluster) return probe.address;
+  return membership::already_in_cluster().wrap("the manager at " + probe.address.str() +
+                                               " belongs to another cluster");
 }
 
 }  // namespace shoal::node

@@ -17,5 +17,7 @@ Result<Identity> plan_restore(const Context& c, const control::InitRequest& sett
                               const manager::Cluster& cluster, manager::Restoration& restoration);
 // `request` must outlive the result.
 Result<membership::Joining> plan_join(const Context& c, const control::JoinRequest& request);
+// Returns the manager that the request names, if it and the token belong to this node's cluster.
+Result<HostPort> plan_rejoin(const Context& c, const control::JoinRequest& request);
 
 }  // namespace shoal::node

@@ -39,6 +39,13 @@ control::InitResponse init_response(const Identity& identity) {
   return response;
 }
 
+control::JoinResponse join_response(const Identity& identity) {
+  control::JoinResponse response;
+  response.set_node_id(identity.node.str());
+  response.set_role(manager::wire::to_wire(identity.role));
+  return response;
+}
+
 std::string port_notice_of(const Identity& identity) {
   return diagnose::port_notice({identity.advertise.port, identity.gossip_port});
 }
@@ -66,15 +73,24 @@ Result<control::InitResponse> serve_init(Context& c, const control::InitRequest&
   return response;
 }
 
-Result<control::JoinResponse> serve_join(Context& c, const control::JoinRequest& request) {
-  const membership::Joined joined = SHOAL_TRY(c.member.join([&] { return plan_join(c, request); }));
-  control::JoinResponse response;
-  response.set_node_id(joined.identity.node.str());
-  response.set_role(manager::wire::to_wire(joined.identity.role));
-  if (joined.nat_address) response.set_nat_address(joined.nat_address->str());
-  response.set_remote(joined.nat_address == joined.identity.data_path);
-  response.set_port_notice(port_notice_of(joined.identity));
-  return response;
+void serve_join(Context& c, const control::JoinRequest& request,
+                const api::Done<control::JoinResponse>& done) {
+  if (!c.member.identity()) {
+    const auto joined = c.member.join([&] { return plan_join(c, request); });
+    if (!joined) return done(joined.error());
+    control::JoinResponse response = join_response(joined->identity);
+    if (joined->nat_address) response.set_nat_address(joined->nat_address->str());
+    response.set_remote(joined->nat_address == joined->identity.data_path);
+    response.set_port_notice(port_notice_of(joined->identity));
+    return done(std::move(response));
+  }
+  const auto answer = [&c, done](const Status& status) {
+    if (!status) return done(status.error());
+    control::JoinResponse response = join_response(c.member.self());
+    response.set_reconnected(true);
+    done(std::move(response));
+  };
+  c.member.rejoin().begin([&] { return plan_rejoin(c, request); }, answer);
 }
 
 Result<control::RestoreResponse> serve_restore(Context& c, const control::RestoreChunk& file) {

@@ -10,7 +10,8 @@
 namespace shoal::node {
 
 Result<control::InitResponse> serve_init(Context& c, const control::InitRequest& request);
-Result<control::JoinResponse> serve_join(Context& c, const control::JoinRequest& request);
+void serve_join(Context& c, const control::JoinRequest& request,
+                const api::Done<control::JoinResponse>& done);
 Result<control::RestoreResponse> serve_restore(Context& c, const control::RestoreChunk& file);
 void serve_backup(const Context& c, const api::Done<control::BackupChunk>& done);
 

@@ -242,6 +242,10 @@ class FakeDaemon final : public DiskSteps,
   void report_addresses(const Identity& /*identity*/) override { need_worker(); }
   void report_certificate(const Identity& /*identity*/) override { need_worker(); }
   void reconnect_soon() override { need_worker(); }
+  void try_manager(const HostPort& /*manager*/) override {
+    need_worker();
+    take("try_manager");
+  }
   void follow_successor() override { need_worker(); }
   void detach() override {
     need_worker();

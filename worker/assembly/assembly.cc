@@ -9,6 +9,7 @@
 #include "gossip/swim/pace.h"
 #include "model/ingress.h"
 #include "vxlan/crypt/noise.h"
+#include "worker/assembly/manager_search.h"
 #include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/paths/path_monitor.h"
@@ -87,6 +88,7 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
   }
   if (ports_->floating_ips != nullptr) start_floating_ips(config);
   start_beacons(config);
+  start_search(config);
   start_tasks(config);
   mesh_.start(config.self, *worker_, clock_, ports_->set_ingress);
   subscribe_to_assignments();
@@ -100,6 +102,7 @@ void Assembly::stop() {
   // The host may have begun to shut down.
   beacons_->review(false);
   beacons_.reset();
+  search_.reset();
   if (floating_ips_) floating_ips_->review();
   floating_ips_.reset();
   ports_->stop_watches();
@@ -166,8 +169,9 @@ Ports Assembly::worker_ports(const AssemblyConfig& config) {
     if (const auto invitation = manager::decode_invitation(body)) session_->invite(*invitation);
     if (paths_) paths_->on_note(from, body);
   };
-  ports.on_beacon = [this](ByteView datagram) {
+  ports.on_marked_datagram = [this](const HostPort& from, ByteView datagram) {
     if (beacons_) beacons_->receive(datagram);
+    if (search_) search_->receive(from, datagram);
   };
   ports.on_withdrawal = [this](const NodeId& owner, const std::string& key, ByteView value) {
     withdrawals_->receive(owner, key, value);
@@ -209,6 +213,36 @@ void Assembly::start_beacons(const AssemblyConfig& config) {
   beacons_ = std::make_unique<dataplane::BeaconExchange>(
       std::move(options), worker_->catalogue().nodes(), ports_->connect_presence, strand_, clock_);
   beacons_->review(true);
+}
+
+void Assembly::start_search(const AssemblyConfig& config) {
+  ManagerSearch::Ports ports;
+  ports.send = [this](const HostPort& to, ByteView datagram) {
+    gossip::Gossip* const gossip = worker_->membership().running();
+    if (gossip != nullptr) gossip->send_marked_datagram(to, datagram);
+  };
+  ports.own_managers = [this] { return own_managers(); };
+  ports.on_answer = [this](const manager::Invitation& answer) { session_->invite(answer); };
+  search_ = std::make_unique<ManagerSearch>(config.self, config.tunnel_secret,
+                                            worker_->catalogue().nodes(), std::move(ports),
+                                            strand_.make_timer(), clock_, rng_);
+}
+
+// The asking node may be at this node's site, and need the same address for a manager.
+std::optional<manager::Invitation> Assembly::own_managers() const {
+  const std::optional<ClusterInfo>& cluster = worker_->cluster();
+  if (!cluster || !session_->reachable()) return std::nullopt;
+  manager::Invitation out{session_->fence().record().generation.value_or(0)};
+  for (const manager::Node& node : cluster->managers) {
+    const std::optional<HostPort>& control = node.addresses.control;
+    if (!control) continue;
+    std::vector<HostPort> all{session_->addresses().likeliest(*control)};
+    if (all.front() != *control) all.push_back(*control);
+    const auto at = control == session_->manager() ? out.managers.begin() : out.managers.end();
+    out.managers.insert(at, all.begin(), all.end());
+  }
+  if (out.managers.empty()) return std::nullopt;
+  return out;
 }
 
 void Assembly::start_tasks(const AssemblyConfig& config) {
@@ -253,6 +287,7 @@ void Assembly::follow_policies() {
 
 void Assembly::review_lease_trust() {
   worker_->set_lease_trust(lease_trust(participation(), first_authority_, status_.removed()));
+  worker_->sites().allow_tunnels(!may_be_clone(participation().standing, first_authority_));
 }
 
 Participation Assembly::participation() const {
@@ -327,6 +362,7 @@ void Assembly::leave(std::function<void(Status)> done) {
 }
 
 void Assembly::on_session(bool active, const HostPort& manager, const Error& error) {
+  if (search_) search_->on_session(active);
   if (active) {
     status_.on_active();
     worker_->on_session(true);

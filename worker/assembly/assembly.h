@@ -20,6 +20,7 @@
 
 namespace shoal::worker {
 
+class ManagerSearch;
 class PathMonitor;
 class TaskLogs;
 class TaskRunner;
@@ -69,6 +70,8 @@ class Assembly final : private SessionObserver {
   Ports worker_ports(const AssemblyConfig& config);
   void start_floating_ips(const AssemblyConfig& config);
   void start_beacons(const AssemblyConfig& config);
+  void start_search(const AssemblyConfig& config);
+  std::optional<manager::Invitation> own_managers() const;
   void start_tasks(const AssemblyConfig& config);
   void subscribe_to_assignments();
   void follow_policies();
@@ -104,6 +107,7 @@ class Assembly final : private SessionObserver {
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<dataplane::FloatingIpClient> floating_ips_;
   std::unique_ptr<dataplane::BeaconExchange> beacons_;
+  std::unique_ptr<ManagerSearch> search_;
   std::unique_ptr<TaskRunner> tasks_;
   std::unique_ptr<ShutdownWatch> shutdown_;
   std::unique_ptr<TaskLogs> logs_;

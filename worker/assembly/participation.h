@@ -44,11 +44,15 @@ inline Authority authority_of(StateOrigin::Kind origin, bool has_registered_addr
   return rebooted ? Authority::kUnconfirmed : Authority::kNone;
 }
 
+// Returns whether the host may be a clone, which only a leader can rule out.
+inline bool may_be_clone(const Standing& standing, Authority at_start) {
+  return !standing.accepted && (!standing.may_gossip || at_start == Authority::kNone);
+}
+
 // A host that has rebooted with its registered address is trusted as soon as it may gossip.
 inline LeaseTrust lease_trust(const Participation& node, Authority at_start, bool removed) {
   if (removed || node.leaving) return LeaseTrust::kRemoved;
-  const bool is_original = node.standing.may_gossip && at_start != Authority::kNone;
-  const bool trusted = !node.refused && (node.standing.accepted || is_original);
+  const bool trusted = !node.refused && !may_be_clone(node.standing, at_start);
   return trusted ? LeaseTrust::kTrusted : LeaseTrust::kUnconfirmed;
 }
 

@@ -45,10 +45,16 @@ NatSites::NatSites(WorkerContext& context, const Ip& advertised, const Ip& local
     if (change.nodes) update();
   };
   context.assignments.subscribe(AssignmentStage::kSites, "nat-sites", on_change);
+  peers.watch_vteps([this](const NodeId& owner, const Ip& vtep) {
+    const NodesById& nodes = context_.catalogue().nodes();
+    const auto node = nodes.find(owner);
+    if (node != nodes.end() && moves_.on_record(node->second, vtep)) hosts_changed();
+  });
 }
 
 void NatSites::update() {
   const NodesById& nodes = context_.catalogue().nodes();
+  moves_.on_nodes(nodes);
   const auto own = nodes.find(context_.self);
   const Site site =
       own == nodes.end() ? Site() : site_of(own->second, uses_virtual_addresses(nodes));
@@ -106,16 +112,24 @@ void NatSites::set_addresses(SiteAddresses addresses) {
   if (addresses == addresses_) return;
   addresses_ = std::move(addresses);
   membership_.set_site_seeds(site_seeds(addresses_, site_, context_.catalogue().nodes()));
-  if (!site_.nat_address) return;
+  if (site_.nat_address) hosts_changed();
+}
+
+void NatSites::allow_tunnels(bool allowed) {
+  if (std::exchange(tunnels_allowed_, allowed) != allowed) hosts_changed();
+}
+
+void NatSites::hosts_changed() {
   ++addresses_version_;
   kernel_.mark_dirty();
 }
 
 std::vector<TunnelHost> NatSites::tunnel_hosts() const {
+  if (!tunnels_allowed_) return {};
   const NodesById& nodes = context_.catalogue().nodes();
   std::vector<TunnelHost> hosts = tunnel_hosts_of(nodes, context_.self);
-  if (!site_.nat_address) return hosts;
   for (TunnelHost& host : hosts) {
+    moves_.apply(vxlan::kTunnelPort, host);
     add_site_addresses(addresses_, site_, nodes.at(host.node), vxlan::kTunnelPort, host);
   }
   return hosts;
@@ -123,6 +137,10 @@ std::vector<TunnelHost> NatSites::tunnel_hosts() const {
 
 void NatSites::set_tunnel_paths(TunnelPaths paths) {
   tunnel_paths_ = std::move(paths);
+  for (const NodeId& node : moves_.on_paths(tunnel_paths_.paths)) {
+    log::info("worker", "a node has answered the tunnel at its new address node={}", node.str());
+    hosts_changed();
+  }
   std::map<NodeId, Instant> before = std::exchange(over_tcp_since_, {});
   for (const TunnelPath& path : tunnel_paths_.paths) {
     if (!site_.nat_address || !path.over_tcp || path.route != TunnelRoute::kDirect) continue;

@@ -11,6 +11,7 @@
 #include "worker/overlay/gossip_membership.h"
 #include "worker/overlay/kernel_sync.h"
 #include "worker/overlay/peers.h"
+#include "worker/overlay/reconcile/peer_moves.h"
 #include "worker/overlay/reconcile/site_addresses.h"
 
 namespace shoal::worker {
@@ -32,6 +33,8 @@ class NatSites {
   // Sets the addresses and the site of `state`.
   void fill(WorkerState& state) const;
   void set_addresses(SiteAddresses addresses);
+  // A handshake moves the peer's tunnel to this host, so a host that may be a clone opens none.
+  void allow_tunnels(bool allowed);
   // Returns the other nodes. They change only with the catalogue and with addresses_version().
   std::vector<TunnelHost> tunnel_hosts() const;
   uint64_t addresses_version() const { return addresses_version_; }
@@ -47,6 +50,8 @@ class NatSites {
   std::vector<HealthWarning> warnings(const std::vector<OverlayNetwork>& networks) const;
 
  private:
+  void hosts_changed();
+
   WorkerContext& context_;
   Peers& peers_;
   GossipMembership& membership_;
@@ -58,6 +63,8 @@ class NatSites {
   TunnelPaths tunnel_paths_;
   std::map<NodeId, Instant> over_tcp_since_;  // of the relays that this node has dialed
   SiteAddresses addresses_;
+  PeerMoves moves_;
+  bool tunnels_allowed_ = true;
   uint64_t addresses_version_ = 0;
 };
 

@@ -156,8 +156,8 @@ void PeerTracker::on_note(const NodeId& from, const Bytes& body) {
   if (context_.ports.on_note) context_.ports.on_note(from, body);
 }
 
-void PeerTracker::on_marked_datagram(ByteView datagram) {
-  if (context_.ports.on_beacon) context_.ports.on_beacon(datagram);
+void PeerTracker::on_marked_datagram(const HostPort& from, ByteView datagram) {
+  if (context_.ports.on_marked_datagram) context_.ports.on_marked_datagram(from, datagram);
 }
 
 bool PeerTracker::may_have(const NetworkId& network, const Ip& ip) const {

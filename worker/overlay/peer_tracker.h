@@ -46,7 +46,7 @@ class PeerTracker final : public gossip::Observer {
                         const NodeId& owner) override;
   void on_member(const gossip::MemberInfo& member) override;
   void on_note(const NodeId& from, const Bytes& body) override;
-  void on_marked_datagram(ByteView datagram) override;
+  void on_marked_datagram(const HostPort& from, ByteView datagram) override;
 
   void apply(const NodeId& node, const PeerEffects& effects);
   void update_kept_backends(const NodeId& node);

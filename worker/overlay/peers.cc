@@ -67,6 +67,7 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   const bool dropped = drop_taken(network, key, leased(record.ips), record.mac, record.rank);
   Table& table = networks_[network];
   if (!same) {
+    if (on_vtep_) on_vtep_(owner, record.vtep);
     erase(network, key);
     Known& added = table.endpoints[key] = {key, owner, std::move(record)};
     ++count_;

@@ -57,6 +57,11 @@ class Peers {
   void watch_locals(std::function<void(const std::string&)> changed) {
     on_local_ = std::move(changed);
   }
+  // `named` receives the owner and the VTEP of each new or changed record. It must not call this
+  // object either.
+  void watch_vteps(std::function<void(const NodeId&, const Ip&)> named) {
+    on_vtep_ = std::move(named);
+  }
 
   // `backends` are the node's tasks that services still use.
   void keep(const NodeId& owner, std::set<manager::TaskId> backends);
@@ -122,6 +127,7 @@ class Peers {
   SharedList<RemoteEndpoint> remotes_;  // one for each Known that does not lose, sorted
   size_t count_ = 0;                    // of the other nodes' endpoints
   std::function<void(const std::string&)> on_local_;
+  std::function<void(const NodeId&, const Ip&)> on_vtep_;
   std::map<Place, const Known*> hidden_;
   std::map<Trait, std::set<Place>> hidden_by_;
   uint64_t last_revision_ = 0;

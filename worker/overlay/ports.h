@@ -135,8 +135,8 @@ struct Ports {
   std::function<void()> on_change = nullptr;
   // Receives the gossip notes of other nodes. May be empty.
   std::function<void(const NodeId& from, const Bytes& body)> on_note = nullptr;
-  // Receives what may be a beacon of another node's data plane. May be empty.
-  std::function<void(ByteView datagram)> on_beacon = nullptr;
+  // Receives what may be a beacon or a query for the managers. May be empty.
+  std::function<void(const HostPort& from, ByteView datagram)> on_marked_datagram = nullptr;
   // Receives the other nodes' entries in withdrawal_table(). A removed entry has an empty value.
   std::function<void(const NodeId& owner, const std::string& key, ByteView value)> on_withdrawal =
       [](const NodeId&, const std::string&, ByteView) {};

@@ -428,6 +428,7 @@ class FakeGossip final : public gossip::Gossip {
   }
   void ping(const std::vector<NodeId>& nodes) override { state_.pinged = nodes; }
   void send_note(const NodeId&, Bytes, bool) override {}
+  void send_marked_datagram(const HostPort&, ByteView) override {}
   void leave(std::function<void()> done) override {
     state_.left = true;
     loop_.post(std::move(done));

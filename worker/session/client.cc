@@ -118,7 +118,11 @@ void SessionClient::Impl::follow(uint64_t generation, const HostPort& manager) {
 }
 
 void SessionClient::Impl::invite(const manager::Invitation& invitation) {
-  if (stopped_ || fence_.record().generation != invitation.generation) return;
+  const std::optional<uint64_t> own = fence_.record().generation;
+  if (stopped_ ||
+      (session_.active() ? own != invitation.generation : own > invitation.generation)) {
+    return;
+  }
   const auto leader = session_.forwarded_to() ? session_.forwarded_to() : advertised_leader();
   session_.invite(invitation.managers, leader == invitation.managers.front(), clock_.now());
   turn_soon();
@@ -352,6 +356,12 @@ void SessionClient::set_engine_labels(manager::Labels labels) {
 void SessionClient::add_managers(const std::vector<HostPort>& managers) {
   impl_->add_managers(managers);
 }
+void SessionClient::try_manager(const HostPort& manager) {
+  if (reachable()) return;
+  impl_->add_managers({manager});
+  impl_->reconnect();
+  impl_->session().hint_leader(manager, Instant::max());
+}
 void SessionClient::follow(uint64_t generation, const HostPort& manager) {
   impl_->follow(generation, manager);
 }
@@ -399,5 +409,10 @@ std::optional<HostPort> SessionClient::forwarded_to() const {
 }
 ManagerAddresses& SessionClient::addresses() { return impl_->addresses(); }
 const std::vector<HostPort>& SessionClient::managers() const { return impl_->session().managers(); }
+std::vector<HostPort> SessionClient::dialed_managers() const {
+  std::vector<HostPort> out = impl_->session().invited();
+  out.insert(out.end(), managers().begin(), managers().end());
+  return out;
+}
 
 }  // namespace shoal::worker

@@ -108,7 +108,10 @@ class SessionClient final : public ManagerCalls {
   void set_engine_labels(manager::Labels labels);
   // More addresses at which a manager may be. Without a session, a new one is tried immediately.
   void add_managers(const std::vector<HostPort>& managers);
-  // See Session::invite(). An invitation from another generation is ignored.
+  // Tries this address immediately, also if it is known. It does not disturb an open session.
+  void try_manager(const HostPort& manager);
+  // See Session::invite(). An invitation from an earlier generation is ignored, and so is one from
+  // a later generation while there is a session.
   void invite(const manager::Invitation& invitation);
   // Tells the managers what the host's networking uses now; does not disturb the session.
   void set_host_routes(std::vector<Prefix> routes);
@@ -154,6 +157,8 @@ class SessionClient final : public ManagerCalls {
   std::optional<HostPort> forwarded_to() const;
   // Managers known, for the disk.
   const std::vector<HostPort>& managers() const;
+  // Returns those, and the addresses that other nodes have named during the current search.
+  std::vector<HostPort> dialed_managers() const;
 
  private:
   class Impl;

@@ -163,6 +163,8 @@ class Session {
   void leader_answered(const HostPort& leader, Instant now);
   // Returns the leader's address while the session goes through a follower.
   const std::optional<HostPort>& forwarded_to() const { return forwarded_to_; }
+  // Returns the addresses from invite() that are not among managers().
+  const std::vector<HostPort>& invited() const { return invited_; }
   // To be remembered on disk.
   const std::vector<HostPort>& managers() const { return managers_; }
 

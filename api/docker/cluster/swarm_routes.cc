@@ -103,10 +103,11 @@ Status join_swarm(Exchange& exchange) {
   request.set_token(body["JoinToken"].string());
   for (const std::string& remote : body["RemoteAddrs"].strings()) request.add_remotes(remote);
   SHOAL_TRY(body.status());
-  if (is_in_swarm(SHOAL_TRY(exchange.call(rpc::kStatus, {})))) return already_in_swarm();
+  const bool member = is_in_swarm(SHOAL_TRY(exchange.call(rpc::kStatus, {})));
   const auto joined = exchange.call(rpc::kJoin, request, rpc::kNoDeadline);
   if (joined) return exchange.respond(200);
   const ErrorClass code = joined.error().code;
+  if (member && code == ErrorClass::kConflict) return already_in_swarm();
   const bool refused =
       code == ErrorClass::kUnauthenticated || code == ErrorClass::kPermissionDenied;
   return refused ? invalid_argument(joined.error().message) : joined.error();

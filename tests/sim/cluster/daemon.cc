@@ -206,6 +206,7 @@ class Daemon::Steps final : public node::membership::WorkerSteps {
     assembly().session().set_certificate({}, {});
   }
   void reconnect_soon() override { assembly().session().hurry(); }
+  void try_manager(const HostPort& manager) override { assembly().session().try_manager(manager); }
   void follow_successor() override {}  // A simulated cluster has only one generation.
 
   void stop() override { not_simulated(); }

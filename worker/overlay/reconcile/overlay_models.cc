@@ -101,6 +101,8 @@ void OverlayModels::change_keys(const WorkerState& next) {
   routers_.clear();
   for (const TunnelHost& host : next.tunnel_hosts) {
     keys[{host.node, host.vtep}] = host.key;
+    // Frames for these endpoints start the handshake. They leave only on a path that has answered.
+    if (host.claimed_vtep) keys[{host.node, *host.claimed_vtep}] = host.key;
     // Gossip may name either address while a node moves between NAT and no NAT.
     if (!host.site.virtual_address) continue;
     keys[{host.node, *host.site.virtual_address}] = host.key;

@@ -122,9 +122,11 @@ struct TunnelHost {
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
   NodeId node;
   Site site{};
-  // These two are as in vxlan::TunnelPeer. Only a node behind NAT has any.
+  // These two are as in vxlan::TunnelPeer. Only a node behind NAT has `tcp_ports`.
   std::vector<HostPort> other_addresses{};
   std::vector<HostPort> tcp_ports{};
+  // The node's endpoints name this address, at which it has not answered yet (peer_moves.h).
+  std::optional<Ip> claimed_vtep{};
 
   friend bool operator==(const TunnelHost&, const TunnelHost&) = default;
 };
