@@ -1,6 +1,7 @@
 #include "worker/dns/policy/forwarder.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "worker/dns/codec/build.h"
 
@@ -28,13 +29,11 @@ void Forwarder::set_upstreams(std::vector<UpstreamAddress> upstreams) {
   cache_.clear();
 }
 
-std::vector<Forwarder::Target> Forwarder::preferred(Transport transport, Instant now) const {
+std::vector<Forwarder::Target> Forwarder::preferred(Transport transport) const {
   std::vector<Target> order;
   const auto add_all = [&](Transport by) {
-    for (const bool demoted : {false, true}) {
-      for (const Upstream& upstream : upstreams_) {
-        if ((upstream.demoted_until > now) == demoted) order.push_back({upstream.address, by});
-      }
+    for (size_t rank = 0; rank < upstreams_.size(); ++rank) {
+      order.push_back({upstreams_[rank].address, by, rank});
     }
   };
   if (transport == Transport::kTcp) add_all(Transport::kTcp);
@@ -49,11 +48,27 @@ Forwarder::Upstream* Forwarder::upstream(const UpstreamAddress& address) {
   return found == upstreams_.end() ? nullptr : &*found;
 }
 
-void Forwarder::miss(const UpstreamAddress& address, Instant now) {
-  Upstream* const silent = upstream(address);
-  if (silent == nullptr || ++silent->misses < kMissesToDemote) return;
-  silent->demoted_until = now + kDemotedFor;
-  silent->misses = kMissesToDemote - 1;  // after its rest one more silence is enough
+bool Forwarder::is_dead(const Target& target) const {
+  const auto found = std::ranges::find(upstreams_, target.upstream, &Upstream::address);
+  return found != upstreams_.end() && found->timeouts == kTimeoutsToDie;
+}
+
+bool Forwarder::awaits_upstream_before(const Pending& pending, size_t rank) const {
+  for (size_t i = 0; i < pending.order.size(); ++i) {
+    const bool open =
+        i >= pending.attempts.size() || pending.attempts[i].state == AttemptState::kWaiting;
+    if (open && pending.order[i].rank < rank && !is_dead(pending.order[i])) return true;
+  }
+  return false;
+}
+
+// A server that has replied to another query meanwhile is only slow for this name. TCP proves
+// nothing, because some servers lack it.
+void Forwarder::count_timeout(const Pending& pending, const Attempt& attempt) {
+  Upstream* const silent = upstream(attempt.target.upstream);
+  if (silent == nullptr || attempt.target.transport != Transport::kUdp) return;
+  if (silent->last_reply + kQueryDeadline > pending.deadline) return;
+  silent->timeouts = std::min(silent->timeouts + 1, kTimeoutsToDie);
 }
 
 void Forwarder::count_failure() {
@@ -134,7 +149,7 @@ void Forwarder::receive(const Client& client, const Query& query, Instant now) {
   pending.client = client;
   pending.query = query;
   pending.returns = returns;
-  pending.order = preferred(client.transport, now);
+  pending.order = preferred(client.transport);
   pending.deadline = now + kQueryDeadline;
   per_sandbox_[client.sandbox].emplace(id, now);
   ++totals_.in_flight;
@@ -167,6 +182,7 @@ void Forwarder::ask_next(uint64_t id, Pending& pending, Instant now) {
   const size_t next = pending.attempts.size();
   const bool hedge =
       next < pending.order.size() && pending.order[next].transport == target.transport;
+  if (hedge && is_dead(target)) return ask_next(id, pending, now);
   schedule(id, pending, now + (hedge ? kHedgeDelay : kRetryInterval));
 }
 
@@ -177,15 +193,17 @@ void Forwarder::schedule(uint64_t id, Pending& pending, Instant when) {
 }
 
 void Forwarder::step(uint64_t id, Pending& pending, Instant now) {
-  for (Attempt& attempt : pending.attempts) {
-    if (attempt.missed || attempt.state != AttemptState::kWaiting) continue;
-    attempt.missed = true;
-    miss(attempt.target.upstream, now);
-  }
+  if (id == probe_) return finish(id);
   if (now >= pending.deadline) {
-    fail(id, pending, Rcode::kServFail);
-    return;
+    for (const Attempt& attempt : pending.attempts) {
+      if (attempt.state == AttemptState::kWaiting) count_timeout(pending, attempt);
+    }
+    if (pending.held_reply.empty()) return fail(id, pending, Rcode::kServFail);
+    ++totals_.counters.answered;
+    effects_.push_back(ReplyToClient{pending.client, std::move(pending.held_reply)});
+    return finish(id);
   }
+  if (release_held(id, pending)) return;
   if (pending.attempts.size() < pending.order.size()) {
     ask_next(id, pending, now);
     return;
@@ -230,10 +248,13 @@ void Forwarder::settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView
                        ResponseVerdict verdict, Instant now) {
   Upstream* const answering = upstream(attempt.target.upstream);
   if (answering != nullptr) {
-    answering->misses = 0;
-    answering->demoted_until = {};
+    // The cache holds what later upstreams have answered in its place.
+    if (answering->timeouts == kTimeoutsToDie && answering != &upstreams_.back()) cache_.clear();
+    answering->timeouts = 0;
+    answering->last_reply = now;
     answering->has_answered = true;
   }
+  if (id == probe_) return finish(id);
   const auto rcode = static_cast<Rcode>(scratch_.rcode);
   if ((rcode == Rcode::kFormErr || rcode == Rcode::kNotImp) && attempt.edns_unanswered > 0) {
     --attempt.edns_unanswered;
@@ -252,7 +273,7 @@ void Forwarder::settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView
     const auto same =
         std::ranges::find(unasked, pending.order.end(), attempt.target.upstream, &Target::upstream);
     if (same != pending.order.end()) pending.order.erase(same);
-    attempt_failed(id, pending, attempt, now);
+    end_attempt(id, pending, attempt, now);
     return;
   }
   const size_t limit = reply_limit(pending.query, pending.client.transport);
@@ -264,13 +285,47 @@ void Forwarder::settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView
     if (!scratch_.records.empty() && scratch_.records.front().section == Section::kAnswer) {
       pending.partial_reply = std::move(reply);
     }
-    attempt_failed(id, pending, attempt, now);
+    end_attempt(id, pending, attempt, now);
     return;
   }
+  const size_t rank = attempt.target.rank;
+  if (!awaits_upstream_before(pending, rank)) {
+    if (verdict == ResponseVerdict::kWhole) cache_.put(pending.query, packet, scratch_, now);
+    close(attempt);
+    return answer(id, pending, std::move(reply));
+  }
+  if (rank < pending.held_rank) {
+    pending.held_reply = std::move(reply);
+    pending.held_rank = rank;
+  }
+  const auto unasked = pending.order.begin() + std::ssize(pending.attempts);
+  const auto is_no_better = [rank](const Target& target) { return target.rank >= rank; };
+  pending.order.erase(std::remove_if(unasked, pending.order.end(), is_no_better),
+                      pending.order.end());
+  end_attempt(id, pending, attempt, now);
+}
+
+bool Forwarder::release_held(uint64_t id, Pending& pending) {
+  if (pending.held_reply.empty() || awaits_upstream_before(pending, pending.held_rank))
+    return false;
+  answer(id, pending, std::move(pending.held_reply));
+  return true;
+}
+
+// A dead upstream that is slower than the others would never be heard again if every query ended
+// with its reply.
+void Forwarder::answer(uint64_t id, Pending& pending, Bytes packet) {
   ++totals_.counters.answered;
-  if (verdict == ResponseVerdict::kWhole) cache_.put(pending.query, packet, scratch_, now);
-  effects_.push_back(ReplyToClient{pending.client, std::move(reply)});
-  finish(id);
+  effects_.push_back(ReplyToClient{pending.client, std::move(packet)});
+  bool listens = false;
+  for (Attempt& attempt : pending.attempts) {
+    if (!is_dead(attempt.target)) close(attempt);
+    listens = listens || attempt.state == AttemptState::kWaiting;
+  }
+  if (!listens || probe_ != 0) return finish(id);
+  probe_ = id;
+  pending.client = {.sandbox = pending.client.sandbox};  // It outlives the client's connection.
+  schedule(id, pending, pending.deadline);
 }
 
 void Forwarder::ask_without_edns(uint64_t id, const Pending& pending, Attempt& attempt) {
@@ -292,16 +347,23 @@ void Forwarder::receive_failure(uint64_t attempt_id, Instant now) {
   Pending& pending = queries_.at(id);
   for (Attempt& attempt : pending.attempts) {
     if (attempt.id != attempt_id) continue;
-    if (!attempt.missed) miss(attempt.target.upstream, now);
-    attempt_failed(id, pending, attempt, now);
+    if (id == probe_) return finish(id);
+    // A host that is switched off is reported as unreachable only after seconds.
+    if (now + kQueryDeadline >= pending.deadline + kRetryInterval) count_timeout(pending, attempt);
+    end_attempt(id, pending, attempt, now);
     return;
   }
 }
 
-void Forwarder::attempt_failed(uint64_t id, Pending& pending, Attempt& attempt, Instant now) {
-  attempt.state = AttemptState::kFailed;
+void Forwarder::close(Attempt& attempt) {
+  if (std::exchange(attempt.state, AttemptState::kClosed) != AttemptState::kWaiting) return;
   attempts_.erase(attempt.id);
   effects_.push_back(CloseAttempt{attempt.id});
+}
+
+void Forwarder::end_attempt(uint64_t id, Pending& pending, Attempt& attempt, Instant now) {
+  close(attempt);
+  if (release_held(id, pending)) return;
   if (pending.attempts.size() < pending.order.size()) {
     ask_next(id, pending, now);
     return;
@@ -313,6 +375,7 @@ void Forwarder::attempt_failed(uint64_t id, Pending& pending, Attempt& attempt, 
 }
 
 void Forwarder::fail(uint64_t id, const Pending& pending, Rcode rcode) {
+  if (id == probe_) return finish(id);
   if (pending.partial_reply.empty()) {
     count_failure();
     reply(pending.client, pending.query, rcode);
@@ -325,11 +388,8 @@ void Forwarder::fail(uint64_t id, const Pending& pending, Rcode rcode) {
 
 void Forwarder::finish(uint64_t id) {
   const auto query = queries_.find(id);
-  for (const Attempt& attempt : query->second.attempts) {
-    if (attempt.state != AttemptState::kWaiting) continue;
-    attempts_.erase(attempt.id);
-    effects_.push_back(CloseAttempt{attempt.id});
-  }
+  for (Attempt& attempt : query->second.attempts) close(attempt);
+  if (id == probe_) probe_ = 0;
   timeline_.erase({query->second.next_step, id});
   const auto of_sandbox = per_sandbox_.find(query->second.client.sandbox);
   of_sandbox->second.erase(id);

@@ -6,10 +6,14 @@
 //          | first upstream; no answer in kHedgeDelay -> the next one as well, and so on; then all
 //            of them again every kRetryInterval (UDP may be lost); kQueryDeadline -> SERVFAIL
 //
-// The first useful answer ends a query: NOERROR or NXDOMAIN. SERVFAIL, REFUSED and the like end
-// that upstream's part, and the query when it was the last. An answer counts only with the random
-// id of its attempt, our question, and from the address asked; others are counted and ignored. An
-// upstream that stays silent kMissesToDemote times in a row is asked last for kDemotedFor.
+// The first upstream decides, because later ones may not know its names. A useful answer, NOERROR
+// or NXDOMAIN, is held until every earlier upstream has failed or is dead, or until the deadline.
+// SERVFAIL, REFUSED and the like end that upstream's part, and the query when it was the last. An
+// answer counts only with the random id of its attempt, our question, and from the address asked;
+// others are counted and ignored.
+//
+// An upstream is dead after kTimeoutsToDie timeouts without any reply in between. It is still
+// asked, but not awaited. One query at a time stays open for its late reply, which revives it.
 //
 // Old servers are tolerated (parse_upstream_response). A response without the question can end an
 // attempt or report truncation, but never supplies records. After FORMERR or NOTIMP the upstream is
@@ -95,8 +99,7 @@ class Forwarder {
   static constexpr Duration kQueryDeadline = std::chrono::milliseconds(4750);
   // How long an upstream that does not know EDNS is asked without it.
   static constexpr Duration kWithoutEdnsFor = std::chrono::minutes(1);
-  static constexpr int kMissesToDemote = 3;
-  static constexpr Duration kDemotedFor = std::chrono::seconds(10);
+  static constexpr int kTimeoutsToDie = 3;
   // Two clients that ask for the same name can have the same 16-bit ID by chance, so one apparent
   // return proves nothing.
   static constexpr int kMaxReturns = 3;
@@ -134,16 +137,17 @@ class Forwarder {
  private:
   struct Upstream {
     UpstreamAddress address;
-    int misses = 0;  // silences in a row
-    Instant demoted_until{};
+    int timeouts = 0;  // since its last reply, up to kTimeoutsToDie
+    Instant last_reply{INT64_MIN};
     Instant without_edns_until{};
     bool has_answered = false;
   };
   struct Target {
     UpstreamAddress upstream;
     Transport transport = Transport::kUdp;
+    size_t rank = 0;  // the upstream's position in the list
   };
-  enum class AttemptState : uint8_t { kWaiting, kFailed };
+  enum class AttemptState : uint8_t { kWaiting, kClosed };
   struct Attempt {
     uint64_t id = 0;
     uint16_t message_id = 0;
@@ -151,7 +155,6 @@ class Forwarder {
     bool with_edns = true;
     int sent = 0;
     int edns_unanswered = 0;  // each may still be answered with FORMERR
-    bool missed = false;      // its silence has been counted
     AttemptState state = AttemptState::kWaiting;
   };
   struct Pending {
@@ -164,11 +167,15 @@ class Forwarder {
     Rcode last_rcode = Rcode::kServFail;  // told when every upstream has refused
     int returns = 0;      // how often the query seems to have come back from the upstream
     Bytes partial_reply;  // for a TCP client, from a truncated UDP answer; better than an error
+    Bytes held_reply;     // It waits for the upstreams before `held_rank`.
+    size_t held_rank = kMaxUpstreams;
   };
   using Queries = std::unordered_map<uint64_t, Pending>;
 
-  std::vector<Target> preferred(Transport transport, Instant now) const;
+  std::vector<Target> preferred(Transport transport) const;
   Upstream* upstream(const UpstreamAddress& address);
+  bool is_dead(const Target& target) const;
+  bool awaits_upstream_before(const Pending& pending, size_t rank) const;
   void count_failure();
   int count_returns(const Client& client, const Query& query) const;
   bool admit(const Client& client, Instant now);
@@ -180,14 +187,17 @@ class Forwarder {
   void ask_next(uint64_t id, Pending& pending, Instant now);
   void schedule(uint64_t id, Pending& pending, Instant when);
   void step(uint64_t id, Pending& pending, Instant now);
-  void attempt_failed(uint64_t id, Pending& pending, Attempt& attempt, Instant now);
+  void close(Attempt& attempt);
+  void end_attempt(uint64_t id, Pending& pending, Attempt& attempt, Instant now);
+  bool release_held(uint64_t id, Pending& pending);
+  void answer(uint64_t id, Pending& pending, Bytes packet);
   void settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView packet,
               ResponseVerdict verdict, Instant now);
   void ask_without_edns(uint64_t id, const Pending& pending, Attempt& attempt);
   void fail(uint64_t id, const Pending& pending, Rcode rcode);
   void finish(uint64_t id);
   void cancel_if(const std::function<bool(const Client&)>& matches);
-  void miss(const UpstreamAddress& address, Instant now);
+  void count_timeout(const Pending& pending, const Attempt& attempt);
 
   Rng& rng_;
   ForwarderTotals& totals_;
@@ -200,7 +210,8 @@ class Forwarder {
   std::unordered_map<uint64_t, std::map<uint64_t, Instant>> per_sandbox_;
   std::set<std::pair<Instant, uint64_t>> timeline_;  // next step of each query
   uint64_t next_number_ = 1;                         // of queries and attempts
-  Response scratch_;                                 // kept for its capacity
+  uint64_t probe_ = 0;  // This query has its reply, and only listens to dead upstreams.
+  Response scratch_;    // kept for its capacity
   std::vector<ForwarderEffect> effects_;
 };
 

@@ -52,7 +52,7 @@ TEST_F(ForwarderTest, EqualQueriesOfSeveralClientsAreNoLoop) {
   EXPECT_TRUE(replies_.empty());
 }
 
-TEST_F(ForwarderTest, HedgesAfterTheDelayAndTakesTheFirstAnswer) {
+TEST_F(ForwarderTest, HedgesAfterTheDelayButTheFirstUpstreamDecides) {
   ask(make_query("example.org"));
   pass(Forwarder::kHedgeDelay - milliseconds(1));
   EXPECT_EQ(sent_.size(), 1U);
@@ -65,8 +65,10 @@ TEST_F(ForwarderTest, HedgesAfterTheDelayAndTakesTheFirstAnswer) {
   for (const auto& send : sent_) attempts.insert(send.attempt);
   EXPECT_EQ(attempts.size(), 3U);
   answer(sent_[1], Rcode::kNoError, {"198.51.100.1"});
-  EXPECT_EQ(reply_code(), Rcode::kNoError);
+  EXPECT_TRUE(replies_.empty());
   answer(sent_[0], Rcode::kNxDomain);
+  EXPECT_EQ(reply_code(), Rcode::kNxDomain);
+  answer(sent_[2], Rcode::kNoError, {"198.51.100.1"});
   EXPECT_EQ(replies_.size(), 1U) << "later answers are nobody's";
 }
 
@@ -76,6 +78,7 @@ TEST_F(ForwarderTest, ASlowUpstreamIsWaitedForFromTheFirstQuery) {
     pass(Forwarder::kHedgeDelay * static_cast<int>(slow) + seconds(4));
     EXPECT_TRUE(replies_.empty());
     answer(sent_[slow], Rcode::kNoError, {"198.51.100.1"});
+    pass(Forwarder::kQueryDeadline);
     EXPECT_EQ(reply_code(), Rcode::kNoError);
     replies_.clear();
     sent_.clear();
@@ -95,7 +98,7 @@ TEST_F(ForwarderTest, ALateAnswerCountsAfterTheOthersHaveFailed) {
 TEST_F(ForwarderTest, SlowNamesOfAnUpstreamThatAnswersHaveTheirTime) {
   forwarder_.set_upstreams({kOne});
   hear();
-  for (int i = 0; i < 2 * Forwarder::kMissesToDemote; ++i) ask(make_query("n" + std::to_string(i)));
+  for (int i = 0; i < 2 * Forwarder::kTimeoutsToDie; ++i) ask(make_query("n" + std::to_string(i)));
   pass(Forwarder::kQueryDeadline - milliseconds(1));
   EXPECT_TRUE(replies_.empty());
   answer(sent_[0], Rcode::kNoError, {"198.51.100.1"});
@@ -201,35 +204,6 @@ TEST_F(ForwarderTest, AServerFromBeforeEdnsIsAskedWithout) {
   EXPECT_FALSE(read_query(sent_[1].packet).edns);
   answer(sent_[1], Rcode::kFormErr);
   EXPECT_THAT(asked(), ElementsAre(kOne, kOne, kTwo));
-}
-
-TEST_F(ForwarderTest, ASilentUpstreamIsAskedLastForAWhile) {
-  for (int i = 0; i < Forwarder::kMissesToDemote; ++i) {
-    ask(make_query("n" + std::to_string(i)));
-    EXPECT_EQ(sent_[0].upstream, kOne);
-    pass(Forwarder::kHedgeDelay);
-    answer(sent_[1], Rcode::kNxDomain);
-    sent_.clear();
-  }
-  ask(make_query("after"));
-  EXPECT_THAT(asked(), ElementsAre(kTwo));
-  answer(sent_[0], Rcode::kNxDomain);
-  pass(Forwarder::kDemotedFor);
-  sent_.clear();
-  ask(make_query("tried-again"));
-  EXPECT_THAT(asked(), ElementsAre(kOne));
-  pass(Forwarder::kHedgeDelay);
-  answer(sent_[1], Rcode::kNxDomain);
-  sent_.clear();
-  ask(make_query("and-demoted-at-once"));
-  EXPECT_THAT(asked(), ElementsAre(kTwo));
-  answer(sent_[0], Rcode::kNxDomain);
-  pass(Forwarder::kDemotedFor);
-  sent_.clear();
-  ask(make_query("works"));
-  answer(sent_[0], Rcode::kNxDomain);
-  ask(make_query("healthy"));
-  EXPECT_THAT(asked(), ElementsAre(kOne, kOne));
 }
 
 TEST_F(ForwarderTest, OneFlooderDoesNotStarveOthers) {

@@ -157,7 +157,7 @@ TEST_F(DnsServerTest, ALoopEndsAndHurtsNobody) {
   EXPECT_LE(counters().forwarder.queries, 1000U);
 }
 
-TEST_F(DnsServerTest, ASilentAndADeadUpstreamCostLittle) {
+TEST_F(DnsServerTest, AClosedPortCostsNothingAndASilentUpstreamOneTimeout) {
   FakeUpstream silent([](const Query&) { return std::nullopt; });
   FakeUpstream good(address_answer);
   HostPort dead;
@@ -170,11 +170,12 @@ TEST_F(DnsServerTest, ASilentAndADeadUpstreamCostLittle) {
   const Instant start = strand_.call([&] { return clock_.held.emplace(clock_.now()); });
   const Fd udp = one_->connect(SOCK_DGRAM, port);
   ASSERT_TRUE(write_all(udp.get(), query_packet("foreign.example")));
-  // The dead upstream costs none of the server's time, and the silent one only the hedge delay.
   ASSERT_LT(pauses_until([&] { return silent.asked() > 0; }, seconds(60)), seconds(60));
   EXPECT_EQ(good.asked(), 0);
   strand_.call([&] { clock_.held = start + Forwarder::kHedgeDelay; });
   EXPECT_LT(pauses_until([&] { return counters().forwarder.hedged == 2; }, seconds(2)), seconds(2));
+  EXPECT_TRUE(receive(udp.get(), seconds(1)).empty()) << "the silent upstream may still answer";
+  strand_.call([&] { clock_.held = start + Forwarder::kQueryDeadline; });
   const Bytes reply = receive(udp.get(), seconds(60));
   Response response;
   ASSERT_TRUE(parse_response(reply, response));
@@ -182,6 +183,7 @@ TEST_F(DnsServerTest, ASilentAndADeadUpstreamCostLittle) {
   EXPECT_EQ(silent.asked(), 1);
   EXPECT_EQ(counters().forwarder.hedged, 2U);
   strand_.call([&] { clock_.held.reset(); });
+  set_upstreams({dead, good.address()});
   const Fd tcp = one_->connect(SOCK_STREAM, port);
   ASSERT_TRUE(write_all(tcp.get(), framed(query_packet("another.example"))));
   EXPECT_TRUE(read_framed(tcp.get()));
