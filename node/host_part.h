@@ -72,6 +72,8 @@ class HostPart final : public diagnose::ObservedHost {
   HostPart(Strand& strand, const Clock& clock, std::string resolv_conf)
       : strand_(strand), clock_(clock), resolv_conf_(std::move(resolv_conf)) {}
 
+  void watch_name_servers();
+
   Strand& strand_;
   const Clock& clock_;
   const std::string resolv_conf_;
@@ -82,6 +84,7 @@ class HostPart final : public diagnose::ObservedHost {
   std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
   std::unique_ptr<InterimBeacons> interim_beacons_;
   std::unique_ptr<Timer> interim_timer_;
+  std::unique_ptr<Timer> ranges_timer_;
   std::unique_ptr<worker::NameFileStore> name_files_;
   std::unique_ptr<worker::dataplane::ResolverClient> dns_;
   std::unique_ptr<worker::InheritedNamesExpiry> inherited_names_;

@@ -110,6 +110,9 @@ struct ForeignDrop {
   // The interfaces that lose packets now. There are none if the chain drops only an address family
   // that no network uses yet.
   std::set<std::string> links;
+  // ufw may manage none of this table, as with IPV6=no.
+  bool ufw_runs = false;
+  bool ufw_installed = false;
 };
 
 // Returns nothing if no traffic is lost. `legacy_is_default` says which backend the command

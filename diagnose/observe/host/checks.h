@@ -38,8 +38,10 @@ struct NodeView {
   // Nodes behind another router are left out.
   std::vector<PeerAddresses> peers;
   bool encrypts = false;     // The cluster has an encrypted network.
+  bool uses_esp = false;     // One of them is encrypted with ESP.
   bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
   std::vector<NetworkSubnet> subnets;
+  std::vector<NeededAddress> needed;
   std::vector<Prefix> local_pools;
   std::vector<Prefix> default_bridge;  // its subnets
   std::vector<ZonedIp> configured_upstreams;

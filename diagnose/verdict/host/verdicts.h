@@ -89,11 +89,17 @@ struct NetworkSubnet {
   Prefix subnet;
   bool overlay = false;
 };
+// An address outside this host that the host must reach.
+struct NeededAddress {
+  Ip address;
+  std::string owner;  // such as "a name server" or "node h2"
+};
 struct RouteFacts {
-  std::vector<HostRoute> routes;  // without default routes
+  std::vector<HostRoute> routes;
   std::vector<NetworkSubnet> subnets;
   std::vector<Prefix> local_pools;
   std::optional<Prefix> overlay_pool;  // the default pool, while this host is in no cluster
+  std::vector<NeededAddress> needed{};
 };
 Outcome judge_routes(const std::string& host, const RouteFacts& facts);
 

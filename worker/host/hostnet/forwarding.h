@@ -5,8 +5,8 @@
 // that lives as long as the kernel does (below /run), and turned off again when it is not needed;
 // meanwhile the host's table guards (host_table.h): nothing is forwarded that was not before.
 // Turning on IPv6 forwarding makes the kernel ignore router advertisements where accept_ra is 1:
-// those interfaces get 2, so that the host keeps its own routers, and 1 again afterwards. The file
-// names them, a line each.
+// those interfaces get 2, so that the host keeps its own routers, and 1 again afterwards. So does
+// the default for new interfaces. The file names them, a line each.
 //
 // A container runtime that comes later finds forwarding on and relies on it: it stays on for the
 // bridges of such. A second file names those that were there before, and did without.
@@ -19,6 +19,7 @@
 
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/runtime/unique_fd.h"
 #include "base/types/ip.h"
@@ -46,6 +47,9 @@ class Forwarding {
   // Before the guard goes, and after it stands. Nothing when it is as decided.
   Status turn_off(const vxlan::NamespaceFd& host);
   Status turn_on(const vxlan::NamespaceFd& host);
+  // Gives accept_ra 2 to the default, and to those of `interfaces` that have got 1 since forwarding
+  // was turned on, as from udev or ifup. It does nothing unless Shoal has enabled IPv6 forwarding.
+  Status keep_routers_of(const vxlan::NamespaceFd& host, std::vector<std::string> interfaces);
   // Whether the guard is needed.
   bool is_ours() const { return ours_; }
 

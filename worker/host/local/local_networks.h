@@ -108,10 +108,15 @@ class LocalNetworks final : private NetworkDriver {
   // Returns what read_edge_flows() needs (edge_flows.h).
   EdgeOwners edge_owners() const;
 
-  // Returns the subnets that local networks have or are configured to have, and their pools.
+  // Returns the subnets that local networks have or are configured to have, and their pools. The
+  // host's name servers are among the subnets, so that overlays avoid them too.
   manager::LocalRanges ranges() const;
   // `changed` is called whenever ranges() may have changed. It may be empty.
   void watch_ranges(std::function<void()> changed) { on_ranges_ = std::move(changed); }
+  // Nothing announces a new name server, so the owner calls this every few seconds.
+  void review_ranges() const;
+  // Returns the host's name servers that run elsewhere, as host routes.
+  std::vector<Prefix> name_servers() const;
   // Takes the addresses that containers request. Local networks and overlays allocate them last.
   void set_fixed_addresses(std::set<Ip> fixed);
 

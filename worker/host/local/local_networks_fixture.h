@@ -28,7 +28,8 @@ class LocalNetworksTest : public testing::Test {
                      const bool meant = in_cluster_ && (in_cluster_->spec.name == reference ||
                                                         in_cluster_->id.view() == reference);
                      return meant ? in_cluster_ : std::nullopt;
-                   }});
+                   },
+                   [this] { return name_servers_; }});
     kernel_.on_departed = [this](const EndpointId& id) { local_->on_endpoint_departed(id); };
     local_->configure(settings_);
     const Status started = local_->start(disk_.networks, disk_.endpoints, kernel_.routes);
@@ -99,6 +100,7 @@ class LocalNetworksTest : public testing::Test {
   SeededRng rng_{1};
   Sandboxes sandboxes_{fakes::sandbox_ports(loop_, resolvers_, rng_)};
   std::vector<Prefix> cluster_subnets_;
+  std::vector<Ip> name_servers_;
   std::optional<manager::Network> in_cluster_;
   LocalSettings settings_;
   std::unique_ptr<LocalNetworks> local_;

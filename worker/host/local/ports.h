@@ -74,6 +74,8 @@ struct LocalPorts {
   std::function<std::unique_ptr<Timer>()> make_timer;
   // Looks up a network of the cluster by name, ID or ID prefix. It may be empty.
   std::function<std::optional<manager::Network>(const std::string&)> cluster_network{};
+  // Returns the name servers that this host uses now. It may be empty.
+  std::function<std::vector<Ip>()> name_servers{};
 };
 
 }  // namespace shoal::worker
