@@ -46,7 +46,8 @@ struct ManagerConfig {
   HostPort control_address;  // where other managers and workers reach this one's cluster port
   IdentityFiles identity;    // must hold a manager's certificate before a service is called
   std::string unlock_key;    // of a locked state; else empty
-  LifeSigns* life_signs = nullptr;  // of the nodes; may be null
+  LifeSigns* life_signs = nullptr;         // of the nodes; may be null
+  std::function<void()> on_lock_change{};  // Autolock was turned on or off. It runs on the strand.
 };
 
 // A backup to go on from, and who does.

@@ -290,6 +290,7 @@ void ManagerImpl::follow_unlock_key() {
     const bool locked = !data_key_.unlock_key().empty();
     if (locked != was_locked) {
       log::info("manager", "autolock changed autolock={}", locked ? "on" : "off");
+      if (config_.on_lock_change) config_.on_lock_change();
     }
     data_key_error_.clear();
     return;

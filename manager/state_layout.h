@@ -10,6 +10,8 @@ namespace shoal::manager {
 // Each store has a key of its own, so that a record of one never opens in another.
 inline constexpr std::string_view kRaftKey = "raft log";
 inline constexpr std::string_view kTablesKey = "tables";
+// The node derives from this key what it must know only while the manager is unlocked.
+inline constexpr std::string_view kNodeSecretKey = "node";
 
 inline std::string raft_path(const std::string& state_dir) { return state_dir + "/raft"; }
 inline std::string tables_path(const std::string& state_dir) { return state_dir + "/tables"; }

@@ -9,6 +9,7 @@
 #include <stop_token>
 #include <vector>
 
+#include "base/crypto/crypto.h"
 #include "base/rpc/listener.h"
 #include "manager/manager.h"
 #include "node/identity/identity.h"
@@ -31,7 +32,8 @@ class ManagerPart {
                                                    manager::LifeSigns& life_signs, Strand& strand,
                                                    Clock& clock, Rng& rng,
                                                    std::shared_ptr<grpc::Service> image_supply,
-                                                   TakeStream take_stream);
+                                                   TakeStream take_stream,
+                                                   std::function<void()> on_lock_change);
   // Stops; what is on disk stays.
   ~ManagerPart();
 
@@ -51,6 +53,7 @@ class ManagerPart {
   manager::Manager& manager() { return *manager_; }
 
   // Any thread.
+  const crypto::Key& secret() const { return secret_; }  // See identity/sealed_key.h.
   void disconnect_all() { listener_->disconnect_all(); }
   uint64_t connections_refused() const { return listener_->refused(); }
 
@@ -67,6 +70,7 @@ class ManagerPart {
   std::unique_ptr<manager::Manager> manager_;
   const std::string state_dir_;  // the node's
   Strand& strand_;
+  crypto::SecretKey secret_;
   std::shared_ptr<grpc::Service> image_supply_;
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<Listener> listener_;

@@ -15,6 +15,7 @@
 #include "diagnose/observe/host.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
+#include "manager/state_layout.h"
 #include "model/ingress.h"
 #include "node/context.h"
 #include "node/host/overlay_removal.h"
@@ -91,14 +92,28 @@ class RealDisk final : public membership::DiskSteps {
         manager::keep_superseded(manager_dir_, manager::Superseded::kForced, clock_.wall()));
   }
   void expire_manager_copies() override { manager::expire_superseded(manager_dir_, clock_.wall()); }
-  std::optional<Damaged> newest_damaged_state() override {
+  std::optional<Damaged> newest_damaged_state(const std::string& unlock_key) override {
     const auto path = manager::newest_superseded(manager_dir_, manager::Superseded::kDamaged);
     if (!path) return std::nullopt;
-    return Damaged{*path, manager::Manager::is_locked(*path)};
+    return Damaged{*path, manager::Manager::is_locked(*path) &&
+                              !manager::DataKey::load(manager::key_path(*path), unlock_key)};
   }
-  Result<Snapshot> salvage(const std::string& path) override {
-    manager::Restoration state = SHOAL_TRY(manager::salvage_state(path, ""));
+  Result<Snapshot> salvage(const std::string& path, const std::string& unlock_key) override {
+    manager::Restoration state = SHOAL_TRY(manager::salvage_state(path, unlock_key));
     return Snapshot{std::move(state.objects), state.index, state.term};
+  }
+  Status lock_old_copies(const std::string& unlock_key) override {
+    Status locked = manager::lock_superseded(manager_dir_, unlock_key);
+    if (locked) locked = remove_damaged_identities(paths_.state_dir);
+    if (locked) {
+      copies_health_.clear();
+    } else {
+      copies_health_.raise(
+          {"autolock-incomplete",
+           "an old copy of this manager's keys is not encrypted (" + locked.error().message + ")",
+           "correct this, and shoald retries by itself"});
+    }
+    return locked;
   }
   bool is_from_other_host() override {
     return read_state_origin(paths_.state_dir, clock_.wall()).kind ==
@@ -117,6 +132,7 @@ class RealDisk final : public membership::DiskSteps {
   const Paths& paths_;
   const std::string manager_dir_;
   const Clock& clock_;
+  health::Source copies_health_;
 };
 
 class RealWorker final : public membership::WorkerSteps {
@@ -264,9 +280,10 @@ class RealManager final : public membership::ManagerSteps {
         if (c.worker) c.worker->accept_stream(std::move(*held));
       });
     };
-    std::unique_ptr<ManagerPart> opened = SHOAL_TRY(ManagerPart::open(
-        identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
-        worker::make_supply_service(*c.image_supply, make_image_admission(c)), take_stream));
+    std::unique_ptr<ManagerPart> opened = SHOAL_TRY(
+        ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
+                          worker::make_supply_service(*c.image_supply, make_image_admission(c)),
+                          take_stream, [&c] { c.queue([&c] { c.member.follow_autolock(); }); }));
     c.on_strand([&] {
       c.manager.swap(opened);
       c.parts.manager = &raw().local_cluster();
@@ -290,8 +307,13 @@ class RealManager final : public membership::ManagerSteps {
 
   membership::ManagerView view() override {
     manager::ManagerStatus status;
-    context_.on_strand([&] { status = raw().status(); });
-    membership::ManagerView out{status.successor.has_value(), status.generation};
+    membership::ManagerView out;
+    context_.on_strand([&] {
+      status = raw().status();
+      out.unlock_key = raw().unlock_key();
+    });
+    out.has_successor = status.successor.has_value();
+    out.generation = status.generation;
     out.node_version = status.node_version;
     const auto self =
         std::ranges::find(status.members, status.raft_id, &manager::ManagerStatus::Member::raft_id);
@@ -315,6 +337,12 @@ class RealManager final : public membership::ManagerSteps {
       state->self.addresses = addresses_of(identity);
     }
     return part().refound(std::move(state), kBootstrapTimeout, stopping());
+  }
+  Result<Renewed> own_certificate(const Identity& identity) override {
+    return node::own_certificate(context_, identity);
+  }
+  Result<Identity> protect(const Identity& identity) override {
+    return protect_with_own_state(context_, identity);
   }
   std::string halt() override {
     std::string key;
@@ -382,9 +410,12 @@ class RealDaemon final : public membership::DaemonSteps {
   Result<Renewed> renew_certificate(const std::vector<HostPort>& managers) override {
     SHOAL_TRY(manager::check_dates(context_.member.self().certificate, "this node's certificate",
                                    context_.clock.wall()));
-    return node::renew_certificate(identity_files(context_.paths.state_dir), managers,
-                                   kCertificateDeadline, context_.clock,
-                                   context_.role_work.token());
+    return node::renew_certificate(context_.member.self(), managers, kCertificateDeadline,
+                                   context_.clock, context_.role_work.token());
+  }
+  Result<Renewed> prove_unlock(const std::vector<HostPort>& managers,
+                               const std::string& unlock_key) override {
+    return node::prove_unlock(context_, managers, unlock_key);
   }
   void schedule_renewal() override { context_.keeper->wake(); }
 

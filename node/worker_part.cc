@@ -5,6 +5,7 @@
 #include "diagnose/observe/host.h"
 #include "gossip/driver/sockets.h"
 #include "node/identity/host_record.h"
+#include "node/identity/live_files.h"
 #include "node/identity/tunnel_key.h"
 #include "worker/overlay/paths/path_monitor.h"
 #include "worker/overlay/paths/probe_sockets.h"
@@ -157,7 +158,7 @@ worker::AssemblyPorts WorkerPart::make_ports() {
                                paths.generation()](const worker::GenerationFence::Record& record) {
     return write_file_atomic(path, worker::encode_generation(record), 0600, Outlives::kProcess);
   };
-  ports.connect = worker::grpc_channels(identity_files(paths.state_dir));
+  ports.connect = worker::grpc_channels(live_identity_files());
   ports.source_towards = diagnose::address_towards;
   ports.open_gossip =
       std::bind_front(gossip::open_sockets, std::ref(env_.strand), std::ref(env_.clock));

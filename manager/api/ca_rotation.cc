@@ -7,6 +7,7 @@
 #include "base/types/error_reason.h"
 #include "manager/control/commands.h"
 #include "manager/security/token.h"
+#include "manager/security/unlock_proof.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 
@@ -98,6 +99,20 @@ std::vector<HealthWarning> down_node_warnings(const Store& store, const Cluster&
                        name + "`"});
   }
   return out;
+}
+
+std::vector<HealthWarning> autolock_warnings(const Store& store, const Cluster& cluster) {
+  if (cluster.unlock_key.empty()) return {};
+  std::vector<const Node*> older = store.nodes();
+  std::erase_if(older, [](const Node* node) {
+    return node->spec.role != Role::kManager ||
+           node->description.state_version >= kSealedManagerKeyVersion;
+  });
+  if (older.empty()) return {};
+  return {{"autolock-incomplete",
+           "autolock does not protect the managers' keys, because an older shoald runs on " +
+               node_names(store, older),
+           "upgrade and unlock these managers"}};
 }
 
 }  // namespace
@@ -193,10 +208,15 @@ void CaSupervisor::stop() {
 void CaSupervisor::check() {
   const Store& store = replica_.store();
   const Cluster* cluster = store.cluster();
-  if (cluster == nullptr || !replica_.is_leader()) return health_.clear();
+  if (cluster == nullptr) return health_.clear();
+  std::vector<HealthWarning> warnings = autolock_warnings(store, *cluster);
+  if (!replica_.is_leader()) return health_.set(std::move(warnings));
   std::vector<const Node*> pending;
   if (cluster->ca_rotation) pending = nodes_with_other_roots(store);
-  health_.set(down_node_warnings(store, *cluster, pending, replica_.wall()));
+  for (HealthWarning& each : down_node_warnings(store, *cluster, pending, replica_.wall())) {
+    warnings.push_back(std::move(each));
+  }
+  health_.set(std::move(warnings));
   if (cluster->ca_rotation && pending.empty()) finish_rotation(*cluster->ca_rotation);
 }
 

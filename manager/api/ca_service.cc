@@ -4,6 +4,7 @@
 
 #include "base/crypto/crypto.h"
 #include "manager/api/call_context.h"
+#include "manager/api/certificate_grant.h"
 #include "manager/control/commands.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/security/token.h"
@@ -12,6 +13,23 @@
 
 namespace shoal::manager {
 namespace {
+
+// A forwarded renewal has this if the node showed a worker's certificate. Its value is "worker",
+// followed by that certificate's lock digest.
+constexpr char kShownMetadata[] = "shoal-shown";
+constexpr std::string_view kShownWorker = "worker";
+
+// Returns the claims of the certificate with which the renewing node has authenticated itself.
+NodeCertificateClaims shown_in(const grpc::CallbackServerContext& context, const Caller& caller,
+                               const NodeId& node, bool forwarded) {
+  if (!forwarded) {
+    const auto info = read_certificate(peer_certificate(context.auth_context()));
+    return info ? info->claims : NodeCertificateClaims{};
+  }
+  const std::string shown = metadata_of(context, kShownMetadata);
+  if (!shown.starts_with(kShownWorker)) return {node, caller.cluster, Role::kManager};
+  return {node, caller.cluster, Role::kWorker, shown.substr(kShownWorker.size())};
+}
 
 void finish(grpc::ServerUnaryReactor* reactor, const Status& status) {
   reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
@@ -126,7 +144,7 @@ bool CaService::allow_issue(const std::string& token) {
 }
 
 Status CaService::check_issue(const ca::IssueCertificateRequest& request) {
-  if (request.csr().size() > kMaxCsrBytes) {
+  if (request.csr().size() + request.worker_key().ByteSizeLong() > kMaxCsrBytes) {
     return invalid_argument("the certificate request is longer than 16 KiB");
   }
   if (request.token().size() > kMaxTokenBytes) {
@@ -193,18 +211,18 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
     // An earlier try of this very call made the node.
     if (replica_.store().node(id) != nullptr) {
       const auto role = role_of_token(request.token());
-      return done(role ? sign_joiner(request.csr(), id, *response) : Status(role.error()));
+      return done(role ? sign_joiner(request, id, *response) : Status(role.error()));
     }
     change(replica_, build, [this, id, &request, response, done](const Result<Answer>& answer) {
       if (!answer && answer.error().code == ErrorClass::kUnauthenticated) ++bad_tokens_;
       // The earlier try may also have been ahead of this one in the log.
       const bool exists = answer || answer.error().code == ErrorClass::kAlreadyExists;
-      done(exists ? sign_joiner(request.csr(), id, *response) : Status(answer.error()));
+      done(exists ? sign_joiner(request, id, *response) : Status(answer.error()));
     });
   });
 }
 
-Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
+Status CaService::sign_joiner(const ca::IssueCertificateRequest& request, const NodeId& id,
                               ca::IssueCertificateResponse& response) const {
   const Store& store = replica_.store();
   const Node* node = store.node(id);
@@ -213,7 +231,10 @@ Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
   if (has_joined(*node)) {
     return conflict("node " + id.str() + " has already joined with this request: join again");
   }
-  response.set_certificate(SHOAL_TRY(sign(csr, id, node->spec.role)));
+  const ca::RenewCertificateResponse granted = SHOAL_TRY(grant_certificates(
+      *store.cluster(), *node, {}, request.csr(), request.worker_key(), replica_.wall()));
+  response.set_certificate(granted.certificate());
+  response.set_worker_certificate(granted.worker_certificate());
   response.set_node_id(id.str());
   response.set_cluster_id(store.cluster()->id.str());
   response.set_role(wire::to_wire(node->spec.role));
@@ -262,16 +283,20 @@ grpc::ServerUnaryReactor* CaService::RenewCertificate(grpc::CallbackServerContex
   call.forwarded = caller.authenticated && caller.role == Role::kManager && is_id(behalf);
   const NodeId node = call.forwarded ? NodeId(behalf) : caller.node;
   call.metadata[kOnBehalfOfMetadata] = node.str();
+  const NodeCertificateClaims shown = shown_in(*context, caller, node, call.forwarded);
+  if (shown.role == Role::kWorker) {
+    call.metadata[kShownMetadata] = std::string(kShownWorker) + shown.lock_digest;
+  }
   call.remote = remote_try<ca::Ca>(
       [](auto* async, auto... arguments) { async->RenewCertificate(std::move(arguments)...); },
       request, response);
-  call.local = [this, caller, node, request, response](const LeaderCalls::Call& now,
-                                                       const StatusDone& done) {
+  call.local = [this, caller, shown, request, response](const LeaderCalls::Call& now,
+                                                        const StatusDone& done) {
     const NodeId forwarder = now.forwarded ? caller.node : NodeId();
-    replica_.read([this, forwarder, node, request, response, done](const Status& status) {
+    replica_.read([this, forwarder, shown, request, response, done](const Status& status) {
       const Status allowed = status ? admit_forwarder(replica_.store(), forwarder) : status;
       if (!allowed) return done(allowed);
-      renew(request->csr(), response, node, done);
+      renew(shown, request->csr(), request->worker_key(), response, done);
     });
   };
   call.done = [reactor](const Status& status) { finish(reactor, status); };
@@ -279,7 +304,7 @@ grpc::ServerUnaryReactor* CaService::RenewCertificate(grpc::CallbackServerContex
     Status allowed = admit(replica_.store(), caller, Method::kRenewCertificate);
     if (allowed) allowed = check_issuer(peer_certificate(context->auth_context()), call.forwarded);
     if (!allowed) return finish(reactor, allowed);
-    if (request->csr().size() > kMaxCsrBytes) {
+    if (request->ByteSizeLong() > kMaxCsrBytes) {
       return finish(reactor, invalid_argument("the certificate request is longer than 16 KiB"));
     }
     calls_.start(call);
@@ -305,38 +330,61 @@ grpc::ServerUnaryReactor* CaService::RecoverCertificate(
       if (!verdict) return done(verdict.error());
       response->set_challenge(verdict->challenge);
       if (!verdict->challenge.empty()) return done(ok_status());
-      renew(request->csr(), response->mutable_renewed(), verdict->node, done);
+      const auto shown = read_certificate(request->certificate());
+      if (!shown) return done(shown.error());
+      renew(shown->claims, request->csr(), request->worker_key(), response->mutable_renewed(),
+            done);
     });
   };
   call.done = [reactor](const Status& status) { finish(reactor, status); };
   post(reactor, [this, reactor, request, call = std::move(call)] {
-    if (!recoveries_.allow(clock_.now())) {
-      ++flooded_;
-      return finish(reactor, resource_exhausted("too many nodes are renewing expired certificates "
-                                                "at the same time: try again"));
-    }
-    if (request->ByteSizeLong() > kMaxCsrBytes) {
-      ++ill_formed_;
-      return finish(reactor, invalid_argument("the certificate request is longer than 16 KiB"));
-    }
-    calls_.start(call);
+    const Status admitted = admit_without_certificate(*request);
+    admitted ? calls_.start(call) : finish(reactor, admitted);
   });
   return reactor;
 }
 
-void CaService::renew(const std::string& csr, ca::RenewCertificateResponse* response,
-                      const NodeId& id, const StatusDone& done) {
+// The managers may have no quorum without the caller, so this replica decides.
+grpc::ServerUnaryReactor* CaService::UnlockCertificate(grpc::CallbackServerContext* context,
+                                                       const ca::UnlockCertificateRequest* request,
+                                                       ca::RenewCertificateResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  post(reactor, [this, reactor, request, response] {
+    const auto grant = [&]() -> Status {
+      SHOAL_TRY(admit_without_certificate(*request));
+      *response = SHOAL_TRY(grant_unlock(replica_.store(), *request, replica_.wall()));
+      return ok_status();
+    };
+    finish(reactor, grant());
+  });
+  return reactor;
+}
+
+Status CaService::admit_without_certificate(const google::protobuf::Message& request) {
+  if (!recoveries_.allow(clock_.now())) {
+    ++flooded_;
+    return resource_exhausted(
+        "too many nodes are renewing expired certificates at the same time: try again");
+  }
+  if (request.ByteSizeLong() <= kMaxCsrBytes) return ok_status();
+  ++ill_formed_;
+  return invalid_argument("the certificate request is longer than 16 KiB");
+}
+
+void CaService::renew(const NodeCertificateClaims& shown, const std::string& csr,
+                      const ca::WorkerKeyRequest& worker_key,
+                      ca::RenewCertificateResponse* response, const StatusDone& done) {
+  const NodeId& id = shown.node;
   const Node* node = replica_.store().node(id);
   if (node == nullptr) {
     return done(permission_denied(
         "node " + id.str() + " was removed from the cluster: its certificate cannot be renewed"));
   }
+  auto granted = grant_certificates(*replica_.store().cluster(), *node, shown, csr, worker_key,
+                                    replica_.wall());
+  if (!granted) return done(granted.error());
+  *response = std::move(*granted);
   const Role role = node->spec.role;
-  auto certificate = sign(csr, id, role);
-  if (!certificate) return done(certificate.error());
-  response->set_certificate(*certificate);
-  response->set_root_certificate(replica_.store().cluster()->trusted_roots());
-  response->set_role(wire::to_wire(role));
   if (node->certified_role == role) return done(ok_status());
   replica_.propose(
       {replica_.wall(), replica_.rng().next(), UpdateNode{.id = id, .certified_role = role}},

@@ -66,6 +66,9 @@ class CaService final : public ca::Ca::CallbackService {
   grpc::ServerUnaryReactor* RecoverCertificate(grpc::CallbackServerContext* context,
                                                const ca::RecoverCertificateRequest* request,
                                                ca::RecoverCertificateResponse* response) override;
+  grpc::ServerUnaryReactor* UnlockCertificate(grpc::CallbackServerContext* context,
+                                              const ca::UnlockCertificateRequest* request,
+                                              ca::RenewCertificateResponse* response) override;
 
  private:
   void post(grpc::ServerUnaryReactor* reactor, std::function<void()> work);
@@ -74,11 +77,13 @@ class CaService final : public ca::Ca::CallbackService {
   Result<Role> role_of_token(const std::string& token) const;
   void issue(const ca::IssueCertificateRequest& request, ca::IssueCertificateResponse* response,
              const std::string& request_id, const NodeId& forwarder, const StatusDone& done);
-  Status sign_joiner(const std::string& csr, const NodeId& id,
+  Status sign_joiner(const ca::IssueCertificateRequest& request, const NodeId& id,
                      ca::IssueCertificateResponse& response) const;
   Status check_issuer(const std::string& certificate, bool forwarded) const;
+  Status admit_without_certificate(const google::protobuf::Message& request);
   // On the leader, after a read.
-  void renew(const std::string& csr, ca::RenewCertificateResponse* response, const NodeId& node,
+  void renew(const NodeCertificateClaims& shown, const std::string& csr,
+             const ca::WorkerKeyRequest& worker_key, ca::RenewCertificateResponse* response,
              const StatusDone& done);
   Result<std::string> sign(const std::string& csr, const NodeId& node, Role role) const;
 

@@ -1,6 +1,8 @@
 // The leader's decisions about expired certificates and about rotating the root CA.
 #include "manager/api/ca_rotation.h"
+#include "manager/api/certificate_grant.h"
 #include "manager/api/certificate_recovery.h"
+#include "manager/security/unlock_proof.h"
 #include "manager/store/store_fixture.h"
 #include "model/security/x509.h"
 
@@ -93,6 +95,97 @@ class CaTest : public ::testing::Test, public Replica {
   SeededRng rng_{1};
   CertificateRecovery recovery_{*this};
 };
+
+// h2 is a manager in a cluster with autolock, and holds only its worker's certificate.
+class LockedManager : public CaTest {
+ protected:
+  LockedManager() {
+    apply(SetUnlockKey{unlock_key_});
+    apply(UpdateNode{.id = worker_,
+                     .spec = NodeSpec{.role = Role::kManager},
+                     .raft_id = 7,
+                     .certified_role = Role::kManager});
+    report("h2", {});
+    held_ = issue_certificate(*store_.cluster(), key_.csr, worker_, Role::kWorker, now_,
+                              lock_digest_of(proof_))
+                .value();
+  }
+
+  static Role role_in(const std::string& certificate) {
+    return read_certificate(certificate)->claims.role;
+  }
+  ca::RenewCertificateResponse renew(const std::string& shown) {
+    ca::WorkerKeyRequest second;
+    second.set_csr(make_signing_request()->csr);
+    second.set_lock_digest(lock_digest_of("chosen by the caller"));
+    return grant_certificates(*store_.cluster(), *store_.node(worker_),
+                              read_certificate(shown)->claims, key_.csr, second, now_)
+        .value();
+  }
+  std::string unlock(const std::string& proof, const std::string& private_key) {
+    ca::UnlockCertificateRequest request;
+    request.set_certificate(held_);
+    request.set_csr(key_.csr);
+    request.set_proof(proof);
+    request.set_signature(sign_recovery(private_key, proof, key_.csr).value());
+    const auto granted = grant_unlock(store_, request, now_);
+    if (!granted) return granted.error().message;
+    return role_in(granted->certificate()) == Role::kManager ? "manager" : "worker";
+  }
+  std::string unlock(const std::string& proof) { return unlock(proof, key_.private_key); }
+
+  const std::string unlock_key_ = std::string(32, 'k');
+  const std::string proof_ = proof_of_state({});
+  const SigningRequest key_ = make_signing_request().value();
+  std::string held_;
+};
+
+TEST_F(LockedManager, ARenewalGivesAWorkersCertificateWithTheSameDigest) {
+  const ca::RenewCertificateResponse renewed = renew(held_);
+  EXPECT_EQ(role_in(renewed.certificate()), Role::kWorker);
+  EXPECT_EQ(renewed.role(), common::ROLE_MANAGER);
+  EXPECT_EQ(renewed.worker_certificate(), "");
+  EXPECT_EQ(read_certificate(renewed.certificate())->claims.lock_digest, lock_digest_of(proof_));
+}
+
+TEST_F(LockedManager, APromotionOrTheEndOfAutolockGivesAManagersCertificate) {
+  apply(UpdateNode{.id = worker_, .raft_id = 0});
+  const ca::RenewCertificateResponse promoted = renew(held_);
+  EXPECT_EQ(role_in(promoted.certificate()), Role::kManager);
+  EXPECT_EQ(role_in(promoted.worker_certificate()), Role::kWorker);
+  apply(UpdateNode{.id = worker_, .raft_id = 8});
+  EXPECT_EQ(role_in(renew(promoted.certificate()).certificate()), Role::kManager);
+  EXPECT_EQ(role_in(renew(promoted.worker_certificate()).certificate()), Role::kWorker);
+  apply(SetUnlockKey{});
+  EXPECT_EQ(role_in(renew(held_).certificate()), Role::kManager);
+  EXPECT_EQ(renew(held_).worker_certificate(), "");
+}
+
+TEST_F(LockedManager, OnlyAProofAndTheWorkersKeyTogetherUnlock) {
+  EXPECT_EQ(unlock(proof_), "manager");
+  EXPECT_EQ(unlock(proof_of_unlock_key(unlock_key_, worker_)), "manager");
+  for (const std::string& wrong :
+       {std::string(), lock_digest_of(proof_), proof_of_unlock_key(unlock_key_, self_)}) {
+    EXPECT_THAT(unlock(wrong), HasSubstr("invalid unlock key"));
+  }
+  EXPECT_THAT(unlock(proof_, make_signing_request()->private_key), HasSubstr("not signed"));
+  apply(UpdateNode{.id = worker_, .spec = NodeSpec{}, .raft_id = 0});
+  EXPECT_THAT(unlock(proof_), HasSubstr("not a known manager"));
+}
+
+TEST_F(LockedManager, TheProofOfTheStateOutlastsRotationsAndTheExpiry) {
+  apply(SetUnlockKey{std::string(32, 'n')});
+  ASSERT_EQ(rotate(), "");
+  const std::string renewed = renew(held_).certificate();
+  report("h1", {});
+  report("h2", {});
+  apply(finish());
+  EXPECT_THAT(unlock(proof_), HasSubstr("current root CA"));
+  held_ = renewed;
+  now_ = now_ + 2 * kValidity;
+  EXPECT_EQ(unlock(proof_), "manager");
+  EXPECT_THAT(unlock(proof_of_unlock_key(unlock_key_, worker_)), HasSubstr("invalid unlock key"));
+}
 
 TEST_F(CaTest, AProofWorksOnceAndOnlyForItsSigningRequest) {
   const KeyPair identity = renew_worker();

@@ -13,6 +13,8 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
+#include "manager/security/data_key.h"
+#include "manager/state_layout.h"
 
 namespace shoal::manager {
 namespace {
@@ -133,6 +135,26 @@ void expire_superseded(const std::string& manager_dir, WallTime now) {
       log::info("manager", "removed superseded manager state path={}", copy.path.string());
     }
   }
+}
+
+Status lock_superseded(const std::string& manager_dir, const std::string& unlock_key) {
+  Status first = ok_status();
+  std::error_code absent;
+  for (const auto& entry : std::filesystem::directory_iterator(copies_of(manager_dir), absent)) {
+    if (entry.is_symlink(absent)) continue;
+    // A key that is locked already, missing or damaged does not load.
+    Result<DataKey> key = DataKey::load(key_path(entry.path().string()), "");
+    if (!key) continue;
+    const Status locked = key->follow(unlock_key, UINT64_MAX);
+    if (locked) {
+      log::info("manager",
+                "locked the superseded manager state with the current unlock key path={}",
+                entry.path().string());
+    } else if (first) {
+      first = locked;
+    }
+  }
+  return first;
 }
 
 }  // namespace shoal::manager

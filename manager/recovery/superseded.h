@@ -34,4 +34,8 @@ std::optional<std::string> newest_superseded(const std::string& manager_dir, Sup
 // Removes the copies that are older than kSupersededLifetime, and nothing that has another name.
 void expire_superseded(const std::string& manager_dir, WallTime now);
 
+// Locks each copy whose data key is in the clear, including renamed copies. Such a copy gives the
+// CA key to anyone who has the disk. It goes on after a failure, and returns the first.
+Status lock_superseded(const std::string& manager_dir, const std::string& unlock_key);
+
 }  // namespace shoal::manager

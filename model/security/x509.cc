@@ -304,6 +304,7 @@ Result<std::string> sign_node_certificate(const KeyPair& root, std::string_view 
   SHOAL_TRY(add_name(subject, "O", claims.cluster.str()));
   SHOAL_TRY(add_name(subject, "OU", unit_of(claims.role)));
   SHOAL_TRY(add_name(subject, "CN", claims.node.str()));
+  if (!claims.lock_digest.empty()) SHOAL_TRY(add_name(subject, "dnQualifier", claims.lock_digest));
   X509_set_issuer_name(certificate.get(), X509_get_subject_name(issuer.get()));
   const std::string names =
       "DNS:" + claims.node.str() + ",DNS:" + std::string(unit_of(claims.role));
@@ -320,12 +321,13 @@ Result<std::string> sign_node_certificate(const KeyPair& root, std::string_view 
 }
 
 Result<std::string> issue_certificate(const Cluster& cluster, std::string_view csr,
-                                      const NodeId& node, Role role, WallTime now) {
+                                      const NodeId& node, Role role, WallTime now,
+                                      const std::string& lock_digest) {
   const auto& rotation = cluster.ca_rotation;
   const KeyPair root = rotation ? KeyPair{rotation->root_certificate, rotation->root_key}
                                 : KeyPair{cluster.root_certificate, cluster.root_key};
-  std::string chain = SHOAL_TRY(sign_node_certificate(root, csr, {node, cluster.id, role},
-                                                      cluster.node_certificate_validity, now));
+  std::string chain = SHOAL_TRY(sign_node_certificate(
+      root, csr, {node, cluster.id, role, lock_digest}, cluster.node_certificate_validity, now));
   if (rotation) chain += rotation->cross_certificate;
   return chain;
 }
@@ -341,7 +343,8 @@ Result<CertificateInfo> read_certificate(std::string_view pem) {
     return invalid_argument("not a node certificate");
   }
   CertificateInfo info;
-  info.claims = {*node, *cluster, is_manager ? Role::kManager : Role::kWorker};
+  info.claims = {*node, *cluster, is_manager ? Role::kManager : Role::kWorker,
+                 name_entry(subject, NID_dnQualifier)};
   info.not_before = wall_time(X509_get0_notBefore(certificate.get()));
   info.issued_at = info.not_before + kMaxClockSkew;
   info.not_after = wall_time(X509_get0_notAfter(certificate.get()));

@@ -29,6 +29,9 @@ struct NodeCertificateClaims {
   NodeId node;
   ClusterId cluster;
   Role role = Role::kWorker;
+  // Only a manager's worker's certificate has it, as the subject's dnQualifier. See
+  // manager/security/unlock_proof.h.
+  std::string lock_digest{};
 };
 
 struct CertificateInfo {
@@ -57,7 +60,8 @@ Result<std::string> sign_node_certificate(const KeyPair& root, std::string_view 
 // Signs with the cluster's newest root. During a rotation, the cross certificate follows the node's
 // certificate, so that nodes that know only the old root accept it.
 Result<std::string> issue_certificate(const Cluster& cluster, std::string_view csr,
-                                      const NodeId& node, Role role, WallTime now);
+                                      const NodeId& node, Role role, WallTime now,
+                                      const std::string& lock_digest = {});
 // kInvalidArgument when the PEM is not a node certificate of a Shoal cluster.
 Result<CertificateInfo> read_certificate(std::string_view certificate);
 // kUnauthenticated when `certificate` was not signed by one of `roots` or is not valid at `now`.

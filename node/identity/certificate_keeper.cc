@@ -42,14 +42,10 @@ std::optional<HealthWarning> diagnose_roots(const diagnose::ManagerProbe& probe,
 
 }  // namespace
 
-CertificateKeeper::CertificateKeeper(Ports ports, std::string state_dir, Clock& clock, Rng& rng,
-                                     std::stop_token stop)
-    : ports_(std::move(ports)),
-      state_dir_(std::move(state_dir)),
-      clock_(clock),
-      rng_(rng),
-      stop_(std::move(stop)),
-      thread_([this] { run(); }) {}
+CertificateKeeper::CertificateKeeper(Ports ports, Clock& clock, Rng& rng, std::stop_token stop)
+    : ports_(std::move(ports)), clock_(clock), rng_(rng), stop_(std::move(stop)), thread_([this] {
+        run();
+      }) {}
 
 void CertificateKeeper::wake() {
   const std::lock_guard lock(mutex_);
@@ -172,22 +168,19 @@ bool CertificateKeeper::renew_if_needed(const View& view) {
 Result<Renewed> CertificateKeeper::obtain(const View& view, bool valid, bool due) {
   const Identity& identity = view.identity;
   if (valid) {
-    Result<Renewed> renewed = renew_certificate(identity_files(state_dir_), view.managers,
-                                                Duration::zero(), clock_, stop_);
+    Result<Renewed> renewed =
+        renew_certificate(identity, view.managers, Duration::zero(), clock_, stop_);
     if (renewed || (!due && renewed.error().code != ErrorClass::kUnauthenticated)) return renewed;
     // The managers may have no quorum, or the certificate may have expired by their clocks.
-    Result<Renewed> other =
-        view.runs_manager
-            ? ports_.sign_locally(identity)
-            : recover_certificate({identity.certificate, identity.private_key},
-                                  identity.root_certificate, view.managers, clock_, stop_);
+    Result<Renewed> other = view.runs_manager
+                                ? ports_.sign_locally(identity)
+                                : recover_certificate(identity, view.managers, clock_, stop_);
     return other ? other : renewed;
   }
   if (view.runs_manager) {
     if (Result<Renewed> own = ports_.sign_locally(identity)) return own;
   }
-  return recover_certificate({identity.certificate, identity.private_key},
-                             identity.root_certificate, view.managers, clock_, stop_);
+  return recover_certificate(identity, view.managers, clock_, stop_);
 }
 
 // Each round asks the managers that have a warning, and one more that may deserve one.

@@ -43,8 +43,7 @@ class CertificateKeeper {
   };
 
   // The thread is idle until the first wake(), and ends when `stop` is requested.
-  CertificateKeeper(Ports ports, std::string state_dir, Clock& clock, Rng& rng,
-                    std::stop_token stop);
+  CertificateKeeper(Ports ports, Clock& clock, Rng& rng, std::stop_token stop);
   ~CertificateKeeper() { join(); }
 
   void wake();
@@ -75,7 +74,6 @@ class CertificateKeeper {
   void publish();
 
   const Ports ports_;
-  const std::string state_dir_;
   Clock& clock_;
   Rng& rng_;
   const std::stop_token stop_;

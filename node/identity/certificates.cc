@@ -10,6 +10,8 @@
 #include "base/types/backoff.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
+#include "node/identity/live_files.h"
+#include "node/identity/sealed_key.h"
 #include "proto/ca.grpc.pb.h"
 #include "worker/session/stream.h"
 
@@ -133,6 +135,39 @@ Status check_clock(const diagnose::ManagerProbe& probe, WallTime now) {
   return root;
 }
 
+// The two keys that a node offers. The managers certify the second only for a manager with
+// autolock.
+struct NewKeys {
+  manager::SigningRequest main;
+  manager::SigningRequest worker;
+};
+
+template <typename Request>
+Result<NewKeys> offer_new_keys(Request& request, const std::string& lock_digest) {
+  NewKeys keys;
+  keys.main = SHOAL_TRY(manager::make_signing_request());
+  keys.worker = SHOAL_TRY(manager::make_signing_request());
+  request.set_csr(keys.main.csr);
+  request.mutable_worker_key()->set_csr(keys.worker.csr);
+  request.mutable_worker_key()->set_lock_digest(lock_digest);
+  return keys;
+}
+
+Result<Renewed> renewal_in(const ca::RenewCertificateResponse& response, const NewKeys& keys,
+                           WallTime now) {
+  Renewed out = SHOAL_TRY(checked_renewal(response.certificate(), keys.main.private_key,
+                                          response.root_certificate(), now));
+  if (out.role == manager::Role::kWorker && response.role() == common::ROLE_MANAGER) {
+    out.role = manager::Role::kManager;
+    out.worker_certificate = out.certificate;
+    out.worker_key = out.private_key;
+  } else if (!response.worker_certificate().empty()) {
+    out.worker_certificate = response.worker_certificate();
+    out.worker_key = keys.worker.private_key;
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<diagnose::ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop) {
@@ -180,10 +215,9 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
                                    Clock& clock, const std::stop_token& stop) {
   Issued out;
   const diagnose::ManagerProbe probe = SHOAL_TRY(probe_with_token(token, remotes, clock, stop));
-  manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
-  out.private_key = signing.private_key;
   ca::IssueCertificateRequest request;
-  request.set_csr(signing.csr);
+  const NewKeys keys = SHOAL_TRY(offer_new_keys(request, ""));
+  out.private_key = keys.main.private_key;
   request.set_token(std::string(trim_space(token)));  // Older managers do not trim it.
   *request.mutable_description() = manager::wire::to_wire(description);
   request.set_availability(manager::wire::to_wire(availability));
@@ -205,6 +239,8 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
     }
   }));
   out.certificate = response.certificate();
+  out.worker_certificate = response.worker_certificate();
+  if (!out.worker_certificate.empty()) out.worker_key = keys.worker.private_key;
   out.root_certificate = response.root_certificate();
   SHOAL_TRY(checked_renewal(out.certificate, out.private_key, out.root_certificate, clock.wall()));
   const manager::CertificateInfo info = SHOAL_TRY(manager::read_certificate(out.certificate));
@@ -229,46 +265,69 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
   return out;
 }
 
-Result<Renewed> renew_certificate(const manager::IdentityFiles& files,
-                                  const std::vector<HostPort>& managers, Duration timeout,
-                                  Clock& clock, const std::stop_token& stop) {
-  const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
+Result<Renewed> renew_certificate(const Identity& identity, const std::vector<HostPort>& managers,
+                                  Duration timeout, Clock& clock, const std::stop_token& stop) {
   ca::RenewCertificateRequest request;
-  request.set_csr(signing.csr);
+  const NewKeys keys = SHOAL_TRY(offer_new_keys(request, stored_lock_digest(identity)));
   ca::RenewCertificateResponse response;
   SHOAL_TRY(ask_managers(managers, timeout, clock, stop, [&](const HostPort& address) {
-    const auto stub = ca::Ca::NewStub(manager::manager_channel(files, address.str()));
+    const auto stub =
+        ca::Ca::NewStub(manager::manager_channel(live_identity_files(), address.str()));
     return call_once(stop, [&](grpc::ClientContext& context) {
       return stub->RenewCertificate(&context, request, &response);
     });
   }));
-  return checked_renewal(response.certificate(), signing.private_key, response.root_certificate(),
-                         clock.wall());
+  return renewal_in(response, keys, clock.wall());
 }
 
-Result<Renewed> recover_certificate(const manager::KeyPair& current, const std::string& roots,
-                                    const std::vector<HostPort>& managers, Clock& clock,
-                                    const std::stop_token& stop) {
-  const manager::SigningRequest signing = SHOAL_TRY(manager::make_signing_request());
+Result<Renewed> recover_certificate(const Identity& identity, const std::vector<HostPort>& managers,
+                                    Clock& clock, const std::stop_token& stop) {
+  ca::RecoverCertificateRequest first;
+  first.set_certificate(identity.certificate);
+  const NewKeys keys = SHOAL_TRY(offer_new_keys(first, stored_lock_digest(identity)));
   ca::RecoverCertificateResponse response;
   const auto ask = [&](const HostPort& address) -> Status {
-    const auto stub = ca::Ca::NewStub(manager::joining_channel(roots, address.str()));
-    ca::RecoverCertificateRequest request;
-    request.set_certificate(current.certificate);
-    request.set_csr(signing.csr);
+    const auto stub =
+        ca::Ca::NewStub(manager::joining_channel(identity.root_certificate, address.str()));
+    ca::RecoverCertificateRequest request = first;
     const auto call = [&](grpc::ClientContext& context) {
       return stub->RecoverCertificate(&context, request, &response);
     };
     SHOAL_TRY(call_once(stop, call));
     request.set_challenge(response.challenge());
-    request.set_signature(
-        SHOAL_TRY(manager::sign_recovery(current.private_key, request.challenge(), signing.csr)));
+    request.set_signature(SHOAL_TRY(
+        manager::sign_recovery(identity.private_key, request.challenge(), request.csr())));
     SHOAL_TRY(call_once(stop, call));
     return response.has_renewed() ? ok_status() : Status(unavailable("the leader changed"));
   };
   SHOAL_TRY(ask_managers(managers, Duration::zero(), clock, stop, ask));
-  return checked_renewal(response.renewed().certificate(), signing.private_key,
-                         response.renewed().root_certificate(), clock.wall());
+  return renewal_in(response.renewed(), keys, clock.wall());
+}
+
+Result<Renewed> unlock_certificate(const Identity& identity, const std::string& proof,
+                                   const std::vector<HostPort>& managers, Clock& clock,
+                                   const std::stop_token& stop) {
+  ca::UnlockCertificateRequest request;
+  const NewKeys keys = SHOAL_TRY(offer_new_keys(request, stored_lock_digest(identity)));
+  request.set_certificate(identity.certificate);
+  request.set_proof(proof);
+  request.set_signature(
+      SHOAL_TRY(manager::sign_recovery(identity.private_key, proof, request.csr())));
+  ca::RenewCertificateResponse response;
+  SHOAL_TRY(ask_managers(managers, Duration::zero(), clock, stop, [&](const HostPort& address) {
+    const auto stub =
+        ca::Ca::NewStub(manager::joining_channel(identity.root_certificate, address.str()));
+    const Status status = call_once(stop, [&](grpc::ClientContext& context) {
+      return stub->UnlockCertificate(&context, request, &response);
+    });
+    const bool older = !status && status.error().code == ErrorClass::kUnimplemented;
+    return older ? Status(unavailable("it runs an older shoald")) : status;
+  }));
+  // The manager that answered may lag, and this node must not go back to its roots.
+  if (manager::verify_issuer(response.certificate(), identity.root_certificate)) {
+    response.set_root_certificate(identity.root_certificate);
+  }
+  return renewal_in(response, keys, clock.wall());
 }
 
 }  // namespace shoal::node

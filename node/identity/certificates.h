@@ -32,6 +32,8 @@ struct Issued {
   // The host named no advertised address, so it may not reach them.
   bool from_outside = false;
   std::vector<std::string> alternates;
+  std::string worker_certificate;  // These two are as in Identity.
+  std::string worker_key;
 };
 
 // Returns the first of `remotes` that answers, if it has the root certificate that `token` names.
@@ -54,14 +56,18 @@ Result<Renewed> checked_renewal(const std::string& certificate, const std::strin
 
 // A certificate with the role that the managers want this node to have. Each manager is asked at
 // least once, and again until `timeout` has passed.
-Result<Renewed> renew_certificate(const manager::IdentityFiles& files,
-                                  const std::vector<HostPort>& managers, Duration timeout,
-                                  Clock& clock, const std::stop_token& stop);
+Result<Renewed> renew_certificate(const Identity& identity, const std::vector<HostPort>& managers,
+                                  Duration timeout, Clock& clock, const std::stop_token& stop);
 
 // The same for a certificate that TLS refuses because of its dates. Each manager is asked once.
-Result<Renewed> recover_certificate(const manager::KeyPair& current, const std::string& roots,
-                                    const std::vector<HostPort>& managers, Clock& clock,
-                                    const std::stop_token& stop);
+Result<Renewed> recover_certificate(const Identity& identity, const std::vector<HostPort>& managers,
+                                    Clock& clock, const std::stop_token& stop);
+
+// A manager's certificate for a manager that has only its worker's certificate. `proof` is from
+// manager/security/unlock_proof.h. Each manager is asked once.
+Result<Renewed> unlock_certificate(const Identity& identity, const std::string& proof,
+                                   const std::vector<HostPort>& managers, Clock& clock,
+                                   const std::stop_token& stop);
 
 // Fails with kDeadlineExceeded if another attempt may succeed, and otherwise with kUnavailable. The
 // message is a short reason, such as "connection refused".

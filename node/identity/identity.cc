@@ -7,6 +7,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/mirrored_file.h"
 #include "node/identity/host_record.h"
+#include "node/identity/live_files.h"
 #include "node/identity/tunnel_key.h"
 #include "node/membership/member.h"
 
@@ -17,6 +18,7 @@ constexpr size_t kMaxPem = 64U << 10;
 constexpr size_t kMaxManagers = 64;
 constexpr size_t kMaxName = 260;  // of an interface, an address or a DNS name with its port
 constexpr size_t kMaxFile = 1U << 20;
+constexpr uint8_t kProtectedManager = 3;  // The roles 1 and 2 are worker and manager.
 
 std::string state_file(const std::string& state_dir) { return state_dir + "/node.state"; }
 
@@ -75,11 +77,13 @@ Status update_pem_file(const std::string& path, const std::string& content, unsi
 
 }  // namespace
 
-Bytes encode_identity(const Identity& identity) {
+Bytes encode_identity(const Identity& live) {
+  const Identity identity = live.as_stored();
   ByteWriter out;
   out.text(identity.node.str());
   out.text(identity.cluster.str());
-  out.u8(identity.role == manager::Role::kManager ? 2 : 1);
+  out.u8(identity.is_protected() ? kProtectedManager : identity.is_manager() ? 2 : 1);
+  if (identity.is_protected()) out.text(identity.sealed_key);
   put(out, identity.advertise);
   put(out, identity.listen);
   out.ip(identity.data_path);
@@ -94,12 +98,14 @@ Bytes encode_identity(const Identity& identity) {
   put(out, identity.advertise_origin);
   put(out, identity.listen_origin);
   put(out, identity.data_path_origin);
-  if (identity.advertise_name.empty() && identity.manager_names.empty()) {
+  if (!identity.is_protected() && identity.advertise_name.empty() &&
+      identity.manager_names.empty()) {
     return worker::encode_frame({kIdentityKind.magic, 2, kIdentityKind.noun}, out.view());
   }
   out.text(identity.advertise_name);
   for (const std::string& name : identity.manager_names) out.text(name);
-  return worker::encode_frame(kIdentityKind, out.view());
+  if (identity.is_protected()) return worker::encode_frame(kIdentityKind, out.view());
+  return worker::encode_frame({kIdentityKind.magic, 3, kIdentityKind.noun}, out.view());
 }
 
 Result<Identity> decode_identity(ByteView file, const std::string& path) {
@@ -112,8 +118,9 @@ Result<Identity> decode_identity(ByteView file, const std::string& path) {
   out.node = NodeId(node);
   out.cluster = ClusterId(cluster);
   const uint8_t role = in.u8();
-  if (role != 1 && role != 2) in.fail();
-  out.role = role == 2 ? manager::Role::kManager : manager::Role::kWorker;
+  if (role < 1 || role > kProtectedManager) in.fail();
+  out.role = role == 1 ? manager::Role::kWorker : manager::Role::kManager;
+  if (role == kProtectedManager) out.sealed_key = in.text(kMaxPem);
   out.advertise = get_host_port(in);
   out.listen = get_host_port(in);
   out.data_path = in.ip();
@@ -122,6 +129,10 @@ Result<Identity> decode_identity(ByteView file, const std::string& path) {
   out.certificate = in.text(kMaxPem);
   out.private_key = in.text(kMaxPem);
   out.root_certificate = in.text(kMaxPem);
+  if (role == kProtectedManager) {
+    out.worker_certificate = out.certificate;
+    out.worker_key = out.private_key;
+  }
   const uint64_t managers = in.varint();
   if (managers > kMaxManagers) in.fail();
   for (uint64_t i = 0; i < managers && in.ok(); ++i) out.managers.push_back(get_host_port(in));
@@ -171,9 +182,24 @@ Result<Identity> load_identity(const std::string& state_dir) {
 
 Status write_identity_files(const std::string& state_dir, const Identity& identity) {
   const manager::IdentityFiles files = identity_files(state_dir);
-  SHOAL_TRY(update_pem_file(files.root_certificate, identity.root_certificate, 0644));
-  SHOAL_TRY(update_pem_file(files.private_key, identity.private_key, 0600));
-  return update_pem_file(files.certificate, identity.certificate, 0644);
+  const Identity stored = identity.as_stored();
+  SHOAL_TRY(update_pem_file(files.root_certificate, stored.root_certificate, 0644));
+  SHOAL_TRY(update_pem_file(files.private_key, stored.private_key, 0600));
+  SHOAL_TRY(update_pem_file(files.certificate, stored.certificate, 0644));
+  return set_live_identity(identity);
+}
+
+Status remove_damaged_identities(const std::string& state_dir) {
+  const std::string damaged = state_file(state_dir) + ".damaged";
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(state_dir, error)) {
+    const std::string path = state_dir + "/" + entry.path().filename().string();
+    // These are the names that aside_path() gives.
+    const bool numbered = path.starts_with(damaged + ".") &&
+                          path.find_first_not_of("0123456789", damaged.size() + 1) == path.npos;
+    if (path == damaged || numbered) SHOAL_TRY(remove_file(path));
+  }
+  return ok_status();
 }
 
 Status save_identity(const std::string& state_dir, const Identity& identity) {

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "node/identity/live_files.h"
 
 namespace shoal::node {
 namespace {
@@ -60,6 +61,30 @@ TEST_F(IdentityFile, OnlyAPemFileThatDiffersIsWritten) {
   EXPECT_FALSE(write_identity_files(directory, renewed).ok());
   std::filesystem::permissions(key, std::filesystem::perms::all);
   EXPECT_FALSE(write_identity_files(directory, example()).ok());
+}
+
+TEST_F(IdentityFile, WithAutolockOnlyTheMemoryHasTheManagersKey) {
+  Identity identity = example();
+  identity.private_key = "the manager's key";
+  ASSERT_TRUE(save_identity(directory, identity).ok());
+  for (const char* name : {"damaged", "damaged.2", "damaged.mine"}) {
+    std::filesystem::copy_file(directory + "/node.state", directory + "/node.state." + name);
+  }
+  identity.worker_certificate = "worker's certificate";
+  identity.worker_key = "worker's key";
+  identity.sealed_key = "sealed";
+  ASSERT_TRUE(save_identity(directory, identity).ok());
+  ASSERT_TRUE(remove_damaged_identities(directory).ok());
+  std::vector<std::string> exposed;
+  for (const auto& entry : std::filesystem::directory_iterator(directory)) {
+    if (read_file(entry.path())->find(identity.private_key) == std::string::npos) continue;
+    exposed.push_back(entry.path().filename());
+  }
+  EXPECT_EQ(exposed, std::vector<std::string>{"node.state.damaged.mine"});
+  EXPECT_EQ(*read_file(live_identity_files().private_key), identity.private_key);
+  const Identity loaded = *load_identity(directory);
+  EXPECT_EQ(loaded, identity.as_stored());
+  EXPECT_TRUE(loaded.is_manager() && !loaded.has_manager_certificate());
 }
 
 TEST_F(IdentityFile, KeepsDnsNames) {

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <future>
 
+#include "manager/security/unlock_proof.h"
+#include "manager/store/store.h"
+#include "node/identity/sealed_key.h"
 #include "node/membership/role_change.h"
 
 namespace shoal::node {
@@ -52,8 +55,43 @@ std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c) {
       if (c.worker) c.worker->session().explain_failure(cause);
     });
   };
-  return std::make_unique<CertificateKeeper>(std::move(ports), c.paths.state_dir, c.clock, c.rng,
+  return std::make_unique<CertificateKeeper>(std::move(ports), c.clock, c.rng,
                                              c.stopping.get_token());
+}
+
+Result<Renewed> own_certificate(const Context& c, const Identity& identity) {
+  if (const auto sealed = open_manager_key(identity, c.manager->secret())) {
+    Result<Renewed> kept = checked_renewal(sealed->certificate, sealed->private_key,
+                                           identity.root_certificate, c.clock.wall());
+    if (kept) {
+      kept->worker_certificate = identity.worker_certificate;
+      kept->worker_key = identity.worker_key;
+      return kept;
+    }
+  }
+  return sign_own_certificate(c, identity);
+}
+
+Result<Identity> protect_with_own_state(const Context& c, const Identity& identity) {
+  return c.strand.call([&]() -> Result<Identity> {
+    const manager::Cluster* cluster = c.manager->manager().store().cluster();
+    if (cluster != nullptr) {
+      return protect_identity(identity, *cluster, c.manager->secret(), c.clock.wall());
+    }
+    // The tables are being rebuilt, and a later call seals the key.
+    if (identity.is_protected()) return identity;
+    return unavailable("this manager has not loaded the cluster state yet");
+  });
+}
+
+Result<Renewed> prove_unlock(const Context& c, std::vector<HostPort> managers,
+                             const std::string& unlock_key) {
+  const Identity& self = c.member.self();
+  std::erase_if(managers, [&](const HostPort& each) { return each == self.advertise; });
+  const std::string proof = unlock_key.empty()
+                                ? manager::proof_of_state(c.manager->secret())
+                                : manager::proof_of_unlock_key(unlock_key, self.node);
+  return unlock_certificate(self, proof, managers, c.clock, c.role_work.token());
 }
 
 void renew_if_roots_changed(const Context& c, const std::string& roots) {
@@ -63,7 +101,7 @@ void renew_if_roots_changed(const Context& c, const std::string& roots) {
 
 void describe_certificate(const Identity& identity, manager::NodeDescription& description) {
   description.roots_digest = manager::roots_digest(identity.root_certificate);
-  const auto info = manager::read_certificate(identity.certificate);
+  const auto info = manager::read_certificate(identity.as_stored().certificate);
   description.certificate_expires_at = info ? info->not_after : WallTime{};
 }
 

@@ -6,6 +6,7 @@
 #include "manager/api/image_access.h"
 #include "manager/security/data_key.h"
 #include "node/context.h"
+#include "node/identity/live_files.h"
 #include "worker/runtime/containers.h"
 
 namespace shoal::node {
@@ -99,8 +100,8 @@ worker::SupplyPorts make_supply_ports(Context& c) {
   ports.managers = [&c] {
     worker::ImageSources sources;
     for (const auto& each : c.strand.call([&c] { return other_managers(c); })) {
-      sources.push_back(worker::connect_image_source(each, identity_files(c.paths.state_dir),
-                                                     c.containers->stop_token()));
+      sources.push_back(
+          worker::connect_image_source(each, live_identity_files(), c.containers->stop_token()));
     }
     return sources;
   };

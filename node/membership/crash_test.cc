@@ -1,218 +1,28 @@
 // Runs every operation of the membership core with a fault at every step, and then seeded sequences
-// of operations with random faults. After a crash, the daemon restarts through Member::start().
+// of operations with random faults.
 #include <gtest/gtest.h>
 
-#include <map>
+#include <memory>
 
 #include "node/membership/recovery.h"
 #include "node/membership/role_change.h"
-#include "tests/fakes/membership_steps.h"
+#include "tests/fakes/membership_host.h"
 #include "tests/property/seeds.h"
 
 namespace shoal::node::membership {
 namespace {
 
-enum class Fault { kCrash, kFail, kStop, kForcedLeave, kRoleFlip };
-constexpr std::array kFaults{Fault::kCrash, Fault::kFail, Fault::kStop, Fault::kForcedLeave,
-                             Fault::kRoleFlip};
-constexpr std::array kFaultNames{"CRASH", "FAIL", "SIGTERM", "LEAVE --FORCE", "ROLE FLIP"};
-using Faults = std::map<size_t, Fault>;  // The key is the number of the step.
-
-// One host with its daemon, the init system that restarts the daemon, and an operator.
-class Host {
- public:
-  using Operation = std::function<Status(Host&)>;
-
-  Host() {
-    world.step = [this](const char* name, bool may_fail) { return step(name, may_fail); };
-    boot();
-  }
-
-  World world;
-  bool disturbed = false;  // The outcome of the operation is open, but the node must be sound.
-
-  FakeDaemon& daemon() { return *daemon_; }
-  Member& member() { return daemon_->member(); }
-  size_t steps() const { return steps_; }
-  std::string trace() const {
-    std::string out = "\n  ";
-    for (const std::string_view name : trace_) {
-      if (name != "on_strand") out.append(name).append(name == "\n" ? "  " : "; ");
-    }
-    return out;
-  }
-
-  // Returns the operation's answer, or an error after a crash. The node is at rest afterward.
-  Status run(const Operation& operation, Faults faults = {}) {
-    faults_ = std::move(faults);
-    steps_ = 0;
-    trace_.push_back("\n");
-    Status answer = unavailable("the daemon crashed");
-    survive([&] { answer = operation(*this); });
-    // These rounds outlast the longest backoff several times.
-    for (int round = 0; round < 6; ++round) survive([this] { pass_time(); });
-    const size_t steps = steps_;
-    faults_.clear();
-    pass_time();
-    repair();
-    check_at_rest();
-    steps_ = steps;
-    return answer;
-  }
-
-  Status restart() {
-    daemon_.reset();
-    daemon_.emplace(world, time_);
-    daemon_->may_be_clone = world.other_host;
-    trace_.push_back("START");
-    Status started = member().start();
-    daemon_->stopping |= !started;
-    return started;
-  }
-
-  void set_wanted(Role role) {
-    if (!world.others) return;
-    world.wanted = role;
-    if (role == Role::kWorker && world.state) world.state->removed = true;
-    daemon_->report();
-  }
-
- private:
-  struct Crash {};
-
-  bool step(const char* name, bool may_fail) {
-    trace_.push_back(name);
-    const auto fault = faults_.find(steps_++);
-    if (fault == faults_.end()) return false;
-    if (fault->second == Fault::kFail && !may_fail) return false;
-    trace_.push_back(kFaultNames.at(static_cast<size_t>(fault->second)));
-    if (fault->second == Fault::kCrash) throw Crash();
-    daemon_->stopping |= fault->second == Fault::kStop;
-    disturbed |= fault->second == Fault::kForcedLeave || fault->second == Fault::kRoleFlip;
-    if (fault->second == Fault::kForcedLeave) daemon_->queue_leave(true, [](const Status&) {});
-    if (fault->second == Fault::kRoleFlip && world.identity) {
-      set_wanted(world.wanted == Role::kWorker ? Role::kManager : Role::kWorker);
-    }
-    return fault->second == Fault::kFail;
-  }
-
-  void drain() {
-    for (int count = 0; !daemon_->jobs.empty(); ++count) {
-      require(count < 100, "the queue comes to rest");
-      const std::function<void()> job = std::move(daemon_->jobs.front());
-      daemon_->jobs.pop_front();
-      job();
-    }
-    for (const std::string& problem : std::exchange(daemon_->problems, {})) {
-      cleanup_failed_ |= problem.starts_with("cannot record the start of the cleanup") ||
-                         problem.starts_with("cannot remove the manager's state") ||
-                         problem.starts_with("cannot record the end of the cleanup");
-      needs_restart_ |= problem.starts_with("cannot restart the manager after");
-      // A leave goes on without its marker, and then cannot be resumed after a crash.
-      disturbed |=
-          faults_.size() > 1 && problem.starts_with("cannot record the start of the leave");
-    }
-  }
-
-  void survive(const std::function<void()>& work) {
-    try {
-      work();
-      drain();
-      if (!daemon_->stopping) return;
-    } catch (const Crash&) {
-      daemon_->jobs.clear();
-    }
-    boot();
-  }
-
-  // Starts the daemon until it stays up. Each retry uses up a fault.
-  void boot() {
-    if (daemon_) drain();
-    survive([this] {
-      const Status started = restart();
-      if (started) return;
-      daemon_->jobs.clear();
-      if (started.error().code != ErrorClass::kDataLoss) return;
-      // The operator follows the error's remedy, and moves the cluster's files aside.
-      require(cleanup_failed_, "the daemon refuses to start only after it logged a failed cleanup");
-      world.state.reset();
-      world.attachments = false;
-    });
-  }
-
-  void pass_time() {
-    daemon_->report();
-    drain();
-    if (member().locked()) {
-      require(!member().unlock(std::string("wrong")) && member().locked(), "a wrong key fails");
-      (void)member().unlock(std::string(kUnlockKey));
-    }
-    if (member().active() && std::exchange(daemon_->may_be_clone, false)) {
-      member().on_standing(true, true);
-    }
-    time_.run_until(time_.now() + std::chrono::seconds(30));
-    member().tick();
-    drain();
-  }
-
-  // The daemon does not retry these steps. It reports their failure, and a restart repeats them.
-  void repair() {
-    needs_restart_ |= member().roles().error().starts_with("cannot start the manager");
-    needs_restart_ |= member().identity() && !daemon_->worker_runs;
-    if (cleanup_failed_ || needs_restart_) {
-      boot();
-      for (int round = 0; round < 3; ++round) pass_time();
-    }
-    cleanup_failed_ = needs_restart_ = false;
-  }
-
-  void check_at_rest() {
-    require(member().identity().has_value() == world.identity.has_value(),
-            "the daemon and its disk agree on the membership");
-    require(world.markers.empty(), "no operation is left unfinished");
-    if (!world.identity) {
-      require(!daemon_->worker_runs && !daemon_->manager_open && !member().locked(),
-              "no part runs outside a cluster");
-      require(world.pem.empty() && !world.attachments && !world.state, "no file is left behind");
-      require(!world.overlays && !world.tasks, "no overlay or task is left behind");
-      return;
-    }
-    const Identity& self = member().self();
-    require(daemon_->worker_runs, "a node runs its worker");
-    require(self.role == world.identity->role, "the daemon and its disk agree on the role");
-    require(self.is_manager() == daemon_->manager_open, "exactly a manager's node has a manager");
-    require(daemon_->raft_runs == world.state.has_value(), "a manager with state runs raft");
-    if (world.others) {
-      require(self.role == world.wanted, "the node has the role that the managers want");
-      require(self.is_manager() == daemon_->raft_runs, "a manager is a raft member");
-      require(!member().roles().changing() && member().roles().error().empty(),
-              "no change of role is left");
-    }
-    world.tasks = true;
-    if (world.state) {
-      world.state->precious = true;
-      world.state->copied = false;  // The state has changed since any copy was made.
-    }
-  }
-
-  fakes::VirtualTime time_;
-  std::optional<FakeDaemon> daemon_;
-  Faults faults_;
-  size_t steps_ = 0;
-  std::vector<const char*> trace_;
-  bool cleanup_failed_ = false;
-  bool needs_restart_ = false;
-};
-
 Identity new_identity(World& world, Role role) {
   world.wanted = role;
-  world.damaged_state = world.other_host = false;
+  world.damaged_state = world.other_host = world.lost_member = world.rotated = false;
   Identity identity;
   identity.node = NodeId("node");
   identity.cluster = ClusterId("cluster");
   identity.advertise = world.host_port();
   identity.role = role;
-  identity.certificate = world.issue().certificate;
+  const Renewed issued = world.issue();
+  identity.certificate = issued.certificate;
+  identity.worker_certificate = issued.worker_certificate;
   return identity;
 }
 
@@ -255,7 +65,7 @@ Status force_on_ipv6(Host& host) { return force_at(host, "fd00::1"); }
 
 Status restore_backup(Host& host) {
   return answer_of(restore(
-      host.member(), {}, [&] { return host.daemon().salvage("backup"); },
+      host.member(), {}, [&] { return host.daemon().salvage("backup", ""); },
       [&](const manager::Cluster&, const Snapshot&) { return plan_founding(host); }));
 }
 
@@ -273,8 +83,9 @@ Status renew_as(Host& host, Role role) {
   if (!host.member().active()) return conflict("no cluster");
   if (host.world.others) host.world.wanted = role;
   if (host.world.wanted == Role::kWorker && host.world.state) host.world.state->removed = true;
+  if (host.world.wanted == Role::kWorker) host.world.lost_member = false;
   const Identity from = host.member().self();
-  return accept_renewal(host.member(), from, host.world.issue());
+  return accept_renewal(host.member(), from, host.world.issue(from.has_manager_certificate()));
 }
 Status renew_as_manager(Host& host) { return renew_as(host, Role::kManager); }
 Status renew_as_worker(Host& host) { return renew_as(host, Role::kWorker); }
@@ -298,8 +109,17 @@ Status supersede(Host& host) {
 // The operator runs `shoal-state reset-manager` on a damaged state.
 Status reset_manager(Host& host) {
   host.world.damaged_state |= host.world.state.has_value();
+  host.world.open_copies |= host.world.state && !host.world.state->locked;
+  host.world.lost_member = host.world.in_raft();
   host.world.state.reset();
   return host.restart();
+}
+// The other managers replace the root CA while this one is locked.
+Status miss_rotation(Host& host) {
+  const Status started = host.restart();
+  host.world.rotated = host.world.others && host.member().locked() && host.world.state &&
+                       host.member().self().is_protected();
+  return started;
 }
 Status move_address(Host& host) {
   ++host.world.address;
@@ -347,6 +167,11 @@ const std::vector<Scenario>& scenarios() {
       {"leave as the only manager", {init}, force_leave, kOutside},
       {"leave with autolock", {init, enable_autolock}, force_leave, kOutside},
       {"restart and unlock", {join_manager, enable_autolock}, restart, kManager},
+      {"turn autolock on", {join_manager, reset_manager}, enable_autolock, kManager},
+      {"unlock after a CA rotation", {join_manager, enable_autolock}, miss_rotation, kManager},
+      {"unlock without state", {join_manager, enable_autolock}, reset_manager, kManager},
+      {"promote with autolock", {enable_autolock, join_worker}, promote, kManager},
+      {"recover locked state", {enable_autolock, init, reset_manager}, force, kOnlyManager},
       {"promote", {join_worker}, promote, kManager},
       {"demote", {join_manager}, demote, kWorker},
       {"demote with autolock", {join_manager, enable_autolock}, demote, kWorker},
@@ -451,6 +276,43 @@ TEST(MembershipCrash, AManagerThatMissedItsDemotionJoinsRaftAgain) {
       EXPECT_FALSE(host.world.state->removed) << host.trace();
     }
   }
+}
+
+// Returns a host whose manager is locked, and whose operator has no key.
+std::unique_ptr<Host> locked_host(const Host::Operation& enter) {
+  auto host = std::make_unique<Host>();
+  EXPECT_TRUE(host->run(enter).ok() && host->run(enable_autolock).ok());
+  host->has_key = false;
+  EXPECT_TRUE(host->run(restart).ok());
+  return host;
+}
+
+TEST(MembershipCrash, NeitherAResetNorARenewalUnlocksAManager) {
+  const std::unique_ptr<Host> host = locked_host(join_manager);
+  for (const auto each : {renew_as_manager, reset_manager, renew_as_manager, restart}) {
+    EXPECT_TRUE(host->run(each).ok());
+    EXPECT_TRUE(host->member().locked() && !host->daemon().manager_open) << host->trace();
+    EXPECT_TRUE(host->daemon().live_certificate.starts_with("worker")) << host->trace();
+  }
+}
+
+TEST(MembershipCrash, APromotionReplacesTheUnlockKeyEvenIfTheNodeMissedItsDemotion) {
+  for (const bool reset : {false, true}) {
+    const std::unique_ptr<Host> host = locked_host(join_manager);
+    if (reset) (void)host->run(reset_manager);
+    host->world.lost_member = false;
+    if (host->world.state) host->world.state->removed = true;
+    EXPECT_TRUE(host->run(restart).ok());
+    EXPECT_TRUE(host->daemon().raft_runs && !host->member().locked()) << host->trace();
+  }
+}
+
+TEST(MembershipCrash, ALockedManagerWithoutStateRestoresABackup) {
+  const std::unique_ptr<Host> host = locked_host(init);
+  EXPECT_TRUE(host->run(reset_manager).ok());
+  EXPECT_FALSE(host->run(force).ok());
+  EXPECT_TRUE(host->run(restore_backup).ok());
+  EXPECT_TRUE(host->daemon().raft_runs && !host->member().locked()) << host->trace();
 }
 
 std::string rule_broken_by(const Host::Operation& operation, const Faults& faults) {

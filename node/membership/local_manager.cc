@@ -30,28 +30,39 @@ Status LocalManager::open(const Identity& identity, const std::string& key) {
 
 Status LocalManager::resume(const Identity& identity) {
   const bool has_state = steps_.disk.has(File::kManagerState);
-  if (has_state && steps_.disk.has(File::kManagerLock)) {
+  // Raft or the certificate is still missing. A locked manager without state also keeps trying,
+  // because a new promotion or the end of autolock replaces the key.
+  const bool locked =
+      has_state ? steps_.disk.has(File::kManagerLock) : !identity.has_manager_certificate();
+  if (!has_state || (!locked && !identity.has_manager_certificate())) {
+    steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
+  }
+  if (locked) {
     set_locked(true);
     steps_.warn("{}; containers and networks keep working", {steps_.daemon.locked_error().message});
     return ok_status();
   }
   SHOAL_TRY(open(identity, ""));
-  if (has_state) return steps_.manager.resume();
-  // The daemon stopped after it had received a manager's certificate, but before it joined raft.
-  steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
-  return ok_status();
+  return has_state ? steps_.manager.resume() : ok_status();
 }
 
-Status LocalManager::unlock(const Identity& identity, const std::string& key) {
+Status LocalManager::unlock(const Identity& identity, const std::string& key,
+                            const std::function<void()>& on_open) {
+  const bool has_state = steps_.disk.has(File::kManagerState);
   Status opened = open(identity, key);
-  if (opened) opened = steps_.manager.resume();
+  if (opened) on_open();
+  if (opened && has_state) opened = steps_.manager.resume();
   if (!opened) {
     steps_.manager.close();
     return opened;
   }
   set_locked(false);
+  if (!has_state && !key.empty()) given_key_ = key;
   steps_.info("unlocked this manager");
-  steps_.daemon.on_strand([this] { roles_.check(); });
+  steps_.daemon.on_strand([&] {
+    if (!has_state || !identity.has_manager_certificate()) roles_.set_incomplete();
+    roles_.check();
+  });
   return ok_status();
 }
 
@@ -107,6 +118,7 @@ Status LocalManager::resign() {
     steps_.daemon.on_strand([this] { roles_.set_incomplete(); });
   }
   if (locked_) set_locked(false);
+  given_key_.reset();
   resigning_ = false;
   return ok_status();
 }
@@ -115,7 +127,8 @@ Status LocalManager::open_for_promotion(const Identity& identity) {
   if (steps_.manager.is_open()) return ok_status();
   if (resigning_) SHOAL_TRY(resign());
   if (held_) return unavailable("the check for a cloned host has not cleared this node yet");
-  if (locked_) return steps_.daemon.locked_error();
+  if (locked_ && steps_.disk.has(File::kManagerState)) return steps_.daemon.locked_error();
+  if (locked_) set_locked(false);
   return reopen(identity, move_key_.value_or(""));
 }
 
@@ -129,7 +142,8 @@ bool LocalManager::is_outside_raft() const {
 }
 
 void LocalManager::follow_missed_demotion() {
-  const bool outside = steps_.manager.is_open() ? is_outside_raft() : resigning_;
+  const bool locked_outside = locked_ && steps_.worker.session().outside_raft_at;
+  const bool outside = steps_.manager.is_open() ? is_outside_raft() : resigning_ || locked_outside;
   if (!outside) return outside_raft_since_.reset();
   if (!outside_raft_since_) outside_raft_since_ = clock_.now();
   if (clock_.now() - *outside_raft_since_ < kOutsideRaftTimeout) return;
@@ -200,6 +214,7 @@ void LocalManager::reset() {
   steps_.manager.close();
   set_locked(false);
   held_ = resigning_ = false;
+  given_key_.reset();
   move_key_.reset();
   steps_.daemon.set_move_warning(std::nullopt);
 }

@@ -237,7 +237,7 @@ Status Member::unlock(const Result<std::string>& key) {
   SHOAL_TRY(steps_.daemon.require_running());
   if (!identity_) return steps_.daemon.no_cluster_error();
   if (!manager_.locked()) return conflict("this node is not locked");
-  return key ? manager_.unlock(self(), *key) : key.error();
+  return key ? unlock_manager(*this, *key) : key.error();
 }
 
 void Member::on_standing(bool accepted, bool may_manage) {
@@ -254,6 +254,10 @@ void Member::tick() {
     steps_.disk.expire_manager_copies();
   }
   if (!active()) return;
+  // Beside a locked state, follow_autolock() rewrites an identity that is not protected.
+  if (half_saved_ && (self().is_protected() || !steps_.disk.has(File::kManagerLock))) {
+    (void)save_identity(self());
+  }
   const Identity before = self();
   const Identity identity = follow_addresses(before);
   if (identity != before) set_identity(identity);
@@ -264,6 +268,7 @@ void Member::tick() {
   }
   manager_.follow_move(identity);
   manager_.follow_missed_demotion();
+  follow_autolock();
   if (!steps_.manager.is_open()) return;
   // The session may know of a manager that raft does not dial, such as one that has moved.
   steps_.daemon.on_strand([this] {
@@ -292,6 +297,12 @@ Status Member::require_no_cluster() const {
   SHOAL_TRY(steps_.daemon.require_running());
   if (!identity_) return ok_status();
   return already_in_cluster();
+}
+
+Status Member::save_identity(const Identity& identity) {
+  Status saved = steps_.disk.save_identity(identity);
+  half_saved_ = !saved;
+  return saved;
 }
 
 void Member::set_identity(const std::optional<Identity>& identity) {

@@ -16,6 +16,7 @@
 // on the strand, so both threads may call identity().
 #pragma once
 
+#include "node/membership/autolock.h"
 #include "node/membership/local_manager.h"
 #include "node/membership/rejoin.h"
 
@@ -64,6 +65,8 @@ class Member {
   Rejoin& rejoin() { return rejoin_; }
   Status leave(bool force);
   Status unlock(const Result<std::string>& key);
+  // Autolock may have been turned on or off.
+  void follow_autolock() { protection_.follow(*this); }
   // The check for a cloned host (worker/session/identity_guard.h) has a new result.
   void on_standing(bool accepted, bool may_manage);
   // Follows the host's addresses, and expires old copies of state. Call it once per second.
@@ -84,6 +87,8 @@ class Member {
   Status require_no_cluster() const;
   // Creates a cluster, or leaves nothing behind. `what` names the manager in an error.
   Status found(const Founding& founding, const std::string& what);
+  // A failure can leave half of the files written, so tick() then writes self() again.
+  Status save_identity(const Identity& identity);
   void set_identity(const std::optional<Identity>& identity);
   Status start_worker(const Identity& identity);
 
@@ -103,8 +108,10 @@ class Member {
   std::optional<Identity> identity_;
   RoleTracker roles_;
   LocalManager manager_;
+  Protection protection_;
   Rejoin rejoin_{steps_, clock_};
   bool join_undone_ = false;  // The forced leave that is next in the queue has canceled a join.
+  bool half_saved_ = false;
   Instant next_expiry_;
 };
 

@@ -40,7 +40,8 @@ Result<Snapshot> salvage_own_state(Member& member) {
   const std::string remedy =
       ". Restore a backup on this node with `shoal restore FILE`. Without a backup, the cluster "
       "must be created again; named volumes survive that";
-  const std::optional<DiskSteps::Damaged> damaged = steps.disk.newest_damaged_state();
+  const std::string key = member.local_manager().given_key().value_or("");
+  const std::optional<DiskSteps::Damaged> damaged = steps.disk.newest_damaged_state(key);
   if (!damaged) return data_loss("this manager has no state, and no damaged files" + remedy);
   if (damaged->locked) {
     const std::string file = as_shell_word(damaged->path + "/cluster.bak");
@@ -48,7 +49,7 @@ Result<Snapshot> salvage_own_state(Member& member) {
                     as_shell_word(damaged->path) + " " + file + "` and then `shoal restore " +
                     file + "`, which both ask for the unlock key");
   }
-  Result<Snapshot> state = steps.disk.salvage(damaged->path);
+  Result<Snapshot> state = steps.disk.salvage(damaged->path, key);
   if (!state && state.error().code != ErrorClass::kDataLoss) return state;
   if (!state) return data_loss("cannot recover the state: " + state.error().message + remedy);
   SHOAL_TRY(check_restorable_in_place(member, SHOAL_TRY(cluster_in(*state))));
@@ -90,6 +91,12 @@ Status refound(Member& member, Identity identity, std::optional<Snapshot> from) 
     return founded;
   }
   member.set_identity(identity);
+  // After a failure, the role tracker tries again.
+  if (!regain_manager_certificate(member)) {
+    steps.daemon.on_strand([&] { member.roles().set_incomplete(); });
+  }
+  member.follow_autolock();
+  identity = member.self();
   if (same_family) {
     steps.worker.relocate(identity);
   } else {
@@ -128,8 +135,8 @@ Result<Identity> force_new_cluster(Member& member, const RecoveryOptions& option
         "cannot force a new cluster, because this node is not part of a cluster: use `shoal init` "
         "to create one, or `shoal restore FILE` to restore a backup");
   }
-  if (member.locked()) return steps.daemon.locked_error();
   SHOAL_TRY(member.local_manager().release(member.self()));
+  if (member.locked()) return steps.daemon.locked_error();
   if (!steps.manager.is_open()) {
     return conflict(
         "this node is a worker and has no copy of the cluster's state: run this command on a "
@@ -157,7 +164,8 @@ Result<Restored> restore(
     Member& member, const RecoveryOptions& options, const Plan<Snapshot>& read_backup,
     const std::function<Result<Founding>(const manager::Cluster&, Snapshot)>& plan_node) {
   const Steps& steps = member.steps();
-  const bool in_place = member.identity() && member.local_manager().lacks_state();
+  const bool locked = member.locked() && !steps.disk.has(File::kManagerState);
+  const bool in_place = member.identity() && (locked || member.local_manager().lacks_state());
   SHOAL_TRY(in_place ? steps.daemon.require_running() : member.require_no_cluster());
   Snapshot backup = SHOAL_TRY(read_backup());
   const manager::Cluster cluster = SHOAL_TRY(cluster_in(backup));
@@ -170,6 +178,8 @@ Result<Restored> restore(
   } else {
     SHOAL_TRY(check_restorable_in_place(member, cluster));
     const Identity identity = SHOAL_TRY(plan_identity(member, options));
+    // The backup has the CA key, which proves more than the unlock key.
+    if (locked) SHOAL_TRY(member.local_manager().unlock(member.self(), "", [] {}));
     SHOAL_TRY(refound(member, identity, std::move(backup)));
   }
   steps.info("restored a backup with this node as the only manager cluster={} node={}",

@@ -1,7 +1,6 @@
 #include "node/membership/role_change.h"
 
 namespace shoal::node::membership {
-namespace {
 
 Status install_certificate(Member& member, const Renewed& renewed) {
   const Steps& steps = member.steps();
@@ -9,13 +8,28 @@ Status install_certificate(Member& member, const Renewed& renewed) {
   Identity identity = member.self();
   const bool retires_root =
       renewed.root_certificate.find(identity.root_certificate) == std::string::npos;
+  // A locked manager keeps its sealed key, unless a CA rotation is about to invalidate that key.
+  if (renewed.role == Role::kWorker || renewed.worker_certificate.empty() ||
+      renewed.root_certificate != identity.root_certificate) {
+    identity.sealed_key.clear();
+  }
+  identity.worker_certificate = renewed.worker_certificate;
+  identity.worker_key = renewed.worker_key;
   identity.certificate = renewed.certificate;
   identity.private_key = renewed.private_key;
   identity.root_certificate = renewed.root_certificate;
   identity.role = renewed.role;
+  if (identity.has_manager_certificate() && steps.manager.is_open() &&
+      !steps.manager.view().unlock_key.empty()) {
+    identity = SHOAL_TRY(steps.manager.protect(identity));
+  }
   const std::vector<HostPort> managers = steps.worker.session().known_managers;
   if (!managers.empty()) identity.managers = managers;
-  SHOAL_TRY(steps.disk.save_identity(identity));
+  // An unlock that changes nothing on the disk must also succeed when the disk is full.
+  Identity stored = member.self().as_stored();
+  stored.managers = identity.managers;
+  SHOAL_TRY(identity.as_stored() == stored ? steps.disk.write_pem_files(identity)
+                                           : member.save_identity(identity));
   member.set_identity(identity);
   steps.daemon.on_strand([&] {
     // Any open connection may have been authenticated by the retired root. Members reconnect and
@@ -26,6 +40,8 @@ Status install_certificate(Member& member, const Renewed& renewed) {
   });
   return ok_status();
 }
+
+namespace {
 
 // The managers choose the role in a certificate, so the new one may still have the old role.
 Status renew_unless(Member& member, Role role) {
@@ -42,6 +58,7 @@ Status promote(Member& member) {
   if (!self.is_manager()) {
     return unavailable("the managers still issue a worker certificate to this node");
   }
+  SHOAL_TRY(regain_manager_certificate(member));
   SHOAL_TRY(member.local_manager().open_for_promotion(self));
   // The raft members learn this node's address from its registration.
   steps.worker.report_addresses(self);
@@ -74,7 +91,9 @@ void change_role(Member& member, Role role) {
   const Status changed = role == Role::kManager ? promote(member) : demote(member);
   const std::string field = role == Role::kManager ? " role=manager" : " role=worker";
   if (changed) steps.info("changed this node's role" + field);
-  steps.error_if_failed(changed, "cannot change this node's role, retrying" + field);
+  // A locked manager has its own warning.
+  if (!member.locked())
+    steps.error_if_failed(changed, "cannot change this node's role, retrying" + field);
   steps.daemon.on_strand([&] { member.roles().end_change(role, changed); });
 }
 
@@ -87,6 +106,7 @@ Status accept_renewal(Member& member, const Identity& from, const Renewed& renew
     return unavailable("a newer cluster has demoted this manager, which has not yielded yet");
   }
   SHOAL_TRY(install_certificate(member, renewed));
+  member.follow_autolock();
   if (renewed.role == from.role) return ok_status();
   // The node was promoted or demoted before it heard of it, and only its certificate has followed.
   steps.daemon.on_strand([&] {

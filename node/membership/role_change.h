@@ -17,4 +17,7 @@ void change_role(Member& member, Role role);
 // Installs a certificate that replaces the one in `from`, unless that one is no longer current.
 Status accept_renewal(Member& member, const Identity& from, const Renewed& renewed);
 
+// Stores a certificate and starts to use it. A worker's role first ends the local manager.
+Status install_certificate(Member& member, const Renewed& renewed);
+
 }  // namespace shoal::node::membership

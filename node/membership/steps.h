@@ -45,7 +45,7 @@ class DiskSteps {
   enum class Aside { kYielded, kLeft };
   struct Damaged {
     std::string path;
-    bool locked = false;
+    bool locked = false;  // The given unlock key does not open it.
   };
 
   virtual ~DiskSteps() = default;
@@ -54,8 +54,9 @@ class DiskSteps {
   virtual Status remove(File file) = 0;
   // Returns kNotFound if this host is not a node. It first repairs node.state if it should exist.
   virtual Result<Identity> load_identity() = 0;
-  // Writes node.state, and then the PEM files.
+  // Writes identity.as_stored() to node.state, and then takes the next step.
   virtual Status save_identity(const Identity& identity) = 0;
+  // Writes identity.as_stored() to the PEM files. New connections then use `identity` itself.
   virtual Status write_pem_files(const Identity& identity) = 0;
   virtual void remove_identity() = 0;
   virtual void warn_if_attachments_lost() = 0;
@@ -64,8 +65,11 @@ class DiskSteps {
   virtual Status move_manager_state_aside(Aside cause) = 0;
   virtual Status copy_manager_state() = 0;
   virtual void expire_manager_copies() = 0;
-  virtual std::optional<Damaged> newest_damaged_state() = 0;
-  virtual Result<Snapshot> salvage(const std::string& path) = 0;
+  virtual std::optional<Damaged> newest_damaged_state(const std::string& unlock_key) = 0;
+  virtual Result<Snapshot> salvage(const std::string& path, const std::string& unlock_key) = 0;
+  // Locks the copies of the manager's state that are open, and removes damaged copies of
+  // node.state.
+  virtual Status lock_old_copies(const std::string& unlock_key) = 0;
   // Returns whether the state directory was last accepted on another host.
   virtual bool is_from_other_host() = 0;
   virtual void record_host() = 0;
@@ -120,6 +124,7 @@ struct ManagerView {
   std::optional<uint64_t> generation;
   std::optional<HostPort> raft_address;  // The raft configuration has it for this manager.
   uint64_t node_version = 0;             // of this node in the manager's store; 0: unknown
+  std::string unlock_key{};              // The state is locked with it; empty without autolock.
 };
 
 // manager/manager.h describes most of these steps.
@@ -137,6 +142,12 @@ class ManagerSteps {
   virtual Status leave() = 0;
   virtual Status require_no_quorum() = 0;
   virtual Status refound(const Identity& identity, std::optional<Snapshot> from) = 0;
+  // Returns a manager's certificate without asking another host: the sealed one if it is still
+  // valid, and otherwise one that this manager signs. A signed one has no worker's certificate.
+  virtual Result<Renewed> own_certificate(const Identity& identity) = 0;
+  // Gives an identity with a manager's certificate a sealed key and a worker's certificate that fit
+  // this manager's state. It keeps those that fit already.
+  virtual Result<Identity> protect(const Identity& identity) = 0;
   // Stops raft and fails the waiting calls. Returns the key that will open the state again.
   virtual std::string halt() = 0;                                              // quick
   virtual void reload_certificate(bool disconnect) = 0;                        // quick
@@ -169,6 +180,10 @@ class DaemonSteps {
   virtual bool is_trusted_by(const manager::Cluster& cluster, const Identity& identity) = 0;
   // Fails immediately if the current certificate has expired.
   virtual Result<Renewed> renew_certificate(const std::vector<HostPort>& managers) = 0;
+  // Asks each manager once for a manager's certificate. The proof comes from `unlock_key`, or from
+  // the open manager's state if that key is empty. A wrong key gives kInvalidArgument.
+  virtual Result<Renewed> prove_unlock(const std::vector<HostPort>& managers,
+                                       const std::string& unlock_key) = 0;
   virtual void schedule_renewal() = 0;
 
   // Both return `identity` with the addresses that the node should use now.

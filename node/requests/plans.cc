@@ -12,6 +12,7 @@
 #include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/address/addresses.h"
+#include "node/identity/sealed_key.h"
 #include "node/membership/recovery.h"
 #include "worker/overlay/attach/data_path_port.h"
 
@@ -241,6 +242,7 @@ Result<Identity> plan_init(const Context& c, const control::InitRequest& request
   cluster.gossip_keys.keys = {{1, random_bytes(c.rng, 32)}};
   cluster.data_path_port = out.data_path_port;
   cluster.created_at = now;
+  if (request.autolock()) SHOAL_TRY(add_worker_certificate(out, cluster, "", now));
   manager::Node& node = init.node;
   node.id = out.node;
   node.spec.role = node.certified_role = manager::Role::kManager;
@@ -270,6 +272,12 @@ Result<Identity> plan_restore(const Context& c, const control::InitRequest& sett
   out.certificate = SHOAL_TRY(manager::sign_node_certificate(
       {cluster.root_certificate, cluster.root_key}, signing.csr,
       {out.node, out.cluster, manager::Role::kManager}, cluster.node_certificate_validity, now));
+  if (!cluster.unlock_key.empty()) {
+    // Like the certificate above, this one comes from the root that all nodes know.
+    manager::Cluster issuer = cluster;
+    issuer.ca_rotation.reset();
+    SHOAL_TRY(add_worker_certificate(out, issuer, "", now));
+  }
   manager::Node& node = restoration.self;
   node.id = out.node;
   node.spec.role = manager::Role::kManager;
@@ -313,6 +321,8 @@ Result<membership::Joining> plan_join(const Context& c, const control::JoinReque
     identity.role = issued.role;
     identity.certificate = issued.certificate;
     identity.private_key = issued.private_key;
+    identity.worker_certificate = issued.worker_certificate;
+    identity.worker_key = issued.worker_key;
     identity.root_certificate = issued.root_certificate;
     identity.managers = managers_to_dial(issued, remotes, identity.advertise.ip.family());
     identity.data_path_port = issued.data_path_port;

@@ -27,7 +27,8 @@ Result<std::string> reset_manager(const std::string& state_dir) {
   return "Moved this manager's state to " + kept + ", where it stays for " +
          std::to_string(manager::kSupersededDays) +
          " days.\nStart shoald. It copies the state from the other managers. If there are none, "
-         "'shoal status' shows the next step.\n";
+         "'shoal status' shows the next step.\n" +
+         (manager::Manager::is_locked(kept) ? "With autolock, run 'shoal unlock' first.\n" : "");
 }
 
 Result<std::string> back_up_superseded(const std::string& directory, const std::string& file,

@@ -44,6 +44,14 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
   for (HealthWarning& each : c.worker->assembly().network_warnings())
     out.push_back(std::move(each));
   if (c.member.locked()) out.push_back(manager::locked_warning());
+  const bool autolock =
+      c.member.locked() || (c.manager && !c.manager->manager().unlock_key().empty());
+  if (autolock && self && !self->is_protected()) {
+    out.push_back(
+        {"autolock-incomplete",
+         "this manager's TLS key is not encrypted yet, so its files give a manager's rights",
+         c.member.locked() ? "run `shoal unlock` on this node" : kAutomaticRetry});
+  }
   const std::optional<manager::ManagerStatus> status =
       c.manager ? std::optional(c.manager->manager().status()) : std::nullopt;
   if (status && status->raft_id == 0 && self && roles.incomplete() && !knows_other_managers(c)) {
@@ -56,7 +64,7 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
     for (const auto& [id, each] : worker.catalogue().networks()) networks.push_back(each.get());
     add_protection_warnings(out, networks);
   }
-  if (!roles.error().empty()) {
+  if (!roles.error().empty() && !c.member.locked()) {
     // The managers that this node remembers may be lost, or may have been demoted since.
     const bool lacks_state = status && status->raft_id == 0 && self && self->is_manager();
     out.push_back({"role-change-failed", "this node cannot change its role (" + roles.error() + ")",

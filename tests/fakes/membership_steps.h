@@ -46,6 +46,7 @@ struct World {
   bool attachments = false;
   std::optional<FakeManagerState> state;
   bool damaged_state = false;
+  bool open_copies = false;  // A superseded or damaged copy has a data key in the clear.
   bool other_host = false;
   bool overlays = false;
   bool tasks = false;
@@ -57,9 +58,19 @@ struct World {
   uint64_t generation = 1;
   Role wanted = Role::kWorker;
   int certificates = 0;
+  bool lost_member = false;  // Raft still has the member whose state was reset.
+  bool rotated = false;      // The manager's state lacks the current root CA.
 
   HostPort host_port() const { return {Ip::v4(address), 2377}; }
-  Renewed issue() { return {"certificate" + std::to_string(++certificates), "", "root", wanted}; }
+  bool in_raft() const { return state ? !state->removed : lost_member; }
+  std::string sign(const char* role) { return role + std::to_string(++certificates); }
+  // `as_manager`: the node has shown a manager's certificate, or has proved its unlock.
+  Renewed issue(bool as_manager = true) {
+    if (wanted == Role::kWorker) return {sign("worker"), "", "root", wanted};
+    const std::string worker = autolock ? sign("worker") : "";
+    const bool needs_unlock = autolock && !as_manager && in_raft();
+    return {needs_unlock ? worker : sign("manager"), "", "root", wanted, worker};
+  }
   bool superseded() const { return state && state->generation != generation; }
 };
 
@@ -74,6 +85,7 @@ class FakeDaemon final : public DiskSteps,
   bool manager_open = false;
   bool raft_runs = false;
   bool halted = false;
+  std::string live_certificate;
   bool stopping = false;
   bool on_the_strand = false;
   bool may_be_clone = false;  // The check for a cloned host has not cleared this one yet.
@@ -102,7 +114,7 @@ class FakeDaemon final : public DiskSteps,
                     .locked = world_.autolock,
                     .alone = true,
                     .precious = world_.state && world_.state->precious};
-    world_.others = false;
+    world_.others = world_.rotated = false;
     world_.wanted = Role::kManager;
     raft_runs = true;
     return attempt("create_state: apply");
@@ -134,12 +146,17 @@ class FakeDaemon final : public DiskSteps,
   Status save_identity(const Identity& identity) override {
     SHOAL_TRY(attempt("save_identity"));
     require(identity.is_manager() || !world_.state, "a worker has no manager state");
-    world_.identity = identity;
+    require(!has(File::kManagerLock) || !manager_open || identity.is_protected() ||
+                (world_.identity && world_.identity->certificate == identity.certificate) ||
+                !world_.identity,
+            "no new manager's key reaches the disk beside a locked state");
+    world_.identity = identity.as_stored();
     return write_pem_files(identity);
   }
   Status write_pem_files(const Identity& identity) override {
     SHOAL_TRY(attempt("write_pem_files"));
-    world_.pem = identity.certificate;
+    world_.pem = identity.as_stored().certificate;
+    live_certificate = identity.certificate;
     return ok_status();
   }
   void remove_identity() override {
@@ -174,15 +191,22 @@ class FakeDaemon final : public DiskSteps,
     require(!manager_open && world_.state, "only the state of a closed manager is copied");
     SHOAL_TRY(attempt("copy_manager_state"));
     world_.state->copied = true;
+    world_.open_copies |= !world_.state->locked;
     return ok_status();
   }
   void expire_manager_copies() override {
     require(!manager_open || world_.state, "a manager without state keeps its old copies");
   }
-  std::optional<Damaged> newest_damaged_state() override {
-    return world_.damaged_state ? std::optional(Damaged{"damaged"}) : std::nullopt;
+  std::optional<Damaged> newest_damaged_state(const std::string& unlock_key) override {
+    if (!world_.damaged_state) return std::nullopt;
+    return Damaged{"damaged", world_.autolock && !world_.open_copies && unlock_key != kUnlockKey};
   }
-  Result<Snapshot> salvage(const std::string& /*path*/) override {
+  Status lock_old_copies(const std::string& /*unlock_key*/) override {
+    SHOAL_TRY(attempt("lock_old_copies"));
+    world_.open_copies = false;
+    return ok_status();
+  }
+  Result<Snapshot> salvage(const std::string& /*path*/, const std::string& /*key*/) override {
     SHOAL_TRY(attempt("salvage"));
     manager::Cluster cluster;
     cluster.id = ClusterId("cluster");
@@ -196,7 +220,8 @@ class FakeDaemon final : public DiskSteps,
 
   bool running() override { return worker_runs; }
   Status start(const Identity& identity) override {
-    require(!worker_runs && world_.pem == identity.certificate, "one worker runs, on its own key");
+    require(!worker_runs && live_certificate == identity.certificate,
+            "one worker runs, on its own key");
     require(!world_.others || world_.identity, "other managers hear only of a committed node");
     SHOAL_TRY(attempt("start worker"));
     world_.attachments = world_.overlays = worker_runs = true;
@@ -214,8 +239,8 @@ class FakeDaemon final : public DiskSteps,
   }
   SessionView session() override {
     need_worker();
-    const bool outside = reachable() && world_.others && world_.wanted == Role::kManager &&
-                         (!world_.state || world_.state->removed);
+    const bool outside =
+        reachable() && world_.others && world_.wanted == Role::kManager && !world_.in_raft();
     return {.reachable = reachable(),
             .confirmed_generation = reachable() ? std::optional(world_.generation) : std::nullopt,
             .outside_raft_at = outside ? std::optional<uint64_t>(1) : std::nullopt};
@@ -266,8 +291,9 @@ class FakeDaemon final : public DiskSteps,
   }
   ManagerView view() override {
     need_manager();
-    return {world_.superseded(),
-            raft_runs ? std::optional(world_.state->generation) : std::nullopt};
+    return {.has_successor = world_.superseded(),
+            .generation = raft_runs ? std::optional(world_.state->generation) : std::nullopt,
+            .unlock_key = has(File::kManagerLock) ? kUnlockKey : ""};
   }
   Status resume() override {
     need_manager();
@@ -281,6 +307,8 @@ class FakeDaemon final : public DiskSteps,
     need_manager();
     SHOAL_TRY(wait("join raft", work));
     if (halted || !world_.others || world_.wanted != Role::kManager) return unavailable("refused");
+    require(live_certificate.starts_with("manager"), "only a manager's certificate joins raft");
+    world_.lost_member = world_.rotated = false;
     world_.state = {.generation = world_.generation, .locked = world_.autolock};
     raft_runs = true;
     SHOAL_TRY(wait("join raft: catch up", work));
@@ -305,6 +333,24 @@ class FakeDaemon final : public DiskSteps,
   Status refound(const Identity& /*identity*/, std::optional<Snapshot> from) override {
     require(from.has_value() != world_.state.has_value(), "a new generation has one source");
     return create_state();
+  }
+  Result<Renewed> own_certificate(const Identity& identity) override {
+    need_manager();
+    require(world_.state.has_value(), "only a manager with state certifies itself");
+    SHOAL_TRY(attempt("own_certificate"));
+    if (world_.rotated) return unavailable("the state lacks the current root CA");
+    if (identity.sealed_key.empty())
+      return Renewed{world_.sign("manager"), "", "root", Role::kManager};
+    return Renewed{identity.sealed_key, "", "root", Role::kManager, identity.worker_certificate};
+  }
+  Result<Identity> protect(const Identity& identity) override {
+    need_manager();
+    require(identity.has_manager_certificate(), "only a manager's certificate is sealed");
+    Identity out = identity;
+    if (!out.is_protected()) out.worker_certificate = world_.sign("worker");
+    out.sealed_key = out.certificate;
+    if (out != identity) SHOAL_TRY(attempt("protect"));
+    return out;
   }
   std::string halt() override {
     need_manager();
@@ -351,6 +397,15 @@ class FakeDaemon final : public DiskSteps,
   Result<Renewed> renew_certificate(const std::vector<HostPort>& /*managers*/) override {
     SHOAL_TRY(wait("renew_certificate", Work::kRoleChange));
     if (!reachable()) return unavailable("no manager is reachable");
+    return world_.issue(live_certificate.starts_with("manager"));
+  }
+  Result<Renewed> prove_unlock(const std::vector<HostPort>& /*managers*/,
+                               const std::string& unlock_key) override {
+    require(!unlock_key.empty() || (manager_open && world_.state), "a proof has a source");
+    SHOAL_TRY(wait("prove_unlock", Work::kRoleChange));
+    if (!world_.others || world_.wanted != Role::kManager) return unavailable("no manager answers");
+    if (!unlock_key.empty() && unlock_key != kUnlockKey) return invalid_argument("wrong key");
+    world_.rotated = false;  // The manager now catches up.
     return world_.issue();
   }
   void schedule_renewal() override {}

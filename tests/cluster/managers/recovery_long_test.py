@@ -214,9 +214,9 @@ class Damaged(ClusterTest):
         self.lab("stop", "h1")
         follow(self.lab, "h1", refused.stderr)
         self.lab("start", "h1")
-        forced = follow(self.lab, "h1", remedy(self.lab, "h1", "manager-state-lost"), check=False)
-        for command in re.findall(r"`([^`]+)`", forced.stderr):
-            self.lab.on("h1", "sh", "-c", f"echo {key} | {command}")
+        unlock = re.search(r"`([^`]+)`", remedy(self.lab, "h1", "manager-locked")).group(1)
+        self.lab.on("h1", "sh", "-c", f"echo {key} | {unlock}")
+        follow(self.lab, "h1", remedy(self.lab, "h1", "manager-state-lost"))
         self.lab.shoal("h1", "network", "inspect", "kept")
 
     def test_leaving_cancels_a_join_that_cannot_succeed(self):

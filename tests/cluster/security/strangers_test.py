@@ -17,6 +17,7 @@ MEMORY_MIB = 400
 MIB = 1 << 20
 ROOT, ISSUE, RENEW, RECOVER = (f"/shoal.ca.Ca/{name}" for name in (
     "GetRootCertificate", "IssueCertificate", "RenewCertificate", "RecoverCertificate"))
+UNLOCK = "/shoal.ca.Ca/UnlockCertificate"
 DISPATCH = "/shoal.dispatch.Dispatcher/"
 # A worker may ask about no image at all. ReadLayer always names one, which must be its own.
 IMAGE_QUERIES = ("/shoal.supply.ImageSupply/FindImages", "/shoal.supply.ImageSupply/FilterNeeded")
@@ -107,7 +108,7 @@ class Strangers(ClusterTest):
     def test_without_a_certificate_one_may_only_join(self):
         for method, status in self.statuses().items():
             with self.subTest(method=method):
-                wanted = {ROOT: "OK", ISSUE: "INVALID_ARGUMENT",
+                wanted = {ROOT: "OK", ISSUE: "INVALID_ARGUMENT", UNLOCK: "INVALID_ARGUMENT",
                           RECOVER: "INVALID_ARGUMENT"}.get(method, "UNAUTHENTICATED")
                 if method.startswith(LOCAL):
                     wanted = "UNIMPLEMENTED"  # not on this port at all
