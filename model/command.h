@@ -278,13 +278,23 @@ struct RecordSlots {
   std::vector<SlotRecord> slots;
 };
 
+inline constexpr uint32_t kRecoveryVersion = 13;
+inline constexpr size_t kMaxQuarantinedAtOnce = 4096;
+// Stores what a node has reported to a restored or forced cluster. Idempotent.
+struct RecoverNode {
+  NodeId id;
+  std::optional<NodeRecovery> recovery{};  // absent: unchanged
+  // An address that an endpoint holds, or that no network can allocate, is ignored.
+  std::vector<Quarantined> quarantined{};
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
-                 SetFileData, RecordSlots>;
+                 SetFileData, RecordSlots, RecoverNode>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

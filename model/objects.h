@@ -9,6 +9,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -289,6 +290,22 @@ struct NodeStatus {
   friend bool operator==(const NodeStatus&, const NodeStatus&) = default;
 };
 
+// What a restored or forced cluster has yet to learn from a node, or has learned and must wait for
+// (manager/orchestrator/recovery_wait.h). It is empty on all other nodes.
+struct NodeRecovery {
+  // The time of the recovery, until the node has reported which unknown tasks it runs. Then 0.
+  WallTime awaited_since;
+  // The names of the services of which the node still runs an unknown task. "" matches any.
+  std::set<std::string> stopping;
+  // The services that may run on a host that joined after the backup, with that host's name.
+  std::map<std::string, std::string> elsewhere;
+
+  bool must_report() const { return awaited_since != WallTime() || !stopping.empty(); }
+  bool empty() const { return !must_report() && elsewhere.empty(); }
+
+  friend bool operator==(const NodeRecovery&, const NodeRecovery&) = default;
+};
+
 struct Node {
   NodeId id;
   NodeSpec spec;
@@ -300,6 +317,7 @@ struct Node {
   WallTime created_at;
   uint64_t version = 0;
   Unknown unknown;
+  NodeRecovery recovery{};
 
   friend bool operator==(const Node&, const Node&) = default;
 };

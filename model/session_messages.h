@@ -21,6 +21,8 @@ struct Registered {
   std::string session_id;
   Duration heartbeat_period{};
   bool forwarded = false;  // The manager at the other end is a follower.
+  // The assignments follow only after the node has sent its holdings (proto/dispatch.proto).
+  bool asks_holdings = false;
 };
 
 // Whole, on every change.

@@ -160,7 +160,9 @@ bool says_more_than_sentences(const Operation& operation) {
 // It also brought the tasks that stand in for a held node, and stopped services.
 // It also brought the earlier specs of services.
 // Version 13 brought the record of a forced release, which an older manager would not store.
+// It also brought the reports of nodes to a restored or forced cluster.
 uint32_t version_of(const Operation& operation) {
+  if (std::holds_alternative<RecoverNode>(operation)) return kRecoveryVersion;
   if (const auto* op = std::get_if<UpdateService>(&operation)) {
     if (op->keeps_earlier || op->to_earlier) return kEarlierSpecVersion;
   }

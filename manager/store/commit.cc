@@ -213,6 +213,7 @@ void Store::put(const Node& node) {
   hostnames_.emplace(node.description.hostname, node.id);
   if (node.raft_id != 0) raft_ids_.emplace(node.raft_id, node.id);
   if (node.spec.role == Role::kManager) ++managers_;
+  if (!node.recovery.empty()) recovering_.insert(node.id);
 }
 
 uint64_t Store::spec_version(const Node& node) const {
@@ -225,6 +226,7 @@ void Store::erase(const Node& node) {
   hostnames_.erase({node.description.hostname, node.id});
   if (node.raft_id != 0) raft_ids_.erase(node.raft_id);
   if (node.spec.role == Role::kManager) --managers_;
+  recovering_.erase(node.id);
   nodes_.erase(node.id);
 }
 

@@ -82,6 +82,34 @@ Result<Store::Plan> Store::plan(const UpdateNode& op, const Context& context) co
   return Plan{after, {{after, false}}};
 }
 
+Result<Store::Plan> Store::plan(const RecoverNode& op, const Context& context) const {
+  const Node* before = node(op.id);
+  if (before == nullptr) return not_found("no such node: " + printable(op.id.str()));
+  Plan result;
+  std::set<std::pair<NetworkId, Ip>> seen;
+  for (const Quarantined& each : op.quarantined) {
+    const NetworkState* state = find_state(each.network_id);
+    if (state == nullptr || !state->addresses.can_be_given(each.address) ||
+        state->addresses.holder(each.address) != nullptr ||
+        !seen.emplace(each.network_id, each.address).second) {
+      continue;
+    }
+    if (const auto until = state->addresses.quarantined_until(each.address)) {
+      // Most nodes report the same addresses, within seconds.
+      if (*until + kQuarantine >= each.until) continue;
+      result.changes.push_back({Quarantined{each.network_id, each.address, *until}, true});
+    }
+    result.changes.push_back({each, false});
+  }
+  if (op.recovery && *op.recovery != before->recovery) {
+    Node after = *before;
+    after.recovery = *op.recovery;
+    after.version = context.index;
+    result.changes.push_back({std::move(after), false});
+  }
+  return result;
+}
+
 Result<Store::Plan> Store::plan(const RemoveNode& op, const Context& context) const {
   const Node* found = node(op.id);
   if (found == nullptr) return not_found("no such node: " + printable(op.id.str()));

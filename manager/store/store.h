@@ -139,6 +139,8 @@ class Store {
   // By id, then unique hostname, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Node*> find_node(std::string_view text) const;
   std::vector<const Node*> nodes() const;  // by id
+  // Returns the nodes whose Node::recovery is not empty.
+  const std::set<NodeId>& recovering_nodes() const { return recovering_; }
   const std::unordered_map<uint64_t, NodeId>& raft_members() const { return raft_ids_; }
   // Return the oldest versions that are known to have the current spec. After the store was loaded,
   // those are the loaded versions. Managers may therefore differ, and apply() must not use them.
@@ -223,6 +225,7 @@ class Store {
   Result<Plan> plan(const CreateNode& op, const Context& context) const;
   Result<Plan> plan(const UpdateNode& op, const Context& context) const;
   Result<Plan> plan(const RemoveNode& op, const Context& context) const;
+  Result<Plan> plan(const RecoverNode& op, const Context& context) const;
   Result<Plan> plan(const RotateJoinToken& op, const Context& context) const;
   Result<Plan> plan(const RotateGossipKey& op, const Context& context) const;
   Result<Plan> plan(const SetUnlockKey& op, const Context& context) const;
@@ -365,6 +368,7 @@ class Store {
   std::unordered_map<uint64_t, NodeId> raft_ids_;
   std::unordered_map<NodeId, uint64_t> node_spec_versions_;
   uint64_t cluster_spec_version_ = 0;
+  std::set<NodeId> recovering_;
   std::unordered_set<NodeId> removed_nodes_;
   std::set<Rest> resting_;
   std::unordered_map<NetworkId, NetworkState*> network_index_;  // what networks_ holds

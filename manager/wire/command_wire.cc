@@ -240,6 +240,19 @@ Result<Operation> read(const store::ReportTasks& message) {
   return Operation(std::move(op));
 }
 
+Result<Operation> read(const store::RecoverNode& message) {
+  RecoverNode op{SHOAL_TRY(NodeId::parse(message.id()))};
+  if (message.has_recovery()) op.recovery = recovery_of(message.recovery());
+  const auto read_one = [](const store::Quarantined& each) -> Result<Quarantined> {
+    Quarantined out{SHOAL_TRY(NetworkId::parse(each.network_id())), {}, {each.until()}};
+    out.address = SHOAL_TRY(parsed<Ip>(each.address(), "a quarantined address"));
+    return out;
+  };
+  op.quarantined = SHOAL_TRY(
+      list<Quarantined>(message.quarantined(), "addresses", kMaxQuarantinedAtOnce, read_one));
+  return Operation(std::move(op));
+}
+
 }  // namespace
 
 Result<Operation> operation_from_wire(const store::Command& message) {
@@ -288,6 +301,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.change_tasks());
     case store::Command::kRecordSlots:
       return Operation(RecordSlots{SHOAL_TRY(from_wire(message.record_slots().slots()))});
+    case store::Command::kRecoverNode:
+      return read(message.recover_node());
     case store::Command::kMoveTasks:
       return read(message.move_tasks());
     case store::Command::kReportTasks:

@@ -151,6 +151,14 @@ void put(store::Command& out, const ChangeTasks& op) {
 void put(store::Command& out, const RecordSlots& op) {
   *out.mutable_record_slots()->mutable_slots() = to_wire(op.slots);
 }
+void put(store::Command& out, const RecoverNode& op) {
+  auto* message = out.mutable_recover_node();
+  message->set_id(op.id.str());
+  if (op.recovery) *message->mutable_recovery() = to_wire(*op.recovery);
+  for (const Quarantined& each : op.quarantined) {
+    *message->add_quarantined() = to_wire(Object(each)).quarantined();
+  }
+}
 void put(store::Command& out, const MoveTasks& op) {
   auto* message = out.mutable_move_tasks();
   for (const TaskMove& move : op.moves) {

@@ -63,6 +63,8 @@ Result<NodeStatus> from_wire(const common::NodeStatus& status);
 // Use this instead of the field, which older releases do not set.
 NodeConditions conditions_of(const common::NodeStatus& status);
 // `manager.leader` and `manager.reachable` are not part of the model: the API fills them in.
+common::NodeRecovery to_wire(const NodeRecovery& recovery);
+NodeRecovery recovery_of(const common::NodeRecovery& recovery);
 common::Node to_wire(const Node& node);
 Result<Node> from_wire(const common::Node& node);
 

@@ -218,6 +218,20 @@ Result<NodeStatus> from_wire(const common::NodeStatus& status) {
   return out;
 }
 
+common::NodeRecovery to_wire(const NodeRecovery& recovery) {
+  common::NodeRecovery out;
+  out.set_awaited_since(recovery.awaited_since.nanoseconds);
+  for (const std::string& service : recovery.stopping) out.add_stopping(service);
+  out.mutable_elsewhere()->insert(recovery.elsewhere.begin(), recovery.elsewhere.end());
+  return out;
+}
+
+NodeRecovery recovery_of(const common::NodeRecovery& recovery) {
+  return {{recovery.awaited_since()},
+          {recovery.stopping().begin(), recovery.stopping().end()},
+          {recovery.elsewhere().begin(), recovery.elsewhere().end()}};
+}
+
 common::Node to_wire(const Node& node) {
   common::Node out;
   out.set_id(node.id.str());
@@ -229,6 +243,7 @@ common::Node to_wire(const Node& node) {
   out.set_created_at(node.created_at.nanoseconds);
   out.set_version(node.version);
   out.set_certified_role(to_wire(node.certified_role));
+  if (!node.recovery.empty()) *out.mutable_recovery() = to_wire(node.recovery);
   put_unknown(node.unknown, out);
   return out;
 }
@@ -244,6 +259,7 @@ Result<Node> from_wire(const common::Node& node) {
   out.created_at = {node.created_at()};
   out.version = node.version();
   out.certified_role = SHOAL_TRY(from_wire(node.certified_role()));
+  out.recovery = recovery_of(node.recovery());
   out.unknown = SHOAL_TRY(unknown_of(node));
   return out;
 }

@@ -152,6 +152,9 @@ struct CommandText {
   std::string operator()(const manager::RecordSlots& op) const {
     return "record the nodes of " + std::to_string(op.slots.size()) + " slots";
   }
+  std::string operator()(const manager::RecoverNode& op) const {
+    return "report of node " + op.id.str() + " after a recovery";
+  }
   std::string operator()(const manager::MoveTasks& op) const {
     return "move " + std::to_string(op.moves.size()) + " tasks";
   }
