@@ -52,7 +52,7 @@ shoal_library(worker_runtime_core PURE
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
           runtime/writers/mount_table.cc runtime/writers/writer_rules.cc
           tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
-          tasks/image_fetches.cc tasks/own_withdrawals.cc
+          tasks/image_fetches.cc tasks/own_withdrawals.cc tasks/unknown_tasks.cc
           tasks/task_messages.cc supply/supply_rules.cc
   FOLDERS runtime/lifecycle
   DEPS base_crypto worker_network_core)

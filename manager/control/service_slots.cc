@@ -5,6 +5,7 @@
 #include <string>
 
 #include "manager/orchestrator/network_labels.h"
+#include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "model/network_protections.h"
@@ -22,6 +23,7 @@ Status check_releases(const Store& store, const ServiceLabels& labels, const Ser
   if (labels.released.empty() || labels.released == known) return ok_status();
   const SlotHomes homes(store, before, summarize);
   for (const std::string& prefix : labels.released) {
+    if (prefix == recovery_token(store)) continue;
     const auto is_named = [&](const Home& home) { return home.task.view().starts_with(prefix); };
     const auto has_it = [&](const auto& slot) {
       return std::ranges::any_of(slot.second, is_named);

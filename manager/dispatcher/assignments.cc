@@ -90,6 +90,7 @@ class Parts {
 void Dispatcher::applied(const std::vector<Change>& changes, Instant now) {
   if (!leading_) return;
   for (const Change& change : changes) note_change(change, now);
+  follow_recovery(changes);
 }
 
 void Dispatcher::note_change(const Change& change, Instant now) {
@@ -113,6 +114,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
     tell_node_of(*task);
   } else if (const auto* service = std::get_if<Service>(&change.object)) {
     resend_credentials(*service);
+    recovery_reports_.review();
   }
 }
 
@@ -241,7 +243,8 @@ std::vector<Told> Dispatcher::announce(Session& session) {
   if (!session.registered || std::exchange(session.announced, true)) return out;
   std::array<uint8_t, 16> random;
   rng_.fill(random);
-  out.push_back({Registered{id_from_random(random), period()}, nullptr});
+  const bool asks = session.holdings == HoldingsStage::kAsked;
+  out.push_back({Registered{id_from_random(random), period(), false, asks}, nullptr});
   return out;
 }
 

@@ -23,7 +23,7 @@ std::string host_text(const NodeDescription& description, const NodeAddresses& a
 
 void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
                             Instant now, HostClaim host, SessionOrigin origin,
-                            std::optional<PartOffer> offer) {
+                            std::optional<PartOffer> offer, bool reports_holdings) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   Session& session = it->second;
@@ -58,6 +58,7 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
   }
   unregistered_.erase({session.register_by, stream});
   if (encode_part_ != nullptr) session.offer = std::move(offer);
+  session.reports_holdings = reports_holdings;
   claims_[stream] = {
       std::move(description), std::move(addresses), std::move(host), now, now + wait, origin};
   judge_claim(stream, now);
@@ -151,6 +152,10 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   }
   by_node_[node] = stream;
   session.registered = true;
+  if (session.reports_holdings && !session.announced && store_.recovering_nodes().contains(node) &&
+      store_.node(node)->recovery.must_report()) {
+    session.holdings = HoldingsStage::kAsked;
+  }
   // A returning node must report its ended tasks before their evictions are undone.
   queue_greeting(stream, liveness_.is_down(node));
   session.takes_edits = claim.description.state_version >= kBackendEditsVersion;

@@ -58,6 +58,7 @@ void Dispatcher::step_down(const Error& reason) {
   reports_.clear();
   board_.clear();
   nat_.clear();
+  recovery_reports_.clear();
   address_checks_.clear();
   claims_.clear();
 }
@@ -82,6 +83,8 @@ void Dispatcher::store_replaced(Instant now) {
   }
   refresh_common();
   begin_services(now);
+  recovery_waits_.load();
+  recovery_reports_.review();
   identities_.begin();
   for (const auto& [node, stream] : by_node_) queue_greeting(stream, false);
 }
@@ -93,8 +96,29 @@ void Dispatcher::queue_greeting(StreamId stream, bool urgent) {
   session.missed.reset();
   gate_.await(session.node);
   start_gate_.left(session.node);
-  admissions_.push(stream, urgent);
+  if (session.holdings == HoldingsStage::kNotAsked || session.holdings == HoldingsStage::kStored) {
+    admissions_.push(stream, urgent);
+  }
   if (!session.writing) dirty_.insert(stream);
+}
+
+bool Dispatcher::take_holdings(StreamId stream) {
+  Session* session = registered_session(stream);
+  if (session == nullptr || session->holdings != HoldingsStage::kAsked) return false;
+  session->holdings = HoldingsStage::kStoring;
+  return true;
+}
+
+void Dispatcher::holdings_stored(StreamId stream) {
+  if (!sessions_.contains(stream)) return;
+  sessions_.at(stream).holdings = HoldingsStage::kStored;
+  queue_greeting(stream, true);
+}
+
+void Dispatcher::unknown_tasks_reported(StreamId stream, std::set<std::string> services) {
+  const Session* session = registered_session(stream);
+  if (session == nullptr || session->holdings != HoldingsStage::kStored) return;
+  recovery_reports_.take(session->node, std::move(services));
 }
 
 void Dispatcher::opened(StreamId stream, const NodeId& node, Instant now) {
@@ -263,7 +287,8 @@ Instant Dispatcher::next_deadline() const {
     next = std::min(next, registration.proposed ? registration.propose_after : Instant{});
   }
   if (board_.changed()) next = std::min(next, next_share_);
-  next = std::min({next, board_.next_deadline(), nat_.next_deadline(), reports_.next_deadline()});
+  next = std::min({next, board_.next_deadline(), nat_.next_deadline(), reports_.next_deadline(),
+                   recovery_reports_.next_deadline()});
   if (yielded_) return next;
   if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
   return std::min({next, views_.next_deadline(), gate_.next_deadline(), start_gate_.next_deadline(),
@@ -404,6 +429,9 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
     }
     for (ReportTasks& command : reports_.take_commands(now)) {
       effects.commands.push_back(std::move(command));
+    }
+    for (RecoverNode& command : recovery_reports_.take_commands(now)) {
+      effects.commands.emplace_back(std::move(command));
     }
     if (common_stale_) refresh_common();
     share_health(now);

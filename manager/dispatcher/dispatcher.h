@@ -30,6 +30,9 @@
 // A node that enforces a network policy gets the identities of its peers (identity_feed.h), and a
 // new endpoint waits until those nodes know it (start_gate.h).
 //
+// After a restore or a forced new cluster, a node reports before it gets its assignments
+// (recovery_reports.h), and some tasks are told to wait (orchestrator/recovery_wait.h).
+//
 // The secrets and configs of its tasks go to a node before these, and to no other node; when no
 // task there uses one any more, the node is told to forget it.
 //
@@ -55,11 +58,13 @@
 #include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/life_signs.h"
 #include "manager/dispatcher/nat_watch.h"
+#include "manager/dispatcher/recovery_reports.h"
 #include "manager/dispatcher/service_views.h"
 #include "manager/dispatcher/start_gate.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
 #include "manager/liveness/liveness.h"
+#include "manager/orchestrator/recovery_wait.h"
 #include "manager/store/store.h"
 #include "model/assignment_parts.h"
 #include "model/command.h"
@@ -131,7 +136,8 @@ class Dispatcher {
 
   // `self` is the node that this dispatcher runs on. Without `encode_part`, it ignores offers.
   Dispatcher(const Store& store, Rng& rng, NodeId self = {},
-             ServiceViews::DisablesIpv6 disables_ipv6 = nullptr, EncodePart encode_part = nullptr)
+             ServiceViews::DisablesIpv6 disables_ipv6 = nullptr, EncodePart encode_part = nullptr,
+             SummarizeContainer summarize = nullptr)
       : store_(store),
         rng_(rng),
         self_(std::move(self)),
@@ -143,7 +149,9 @@ class Dispatcher {
         start_gate_(identities_),
         reports_(store),
         board_(store),
-        nat_(store) {}
+        nat_(store),
+        recovery_reports_(store),
+        recovery_waits_(store, std::move(summarize)) {}
 
   // The server calls it before become_leader() and before every tick().
   void set_clock(Instant now, WallTime wall) { liveness_.set_clock(now, wall); }
@@ -163,7 +171,12 @@ class Dispatcher {
   void opened(StreamId stream, const NodeId& node, Instant now);
   void registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
                   Instant now, HostClaim host = {}, SessionOrigin origin = {},
-                  std::optional<PartOffer> offer = {});
+                  std::optional<PartOffer> offer = {}, bool reports_holdings = false);
+  // Returns true once for a session that was asked for its holdings. The server then stores them,
+  // and calls holdings_stored().
+  bool take_holdings(StreamId stream);
+  void holdings_stored(StreamId stream);
+  void unknown_tasks_reported(StreamId stream, std::set<std::string> services);
   // What the node says of itself has changed.
   void described(StreamId stream, NodeDescription description, Instant now);
   void heartbeat(StreamId stream, Instant now);
@@ -248,6 +261,7 @@ class Dispatcher {
     Common changed;
     std::map<bool, std::vector<SharedNews>> news;  // made on demand, by Session::takes_edits
   };
+  enum class HoldingsStage { kNotAsked, kAsked, kStoring, kStored };
   struct Session {
     NodeId node;
     bool registered = false;
@@ -260,6 +274,8 @@ class Dispatcher {
     bool announced = false;  // Registered has been sent.
     bool greet = false;      // It waits in admissions_ for its complete assignments.
     std::optional<PartOffer> offer;
+    bool reports_holdings = false;
+    HoldingsStage holdings = HoldingsStage::kNotAsked;
     bool takes_edits = false;  // See kBackendEditsVersion.
     bool cluster_dirty = false;
     // New gossip keys are followed by a round of services, whose acknowledgement confirms them.
@@ -365,6 +381,7 @@ class Dispatcher {
   void load_nodes(Instant now);
   void renew_services(Instant now);
   void tell_node_of(const Task& task);
+  void follow_recovery(const std::vector<Change>& changes);
   void resend_credentials(const Service& service);
   AssignedTask assigned(const Task& task) const;
   std::map<TaskFileId, const TaskFile*> files_of(const NodeId& node) const;  // by delivery_id()
@@ -407,6 +424,8 @@ class Dispatcher {
   TaskReports reports_;
   HealthBoard board_;
   NatWatch nat_;
+  RecoveryReports recovery_reports_;
+  RecoveryWaits recovery_waits_;
   std::vector<AddressCheck> address_checks_;
   Instant next_share_;
   std::map<StreamId, Claim> claims_;

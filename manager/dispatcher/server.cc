@@ -8,6 +8,7 @@
 #include "manager/control/returning_endpoints.h"
 #include "manager/dispatcher/wire.h"
 #include "model/spec/ipv6_sysctls.h"
+#include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
@@ -51,7 +52,8 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       clock_(clock),
       replica_(replica),
       life_signs_(life_signs),
-      core_(replica.store(), replica.rng(), replica.self(), task_disables_ipv6, wire::encode_part),
+      core_(replica.store(), replica.rng(), replica.self(), task_disables_ipv6, wire::encode_part,
+            summarize_container),
       logs_(strand, clock, replica,
             [this](const NodeId& node, ReadLogs read) {
               const bool told = core_.read_logs(node, std::move(read));
@@ -173,7 +175,7 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     registration->host.clone = message.has_clone();
     core_.registered(id, std::move(registration->description), std::move(registration->addresses),
                      clock_.now(), std::move(registration->host), origin_of(id, sent),
-                     std::move(registration->offer));
+                     std::move(registration->offer), sent.reports_holdings());
   } else if (message.has_description()) {
     auto description = wire::from_wire(message.description());
     if (!description) return stream->second->finish(to_grpc(description.error()), "", false);
@@ -192,6 +194,10 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     receive_health(id, message.health());
   } else if (message.has_tunnel()) {
     receive_tunnel(id, message.tunnel());
+  } else if (message.has_holdings()) {
+    receive_holdings(id, message.holdings());
+  } else if (message.has_unknown_tasks()) {
+    receive_unknown_tasks(id, message.unknown_tasks());
   } else if (message.has_answer()) {
     const dispatch::CallAnswer& answer = message.answer();
     relayed_.receive(id, answer.id(), chunk_of(answer), answer.more());

@@ -91,6 +91,8 @@ class DispatcherServer {
   void receive(StreamId id, const dispatch::WorkerMessage& message);
   void receive_health(StreamId id, const dispatch::Health& health);
   void receive_tunnel(StreamId id, const common::TunnelSummary& tunnel);
+  void receive_holdings(StreamId id, const dispatch::Holdings& message);
+  void receive_unknown_tasks(StreamId id, const dispatch::UnknownTasks& message);
   SessionOrigin origin_of(StreamId id, const dispatch::Register& sent) const;
   void observe_addresses(Instant now);
   void emit_on_managers(const dispatch::NodeEvent& event);

@@ -117,6 +117,14 @@ void Dispatcher::tell_node_of(const Task& task) {
   if (!session.writing) dirty_.insert(owner->second);
 }
 
+void Dispatcher::follow_recovery(const std::vector<Change>& changes) {
+  for (const ServiceId& id : recovery_waits_.applied(changes)) {
+    for (const Task* task : store_.tasks_of(id)) {
+      if (task->status.state < TaskState::kRunning) tell_node_of(*task);
+    }
+  }
+}
+
 void Dispatcher::resend_credentials(const Service& service) {
   if (service.registry_credentials.empty()) return;
   for (const Task* task : store_.tasks_of(service.id)) {
@@ -159,6 +167,14 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
     out.stop = false;
   }
   out.wait = start_gate_.holds(task.id);
+  // This also holds back a task that the backup lists as assigned, and that has long been replaced.
+  if (task.status.state < TaskState::kRunning && recovery_waits_.of(task.service_id) != nullptr) {
+    out.wait = true;
+    // The node repeats this message while the task is ready.
+    if (task.status.state == TaskState::kAssigned) {
+      out.task.status.message = "the slot may still run on another node: see `shoal status`";
+    }
+  }
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;
   if (const TaskSpec* spec = service->task_of(task.revision)) out.spec = *spec;

@@ -16,6 +16,7 @@ void put(dispatch::ManagerMessage& out, const Registered& message) {
   out.mutable_registered()->set_session_id(message.session_id);
   out.mutable_registered()->set_heartbeat_period_ms(static_cast<uint32_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(message.heartbeat_period).count()));
+  out.mutable_registered()->set_asks_holdings(message.asks_holdings);
 }
 
 void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {

@@ -53,6 +53,7 @@ void Orchestrator::become_leader() {
   leading_ = true;
   rules_ = current_rules();
   board_.load();
+  recovery_.load();
   stops_.become_leader();
   for (const Node* node : store_.nodes()) {
     absences_.note(*node, WallTime());
@@ -132,6 +133,10 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
     } else if (std::holds_alternative<Cluster>(change.object)) {
       rules_may_differ = true;
     }
+  }
+  for (const ServiceId& id : recovery_.applied(changes)) {
+    touch_all_slots(services_[id], false);
+    agenda_.wake(id);
   }
   if (!rules_may_differ || current_rules() == rules_) return;
   rules_ = current_rules();
@@ -352,6 +357,7 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   SchedulePlan schedule = plan_schedule(store_, *service, plan, now);
   if (schedule.look_again) agenda_.wake_at(id, *schedule.look_again);
   std::vector<HealthWarning> warnings = std::move(schedule.warnings);
+  if (const HealthWarning* waiting = recovery_.of(id)) warnings.push_back(*waiting);
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }

@@ -25,6 +25,7 @@
 #include "manager/orchestrator/agenda.h"
 #include "manager/orchestrator/command_limits.h"
 #include "manager/orchestrator/decision.h"
+#include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/start_pace.h"
 #include "manager/orchestrator/task_scan.h"
 #include "manager/orchestrator/wait_list.h"
@@ -144,6 +145,7 @@ class Orchestrator {
   WallTime last_turn_;
   WaitList waiting_{store_, agenda_};
   WarningBoard board_;
+  RecoveryWaits recovery_{store_, summarize_};
   size_t work_ = 0;          // of the current slice, without the scheduler's
   bool unfinished_ = false;  // The last slice ended with work left.
   size_t in_flight_ = 0;     // the tasks in proposed_

@@ -121,6 +121,7 @@ struct Surroundings {
   // Returns the one of these old tasks that must stop for a swap of host ports, or null.
   std::function<const Task*(std::span<const Task* const>)> blocks_swap =
       [](std::span<const Task* const>) -> const Task* { return nullptr; };
+  bool starts_wait = false;  // The nodes are not told to start any task yet (recovery_wait.h).
 
   bool may_stay(const Task& task) const {
     return (keeps(task.node_id, task.revision) && supplies(task)) || awaited_until(task);

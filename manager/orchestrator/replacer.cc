@@ -57,7 +57,7 @@ void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
   const bool blocked = slot.leaves || (around_.hung.contains(slot.old->node_id)
                                            ? !can_be_left_behind(service_, around_, *slot.old)
                                            : around_.hung.contains(ready->node_id));
-  const bool stops = prepared && !blocked;
+  const bool stops = prepared && !blocked && !around_.starts_wait;
   if (stops) plan_.stop.push_back(slot.old->id);
   if (!stops || !stable_) needed_.insert(ready);
 }

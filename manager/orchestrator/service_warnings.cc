@@ -45,14 +45,6 @@ const Node* node_ignoring_log_settings(const Store& store, const Service& servic
   return nullptr;
 }
 
-// Returns the hostname if a command takes it literally and finds only this node, or else the ID.
-std::string node_argument(const Store& store, const Node& node) {
-  const std::string& name = node.description.hostname;
-  const Result<const Node*> found = store.find_node(name);
-  const bool plain = as_shell_word(name) == name && !name.starts_with('-') && name != "self";
-  return plain && found && *found == &node ? name : node.id.str();
-}
-
 // Returns the steps that let the node take tasks again, or "" if it takes them now.
 std::string steps_to_reopen(const Store& store, const Node& node) {
   const bool works = node.status.state == NodeState::kReady && !is_daemon_down(node) &&
@@ -81,6 +73,13 @@ std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, cons
 }
 
 }  // namespace
+
+std::string node_argument(const Store& store, const Node& node) {
+  const std::string& name = node.description.hostname;
+  const Result<const Node*> found = store.find_node(name);
+  const bool plain = as_shell_word(name) == name && !name.starts_with('-') && name != "self";
+  return plain && found && *found == &node ? name : node.id.str();
+}
 
 std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left) {
   return "copy the data, or make its node available and move the task back with a constraint; to "

@@ -47,4 +47,7 @@ HealthWarning waiting_stop_warning(const Store& store, const Service& service,
 // Returns a node whose shoald cannot keep the promises of shoal.stable, or null.
 const Node* node_without_stable_slots(const Store& store);
 
+// Returns the hostname if a command takes it literally and finds only this node, or else the ID.
+std::string node_argument(const Store& store, const Node& node);
+
 }  // namespace shoal::manager

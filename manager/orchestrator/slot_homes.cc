@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/store/stable_addresses.h"
 #include "model/project_data.h"
@@ -208,6 +209,7 @@ std::string SlotHomes::release_command(std::span<const Home> homes) const {
       if (home.released) add(home);
     }
   }
+  if (has_recovery_token(store_, service_)) ids += "," + recovery_token(store_);
   return "`shoal service update --label-add " + std::string(kReleaseLabel) + "=" + ids + " " +
          service_.spec.name + "`";
 }

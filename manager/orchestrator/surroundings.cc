@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "manager/orchestrator/recovery_wait.h"
 #include "model/node_conditions.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
@@ -69,6 +70,8 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
   };
   around.upgraded = store.check_version(kServiceUpdatesVersion).ok();
   around.tries_stable_slots = store.check_version(kSlotRecordsVersion).ok();
+  around.starts_wait = homes.waits() && service.spec.mode == ServiceMode::kReplicated &&
+                       recovery_warning(store, service).has_value();
   around.room = std::bind_front(&Rooms::for_successor, &rooms);
   around.room_at_target = std::bind_front(&Rooms::at_target, &rooms);
   around.lacks_node = std::bind_front(&Rooms::lacks_node, &rooms);

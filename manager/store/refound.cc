@@ -1,6 +1,10 @@
 #include "manager/store/refound.h"
 
 #include <algorithm>
+#include <map>
+#include <utility>
+
+#include "model/swarm_vnis.h"
 
 namespace shoal::manager {
 namespace {
@@ -19,15 +23,72 @@ void make_worker(Node& node, uint64_t index) {
   node.version = index;
 }
 
+// The lost changes allocated from the cursors onward. The jump depends on the generation, so that
+// two restores of one backup continue at different places.
+Ip jumped(const Prefix& window, const Ip& cursor, uint64_t generation) {
+  constexpr unsigned __int128 kMaxSpan = 1U << 16;
+  const unsigned __int128 span = std::min(window.size(), kMaxSpan);
+  const unsigned __int128 used =
+      window.contains(cursor) ? cursor.number() - window.first().number() : 0;
+  return window.first().plus((used + span * 3 / 8 + generation % (span / 4 + 1)) % window.size());
+}
+
+Vni jumped(Vni next, uint64_t generation) {
+  constexpr uint32_t kStep = 1024;
+  const uint32_t value = next.value + kStep * static_cast<uint32_t>(4 + generation % 64);
+  return Vni{value <= Vni::kMax ? value : value - Vni::kMax + kFirstUpperVni.value};
+}
+
+void move_cursors(std::vector<Object>& objects, uint64_t generation) {
+  std::map<std::pair<NetworkId, Prefix>, Ip> before;
+  std::erase_if(objects, [&before](const Object& object) {
+    const auto* cursor = std::get_if<AddressCursor>(&object);
+    if (cursor != nullptr) before[{cursor->network_id, cursor->subnet}] = cursor->next;
+    return cursor != nullptr;
+  });
+  std::vector<Object> cursors;
+  for (const Object& object : objects) {
+    const auto* network = std::get_if<Network>(&object);
+    if (network == nullptr) continue;
+    for (const Subnet& subnet : network->subnets) {
+      const Ip next = jumped(subnet.ip_range.value_or(subnet.prefix),
+                             before[{network->id, subnet.prefix}], generation);
+      cursors.emplace_back(AddressCursor{network->id, subnet.prefix, next});
+    }
+  }
+  objects.insert(objects.end(), cursors.begin(), cursors.end());
+}
+
+// A service counts as recovered if it is not newer than the mark, even if this host's clock is
+// behind.
+void await_nodes(std::vector<Object>& objects, WallTime now) {
+  for (const Object& object : objects) {
+    if (const auto* service = std::get_if<Service>(&object)) {
+      now = std::max(now, service->created_at);
+    }
+  }
+  for (Object& object : objects) {
+    if (auto* node = std::get_if<Node>(&object)) node->recovery.awaited_since = now;
+  }
+}
+
+bool is_pending_task(const Object& object) {
+  const auto* task = std::get_if<Task>(&object);
+  return task != nullptr && task->status.state == TaskState::kPending;
+}
+
 }  // namespace
 
 Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refounding& how) {
   bool has_cluster = false;
   bool has_self = false;
+  uint64_t generation = 0;
   for (Object& object : objects) {
     if (auto* cluster = std::get_if<Cluster>(&object)) {
       has_cluster = true;
       cluster->generation = std::max(cluster->generation + 1, how.min_generation);
+      generation = cluster->generation;
+      cluster->next_vni = jumped(cluster->next_vni, generation);
       cluster->version = how.index;
     } else if (auto* node = std::get_if<Node>(&object)) {
       if (node->id == how.self.id) {
@@ -47,6 +108,10 @@ Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refound
     make_manager(self, how);
     objects.emplace_back(std::move(self));
   }
+  // The lost changes may have placed such a task, with other addresses than it would get now.
+  std::erase_if(objects, is_pending_task);
+  move_cursors(objects, generation);
+  await_nodes(objects, how.now);
   return objects;
 }
 

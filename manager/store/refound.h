@@ -5,6 +5,9 @@
 // Networks, endpoints, leases, quarantine, CA, tokens and nodes stay. The other managers are
 // workers from now on: their daemons, should they come back, find that out and give up their copy
 // of the state. The generation counts up, which is how they know whose word is the later one.
+//
+// The nodes may run what the objects lack. Each node is therefore marked as awaited
+// (manager/orchestrator/recovery_wait.h), and addresses and VNIs continue far from the last ones.
 #pragma once
 
 #include <vector>

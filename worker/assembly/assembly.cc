@@ -9,6 +9,7 @@
 #include "gossip/swim/pace.h"
 #include "model/ingress.h"
 #include "vxlan/crypt/noise.h"
+#include "worker/assembly/holdings.h"
 #include "worker/assembly/manager_search.h"
 #include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
@@ -379,6 +380,7 @@ void Assembly::on_session(bool active, const HostPort& manager, const Error& err
                "the managers reject this node; containers and networks keep working error={}",
                error.message);
   }
+  if (tasks_) tasks_->watch_unknown_tasks(nullptr);
   worker_->on_session(false);
   review_lease_trust();
 }
@@ -408,7 +410,10 @@ void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
   worker_->on_assignments(assignments, opened);
   if (!tasks_ || !assignments.complete) return;
   tasks_->on_session_assigned(opened, session_->heartbeat_period());
+  tasks_->watch_unknown_tasks(std::bind_front(&SessionClient::tell_unknown_tasks, session_.get()));
 }
+
+dispatch::Holdings Assembly::holdings() const { return holdings_of(*worker_); }
 
 manager::PartList Assembly::assignment_parts() const {
   Catalogue::Content content = worker_->catalogue().content();

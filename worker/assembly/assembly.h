@@ -89,6 +89,7 @@ class Assembly final : private SessionObserver {
     return worker_->heard(manager);
   }
   manager::PartList assignment_parts() const override;
+  dispatch::Holdings holdings() const override;
   size_t node_count() const override { return worker_->catalogue().nodes().size(); }
 
   Strand& strand_;

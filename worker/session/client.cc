@@ -140,6 +140,7 @@ dispatch::WorkerMessage SessionClient::Impl::registration() {
       static_cast<uint32_t>(std::chrono::ceil<std::chrono::seconds>(claim.probation).count()));
   out.mutable_host()->set_refused(claim.refused);
   out.set_answers_calls(true);
+  out.set_reports_holdings(true);
   out.set_offered_parts(digests_of(offer_));
   if (config_.source_towards) {
     const Result<Ip> source = config_.source_towards(stream_target_);
@@ -225,6 +226,10 @@ void SessionClient::Impl::run(Session::Effect& effect) {
           if (self->session_.is_current(number) && std::holds_alternative<Registered>(input)) {
             self->fence_.on_registered(self->stream_->generation(), self->session_.managers());
             self->save_generation();
+            if (std::get<Registered>(input).asks_holdings) {
+              self->asked_stream_ = number;
+              self->stream_->send_holdings(self->observer_.holdings());
+            }
           }
           self->session_.receive(number, std::move(input), self->clock_.now());
           self->turn_soon();
@@ -385,6 +390,9 @@ void SessionClient::set_host_routes(std::vector<Prefix> routes) {
 }
 void SessionClient::tell_tasks(const std::vector<manager::TaskReport>& reports) {
   impl_->tell_tasks(reports);
+}
+void SessionClient::tell_unknown_tasks(const std::set<std::string>& services) {
+  impl_->tell_unknown_tasks(services);
 }
 void SessionClient::send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done) {
   impl_->send_logs(std::move(request), std::move(done));

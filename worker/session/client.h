@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "base/runtime/strand.h"
@@ -45,6 +46,8 @@ class SessionObserver {
   // These two describe the assignments that the node has. They are called from inside the client.
   virtual manager::PartList assignment_parts() const = 0;
   virtual size_t node_count() const = 0;
+  // A restored or forced cluster asks for this. It is called from inside the client.
+  virtual dispatch::Holdings holdings() const { return {}; }
 };
 
 // A manager's node stays with that manager's generation, because a leader of a later one would
@@ -126,6 +129,8 @@ class SessionClient final : public ManagerCalls {
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each
   // task in the next one's assignments.
   void tell_tasks(const std::vector<manager::TaskReport>& reports);
+  // It is sent only in a session whose leader has asked for the holdings.
+  void tell_unknown_tasks(const std::set<std::string>& services);
   // What follows from the services of the catalogue is in place up to this round.
   void tell_services_in_place(uint64_t round) override;
   void tell_identities_in_place(uint64_t round) override;

@@ -69,6 +69,12 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
     send_due_reports();
     if (reports_.next_deadline() != Instant::max()) turn_soon();
   }
+  void tell_unknown_tasks(const std::set<std::string>& services) {
+    if (!stream_ || !session_.active() || asked_stream_ != stream_number_) return;
+    dispatch::UnknownTasks message;
+    for (const std::string& service : services) message.add_services(service);
+    stream_->send_unknown_tasks(std::move(message));
+  }
   void tell_services_in_place(uint64_t round) {
     if (stream_ && session_.active()) stream_->send_services_round(round);
   }
@@ -135,6 +141,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   IdentityGuard guard_;
   Standing standing_;  // as the observer knows it
   GenerationFence fence_;
+  std::optional<uint64_t> asked_stream_;  // Its leader has asked for the holdings.
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> health_timer_;
   std::function<std::vector<HealthWarning>()> health_source_;

@@ -66,6 +66,16 @@ void Stream::send_identities_round(uint64_t round) {
   write_due();
 }
 
+void Stream::send_holdings(dispatch::Holdings holdings) {
+  holdings_due_ = std::move(holdings);
+  write_due();
+}
+
+void Stream::send_unknown_tasks(dispatch::UnknownTasks tasks) {
+  unknown_due_ = std::move(tasks);
+  write_due();
+}
+
 void Stream::send_answer(uint64_t call, Result<std::string> answer) {
   dispatch::CallAnswer& due = answers_due_.emplace_back();
   due.set_id(call);
@@ -96,7 +106,7 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
 void Stream::write_due() {
   const bool due = heartbeat_due_ || description_due_ || health_due_ || tunnel_due_ ||
                    reports_due_.reports_size() > 0 || round_due_ != 0 || identities_due_ != 0 ||
-                   !answers_due_.empty();
+                   holdings_due_ || unknown_due_ || !answers_due_.empty();
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
   out_.Clear();
@@ -106,6 +116,10 @@ void Stream::write_due() {
     out_.mutable_identities()->set_round(std::exchange(identities_due_, 0));
   } else if (reports_due_.reports_size() > 0) {
     out_.mutable_tasks()->Swap(&reports_due_);
+  } else if (holdings_due_) {
+    *out_.mutable_holdings() = *std::exchange(holdings_due_, std::nullopt);
+  } else if (unknown_due_) {
+    *out_.mutable_unknown_tasks() = *std::exchange(unknown_due_, std::nullopt);
   } else if (round_due_ != 0) {
     out_.mutable_services()->set_round(std::exchange(round_due_, 0));
   } else if (health_due_) {

@@ -50,6 +50,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void send_reports(dispatch::TaskReports reports);
   void send_services_round(uint64_t round);
   void send_identities_round(uint64_t round);
+  void send_holdings(dispatch::Holdings holdings);
+  void send_unknown_tasks(dispatch::UnknownTasks tasks);
   // Answers are sent in chunks, and only while no other message waits.
   void send_answer(uint64_t call, Result<std::string> answer);
   size_t unsent_answers() const { return answers_due_.size(); }
@@ -97,6 +99,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   std::optional<common::NodeDescription> description_due_;
   std::optional<dispatch::Health> health_due_;
   std::optional<common::TunnelSummary> tunnel_due_;
+  std::optional<dispatch::Holdings> holdings_due_;
+  std::optional<dispatch::UnknownTasks> unknown_due_;
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
   uint64_t identities_due_ = 0;

@@ -92,7 +92,8 @@ Result<std::optional<Session::Input>> from_wire(const dispatch::ManagerMessage& 
     case dispatch::ManagerMessage::kRegistered:
       return Input(Registered{message.registered().session_id(),
                               std::chrono::milliseconds(message.registered().heartbeat_period_ms()),
-                              message.registered().forwarded()});
+                              message.registered().forwarded(),
+                              message.registered().asks_holdings()});
     case dispatch::ManagerMessage::kCluster:
       return Input(SHOAL_TRY(from_wire(message.cluster())));
     case dispatch::ManagerMessage::kAssignments:

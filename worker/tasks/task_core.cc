@@ -121,6 +121,7 @@ void TaskCore::looked(const Result<Found>& found, Moment at) {
       if (!held.container || held.container->number < container.number) held.container = container;
     }
   } else {
+    runs_nothing_ = boot_grace_end_ || found.error().code == ErrorClass::kNotFound;
     look_at_ = at.now + look_backoff_.next();
     if (boot_grace_end_ && presume_at_ != Instant::max()) {
       if (at.now < *boot_grace_end_) look_at_ = std::min(look_at_, *boot_grace_end_);

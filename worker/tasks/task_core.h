@@ -134,7 +134,7 @@ class TaskCore {
   void set_rebooted(Instant now) { boot_grace_end_ = now + kBootGrace; }
   // A task is lost while its network namespace is gone and containerd has not reported its exit.
   void set_lost(const TaskId& id, bool lost, Moment at);
-  // Answers kLook.
+  // Answers kLook. kNotFound means that containerd is unreachable on a host without containers.
   void looked(const Result<Found>& found, Moment at);
   // A container of a task is not what it was.
   void changed(const TaskId& task, TaskContainer container, Moment at);
@@ -152,6 +152,10 @@ class TaskCore {
   // immediately, unless it is too late to keep a step kStart from running the program.
   std::vector<TaskId> take_stuck(Moment at);
   void give_up(const TaskId& id, Moment at);
+
+  // Returns the services of the tasks that may run although they are not assigned, with "" for a
+  // service whose name is unknown. It returns nothing while the node cannot tell.
+  std::optional<std::set<std::string>> unknown_tasks() const;
 
   std::vector<TaskStep> take_steps();
   std::vector<manager::TaskReport> take_reports(Moment at);
@@ -220,6 +224,7 @@ class TaskCore {
   bool host_stopping_ = false;
   bool looking_ = false;
   bool looked_ = false;
+  bool runs_nothing_ = false;  // kLook has failed, but the host has rebooted or has no containers.
   Instant look_at_ = Instant::max();
   std::optional<Instant> boot_grace_end_;  // It is set after a reboot.
   // These two run from the first assignments until containerd has listed its containers.

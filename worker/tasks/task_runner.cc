@@ -95,6 +95,12 @@ void TaskRunner::on_assignments(const Assignments& news, Duration distance) {
   turn_soon();
 }
 
+void TaskRunner::watch_unknown_tasks(std::function<void(const std::set<std::string>&)> tell) {
+  tell_unknown_ = std::move(tell);
+  told_unknown_.reset();
+  if (tell_unknown_) turn_soon();
+}
+
 void TaskRunner::evict() {
   core_.evict(now());
   turn_soon();
@@ -154,6 +160,9 @@ void TaskRunner::turn() {
     const auto end =
         reports.begin() + static_cast<ptrdiff_t>(std::min(i + kMostReports, reports.size()));
     tell_({reports.begin() + static_cast<ptrdiff_t>(i), end});
+  }
+  if (const auto unknown = core_.unknown_tasks(); tell_unknown_ && unknown) {
+    if (std::exchange(told_unknown_, unknown) != unknown) tell_unknown_(*unknown);
   }
   const Instant next =
       std::min({core_.next_deadline(), withdrawals_.next_deadline(), watch_again_at_});

@@ -47,6 +47,9 @@ class TaskRunner {
   void on_session_assigned(Instant opened, Duration heartbeat_period) {
     pauses_.assigned(opened, heartbeat_period);
   }
+  // `tell` receives TaskCore::unknown_tasks() as soon as that is known, and then on each change. It
+  // may be null.
+  void watch_unknown_tasks(std::function<void(const std::set<std::string>&)> tell);
   // Takes this node's status in the store, which must precede a session's assignments.
   void on_node_status(const manager::NodeStatus& status) { set_hang(host_.set_status(status)); }
   // For a node that was removed from the cluster; see TaskCore.
@@ -92,6 +95,8 @@ class TaskRunner {
   TaskCore core_;
   OwnWithdrawals withdrawals_;
   std::function<void(const OwnWithdrawals::Changes&)> withdraw_;
+  std::function<void(const std::set<std::string>&)> tell_unknown_;
+  std::optional<std::set<std::string>> told_unknown_;
   bool core_looks_ = false;  // Until then, only withdrawals_ learns of the containers.
   Instant watch_again_at_ = Instant::max();
   HostWatch host_;

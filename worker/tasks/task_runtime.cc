@@ -1,10 +1,12 @@
 #include "worker/tasks/task_runtime.h"
 
+#include <filesystem>
 #include <thread>
 #include <utility>
 
 #include "model/container/project.h"
 #include "worker/runtime/containerd/bind_source.h"
+#include "worker/runtime/containerd/leftovers.h"
 #include "worker/runtime/containers.h"
 
 namespace shoal::worker {
@@ -31,6 +33,26 @@ Result<std::string> make_container(Containers& containers, containers::Container
   return created.container().id();
 }
 
+// Each container has a directory that is named after its ID.
+bool may_have_containers(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    if (is_container_id(it->path().filename().native())) return true;
+  }
+  return error && error != std::errc::no_such_file_or_directory;
+}
+
+Result<std::vector<ContainerNews>> follow_containers(ContainerTable& table,
+                                                     ContainerTable::Listener listener) {
+  auto all = table.follow(std::move(listener));
+  if (all) return all;
+  Error error = all.error();
+  error.code =
+      may_have_containers(table.directory()) ? ErrorClass::kUnavailable : ErrorClass::kNotFound;
+  return error;
+}
+
 class ContainerTaskRuntime final : public TaskRuntime {
  public:
   ContainerTaskRuntime(Containers& containers, ImageSupply& supply)
@@ -38,7 +60,8 @@ class ContainerTaskRuntime final : public TaskRuntime {
 
   size_t cpus() const override { return std::thread::hardware_concurrency(); }
   void follow(ContainerTable::Listener listener, Listed done) override {
-    run(std::move(done), [listener](Containers& all) { return all.table().follow(listener); });
+    run(std::move(done),
+        [listener](Containers& all) { return follow_containers(all.table(), listener); });
   }
   void fetch(TaskImage image, Done done) override {
     run(std::move(done),

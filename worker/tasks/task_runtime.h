@@ -31,7 +31,8 @@ class TaskRuntime {
 
   virtual ~TaskRuntime() = default;
   virtual size_t cpus() const = 0;
-  // Lists all containers, and reports each later change to `listener`, on any thread.
+  // Lists all containers, and reports each later change to `listener`, on any thread. It fails
+  // with kNotFound only if containerd is unreachable and the host has no containers.
   virtual void follow(ContainerTable::Listener listener, Listed done) = 0;
   // See fetch_task_image() and find_task_image().
   virtual void fetch(TaskImage image, Done done) = 0;
