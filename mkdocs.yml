@@ -92,6 +92,7 @@ nav:
           - internals/network-policy.md
           - internals/swarm-comparison.md
           - internals/container-comparison.md
+          - internals/surroundings-search.md
           - internals/test-tools.md
           - internals/worker.md
       - Protocols:

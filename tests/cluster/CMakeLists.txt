@@ -42,7 +42,7 @@ set(suites control_socket demotion dns_upstreams
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
     evictions withdrawals fixed_addresses ipv6_sysctl name_precedence policy_guide policy_pairs
     image_supply registries oci_runtime sites site_lines manager_addresses
-    applications cluster_script port_forward read_only_socket schedules
+    applications cluster_script port_forward read_only_socket schedules surroundings_search
     docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project
     guestbook leases other_nodes)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
@@ -114,6 +114,10 @@ foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runt
   set_tests_properties(lan_${suite} PROPERTIES LABELS lan TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+add_test(NAME lan_surroundings_search COMMAND ${Python3_EXECUTABLE} -B
+  ${CMAKE_CURRENT_SOURCE_DIR}/surroundings/surroundings_search.py --seeds 1-25 --jobs 3)
+set_tests_properties(lan_surroundings_search PROPERTIES LABELS lan TIMEOUT 7200 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The fast path again, on links that cut packets to the MTU.
 foreach(suite IN ITEMS fast_path fast_path_long policy_paths)
   shoal_cluster_suite(mtu_link ${suite} SHOAL_LAB_LINK=mtu)

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""One short seed of the surroundings search, and faults that its judge must notice."""
+import unittest
+
+import search_path  # noqa: F401
+from containers import main
+from lab import slow
+from search import play
+from surroundings_search import generate, shared_containerd
+from surroundings_world import World
+
+HARMLESS = ("h1 address=198.18.1.10 gateway=198.18.1.1 dns=198.18.3.53 client=198.18.4.9 "
+            "h2 address=198.18.2.10 gateway=198.18.2.1 dns=198.18.5.53")
+
+
+class FaultyWorld(World):
+    def do_plant(self, host, *command):
+        self.machines.type(host, " ".join(command), check=True)
+
+
+class Search(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(shared_containerd())
+
+    def test_a_seed_in_which_0_5_0_loses_its_manager(self):
+        outcome = play(World, generate(seed=3, steps=4))
+        self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
+
+    @slow
+    def test_the_judge_notices_planted_faults(self):
+        for steps, kind in (
+                (["plant h1 ip route add blackhole 198.18.3.53"], "lost name server"),
+                (["join", "plant h2 ip address add 198.18.1.10 dev lo"], "lost manager"),
+                (["plant h1 ip route add blackhole 198.18.4.9"], "unexplained client"),
+                (["run h1 default", "plant h1 shoal exec web1 rm /www/index.html"],
+                 "unexplained published port")):
+            outcome = play(FaultyWorld, [HARMLESS, *steps])
+            self.assertEqual(outcome.kind, kind, outcome.report())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,134 @@
+"""The steps of the surroundings search. Each do_NAME method is one thing that happens to a host."""
+from surroundings_lab import GUEST_GATEWAY, Machines
+from surroundings_judge import Judge
+from surroundings_operator import OVERLAYS, Network, Operator, Workload
+from surroundings_plan import HOSTS, beside, read_plans, subnet_of
+
+NETWORK_FLAGS = {"bridge": "-d bridge", "bridge6": "-d bridge --ipv6",
+                 "overlay": "-d overlay --attachable",
+                 "encrypted": "-d overlay --attachable --opt encrypted"}
+
+
+class World:
+    HOSTS = HOSTS
+
+    def __init__(self, lab, transcript, *setup):
+        self.plans = read_plans(setup)
+        self.machines = Machines(lab, transcript, self.plans)
+        self.operator = Operator(self.machines)
+        self.judge = Judge(self.machines, self.operator)
+        self.judge.record()
+        self.machines.start_daemons()
+        self.judge.check()
+
+    def take(self, name, *arguments):
+        if getattr(self, "do_" + name)(*arguments) is not False:
+            self.judge.check()
+
+    def finish(self):
+        """The check of the last step may have come before that step's effect."""
+        self.judge.check()
+
+    def surprise(self):
+        for network in self.operator.networks:
+            network.is_informed = False
+
+    def do_init(self):
+        if self.operator.members:
+            return False
+        self.operator.must("h1", f"shoal init --advertise-addr {self.plans['h1'].address}")
+        self.operator.members.add("h1")
+
+    def do_join(self):
+        if "h2" in self.operator.members:
+            return False
+        self.take("init")
+        manager = self.plans["h1"].address
+        token = self.machines.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
+        self.surprise()
+        # A join goes on in the daemon after the command has timed out.
+        self.operator.must("h2", f"shoal --timeout=8 join --token {token} {manager}",
+                           [("h2", f"doctor {manager}"), ("h1", "doctor")],
+                           lambda: self.machines.lab.json("h2", "status", "--json")["Membership"]
+                           == "active")
+        self.operator.members.add("h2")
+
+    def do_leave(self, host):
+        """The manager leaves last. The containers on overlays go first."""
+        operator = self.operator
+        if host not in operator.members:
+            return False
+        if host == "h1":
+            self.take("leave", "h2")
+        for workload in list(operator.workloads):
+            if workload.host == host and workload.network and workload.network.kind in OVERLAYS:
+                operator.stop(workload)
+        operator.must(host, "shoal leave" + " --force" * (host == "h1"))
+        operator.members.remove(host)
+        if host == "h1":
+            operator.networks = [each for each in operator.networks if each.kind not in OVERLAYS]
+            operator.workloads = [each for each in operator.workloads if each.host]
+        else:
+            operator.must("h1", f"shoal node rm --force {host}")
+
+    def existing_bridge_flags(self, plan):
+        if plan.guest:
+            link, address = "vm0", beside(plan.guest, GUEST_GATEWAY)
+        elif plan.uplink == "bridge" and subnet_of(plan.address) == subnet_of(plan.gateway):
+            link, address = "br0", plan.address
+        else:
+            return NETWORK_FLAGS["bridge"]
+        return (f"-d bridge -o com.docker.network.bridge.name={link} --subnet {subnet_of(address)} "
+                f"--gateway {address} --ip-range {beside(address, 128 + 16 * plan.number)}/28")
+
+    def latest(self, host, kind):
+        host = "h1" if kind in OVERLAYS else host
+        return next((each for each in reversed(self.operator.networks)
+                     if (each.host, each.kind) == (host, kind)), None)
+
+    def do_network(self, host, kind):
+        if kind == "existing" and self.latest(host, kind):
+            return False
+        if kind in OVERLAYS:
+            self.take("init")
+        flags = NETWORK_FLAGS.get(kind) or self.existing_bridge_flags(self.plans[host])
+        self.operator.create(Network(f"net{next(self.operator.numbers)}", kind,
+                                     "h1" if kind in OVERLAYS else host, flags))
+
+    def start(self, host, kind):
+        if kind != "default" and not self.latest(host, kind):
+            self.take("network", host, kind)
+        number = next(self.operator.numbers)
+        self.operator.start(Workload(f"web{number}", host, self.latest(host, kind), 8000 + number))
+
+    def do_run(self, host, kind):
+        if kind in OVERLAYS and host == "h2":
+            self.take("join")
+        self.start(host, kind)
+
+    def do_service(self, kind):
+        self.take("init")
+        self.start("", kind)
+
+    def do_clean(self, host):
+        """Removes the host's containers and bridges. The manager also removes the services."""
+        operator = self.operator
+        for workload in [each for each in operator.workloads if (each.host or "h1") == host]:
+            operator.stop(workload)
+        for network in [each for each in operator.networks if each.host == host]:
+            if not any(workload.network is network for workload in operator.workloads):
+                operator.remove(network)
+
+    def do_restart(self, host):
+        self.machines.restart_daemon(host)
+
+    def do_uplink(self, host):
+        self.machines.recreate_uplink(self.plans[host])
+
+    def do_vpn(self, host):
+        if not self.plans[host].vpn:
+            return False
+        self.machines.toggle_vpn(self.plans[host])
+        state = "up" if host in self.machines.vpns_up else "down"
+        self.machines.transcript.append(f"# the VPN of {host} goes {state}")
+        self.surprise()
