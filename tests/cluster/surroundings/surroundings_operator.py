@@ -126,6 +126,8 @@ class Operator:
 
     def read(self, host, finding, is_known):
         """Returns the first thing in the remedy that the operator can do, or None."""
+        if finding["Remedy"].startswith("If the host is meant to be a router"):
+            return None
         named = re.search(r'network "?([\w-]+)', finding["Summary"])
         actions = {
             COMMAND: lambda match: self.paste(host, match[1]),

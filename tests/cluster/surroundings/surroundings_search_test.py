@@ -18,12 +18,26 @@ class FaultyWorld(World):
         self.machines.type(host, " ".join(command), check=True)
 
 
+class CarefulWorld(World):
+    def do_doctor(self):
+        followed = []
+        while self.operator.repair([("h1", "doctor")], followed, is_known=False):
+            pass
+        self.machines.type("h1", "shoal doctor", check=True)
+
+
 class Search(unittest.TestCase):
     def setUp(self):
         self.enterContext(shared_containerd())
 
     def test_a_seed_in_which_0_5_0_loses_its_manager(self):
         outcome = play(World, generate(seed=3, steps=4))
+        self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
+
+    @slow
+    def test_doctor_names_the_host_for_each_of_two_different_firewalls(self):
+        setup = HARMLESS.replace("h2", "firewall=iptables h2") + " firewall=nftables"
+        outcome = play(CarefulWorld, [setup, "join", "doctor"])
         self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
 
     @slow
