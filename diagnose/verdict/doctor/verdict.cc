@@ -143,8 +143,13 @@ class ClusterJudge {
       for (const auto& other : by_node) {
         if (other.first != node) others.push_back(survey_.nodes[other.first].name);
       }
-      blocked_[index].set_remedy(firewall->remedy() +
-                                 (others.empty() ? "" : " Do the same on " + listed(others) + "."));
+      // The commands fit only this host, because another one may have another kind of firewall.
+      std::string remedy = "On " + survey_.nodes[node].name + ": " + firewall->remedy();
+      if (!others.empty()) {
+        remedy +=
+            " Then run `shoal doctor` again, which shows the commands for " + listed(others) + ".";
+      }
+      blocked_[index].set_remedy(std::move(remedy));
     }
   }
 

@@ -228,8 +228,7 @@ class ManagerJudge {
     diagnose::FindingText text{
         port.name() + " is blocked from " + host_ + " to " + facts_.name + ".",
         "Allow " + port.name() + " from " + from + " to " + facts_.address.ip.str() +
-            " in every firewall on the path. `shoal doctor` on the manager shows the commands if "
-            "its own firewall is the cause.",
+            " in every firewall on the path, including the manager's own.",
         {observation(port)},
         {host_, facts_.name}};
     if (!port.local_rule.empty()) {
