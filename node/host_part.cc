@@ -13,6 +13,7 @@
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
+#include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/predefined.h"
 #include "worker/overlay/worker.h"
 #include "worker/runtime/containerd/leftovers.h"
@@ -23,6 +24,8 @@ namespace {
 
 // A pass of the kernel or two.
 constexpr std::chrono::seconds kCloseTime{10};
+// The managers learn of a new name server within this time.
+constexpr std::chrono::seconds kNameServerCheck{5};
 
 std::vector<Prefix> subnets_of(const worker::Catalogue* catalogue) {
   std::vector<Prefix> out;
@@ -91,6 +94,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
     part->dns_ =
         std::make_unique<worker::dataplane::ResolverClient>(*part->process_, strand, clock);
     part->interim_timer_ = strand.make_timer();
+    part->ranges_timer_ = strand.make_timer();
   });
   part->name_files_ = std::make_unique<worker::NameFileStore>(
       worker::NameFileStore::Places{.run_dir = paths.run_dir, .resolv_conf = paths.resolv_conf});
@@ -139,12 +143,23 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
         [catalogue](std::string_view name) { return has_network(catalogue(), name); }, make_timer,
         [catalogue](const std::string& reference) {
           return find_in_cluster(catalogue(), reference);
+        },
+        [raw] {
+          return worker::read_name_servers(raw->resolv_conf_, raw->configured_upstreams_);
         }});
     part->networks_->use_plugins(part->plugins_->ports(), part->plugins_->take_ledger());
     part->configure(config);
+    part->watch_name_servers();
     return part->networks_->start(loaded.networks, loaded.endpoints, routes);
   }));
   return part;
+}
+
+void HostPart::watch_name_servers() {
+  ranges_timer_->wake_at(clock_.now() + kNameServerCheck, [this] {
+    networks_->review_ranges();
+    watch_name_servers();
+  });
 }
 
 void HostPart::configure(const Config& config) {
@@ -202,6 +217,7 @@ void HostPart::close_gwbridge() {
 HostPart::~HostPart() {
   strand_.call([this] {
     interim_timer_.reset();
+    ranges_timer_.reset();
     if (dns_) dns_->freeze();
     if (networks_) networks_->stop();
     networks_.reset();

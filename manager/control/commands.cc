@@ -12,6 +12,7 @@
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
 #include "manager/orchestrator/network_labels.h"
+#include "model/ipam/node_addresses.h"
 #include "model/nat.h"
 #include "model/network_protections.h"
 #include "model/policy/networks.h"
@@ -121,13 +122,16 @@ Status wait_for_retired(const Store& store, const NetworkSpec& spec) {
 
 enum class LocalPools : uint8_t { kAvoided, kShared };
 
-// Returns what the local networks of all nodes use. A local pool that covers a whole pool of the
-// cluster is always shared.
+// Returns the nodes' addresses, their name servers, and what their local networks use. A local pool
+// that covers a whole pool of the cluster is always shared.
 std::vector<HostRoute> local_ranges(const Store& store, const Cluster& cluster, LocalPools pools) {
   std::vector<HostRoute> out;
   for (const Node* node : store.nodes()) {
     const LocalRanges& ranges = node->description.local_ranges;
     for (const Prefix& subnet : ranges.subnets) out.push_back({subnet, {}});
+    for (const Ip& address : underlay_addresses(node->addresses)) {
+      out.push_back({host_route_to(address), {}});
+    }
     if (pools == LocalPools::kShared) continue;
     for (const Prefix& pool : ranges.pools) {
       const auto is_covered = [&pool](const Prefix& own) { return pool.contains(own); };

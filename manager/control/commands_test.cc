@@ -160,6 +160,15 @@ TEST_F(ControlTest, ANetworkAvoidsLocalSubnetsAndTheirPoolsWhileItCan) {
   EXPECT_EQ(allocate("d", "10.0.2.0/24"), "10.0.2.0/24") << "a named subnet is the user's choice";
 }
 
+TEST_F(ControlTest, ANetworkAvoidsTheAddressesOfNodes) {
+  Node node = test_node("h8");
+  node.addresses.gossip = *HostPort::parse("10.0.0.8:7946");
+  node.addresses.data_path = *Ip::parse("10.0.1.8");
+  accept(create_node(store_, node, draw()));
+  accept(create_network(store_, spec("shop"), {}, draw()));
+  EXPECT_EQ((*store_.find_network("shop"))->subnets[0].prefix.str(), "10.0.2.0/24");
+}
+
 TEST_F(ControlTest, RefusesAtOnceWithTheWordsOfApply) {
   accept(create_network(store_, spec("shop"), {}, draw()));
   EXPECT_EQ(

@@ -360,12 +360,17 @@ Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket, std::string
           const auto& route = *static_cast<const rtmsg*>(nlmsg_data(part));
           const auto attributes = Attributes::of<rtmsg>(part);
           const auto destination = attributes.ip(RTA_DST);
-          if (!destination || route.rtm_table != RT_TABLE_MAIN || route.rtm_type != RTN_UNICAST ||
+          if (route.rtm_table != RT_TABLE_MAIN || route.rtm_type != RTN_UNICAST ||
               (route.rtm_flags & RTM_F_CLONED) != 0) {
             return;
           }
           if (except && attributes.number<uint32_t>(RTA_OIF) == except) return;
-          values.push_back(Prefix{*destination, route.rtm_dst_len});
+          if (destination) values.push_back(Prefix{*destination, route.rtm_dst_len});
+          // Any other gateway is inside the destination of a route.
+          const auto gateway = attributes.ip(RTA_GATEWAY);
+          if (gateway && (route.rtm_flags & RTNH_F_ONLINK) != 0) {
+            values.push_back(Prefix{*gateway, static_cast<uint8_t>(gateway->bits())});
+          }
         },
         [&] { values.resize(before); }));
   }

@@ -12,6 +12,7 @@
 #include "base/runtime/thread_start.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/kernel_lookups.h"
+#include "model/ipam/node_addresses.h"
 #include "model/ipam/subnet_plan.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/dump.h"
@@ -40,14 +41,19 @@ Result<std::vector<HostRoute>> read_main_routes(const NodeView& view) {
     const auto& header = *static_cast<const rtmsg*>(nlmsg_data(part));
     const auto attributes = vxlan::Attributes::of<rtmsg>(part);
     const std::optional<Ip> destination = attributes.ip(RTA_DST);
-    if (!destination || header.rtm_table != RT_TABLE_MAIN || header.rtm_type != RTN_UNICAST ||
+    if (header.rtm_table != RT_TABLE_MAIN || header.rtm_type != RTN_UNICAST ||
         (header.rtm_flags & RTM_F_CLONED) != 0) {
       return;
     }
-    HostRoute route = by_link[attributes.number<int>(RTA_OIF).value_or(0)];
-    route.destination = {*destination, header.rtm_dst_len};
-    route.gateway = attributes.ip(RTA_GATEWAY);
-    if (route.link != vxlan::kIngressLink) out.push_back(std::move(route));
+    const HostRoute& link = by_link[attributes.number<int>(RTA_OIF).value_or(0)];
+    if (link.link == vxlan::kIngressLink) return;
+    const std::optional<Ip> gateway = attributes.ip(RTA_GATEWAY);
+    if (destination) {
+      out.push_back({{*destination, header.rtm_dst_len}, link.link, gateway, link.own_link});
+    }
+    if (gateway && (header.rtm_flags & RTNH_F_ONLINK) != 0 && !gateway->is_link_local()) {
+      out.push_back({manager::host_route_to(*gateway), link.link, {}, link.own_link});
+    }
   };
   vxlan::Message request(RTM_GETROUTE, 0, rtmsg{});
   SHOAL_TRY(socket.dump(request, "list routes", take, [&] { out.clear(); }));
@@ -131,6 +137,14 @@ Outcome check_routes(const NodeView& view) {
   Result<std::vector<HostRoute>> routes = read_main_routes(view);
   if (!routes) return incomplete(view.host, "routes", routes.error().message);
   RouteFacts facts{std::move(*routes), view.subnets, view.local_pools};
+  facts.needed = view.needed;
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const Ip outside = vxlan::outside_sample(family);
+    const std::optional<NextHop> hop = next_hop(outside);
+    if (!hop) continue;
+    facts.routes.push_back({{Ip::from_number(family, 0), 0}, escape_line(hop->link)});
+    if (hop->address != outside) facts.routes.back().gateway = hop->address;
+  }
   if (!view.member) facts.overlay_pool = manager::default_pool_v4();
   return judge_routes(view.host, facts);
 }

@@ -14,6 +14,7 @@
 #include "diagnose/observe/host/name_check.h"
 #include "diagnose/observe/host/task_images.h"
 #include "diagnose/observe/live_swarm.h"
+#include "model/ipam/node_addresses.h"
 #include "model/security/x509.h"
 #include "proto/agent_host.pb.h"
 #include "vxlan/crypt/node_tunnel.h"
@@ -43,6 +44,9 @@ struct Snapshot {
 void copy_local_networks(ObservedHost& host, NodeView& view) {
   const worker::Book& book = host.networks().book();
   view.configured_upstreams = host.configured_upstreams();
+  for (const Prefix& server : host.networks().name_servers()) {
+    view.needed.push_back({server.ip, "a name server"});
+  }
   for (const worker::LocalPool& pool : book.pools()) view.local_pools.push_back(pool.base);
   for (const manager::Network* network : book.networks()) {
     // The subnets of macvlan, ipvlan and plugin networks may be the host's own.
@@ -93,7 +97,11 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
     if (id == identity.node || !gossip) continue;
     if (node.addresses.nat_address && node.addresses.nat_address != own_router) continue;
     view.peers.push_back({gossip->ip, node.addresses.data_path.value_or(gossip->ip)});
+    for (const Ip& address : manager::underlay_addresses(node.addresses)) {
+      view.needed.push_back({address, "node " + escape_line(node.description.hostname)});
+    }
   }
+  view.uses_esp = !out.esp_networks.empty();
   view.holds_vxlan = !part.worker().endpoint_table().all(worker::Scope::kOverlay).empty() &&
                      std::ranges::count(out.warnings, "overlay-network", &HealthWarning::code) == 0;
   if (!out.has_session) return copy_known_managers(part, identity, out);

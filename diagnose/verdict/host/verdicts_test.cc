@@ -74,6 +74,21 @@ TEST(HostVerdicts, OnlyARealOverlapIsAWarning) {
   EXPECT_EQ(judge({prefix("10.0.0.0/8"), "eth0", gateway}, false), Codes{"NOTE route-overlap"});
 }
 
+TEST(HostVerdicts, ASubnetThatHidesANeededAddressIsAWarning) {
+  const Ip server = *Ip::parse("10.5.0.53");
+  RouteFacts facts{.routes = {{prefix("0.0.0.0/0"), "eth0", Ip::v4(0xc0000201)},
+                              {prefix("10.0.0.0/8"), "tun0"},
+                              {prefix("10.5.0.0/24"), "br-1", {}, true}},
+                   .subnets = {{"n", prefix("10.5.0.0/24")}},
+                   .needed = {{server, "a name server"}}};
+  const Outcome hidden = judge_routes("h", facts);
+  ASSERT_EQ(codes(hidden), Codes{"WARNING route-overlap"});
+  EXPECT_NE(hidden.findings[0].remedy().find("`ip route add 10.5.0.53 dev tun0`"),
+            std::string::npos);
+  facts.needed[0].address = *Ip::parse("10.6.0.53");
+  EXPECT_EQ(codes(judge_routes("h", facts)), Codes{"NOTE route-overlap"});
+}
+
 TEST(HostVerdicts, APoolIsAProblemOnlyWhenRoutesCoverAllOfIt) {
   RouteFacts facts{.routes = {{prefix("10.128.0.0/9"), "eth0"}},
                    .overlay_pool = prefix("10.0.0.0/8")};

@@ -6,6 +6,7 @@
 #include "base/runtime/log.h"
 #include "model/container/ipv6_option.h"
 #include "model/ipam/subnet_index.h"
+#include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/published.h"
 #include "worker/sandbox/sandboxes.h"
 
@@ -377,6 +378,8 @@ Result<NetworkId> Gwbridge::create_network(const std::vector<Prefix>& routes) {
                       "remove it to have a subnet allocated");
     }
   }
+  std::ranges::copy(needed_addresses(ports_, home_.book(), home_.policies),
+                    std::back_inserter(avoid));
   std::array<uint8_t, 16> random;
   ports_.rng.fill(random);
   const manager::Network network =

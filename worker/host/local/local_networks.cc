@@ -8,6 +8,7 @@
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/drivers/network_options.h"
+#include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/published.h"
 #include "worker/session/host_routes.h"
 
@@ -116,6 +117,14 @@ void LocalNetworks::configure(LocalSettings settings) {
   if (on_ranges_) on_ranges_();
 }
 
+void LocalNetworks::review_ranges() const {
+  if (on_ranges_) on_ranges_();
+}
+
+std::vector<Prefix> LocalNetworks::name_servers() const {
+  return outside_name_servers(ports_, *book_);
+}
+
 manager::LocalRanges LocalNetworks::ranges() const {
   std::vector<Prefix> subnets = settings_.gwbridge.subnets;
   const auto add_named = [&subnets](const manager::NetworkSpec& spec) {
@@ -128,6 +137,7 @@ manager::LocalRanges LocalNetworks::ranges() const {
     add_named(network->spec);  // A config-only network has no others.
     for (const manager::Subnet& subnet : network->subnets) subnets.push_back(subnet.prefix);
   }
+  std::ranges::copy(name_servers(), std::back_inserter(subnets));
   std::vector<Prefix> pools;
   for (const LocalPool& pool : book_->pools()) pools.push_back(pool.base);
   std::vector<Ip> fixed;
@@ -215,6 +225,7 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
   }
   std::vector<Prefix> avoid = ports_.cluster_subnets();
   avoid.insert(avoid.end(), routes.begin(), routes.end());
+  std::ranges::copy(needed_addresses(ports_, *book_, policies_), std::back_inserter(avoid));
   avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
   const Result<manager::Network> network = book_->create(
       spec, id, ports_.clock.wall(), avoid, Book::Maker::kUser, plugins_->skipped_gateways(id));

@@ -12,6 +12,7 @@
 #include "base/runtime/log.h"
 #include "base/types/check.h"
 #include "worker/host/local/local_networks.h"
+#include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/templates.h"
 
 namespace shoal::worker {
@@ -99,6 +100,7 @@ bool LocalNetworks::renew_default_bridge(std::vector<Prefix> avoid) {
   if (default_bridge_in_use()) return false;
   bridge_problem_.clear();
   avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
+  std::ranges::copy(needed_addresses(ports_, *book_, policies_), std::back_inserter(avoid));
   std::optional<manager::Network> before;
   if (const manager::Network* const found = book_->network(default_bridge_)) {
     if (found->spec == wanted_bridge_ && !is_misplaced(*found, book_->pools(), avoid)) return false;
@@ -169,7 +171,9 @@ void LocalNetworks::keep_default_bridge(const std::function<void()>& done) {
         if (routes) others.insert(others.end(), routes->begin(), routes->end());
         const manager::Network* const bridge = book_->network(default_bridge_);
         const bool usable = bridge != nullptr && bridge_problem_.empty();
-        const bool keep = usable && !collides(*bridge, others);
+        const bool keep =
+            usable && !collides(*bridge, others) &&
+            !is_misplaced(*bridge, book_->pools(), needed_addresses(ports_, *book_, policies_));
         const bool changed = std::exchange(bridge_lingers_, keep) != keep;
         if (keep) linger();
         // A subnet that the user has not named moves out of the way, and the next call keeps it.

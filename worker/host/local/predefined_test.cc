@@ -39,6 +39,23 @@ TEST_F(PredefinedTest, TheyAreThereFromTheStartAndTheSameEverAfter) {
   for (const manager::Network& each : first) EXPECT_EQ(network(each.id.view()), each);
 }
 
+TEST_F(PredefinedTest, OnlyAnUnusedDefaultBridgeMovesForANameServer) {
+  const auto subnet = [this] { return network("bridge").subnets.at(0).prefix.str(); };
+  ASSERT_TRUE(attach("bridge", "web", "/web").ok());
+  name_servers_ = {*Ip::parse("172.17.0.53"), *Ip::parse("172.18.0.53")};
+  start();
+  EXPECT_EQ(subnet(), "172.17.0.0/16");
+  detach("web");
+  ASSERT_TRUE(attach("bridge", "web", "/web").ok());
+  EXPECT_EQ(subnet(), "172.19.0.0/16");
+}
+
+TEST_F(PredefinedTest, ANameServerAtTheGatewayKeepsTheDefaultBridge) {
+  name_servers_ = {*Ip::parse("172.17.0.1")};
+  start();
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix.str(), "172.17.0.0/16");
+}
+
 TEST_F(PredefinedTest, TheyAreNeitherMadeNorRemovedByUsers) {
   for (const std::string_view name : kPredefined) {
     local_->remove(std::string(name), [&](const Result<NetworkId>& removed) {
