@@ -60,19 +60,26 @@ Result<std::string> read_marker(const std::string& marker) {
   return names;
 }
 
-// Interfaces that take router advertisements as a host that does not forward: 1 becomes 2.
-// `marker` says which, a line each, before the first is changed.
-Status keep_routers(const std::string& marker) {
-  std::string names = SHOAL_TRY(read_marker(marker));
-  std::vector<std::string> changed;
+std::vector<std::string> ipv6_interfaces() {
+  std::vector<std::string> out;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(kConf, error)) {
-    const std::string name = entry.path().filename().string();
-    if (name == "all" || name == "default") continue;
-    const Result<std::string> value = read_file(entry.path() / "accept_ra", kSysctlSize);
-    if (!value || *value != "1\n") continue;
-    changed.push_back(name);
-    names += name + "\n";
+    if (entry.path().filename() != "all") out.push_back(entry.path().filename().string());
+  }
+  return out;
+}
+
+// Interfaces that take router advertisements as a host that does not forward: 1 becomes 2.
+// `marker` says which, a line each, before the first is changed.
+Status keep_routers(const std::string& marker, std::vector<std::string> changed) {
+  std::erase_if(changed, [](const std::string& name) {
+    const Result<std::string> value = read_file("/proc/sys/" + accept_ra_of(name), kSysctlSize);
+    return !value || *value != "1\n";
+  });
+  if (changed.empty()) return ok_status();
+  std::string names = SHOAL_TRY(read_marker(marker));
+  for (const std::string& name : changed) {
+    if (("\n" + names).find("\n" + name + "\n") == names.npos) names += name + "\n";
   }
   SHOAL_TRY(write_file_atomic(marker, names, 0600, Outlives::kProcess));
   for (const std::string& name : changed) {
@@ -192,7 +199,7 @@ Status Forwarding::turn_off(const vxlan::NamespaceFd& host) {
 Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
   if (!needed_ || on_) return ok_status();
   SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
-    if (family_ == Family::kV6) SHOAL_TRY(keep_routers(marker_));
+    if (family_ == Family::kV6) SHOAL_TRY(keep_routers(marker_, ipv6_interfaces()));
     return vxlan::write_sysctl(key_, "1", true);
   }));
   discard_own_write(claim_);
@@ -200,6 +207,14 @@ Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
             family_ == Family::kV4 ? "IPv4" : "IPv6");
   on_ = true;
   return ok_status();
+}
+
+Status Forwarding::keep_routers_of(const vxlan::NamespaceFd& host,
+                                   std::vector<std::string> interfaces) {
+  if (family_ != Family::kV6 || !ours_ || !on_) return ok_status();
+  interfaces.emplace_back("default");
+  return vxlan::run_in_namespace(host,
+                                 [&] { return keep_routers(marker_, std::move(interfaces)); });
 }
 
 }  // namespace shoal::worker

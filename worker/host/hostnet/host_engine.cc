@@ -366,6 +366,14 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
     decide_forwarding(result);
     pass_rules(result);
   }
+  std::vector<std::string> listening;
+  for (const vxlan::Link& link : seen->links) {
+    if (link.inet6 && link.inet6->accept_ra && !vxlan::carries_mark(link))
+      listening.push_back(link.name);
+  }
+  if (const Status kept = forwarding_v6_.keep_routers_of(host_, std::move(listening)); !kept) {
+    result.problems.push_back(kept.error());
+  }
   std::set<std::string> kept;
   for (const auto& network : *state_->networks) {
     kept.insert(network.parent ? network.parent->name : network.bridge.name);
