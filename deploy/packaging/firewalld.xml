@@ -6,6 +6,7 @@
   <port protocol="tcp" port="7946"/>
   <port protocol="udp" port="7946"/>
   <port protocol="udp" port="7947"/>
+  <port protocol="udp" port="7948"/>
   <port protocol="udp" port="4789"/>
   <protocol value="esp"/>
 </service>

@@ -1,6 +1,7 @@
 #include "vxlan/filter/foreign_advice.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace shoal::vxlan {
 namespace {
@@ -20,6 +21,10 @@ constexpr char kEgressChain[] = "SHOAL-EGRESS";
 constexpr uint16_t kDefaultControlPort = 2377;
 // Encrypted overlays use this port.
 constexpr char kTunnelPortText[] = "7947";
+// The kernel passes each packet that ESP has decrypted to the input chain again, for this port.
+constexpr char kEspPortText[] = "7948";
+constexpr char kIptablesReplies[] = "-m conntrack --ctstate ESTABLISHED,RELATED";
+constexpr char kNftablesReplies[] = "ct state established,related";
 
 void add_once(Sentences& out, std::string text) {
   if (std::find(out.begin(), out.end(), text) == out.end()) out.push_back(std::move(text));
@@ -145,7 +150,8 @@ class Remedy {
     std::vector<std::pair<std::string, std::string>> out = {
         {"tcp", std::to_string(control != 0 ? control : kDefaultControlPort)},
         {"udp", std::to_string(needs_.cluster.data_path_port)},
-        {"udp", kTunnelPortText}};
+        {"udp", kTunnelPortText},
+        {"udp", kEspPortText}};
     if (needs_.cluster.gossip_port == 0) return out;
     out.emplace_back("tcp", std::to_string(needs_.cluster.gossip_port));
     out.emplace_back("udp", std::to_string(needs_.cluster.gossip_port));
@@ -219,13 +225,13 @@ class Remedy {
 
   void add_iptables(const ForeignDrop& drop) {
     const std::string program = program_for(drop);
-    if (drop.has_ufw) {
-      // The package iptables-persistent conflicts with ufw.
+    // Installing the package iptables-persistent would remove ufw.
+    if (drop.has_ufw || drop.ufw_runs) {
       add_once(saving_,
                "add the commands to the start section of /etc/ufw/after.init, and make that file "
                "executable");
     } else {
-      add_once(saving_, drop.legacy == legacy_is_default_
+      add_once(saving_, drop.legacy == legacy_is_default_ && !drop.ufw_installed
                             ? "run `netfilter-persistent save` (package iptables-persistent)"
                             : "add the commands to the script that loads this firewall");
     }
@@ -236,6 +242,7 @@ class Remedy {
            ports_of(protocol), "-j ACCEPT"});
     }
     run({program, "-I INPUT -s", sources, "-p esp -j ACCEPT"});
+    run({program, "-I INPUT -s", sources, kIptablesReplies, "-j ACCEPT"});
   }
 
   void add_iptables_forward(const ForeignDrop& drop, const std::string& program) {
@@ -285,6 +292,7 @@ class Remedy {
         rules.push_back(separated({from, protocol, "dport {", ports_of(protocol), "}"}, " "));
       }
       rules.push_back(from + " meta l4proto esp");
+      rules.push_back(from + " " + kNftablesReplies);
     } else {
       // Docker's rules are in another table, where they still apply.
       note_patterns();
@@ -379,14 +387,24 @@ std::string admitting_command(const ForeignDrop& base, const RulePlace& rule,
       return "firewall-cmd --permanent --add-port=" + port + " && firewall-cmd --reload";
     }
   }
-  if (!iptables.empty()) {
-    // An ACCEPT in DOCKER-USER would skip Docker's own rules.
-    const char* const verdict = rule.entry == kDockerUserChain ? "-j RETURN" : "-j ACCEPT";
-    return separated({iptables, iptables_place(base, rule), flow_conditions(packet, true), verdict},
-                     " ");
-  }
-  return separated({"nft", nftables_place(base, rule), flow_conditions(packet, false), "accept"},
-                   " ");
+  // An ACCEPT in DOCKER-USER would skip Docker's own rules.
+  const char* const verdict = rule.entry == kDockerUserChain ? "-j RETURN" : "-j ACCEPT";
+  const auto admit = [&](const SamplePacket& flow, bool replies) {
+    const bool nft = iptables.empty();
+    Sentences words = {nft ? "nft" : iptables,
+                       nft ? nftables_place(base, rule) : iptables_place(base, rule),
+                       flow_conditions(flow, !nft)};
+    if (replies) words.emplace_back(nft ? kNftablesReplies : kIptablesReplies);
+    words.emplace_back(nft ? "accept" : verdict);
+    return separated(words, " ");
+  };
+  // At the forward hook, the replies pass the same chain.
+  if (query.link.empty() || packet.state != SamplePacket::State::kNew) return admit(packet, false);
+  SamplePacket reply = packet;
+  std::swap(reply.source, reply.destination);
+  if (reply.destination == outside_sample(reply.family)) reply.destination.reset();
+  reply.source_port = std::exchange(reply.port, std::nullopt);
+  return admit(packet, false) + " && " + query.command_prefix + admit(reply, true);
 }
 
 }  // namespace

@@ -100,11 +100,32 @@ TEST(FirewallAdvice, OpensTheClusterPortsOnlyToTheNodesSubnet) {
   ForeignDrop drop = forward_drop("ip", "filter", "INPUT");
   drop.input = drop.has_ufw = true;
   EXPECT_THAT(advice_for({drop}).remedy,
-              HasSubstr("ufw allow from 192.0.2.0/23 to any port 4790,7947,7000 proto udp"));
+              HasSubstr("ufw allow from 192.0.2.0/23 to any port 4790,7947,7948,7000 proto udp"));
   FirewallQuery query;
   query.packet = {.source = *Ip::parse("192.0.2.7"), .port = 4789, .protocol = kSampleUdp};
   EXPECT_THAT(advise_on_packet(drop, {}, query, false),
               HasSubstr("`ufw prepend allow from 192.0.2.7 to any port 4789 proto udp`"));
+}
+
+TEST(FirewallAdvice, NeverAdvisesThePackageThatRemovesUfw) {
+  ForeignDrop drop = forward_drop("ip6", "filter", "FORWARD");
+  drop.ufw_installed = true;
+  EXPECT_THAT(advice_for({drop}).remedy, Not(HasSubstr("-persistent")));
+  drop.ufw_runs = true;
+  EXPECT_THAT(advice_for({drop}).remedy, AllOf(HasSubstr("ip6tables -A"), HasSubstr("after.init")));
+}
+
+TEST(FirewallAdvice, OneForwardedFlowIsAdmittedWithItsReplies) {
+  FirewallQuery query{.path = FirewallQuery::Path::kForward, .link = "shoal0"};
+  query.packet = {.source = *Ip::parse("172.17.0.2"),
+                  .destination = *Ip::parse("192.0.2.9"),
+                  .port = 80,
+                  .protocol = kSampleTcp};
+  EXPECT_THAT(
+      advise_on_packet(forward_drop("ip", "filter", "FORWARD"), {.chain = "FORWARD", .position = 1},
+                       query, false),
+      HasSubstr("-j ACCEPT && iptables -I FORWARD 1 -s 192.0.2.9 -d 172.17.0.2 -p tcp --sport 80 "
+                "-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`"));
 }
 
 TEST(FirewallAdvice, AnUnusedFamilyJoinsTheRemedyButRaisesNoWarning) {

@@ -170,8 +170,15 @@ std::vector<BaseChain> chains_of(Result<NetlinkSocket>& socket) {
   return chains ? std::move(*chains) : std::vector<BaseChain>();
 }
 
-// ufw's commands open both address families, even if Docker has rules in only one.
-void mark_ufw_beside_docker(std::vector<BaseChain>& chains) {
+void mark_ufw(std::vector<BaseChain>& chains) {
+  const bool runs =
+      std::ranges::any_of(chains, [](const BaseChain& chain) { return chain.about.has_ufw; });
+  const bool installed = access("/usr/sbin/ufw", F_OK) == 0;
+  for (BaseChain& chain : chains) {
+    chain.about.ufw_runs = runs;
+    chain.about.ufw_installed = installed;
+  }
+  // ufw's commands open both address families, even if Docker has rules in only one.
   const auto has_docker = [](const BaseChain& chain) { return chain.about.has_docker; };
   if (std::ranges::none_of(chains, has_docker)) return;
   for (BaseChain& chain : chains) chain.about.has_docker |= chain.about.has_ufw;
@@ -199,7 +206,7 @@ Result<std::string> read_firewalls(const FirewallNeeds& needs) {
     const std::vector<BaseChain> legacy = SHOAL_TRY(foreign::legacy_chains(family));
     chains.insert(chains.end(), legacy.begin(), legacy.end());
   }
-  mark_ufw_beside_docker(chains);
+  mark_ufw(chains);
   const std::vector<Samples> samples = SHOAL_TRY(samples_for(needs));
   std::vector<ForeignDrop> drops;
   std::vector<ForeignDrop> bypasses;
@@ -281,7 +288,7 @@ Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
       chains.insert(chains.end(), legacy.begin(), legacy.end());
     }
   }
-  mark_ufw_beside_docker(chains);
+  mark_ufw(chains);
   std::ranges::stable_sort(chains, {}, [](const BaseChain& chain) {
     return std::tuple(chain.hook != ChainHook::kIngress, chain.hook, chain.priority);
   });

@@ -8,6 +8,8 @@ namespace shoal::vxlan {
 namespace {
 
 constexpr uint16_t kSampleOutsidePort = 443;
+constexpr uint16_t kSampleClientPort = 50'000;
+constexpr uint8_t kSampleSynAck = 0x12;
 // This bounds the time of a check.
 constexpr size_t kMaxSampledPeers = 256;
 
@@ -69,6 +71,14 @@ std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const s
     for (const uint8_t protocol : {kSampleTcp, kSampleUdp}) {
       packet.protocol = protocol;
       if (cluster.gossip_port != 0) out.push_back(packet);
+    }
+    if (cluster.gossip_port != 0) {
+      SamplePacket reply{peer.family(),     link,      "", peer, cluster.local,
+                         kSampleClientPort, kSampleTcp};
+      reply.state = SamplePacket::State::kEstablished;
+      reply.source_port = cluster.gossip_port;
+      reply.tcp_flags = kSampleSynAck;
+      out.push_back(reply);
     }
     // Shoal exempts VXLAN from connection tracking (untracked.h).
     packet.port = cluster.data_path_port;

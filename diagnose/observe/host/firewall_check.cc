@@ -45,6 +45,7 @@ std::vector<PortNeed> needed_ports(const NodeView& view) {
   // Shoal exempts VXLAN from connection tracking.
   out.push_back({view.data_path_port, false, true, true});
   if (!view.member || view.encrypts) out.push_back({vxlan::kTunnelPort, false, true});
+  if (view.uses_esp) out.push_back({vxlan::kEspPort, false, true, true});
   return out;
 }
 

@@ -32,7 +32,7 @@ class Firewalls(FirewallTest):
         self.assertTrue(commands)
         self.shell("\n".join(commands).replace(example, subnet))
 
-    def enable_ufw(self):
+    def enable_ufw(self, ipv6="yes"):
         root = self.files / self._testMethodName
         shutil.copytree(PACKAGES / "ufw", root, symlinks=True)
         for source in (*(root / "usr/share/ufw/iptables").iterdir(),
@@ -41,7 +41,7 @@ class Firewalls(FirewallTest):
         shutil.copy(ROOT / "deploy/packaging/ufw.ini", root / "etc/ufw/applications.d/shoal")
         defaults = root / "etc/default/ufw"
         defaults.write_text(re.sub(r"(?m)^IPT_(SYSCTL|MODULES)=.*", r'IPT_\1=""',
-                                   defaults.read_text()))
+                                   defaults.read_text()).replace("IPV6=yes", f"IPV6={ipv6}"))
         (self.files / "ufw").write_text(UFW.format(root=root))
         (self.files / "ufw").chmod(0o755)
         self.shell("ufw logging off; ufw --force enable")
@@ -50,6 +50,11 @@ class Firewalls(FirewallTest):
         self.enable_ufw()
         found = self.follow_advice("true", ["ip filter", "ip6 filter"])
         self.assertIn("ufw route allow", found["Remedy"])
+
+    def test_the_advice_for_ufw_without_ipv6(self):
+        self.enable_ufw(ipv6="no")
+        found = self.follow_advice("true", ["ip filter", "ip6 filter"])
+        self.assertNotIn("iptables-persistent", found["Remedy"])
 
     def test_the_advice_for_ufw_beside_docker(self):
         self.beside_old_docker()

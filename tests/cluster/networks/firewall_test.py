@@ -233,6 +233,18 @@ class OtherFirewalls(FirewallTest):
         self.assertIn("VXLAN", found["Cause"])
         self.assertIn("/etc/nftables.conf", found["Remedy"])
 
+    def test_an_input_policy_that_also_drops_replies(self):
+        self.addCleanup(self.shell, "iptables -P INPUT ACCEPT")
+        self.shell("""iptables -A INPUT -i lo -j ACCEPT
+                      iptables -A INPUT -p tcp -m multiport --dports 2377,7946 -j ACCEPT
+                      iptables -A INPUT -p udp -j ACCEPT; iptables -P INPUT DROP""")
+        connect = ("socat", "-u", "/dev/null",
+                   f"TCP:{self.outside['ADDRESS']}:7946,connect-timeout=2")
+        self.assertNotEqual(self.lab.on("h1", *connect, check=False).returncode, 0)
+        self.shell(commands_of(wait_until(lambda: warning(self.lab, "h1", DROPS), "a warning")))
+        self.lab.on("h1", *connect)
+        wait_until(lambda: not warning(self.lab, "h1", DROPS), "the warning clears")
+
     @slow
     def test_firewalls_that_admit_shoal_are_not_blamed(self):
         self.shell(ADMITTING)
