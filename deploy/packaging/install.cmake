@@ -9,7 +9,7 @@ if(NOT CMAKE_INSTALL_PREFIX STREQUAL "")
   get_filename_component(shoal_prefix "${CMAKE_INSTALL_PREFIX}" ABSOLUTE)
 endif()
 
-# shoald, ufw and firewalld all read /etc, so the system prefixes put their configuration there.
+# shoald, needrestart, ufw and firewalld read /etc, so the system prefixes put their files there.
 if(shoal_sysconfdir STREQUAL "etc" AND shoal_prefix MATCHES "^(/usr|/usr/local)?$")
   set(shoal_sysconfdir /etc)
 endif()
@@ -50,6 +50,7 @@ function(shoal_unit_word path result)
 endfunction()
 
 shoal_install_configuration(shoald.toml shoal/shoald.toml)
+shoal_install_configuration(needrestart.conf needrestart/conf.d/shoal.conf)
 shoal_install_configuration(ufw.ini ufw/applications.d/shoal)
 if(shoal_libdir STREQUAL "/usr/lib")
   shoal_install("${shoal_files}/firewalld.xml" /usr/lib/firewalld/services/shoal.xml)

@@ -64,7 +64,8 @@ class Package(Case):
             *COMMON_FILES, *(f"share/man/{page}.gz" for page in PAGES),
             "share/zsh/vendor-completions/_shoal", "share/doc/shoal/third-party/libgrpc-dev.gz"])
         self.assertEqual((self.root / "DEBIAN/conffiles").read_text().split(),
-                         ["/etc/shoal/shoald.toml", "/etc/ufw/applications.d/shoal"])
+                         ["/etc/needrestart/conf.d/shoal.conf", "/etc/shoal/shoald.toml",
+                          "/etc/ufw/applications.d/shoal"])
 
     def test_prometheus_cpp_is_shipped_with_its_licence(self):
         self.assert_loads_its_own_library(self.root / "usr")

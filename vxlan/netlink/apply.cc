@@ -65,6 +65,8 @@ class Applier {
   Status operator()(Place, const CreateBridge& op) {
     Message message(RTM_NEWLINK, kCreate, ifinfomsg{});
     message.put_string(IFLA_IFNAME, op.link.name);
+    // udev replaces a MAC that the kernel has generated, and would race with a later request.
+    if (!op.link.mac.is_zero()) message.put_mac(IFLA_ADDRESS, op.link.mac);
     message.nest(IFLA_LINKINFO, [&] {
       message.put_string(IFLA_INFO_KIND, "bridge");
       message.nest(IFLA_INFO_DATA, [&] {

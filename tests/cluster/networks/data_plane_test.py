@@ -153,6 +153,27 @@ class Supervision(DataPlaneTest):
         stream.terminate()
         print(f"a replacement pauses a connection for {finish(stream)['longest_gap']:.2f} s")
 
+    def test_a_replaced_library_replaces_the_process(self):
+        client, server = self.pair()
+        maps = Path(f"/proc/{self.process()}/maps").read_text()
+        installed = Path(next(word for word in maps.split() if "/libsodium.so" in word))
+        copy = self.scratch / "libraries" / ".".join(installed.name.split(".")[:3])
+        copy.parent.mkdir()
+        shutil.copy(installed, copy)
+        self.addCleanup(self.start_daemon)
+        self.addCleanup(self.lab, "stop", "h2")
+        self.lab("stop", "h2")
+        with mock.patch.dict(self.lab.environment, LD_LIBRARY_PATH=str(copy.parent)):
+            self.start_daemon()
+        client.wait_to_reach(server.ip4())
+        process = self.process()
+        self.assertIn(str(copy), Path(f"/proc/{process}/maps").read_text())
+        stream = self.stream(client, server)
+        Path(shutil.copy(installed, f"{copy}.new")).rename(copy)
+        self.lab("restart", "h2")
+        self.wait_for_new_process(process)
+        self.assert_goes_on(client, stream)
+
     def test_a_missing_or_failing_program_is_a_warning(self):
         client, server = self.pair()
         broken = self.scratch / "broken"

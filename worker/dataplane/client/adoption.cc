@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <fstream>
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/errno_error.h"
@@ -40,6 +41,17 @@ Result<Hello> greet(Connection& connection) {
   return decode<Hello>(frames[0].payload.bytes);
 }
 
+// A package replaces a library by renaming a new file over it, and the kernel then shows the mapped
+// file as deleted.
+bool maps_replaced_library(pid_t pid) {
+  std::ifstream maps("/proc/" + std::to_string(pid) + "/maps");
+  for (std::string line; std::getline(maps, line);) {
+    const bool is_library = line.find(".so", line.rfind('/')) != line.npos;
+    if (is_library && line.ends_with(" (deleted)")) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Result<UniqueFd> open_program(const std::string& path) {
@@ -63,12 +75,13 @@ std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake,
   const auto connection = socket ? std::make_shared<Connection>(std::move(*socket), wake) : nullptr;
   const Result<Hello> hello = connection ? greet(*connection) : socket.error();
   if (hello && hello->busy) return {};
-  if (hello && hello->version == kProtocolVersion && child.runs(program)) {
+  if (hello && hello->version == kProtocolVersion && child.runs(program) &&
+      !maps_replaced_library(child.pid())) {
     log::info(kAdoptionLog, "adopted shoal-dataplane pid={}", child.pid());
     return Adopted{std::move(child), connection, hello->net_admin};
   }
   log::info(kAdoptionLog, "replacing shoal-dataplane pid={} reason={}", child.pid(),
-            hello ? "its program has changed" : hello.error().message);
+            hello ? "its program or a library has changed" : hello.error().message);
   if (before_kill) before_kill();
   if (const auto killed = child.kill(); !killed) {
     log::warn(kAdoptionLog, "cannot stop shoal-dataplane error={}", killed.error().message);

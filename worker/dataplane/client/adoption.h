@@ -22,8 +22,8 @@ struct Adopted {
 Result<UniqueFd> open_program(const std::string& path);
 
 // Connects to the process of this run directory. It kills a process that runs another program than
-// the open `program`, or that does not answer. It leaves alone one that serves another daemon.
-// `wake` is as for Connection. `before_kill` may be empty.
+// the open `program`, uses a replaced library, or does not answer. It leaves alone one that serves
+// another daemon. `wake` is as for Connection. `before_kill` may be empty.
 std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake,
                              const std::function<void()>& before_kill);
 
