@@ -8,6 +8,7 @@
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "manager/control/slot_volumes.h"
+#include "model/settings/service_labels.h"
 #include "model/settings/service_table.h"
 #include "model/spec/limits.h"
 #include "model/spec/runtime.h"
@@ -39,19 +40,22 @@ Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
   return spec;
 }
 
+bool has_only_internal_networks(const Store& store, const ServiceSpec& spec) {
+  const auto is_internal = [&store](const NetworkUse& use) {
+    const Network* network = store.network(use.network);
+    return network != nullptr && network->spec.internal;
+  };
+  return !spec.task.networks.empty() && std::ranges::all_of(spec.task.networks, is_internal);
+}
+
 // Refuses a spec whose tasks every node would reject.
 Status check_runnable(const Store& store, const ServiceSpec& spec) {
   SHOAL_TRY(check_service_limits(spec));
   SHOAL_TRY(check_tasks_can_run(spec));
   const auto is_host_port = [](const ServicePort& port) { return port.mode == PublishMode::kHost; };
-  const auto is_internal = [&store](const NetworkUse& use) {
-    const Network* network = store.network(use.network);
-    return network != nullptr && network->spec.internal;
-  };
   // An ingress port attaches the tasks to the ingress network, which is never internal.
   const bool unreachable = !spec.ports.empty() && std::ranges::all_of(spec.ports, is_host_port) &&
-                           !spec.task.networks.empty() &&
-                           std::ranges::all_of(spec.task.networks, is_internal);
+                           has_only_internal_networks(store, spec);
   if (!unreachable) return ok_status();
   return invalid_argument(
       "cannot publish a port with mode=host, because all networks of the service are internal: "
@@ -131,6 +135,21 @@ const Service& service_in(const Answer& answer) {
   return *service;
 }
 
+// As in Docker, the ingress network gives a task external connectivity, on which it may rely.
+template <typename Response>
+void answer_with(const Store& store, const Service& service, Response& response) {
+  *response.mutable_service() = wire::to_wire(service);
+  const ServiceSpec& spec = service.spec;
+  if (std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) == 0 ||
+      !has_only_internal_networks(store, spec) || parse_service_labels(spec).policy.out) {
+    return;
+  }
+  response.add_warnings("service \"" + spec.name +
+                        "\" has only internal networks, but its published port lets its tasks "
+                        "reach their host and the outside: to prevent that, give the service the "
+                        "label shoal.allow.out=none");
+}
+
 }  // namespace
 
 shoal::control::ListedTask listed_task(const control::TaskView& view) {
@@ -179,10 +198,10 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
     SHOAL_TRY(control::declare_data_nodes(replica_.store(), summarize_container, command));
     return command;
   };
-  const auto answer = [call, done](const Result<Answer>& made) {
+  const auto answer = [this, call, done](const Result<Answer>& made) {
     if (!made) return done(made.error());
-    *response_of<shoal::control::CreateServiceResponse>(*call).mutable_service() =
-        wire::to_wire(service_in(*made));
+    answer_with(replica_.store(), service_in(*made),
+                response_of<shoal::control::CreateServiceResponse>(*call));
     done(ok_status());
   };
   const auto propose = now.retried_since == 0 ? change : change_again;
@@ -222,10 +241,10 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     }
     return command;
   };
-  const auto answer = [call, done](const Result<Answer>& changed) {
+  const auto answer = [this, call, done](const Result<Answer>& changed) {
     if (!changed) return done(changed.error());
-    *response_of<shoal::control::UpdateServiceResponse>(*call).mutable_service() =
-        wire::to_wire(service_in(*changed));
+    answer_with(replica_.store(), service_in(*changed),
+                response_of<shoal::control::UpdateServiceResponse>(*call));
     done(ok_status());
   };
   prepare_ingress(build, [this, build, answer, retry, done](const Status& ready) {
