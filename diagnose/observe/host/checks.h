@@ -10,6 +10,10 @@
 #include "diagnose/observe/host/probes.h"
 #include "vxlan/filter/foreign_advice.h"
 
+namespace shoal::worker {
+class Book;
+}  // namespace shoal::worker
+
 namespace shoal::diagnose::host_check {
 
 struct ManagerTarget {
@@ -41,6 +45,7 @@ struct NodeView {
   bool uses_esp = false;     // One of them is encrypted with ESP.
   bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
   std::vector<NetworkSubnet> subnets;
+  std::vector<NetworkSubnet> unused;  // those of the default bridge, while it has no endpoint
   std::vector<NeededAddress> needed;
   std::vector<Prefix> local_pools;
   std::vector<Prefix> default_bridge;  // its subnets
@@ -58,7 +63,14 @@ bool is_clock_synchronized();
 
 Outcome check_containers(const std::string& host, const AgentContext& node);
 Outcome check_ports(const NodeView& view);
-Outcome check_routes(const NodeView& view);
+// `managers` are as for check_firewall().
+Outcome check_routes(const NodeView& view, const std::vector<Ip>& managers);
+// Returns the subnets of the bridges that Shoal creates. It runs on the strand.
+std::vector<NetworkSubnet> bridge_subnets(const worker::Book& book);
+// Returns a finding if one of those bridges takes the host's replies to an outside client.
+std::optional<Finding> find_hidden_client(const std::string& host,
+                                          const std::vector<NetworkSubnet>& bridges,
+                                          const Ip& client);
 Outcome check_forwarding(const NodeView& view, bool may_enable);
 Outcome check_upstreams(const NodeView& view, const AgentSettings& settings, Moment deadline);
 // `managers` are the addresses that this host is about to join, as far as they are known.

@@ -12,11 +12,13 @@
 #include "base/runtime/thread_start.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/kernel_lookups.h"
+#include "model/host_bridge.h"
 #include "model/ipam/node_addresses.h"
 #include "model/ipam/subnet_plan.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/dns/policy/resolv_conf.h"
+#include "worker/host/local/book.h"
 
 namespace shoal::diagnose::host_check {
 namespace {
@@ -27,12 +29,13 @@ constexpr size_t kMaxResolvConf = size_t{64} << 10;
 // A router with a full table would otherwise cost much memory.
 constexpr size_t kMaxRoutes = 16'384;
 
-Result<std::vector<HostRoute>> read_main_routes(const NodeView& view) {
+Result<std::vector<HostRoute>> read_main_routes(
+    const std::vector<vxlan::ForwardedLink>& own_links) {
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
   std::map<int, HostRoute> by_link;
   for (const vxlan::Link& link : SHOAL_TRY(vxlan::dump_links(socket))) {
     const bool own = vxlan::carries_mark(link) ||
-                     std::ranges::count(view.needs.links, link.name, &vxlan::ForwardedLink::name);
+                     std::ranges::count(own_links, link.name, &vxlan::ForwardedLink::name);
     by_link[link.index] = {.link = escape_line(link.name), .own_link = own};
   }
   std::vector<HostRoute> out;
@@ -57,7 +60,21 @@ Result<std::vector<HostRoute>> read_main_routes(const NodeView& view) {
   };
   vxlan::Message request(RTM_GETROUTE, 0, rtmsg{});
   SHOAL_TRY(socket.dump(request, "list routes", take, [&] { out.clear(); }));
+  // The default route may be in another table, or have several next hops.
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const Ip outside = vxlan::outside_sample(family);
+    const std::optional<NextHop> hop = next_hop(outside);
+    if (!hop) continue;
+    out.push_back({{Ip::from_number(family, 0), 0}, escape_line(hop->link)});
+    if (hop->address != outside) out.back().gateway = hop->address;
+  }
   return out;
+}
+
+bool is_in_kernel(const NetworkSubnet& bridge, const std::vector<HostRoute>& routes) {
+  return std::ranges::any_of(routes, [&bridge](const HostRoute& route) {
+    return route.own_link && route.destination == bridge.subnet;
+  });
 }
 
 bool is_zero(const std::string& sysctl) {
@@ -133,17 +150,46 @@ bool is_unresolved(const NextHop& hop) {
   return found && (state & (NUD_INCOMPLETE | NUD_FAILED)) != 0;
 }
 
-Outcome check_routes(const NodeView& view) {
-  Result<std::vector<HostRoute>> routes = read_main_routes(view);
+std::vector<NetworkSubnet> bridge_subnets(const worker::Book& book) {
+  std::vector<NetworkSubnet> out;
+  for (const manager::Network* network : book.networks()) {
+    // The subnets of other networks may be the host's own.
+    const manager::NetworkSpec& spec = network->spec;
+    if (spec.driver != "bridge" || spec.config_only || manager::uses_host_bridge(spec)) continue;
+    for (const manager::Subnet& subnet : network->subnets) {
+      out.push_back({spec.name, subnet.prefix, false, {subnet.gateway}});
+      for (const manager::Endpoint* endpoint : book.endpoints_of(network->id)) {
+        for (const Prefix& address : endpoint->addresses) out.back().taken.push_back(address.ip);
+      }
+    }
+  }
+  return out;
+}
+
+std::optional<Finding> find_hidden_client(const std::string& host,
+                                          const std::vector<NetworkSubnet>& bridges,
+                                          const Ip& client) {
+  for (const NetworkSubnet& bridge : bridges) {
+    if (!bridge.subnet.contains(client)) continue;
+    Result<std::vector<HostRoute>> routes = read_main_routes({});
+    if (!routes || !is_in_kernel(bridge, *routes)) return std::nullopt;
+    return judge_hidden(host, bridge,
+                        {.routes = std::move(*routes), .needed = {{client, "the client"}}});
+  }
+  return std::nullopt;
+}
+
+Outcome check_routes(const NodeView& view, const std::vector<Ip>& managers) {
+  Result<std::vector<HostRoute>> routes = read_main_routes(view.needs.links);
   if (!routes) return incomplete(view.host, "routes", routes.error().message);
   RouteFacts facts{std::move(*routes), view.subnets, view.local_pools};
   facts.needed = view.needed;
-  for (const Family family : {Family::kV4, Family::kV6}) {
-    const Ip outside = vxlan::outside_sample(family);
-    const std::optional<NextHop> hop = next_hop(outside);
-    if (!hop) continue;
-    facts.routes.push_back({{Ip::from_number(family, 0), 0}, escape_line(hop->link)});
-    if (hop->address != outside) facts.routes.back().gateway = hop->address;
+  for (const Ip& manager : managers) facts.needed.push_back({manager, "a manager"});
+  // Any running container keeps the default bridge in the kernel.
+  for (const NetworkSubnet& bridge : view.unused) {
+    if (is_in_kernel(bridge, facts.routes) && judge_hidden(view.host, bridge, facts)) {
+      facts.subnets.push_back(bridge);
+    }
   }
   if (!view.member) facts.overlay_pool = manager::default_pool_v4();
   return judge_routes(view.host, facts);

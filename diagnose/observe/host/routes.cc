@@ -48,16 +48,13 @@ void copy_local_networks(ObservedHost& host, NodeView& view) {
     view.needed.push_back({server.ip, "a name server"});
   }
   for (const worker::LocalPool& pool : book.pools()) view.local_pools.push_back(pool.base);
-  for (const manager::Network* network : book.networks()) {
-    // The subnets of macvlan, ipvlan and plugin networks may be the host's own.
-    if (network->spec.driver != "bridge" || network->spec.config_only) continue;
-    const bool is_default = network->spec.name == worker::kDefaultBridge;
-    for (const manager::Subnet& subnet : network->subnets) {
-      if (is_default) view.default_bridge.push_back(subnet.prefix);
-      // The default bridge moves out of the way of new routes while it is unused.
-      if (is_default && !book.in_use(network->id)) continue;
-      view.subnets.push_back({network->spec.name, subnet.prefix, false});
-    }
+  const Result<const manager::Network*> bridge = book.find_network(worker::kDefaultBridge);
+  for (NetworkSubnet& subnet : bridge_subnets(book)) {
+    const bool is_default = subnet.network == worker::kDefaultBridge;
+    if (is_default) view.default_bridge.push_back(subnet.subnet);
+    // The default bridge moves out of the way of new routes while it is unused.
+    const bool moves = is_default && !book.in_use((*bridge)->id);
+    (moves ? view.unused : view.subnets).push_back(std::move(subnet));
   }
 }
 
@@ -187,7 +184,7 @@ class Examination {
     });
     start("firewall", [this, numeric] { return check_firewall(view_, numeric); });
     start("forwarding", [this] { return check_forwarding(view_, node_.settings.ip_forward); });
-    start("routes", [this] { return check_routes(view_); });
+    start("routes", [this, numeric] { return check_routes(view_, numeric); });
     in_line("clock", [this] { return judge_clock(view_.host, node_.clock.wall(), synchronized_); });
     start("ports", [this] { return check_ports(view_); });
     start("disk", [this, runtime] { return check_disks(runtime.get().root); });

@@ -5,6 +5,7 @@
 #include "diagnose/observe/flows/policy_hops.h"
 #include "diagnose/observe/flows/policy_view.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/ingress/port_rules.h"
 #include "worker/host/local/published.h"
 
@@ -98,6 +99,19 @@ void add_publications(const RunningParts& parts, const InboundFlow& flow,
   }
 }
 
+// The replies of a published port take a detour around the bridge (vxlan/filter/reply_routing.h),
+// unless the client has the bridge's own address.
+void add_return_route(std::vector<host_check::NetworkSubnet> bridges, const Ip& client,
+                      TracePublishedPortResponse& out) {
+  if (client.str() == out.address()) return;
+  std::erase_if(bridges, [&](const host_check::NetworkSubnet& bridge) {
+    return !out.backends().empty() && bridge.taken.front() != client;
+  });
+  const std::string host = read_hostname();
+  std::optional<Finding> hidden = host_check::find_hidden_client(host, bridges, client);
+  if (hidden) *out.add_hops() = host_check::return_route_hop(host, std::move(*hidden));
+}
+
 Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node,
                                                         const TracePublishedPortRequest& request) {
   TracePublishedPortResponse out;
@@ -132,10 +146,14 @@ Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node
   }
   SHOAL_TRY(trace_port_rules(flow, read_hostname(), out));
   if (!out.address_is_local()) return out;
+  std::vector<host_check::NetworkSubnet> bridges;
   node.strand.call([&] {
     add_publications(node.parts(), flow, out);
     add_published_policy(node.parts(), request, out);
+    ObservedHost* const host = node.parts().host;
+    if (host != nullptr) bridges = host_check::bridge_subnets(host->networks().book());
   });
+  if (flow.client) add_return_route(std::move(bridges), *flow.client, out);
   return out;
 }
 

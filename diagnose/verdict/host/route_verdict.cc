@@ -43,28 +43,6 @@ const HostRoute* foreign_route_to(const Ip& address, const std::vector<HostRoute
   return best;
 }
 
-std::optional<diagnose::Finding> judge_hidden(const std::string& host, const NetworkSubnet& network,
-                                              const RouteFacts& facts) {
-  for (const auto& [address, owner] : facts.needed) {
-    if (!network.subnet.contains(address)) continue;
-    const HostRoute* const route = foreign_route_to(address, facts.routes);
-    // judge_subnet() reports a route that the bridge does not override.
-    if (route != nullptr && route->destination.length >= network.subnet.length) continue;
-    FindingText text{"Subnet " + network.subnet.str() + " of network \"" + network.network +
-                         "\" covers " + address.str() + ", the address of " + owner + ", so " +
-                         (network.overlay ? "its containers" : host) + " cannot reach it.",
-                     "To end the overlap, " + how_to_move(network)};
-    if (!network.overlay && route != nullptr) {
-      text.remedy = "To let the host reach it now, run `ip route add " + address.str() +
-                    (route->gateway ? " via " + route->gateway->str() : "") +
-                    (route->link.empty() ? "" : " dev " + as_shell_word(route->link)) + "`. " +
-                    text.remedy;
-    }
-    return warning_finding("route-overlap", std::move(text));
-  }
-  return std::nullopt;
-}
-
 std::optional<diagnose::Finding> judge_subnet(const std::string& host, const NetworkSubnet& network,
                                               const std::vector<HostRoute>& routes) {
   FindingText text;
@@ -141,6 +119,42 @@ void judge_pools(const std::string& host, const RouteFacts& facts,
 }
 
 }  // namespace
+
+std::optional<Finding> judge_hidden(const std::string& host, const NetworkSubnet& network,
+                                    const RouteFacts& facts) {
+  for (const auto& [address, owner] : facts.needed) {
+    if (!network.subnet.contains(address)) continue;
+    const HostRoute* const route = foreign_route_to(address, facts.routes);
+    const bool taken = std::ranges::count(network.taken, address) != 0;
+    // judge_subnet() reports a route that overrides the bridge's.
+    if (!taken && route != nullptr && route->destination.length > network.subnet.length) continue;
+    FindingText text{"Subnet " + network.subnet.str() + " of network \"" + network.network +
+                         "\" covers " + address.str() + ", the address of " + owner + ", so " +
+                         (network.overlay ? "its containers" : host) + " cannot reach it.",
+                     "To end the overlap, "};
+    // Shoal does not know a client's address, and could allocate the same subnet again.
+    if (network.network == "shoal_gwbridge") {
+      text.remedy += "set gwbridge-subnets in shoald's configuration, restart shoald, and ";
+    }
+    text.remedy += how_to_move(network);
+    if (!network.overlay && !taken && route != nullptr) {
+      text.remedy = "To let the host reach it now, run `ip route add " + address.str() +
+                    (route->gateway ? " via " + route->gateway->str() : "") +
+                    (route->link.empty() ? "" : " dev " + as_shell_word(route->link)) +
+                    (route->gateway && !route->link.empty() ? " onlink`. " : "`. ") + text.remedy;
+    }
+    return warning_finding("route-overlap", std::move(text));
+  }
+  return std::nullopt;
+}
+
+Hop return_route_hop(const std::string& host, Finding hidden) {
+  hidden.set_severity(Finding::ERROR);
+  hidden.add_nodes(host);
+  Hop hop = failed_hop("return route", std::move(hidden));
+  hop.set_node(host);
+  return hop;
+}
 
 Outcome judge_routes(const std::string& host, const RouteFacts& facts) {
   std::vector<HostRoute> routes = facts.routes;

@@ -88,6 +88,7 @@ struct NetworkSubnet {
   std::string network;
   Prefix subnet;
   bool overlay = false;
+  std::vector<Ip> taken{};  // a bridge's own address, and then those of its endpoints
 };
 // An address outside this host that the host must reach.
 struct NeededAddress {
@@ -102,6 +103,11 @@ struct RouteFacts {
   std::vector<NeededAddress> needed{};
 };
 Outcome judge_routes(const std::string& host, const RouteFacts& facts);
+// Returns a finding if the network's subnet hides one of the needed addresses.
+std::optional<Finding> judge_hidden(const std::string& host, const NetworkSubnet& network,
+                                    const RouteFacts& facts);
+// Makes the last hop of a path from such a finding about its client.
+Hop return_route_hop(const std::string& host, Finding hidden);
 
 struct ForwardingFacts {
   bool enabled = false;    // for IPv4

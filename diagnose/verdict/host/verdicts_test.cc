@@ -85,6 +85,8 @@ TEST(HostVerdicts, ASubnetThatHidesANeededAddressIsAWarning) {
   ASSERT_EQ(codes(hidden), Codes{"WARNING route-overlap"});
   EXPECT_NE(hidden.findings[0].remedy().find("`ip route add 10.5.0.53 dev tun0`"),
             std::string::npos);
+  facts.subnets[0].taken = {server};
+  EXPECT_TRUE(judge_routes("h", facts).findings.at(0).remedy().starts_with("To end the overlap"));
   facts.needed[0].address = *Ip::parse("10.6.0.53");
   EXPECT_EQ(codes(judge_routes("h", facts)), Codes{"NOTE route-overlap"});
 }
