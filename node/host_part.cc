@@ -13,6 +13,7 @@
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
+#include "worker/host/local/host_bridge_spec.h"
 #include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/predefined.h"
 #include "worker/overlay/worker.h"
@@ -144,9 +145,8 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
         [catalogue](const std::string& reference) {
           return find_in_cluster(catalogue(), reference);
         },
-        [raw] {
-          return worker::read_name_servers(raw->resolv_conf_, raw->configured_upstreams_);
-        }});
+        [raw] { return worker::read_name_servers(raw->resolv_conf_, raw->configured_upstreams_); },
+        worker::read_host_bridge});
     part->networks_->use_plugins(part->plugins_->ports(), part->plugins_->take_ledger());
     part->configure(config);
     part->watch_name_servers();

@@ -1,5 +1,6 @@
 #include "model/policy/networks.h"
 
+#include "model/host_bridge.h"
 #include "model/lan_options.h"
 #include "model/policy/rules.h"
 #include "model/quote.h"
@@ -29,6 +30,9 @@ std::optional<manager::LabelProblem> network_problem(const manager::PolicyText& 
     return unenforceable(
         policy, where + "the driver " + network.driver,
         policy.in ? "use only overlay networks" : "use only overlay and bridge networks");
+  }
+  if (manager::uses_host_bridge(network)) {
+    return unenforceable(policy, where + "a bridge of the host", "use a bridge that Shoal creates");
   }
   const auto option = network.options.find(manager::kSpoofCheckOption);
   if (option == network.options.end()) return std::nullopt;

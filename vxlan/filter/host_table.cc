@@ -61,11 +61,66 @@ void add_foreign_sets(const HostTable& table, std::vector<nft::Set>& out) {
   out.insert(out.end(), {switched, runtimes});
 }
 
+constexpr std::array kGuestFamilies = {Family::kV4, Family::kV6};
+
+std::string guest_set(Family family) { return family == Family::kV4 ? "guests4" : "guests6"; }
+std::string guest_nat_set(Family family) { return "masqueraded_" + guest_set(family); }
+
+void add_guest_sets(const HostTable& table, std::vector<nft::Set>& out) {
+  using namespace nft;
+  if (table.guests.empty()) return;
+  for (const Family family : kGuestFamilies) {
+    Set all{guest_set(family), {kIifname, saddr(family)}};
+    Set translated{guest_nat_set(family), {saddr(family)}};
+    for (const GuestAddress& guest : table.guests) {
+      if (guest.ip.family() != family) continue;
+      all.add(Fields().ifname(guest.bridge).ip(guest.ip));
+      if (guest.masquerade) translated.add(Fields().ip(guest.ip));
+    }
+    out.insert(out.end(), {all, translated});
+  }
+}
+
+nft::Rule to_guest(nft::Rule rule, Family family) {
+  return rule.in({nft::kOifname, nft::daddr(family)}, guest_set(family));
+}
+
+// The guard lets a guest do what an endpoint of a bridge may do.
+void admit_guests(const HostTable& table, Rules& out) {
+  using namespace nft;
+  if (table.guests.empty()) return;
+  for (const Family family : kGuestFamilies) {
+    out.push_back(Rule()
+                      .has(kCtState, kNew | kEstablished | kRelated)
+                      .in({kIifname, saddr(family)}, guest_set(family))
+                      .not_in({kOifname}, "bridges")
+                      .accept());
+    out.push_back(to_guest(Rule().has(kCtState, kEstablished | kRelated), family).accept());
+    out.push_back(to_guest(Rule().has(kCtStatus, kDnatted), family).accept());
+  }
+}
+
+// A guest would answer the client of a published port directly, or through the LAN's router.
+void masquerade_guests(const HostTable& table, Rules& out) {
+  using namespace nft;
+  if (table.guests.empty()) return;
+  for (const Family family : kGuestFamilies) {
+    out.push_back(to_guest(Rule().has(kCtStatus, kDnatted), family).masquerade());
+    out.push_back(Rule()
+                      .in({saddr(family)}, guest_nat_set(family))
+                      .not_in({kOifname, saddr(family)}, guest_set(family))
+                      .not_in({kOifname}, "bridges")
+                      .is_not(kOifname, kIngressLink)
+                      .masquerade());
+  }
+}
+
 // Beside bridges, ports that services publish need the host to forward.
 void add_guards(const HostTable& table, Rules& out) {
   using namespace nft;
   if (!table.guard_v4 && !table.guard_v6) return;
   out.push_back(Rule().is(kIifname, kIngressLink).has(kCtState, kEstablished | kRelated).accept());
+  admit_guests(table, out);
   if (!table.foreign_bridges.empty()) {
     out.push_back(Rule().in({kIifname, kOifname}, "switched").accept());
     out.push_back(Rule().in({kIifname}, "runtimes").not_in({kOifname}, "bridges").accept());
@@ -168,6 +223,7 @@ void add_postrouting_chains(const HostTable& table, std::vector<nft::Chain>& out
                   Rule().in({kOifname, kIp6Saddr}, "home6").masquerade(),
                   Rule().is(kSaddrType, kLocal).masquerade()}});
   Rules rules = {Rule().has(kCtStatus, kDnatted).in({kOifname}, "bridges").go_to("led")};
+  masquerade_guests(table, rules);
   add_source_rules(table, rules);
   rules.push_back(Rule().in({kIpSaddr}, "masquerade4").not_in({kOifname}, "bridges").masquerade());
   rules.push_back(Rule().in({kIp6Saddr}, "masquerade6").not_in({kOifname}, "bridges").masquerade());
@@ -184,7 +240,8 @@ HostTable outline_of(const HostTable& table) {
                 .guard_v6 = table.guard_v6,
                 .routing_mesh = table.routing_mesh,
                 .foreign_bridges = table.foreign_bridges,
-                .runtime_bridges = table.runtime_bridges};
+                .runtime_bridges = table.runtime_bridges,
+                .guests = table.guests};
   for (const Family family : {Family::kV4, Family::kV6}) {
     const Ip any = Ip::from_number(family, 0);
     const auto in_family = [&](const Ip& ip) { return ip.family() == family; };
@@ -231,7 +288,7 @@ std::optional<HostTableChange> diff_host_tables(const HostTable& before, const H
 
 bool is_needed(const HostTable& table) {
   return !table.bridges.empty() || table.replies.marks || table.guard_v4 || table.guard_v6 ||
-         table.routing_mesh;
+         table.routing_mesh || !table.guests.empty();
 }
 
 nft::Transaction render_host_table(const HostTable& table) {
@@ -241,6 +298,7 @@ nft::Transaction render_host_table(const HostTable& table) {
   add_bridge_sets(table, out.sets);
   add_direct_sets(table, out.sets);
   add_foreign_sets(table, out.sets);
+  add_guest_sets(table, out.sets);
   out.chains = {forward_chain(table), loopback_chain()};
   if (any_bridge(table, &BridgeRules::deaf)) out.chains.push_back(deaf_chain());
   add_postrouting_chains(table, out.chains);

@@ -58,6 +58,16 @@ struct PacketMark {
   friend bool operator==(const PacketMark&, const PacketMark&) = default;
 };
 
+// An endpoint on a bridge of the host. The rules for it match its address, and so leave the
+// bridge's other machines alone.
+struct GuestAddress {
+  std::string bridge;
+  Ip ip;
+  bool masquerade = false;
+
+  friend bool operator==(const GuestAddress&, const GuestAddress&) = default;
+};
+
 struct HostTable {
   std::vector<BridgeRules> bridges;
   // Of bridges that are routed, or trust interfaces; an element each.
@@ -74,6 +84,7 @@ struct HostTable {
   // it comes by here). Some of them also have their way out and their published ports.
   std::set<std::string> foreign_bridges;
   std::set<std::string> runtime_bridges;
+  std::vector<GuestAddress> guests{};
 
   friend bool operator==(const HostTable&, const HostTable&) = default;
 };

@@ -118,6 +118,7 @@ class Applier {
     Message message(RTM_NEWLINK, kCreate, ifinfomsg{});
     message.put_string(IFLA_IFNAME, op.port.name);
     message.put_u32(IFLA_MTU, op.port.mtu);
+    if (!op.port.mac.is_zero()) message.put_mac(IFLA_ADDRESS, op.port.mac);
     message.nest(IFLA_LINKINFO, [&] {
       message.put_string(IFLA_INFO_KIND, "veth");
       message.nest(IFLA_INFO_DATA, [&] {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "vxlan/model/host_bridge.h"
 #include "vxlan/plan/link_change.h"
 
 namespace shoal::vxlan {
@@ -36,6 +37,12 @@ bool is_unfinished(const DesiredHostNetwork& desired, const Link& link) {
 Result<Plan> plan_host_network(const DesiredHostNetwork& desired, const NamespaceState& host) {
   Plan plan;
   const Link& bridge = desired.bridge;
+  if (is_host_bridge(desired)) {
+    const Link* const found = host.find(bridge.name);
+    if (found != nullptr && found->kind == LinkKind::kBridge) return plan;
+    return unavailable("the host's bridge " + bridge.name +
+                       " does not exist: its network waits until the host creates it");
+  }
   const Link* own = host.find_alias(bridge.alias);
   // Renamed by somebody, or another kind of link with our alias: made anew.
   if (own != nullptr && (own->name != bridge.name || own->kind != LinkKind::kBridge)) {

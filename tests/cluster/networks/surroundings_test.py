@@ -35,8 +35,8 @@ class RoutedNodes(ClusterTest):
         lines = "".join(f"nameserver {server}\n" for server in servers)
         self.lab.on("h2", "sh", "-c", 'printf %s "$0" >/etc/resolv.conf', lines)
 
-    def bridge(self, name):
-        self.lab.shoal("h2", "network", "create", "-d", "bridge", name)
+    def bridge(self, name, *flags):
+        self.lab.shoal("h2", "network", "create", "-d", "bridge", *flags, name)
         self.addCleanup(self.lab.shoal, "h2", "network", "rm", name)
         return name
 
@@ -89,6 +89,30 @@ class RoutedNodes(ClusterTest):
         self.lab.shoal("h2", "network", "rm", "early")
         self.lab.shoal("h2", "network", "create", "-d", "bridge", "early")
         self.assertEqual((self.interface_to(server), overlaps()), ("eth0", []))
+
+    def test_why_names_a_client_that_a_bridge_hides(self):
+        def cause(source):
+            return json.loads(self.lab.shoal("h2", "why", "--json", source, target,
+                                             check=False).stdout)["Cause"]
+
+        def connects():
+            return self.lab.on("h1", "socat", "-u", "/dev/null", f"TCP:{target},bind={client},"
+                               "connect-timeout=1", check=False).returncode == 0
+        client, target = "172.30.0.77", self.ADDRESSES["h2"] + ":7946"
+        self.lab.on("h1", "ip", "address", "add", client, "dev", "lo")
+        self.addCleanup(self.lab.on, "h1", "ip", "address", "del", f"{client}/32", "dev", "lo")
+        self.assertTrue(connects())
+        self.bridge("wide", "--subnet", "172.30.0.0/16")
+        self.assertFalse(connects())
+        self.assertNotIn("ip route", cause("172.30.0.1")["Remedy"], "the bridge has that address")
+        self.assertIn(f"covers {client}, the address of a manager",
+                      self.lab.shoal("h2", "doctor", "--json", client, check=False).stdout)
+        found = cause(client)
+        self.assertEqual(found["Code"], "route-overlap")
+        self.lab.on("h2", "sh", "-ec", re.search("`(.*?)`", found["Remedy"])[1])
+        self.addCleanup(self.lab.on, "h2", "ip", "route", "del", client)
+        self.assertTrue(connects())
+        self.assertIsNone(cause(client))
 
 
 class OneHost(ContainerdTest):

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/check.h"
+#include "model/host_bridge.h"
 #include "worker/host/drivers/bridge_options.h"
 
 namespace shoal::worker {
@@ -32,6 +33,28 @@ bool has_v6(const manager::Network& network) {
                      [](const manager::Subnet& subnet) { return subnet.prefix.ip.is_v6(); });
 }
 
+Status check_host_bridge(const manager::NetworkSpec& spec, const BridgeOptions& options) {
+  if (options.bridge_name.empty()) {
+    return invalid_argument("option shoal.host_bridge needs com.docker.network.bridge.name");
+  }
+  const std::string subject = "bridge " + options.bridge_name + " belongs to the host, ";
+  if (spec.internal || spec.swarm_scope || options.gateway != GatewayOptions()) {
+    return invalid_argument(subject +
+                            "so it supports neither --internal, --scope swarm nor the options for "
+                            "gateways: remove them, or choose another bridge name");
+  }
+  const auto names = [&spec](Family family) {
+    return std::ranges::any_of(spec.subnets, [family](const manager::SubnetSpec& each) {
+      return each.subnet && !each.subnet->ip.is_unspecified() && each.subnet->ip.family() == family;
+    });
+  };
+  if ((spec.no_ipv4 || names(Family::kV4)) && (!spec.ipv6 || names(Family::kV6)))
+    return ok_status();
+  return invalid_argument(subject +
+                          "and Shoal gives it no address: name its subnet with --subnet and the "
+                          "containers' part with --ip-range, or choose another bridge name");
+}
+
 }  // namespace
 
 Status BridgeDriver::validate(const manager::NetworkSpec& spec) const {
@@ -41,6 +64,7 @@ Status BridgeDriver::validate(const manager::NetworkSpec& spec) const {
     return invalid_argument(
         "an ingress network cannot use driver \"bridge\": use the overlay driver");
   }
+  if (manager::uses_host_bridge(spec)) SHOAL_TRY(check_host_bridge(spec, options));
   size_t v4 = 0;
   size_t v6 = 0;
   for (const manager::SubnetSpec& subnet : spec.subnets) {
@@ -70,12 +94,14 @@ vxlan::DesiredHostNetwork BridgeDriver::network(const manager::Network& network)
   out.network = network.id;
   out.bridge.name = name_of(network, options);
   out.bridge.kind = vxlan::LinkKind::kBridge;
-  out.bridge.alias = vxlan::network_alias(network.id);
-  out.bridge.mac = vxlan::bridge_mac(network.id);
-  out.bridge.mtu = options.mtu;
-  // Any endpoint could pose as a router.
-  const bool apart = options.gateway.mode_v6 == vxlan::GatewayMode::kIsolated;
-  out.bridge.inet6 = vxlan::Inet6Config{!has_v6(network) || apart, false, true};
+  if (!manager::uses_host_bridge(network.spec)) {
+    out.bridge.alias = vxlan::network_alias(network.id);
+    out.bridge.mac = vxlan::bridge_mac(network.id);
+    out.bridge.mtu = options.mtu;
+    // Any endpoint could pose as a router.
+    const bool apart = options.gateway.mode_v6 == vxlan::GatewayMode::kIsolated;
+    out.bridge.inet6 = vxlan::Inet6Config{!has_v6(network) || apart, false, true};
+  }
   out.rules.bridge = out.bridge.name;
   out.rules.internal = network.spec.internal;
   out.rules.icc = options.icc;
@@ -108,7 +134,7 @@ vxlan::DesiredEndpoint BridgeDriver::endpoint(const manager::Network& network,
   out.ifname = placement.ifname;
   out.ifname_prefix = options.ifname_prefix;
   out.mac = placement.mac;
-  out.mtu = options.mtu;
+  if (!manager::uses_host_bridge(network.spec)) out.mtu = options.mtu;
   out.addresses = placement.addresses;
   // A workload may have further MACs behind its own, as on Docker's bridges: the bridge learns.
   out.port = {name_of(network, options), true, true, !options.icc, placement.published};
@@ -143,7 +169,9 @@ std::vector<std::string> BridgeDriver::explain(const manager::Network& network) 
   const BridgeOptions options = options_of(network);
   std::vector<std::string> out = {"endpoints are connected to the bridge " +
                                   name_of(network, options) +
-                                  " on this host and are isolated from other bridges"};
+                                  (manager::uses_host_bridge(network.spec)
+                                       ? ", which belongs to the host"
+                                       : " on this host and are isolated from other bridges")};
   if (!options.icc) out.emplace_back("endpoints cannot reach each other");
   if (!options.spoof_check) out.emplace_back("endpoints can use each other's addresses");
   if (network.spec.internal) {

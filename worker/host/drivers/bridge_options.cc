@@ -7,6 +7,7 @@
 
 #include "base/codec/nearest.h"
 #include "base/types/error_reason.h"
+#include "model/host_bridge.h"
 #include "model/lan_options.h"
 #include "worker/host/drivers/network_options.h"
 #include "worker/host/drivers/option_values.h"
@@ -19,7 +20,11 @@ struct Known {
   Status (*parse)(std::string_view key, std::string_view value, BridgeOptions& out);
 };
 
-constexpr std::array<Known, 9> kKnown = {{
+constexpr std::array<Known, 10> kKnown = {{
+    {manager::kHostBridgeOption,
+     [](std::string_view key, std::string_view value, BridgeOptions& /*out*/) -> Status {
+       return value == "true" ? ok_status() : Status(bad_option(key, value, "expected true"));
+     }},
     {"com.docker.network.bridge.default_bridge",
      [](std::string_view key, std::string_view value, BridgeOptions& /*out*/) -> Status {
        if (const Result<bool> is = parse_bool_option(key, value); is && !*is) return ok_status();

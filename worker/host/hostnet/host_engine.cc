@@ -19,6 +19,7 @@
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/plan/plan.h"
 #include "vxlan/plan/plan_host.h"
+#include "worker/host/hostnet/host_bridges.h"
 #include "worker/host/hostnet/lent_link.h"
 #include "worker/kernel/plumb.h"
 
@@ -102,9 +103,13 @@ void HostEngine::set_state(HostState state) {
       std::ranges::any_of(*state_->networks, [](const auto& network) { return !network.parent; }));
   for (const EndpointId& id : touched_) {
     const HostEndpoint* const endpoint = state_->endpoint(id);
-    port_rules_.want(id, endpoint == nullptr
-                             ? PublishedPorts()
-                             : PublishedPorts{endpoint->desired.port.bridge, endpoint->ports});
+    PublishedPorts ports;
+    if (endpoint != nullptr) ports = {endpoint->desired.port.bridge, endpoint->ports};
+    // The sysctls of the host's bridge are not Shoal's.
+    if (!ports.forwards.empty() && host_bridge_of(*state_, endpoint->desired) != nullptr) {
+      ports.bridge.clear();
+    }
+    port_rules_.want(id, std::move(ports));
     open_ports_.erase(id);
     if (endpoint != nullptr && !endpoint->open.empty()) open_ports_.emplace(id, endpoint->open);
   }
@@ -279,7 +284,9 @@ bool HostEngine::note_foreign_bridges(const vxlan::NamespaceState& seen) {
     }
   }
   // Ours stay so when somebody takes their mark off.
-  for (const auto& network : *state_->networks) names.erase(network.bridge.name);
+  for (const auto& network : *state_->networks) {
+    if (!vxlan::is_host_bridge(network)) names.erase(network.bridge.name);
+  }
   return std::exchange(foreign_bridges_, names) != names;
 }
 
@@ -318,8 +325,9 @@ void HostEngine::pass_rules(HostPass& result) {
 Status HostEngine::ensure_table(HostPass& result) {
   vxlan::HostTable wanted;
   for (const auto& network : *state_->networks) {
-    if (!network.parent) wanted.bridges.push_back(network.rules);
+    if (!network.parent && !vxlan::is_host_bridge(network)) wanted.bridges.push_back(network.rules);
   }
+  wanted.guests = guest_addresses(*state_);
   for (const auto& [id, open] : open_ports_) {
     wanted.open.insert(wanted.open.end(), open.begin(), open.end());
   }
@@ -456,10 +464,17 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   if (!wanted.desired.lent.empty()) SHOAL_TRY(bring_lent(wanted.desired, socket_, handle));
   vxlan::NamespaceState port = SHOAL_TRY(outer(vxlan::outer_link(wanted.desired), seen));
   const std::string where = "endpoint " + id.str();
+  std::optional<vxlan::Link> host_bridge;
+  if (const auto* const network = host_bridge_of(*state_, wanted.desired)) {
+    host_bridge = SHOAL_TRY(vxlan::get_link(socket_, network->bridge.name));
+  }
   const Plumbing plumbing{places(), [&](const vxlan::Plan& plan, const vxlan::Places& all) {
-                            return run(plan, all, where, result);
+                            return run(host_bridge ? keeping_mac_of(*host_bridge, plan) : plan, all,
+                                       where, result);
                           }};
-  const vxlan::DesiredEndpoint effective = bridge_guard_.effective(wanted.desired);
+  vxlan::DesiredEndpoint effective = bridge_guard_.effective(wanted.desired);
+  // A bridge takes the lowest MTU of its ports.
+  if (host_bridge) effective.mtu = host_bridge->mtu;
   const bool changed = bare ? SHOAL_TRY(raise_loopback(plumbing, handle))
                             : SHOAL_TRY(plumb(effective, port, plumbing, handle));
   if (wanted.dns_port != 0) dns_.settle(handle.opened.fd.identity());

@@ -1,6 +1,7 @@
 // HostEngine: whether somebody changed the packet filter, and what other tables of it do to bridges
 // of ours.
 #include "vxlan/filter/ingress_table.h"
+#include "vxlan/model/host_bridge.h"
 #include "worker/host/hostnet/host_engine.h"
 
 namespace shoal::worker {
@@ -49,7 +50,7 @@ void HostEngine::watch_firewalls(Look how) {
   std::vector<vxlan::ForwardedLink> links;
   for (const auto& network : *state_->networks) {
     const vxlan::BridgeRules& rules = network.rules;
-    if (!rules.bridge.empty())
+    if (!rules.bridge.empty() && !vxlan::is_host_bridge(network))
       links.push_back({rules.bridge, forwarded_kind(rules), rules.subnets});
   }
   if (leads_ingress()) {

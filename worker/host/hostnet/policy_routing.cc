@@ -6,6 +6,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "vxlan/filter/ingress_table.h"
+#include "vxlan/model/host_bridge.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/marked_route.h"
 #include "worker/kernel/rule_plan.h"
@@ -49,7 +50,7 @@ Result<HostAddressing> read_addressing(vxlan::NetlinkSocket& socket, const HostN
   HostAddressing out;
   std::set<std::string> own;
   for (const vxlan::DesiredHostNetwork& network : networks) {
-    if (network.parent) continue;
+    if (network.parent || vxlan::is_host_bridge(network)) continue;
     own.insert(network.rules.bridge);
     std::ranges::copy(network.rules.subnets, std::back_inserter(out.facts.own_bridges));
   }

@@ -16,6 +16,7 @@ constexpr const char* kComponent = "host_plane";
 constexpr int kPortsForgotten = 64;
 
 bool needs_loopback(const PublishedPorts& ports) {
+  if (ports.bridge.empty()) return false;
   return std::any_of(ports.forwards.begin(), ports.forwards.end(), [](const auto& forward) {
     return forward.host.is_v4() && (forward.host.is_unspecified() || forward.host.is_loopback());
   });

@@ -8,6 +8,7 @@
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/drivers/network_options.h"
+#include "worker/host/local/host_bridge_spec.h"
 #include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/published.h"
 #include "worker/session/host_routes.h"
@@ -194,6 +195,7 @@ void LocalNetworks::create_as(const NetworkId& id, manager::NetworkSpec spec,
     spec.options.insert(found->second.begin(), found->second.end());  // what is asked for wins
   }
   if (const Status read = read_family_options(spec); !read) return done(read.error());
+  note_host_bridge(ports_, spec);
   done = unanswered_.keep(std::move(done));
   // A plugin is not asked for a network that cannot be created.
   if (const Status possible = check_creation(spec); !possible) return done(possible.error());

@@ -76,6 +76,8 @@ struct LocalPorts {
   std::function<std::optional<manager::Network>(const std::string&)> cluster_network{};
   // Returns the name servers that this host uses now. It may be empty.
   std::function<std::vector<Ip>()> name_servers{};
+  // Returns the addresses of a bridge that Shoal has not created, if there is one. It may be empty.
+  std::function<std::optional<std::vector<Ip>>(const std::string& name)> host_bridge{};
 };
 
 }  // namespace shoal::worker
