@@ -71,6 +71,10 @@ std::vector<NetworkSubnet> bridge_subnets(const worker::Book& book);
 std::optional<Finding> find_hidden_client(const std::string& host,
                                           const std::vector<NetworkSubnet>& bridges,
                                           const Ip& client);
+// Returns a finding if a more specific route takes the packets for an endpoint off its bridge.
+std::optional<Finding> find_capturing_route(const std::string& host,
+                                            const std::vector<NetworkSubnet>& bridges,
+                                            const Ip& endpoint);
 Outcome check_forwarding(const NodeView& view, bool may_enable);
 Outcome check_upstreams(const NodeView& view, const AgentSettings& settings, Moment deadline);
 // `managers` are the addresses that this host is about to join, as far as they are known.

@@ -179,6 +179,23 @@ std::optional<Finding> find_hidden_client(const std::string& host,
   return std::nullopt;
 }
 
+std::optional<Finding> find_capturing_route(const std::string& host,
+                                            const std::vector<NetworkSubnet>& bridges,
+                                            const Ip& endpoint) {
+  for (const NetworkSubnet& bridge : bridges) {
+    if (!bridge.subnet.contains(endpoint)) continue;
+    Result<std::vector<HostRoute>> routes = read_main_routes({});
+    const std::optional<NextHop> hop = next_hop(endpoint);
+    if (!routes || !hop) return std::nullopt;
+    std::erase_if(*routes, [&](const HostRoute& route) {
+      return !route.destination.contains(endpoint) || route.link != escape_line(hop->link);
+    });
+    Outcome judged = judge_routes(host, {.routes = std::move(*routes), .subnets = {bridge}});
+    if (!judged.findings.empty()) return std::move(judged.findings.front());
+  }
+  return std::nullopt;
+}
+
 Outcome check_routes(const NodeView& view, const std::vector<Ip>& managers) {
   Result<std::vector<HostRoute>> routes = read_main_routes(view.needs.links);
   if (!routes) return incomplete(view.host, "routes", routes.error().message);

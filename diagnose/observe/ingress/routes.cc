@@ -99,6 +99,19 @@ void add_publications(const RunningParts& parts, const InboundFlow& flow,
   }
 }
 
+// The other hops would examine the interface of the capturing route, such as a VPN's.
+void explain_captured_backend(const std::vector<host_check::NetworkSubnet>& bridges,
+                              TracePublishedPortResponse& out) {
+  if (out.backends().empty() || out.routing_mesh()) return;
+  const Result<Ip> backend = Ip::parse(out.backends(0).address());
+  if (!backend) return;
+  const std::string host = read_hostname();
+  std::optional<Finding> captured = host_check::find_capturing_route(host, bridges, *backend);
+  if (!captured) return;
+  out.clear_hops();
+  *out.add_hops() = host_check::overlap_hop("route", host, std::move(*captured));
+}
+
 // The replies of a published port take a detour around the bridge (vxlan/filter/reply_routing.h),
 // unless the client has the bridge's own address.
 void add_return_route(std::vector<host_check::NetworkSubnet> bridges, const Ip& client,
@@ -109,7 +122,7 @@ void add_return_route(std::vector<host_check::NetworkSubnet> bridges, const Ip& 
   });
   const std::string host = read_hostname();
   std::optional<Finding> hidden = host_check::find_hidden_client(host, bridges, client);
-  if (hidden) *out.add_hops() = host_check::return_route_hop(host, std::move(*hidden));
+  if (hidden) *out.add_hops() = host_check::overlap_hop("return route", host, std::move(*hidden));
 }
 
 Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node,
@@ -153,6 +166,7 @@ Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node
     ObservedHost* const host = node.parts().host;
     if (host != nullptr) bridges = host_check::bridge_subnets(host->networks().book());
   });
+  explain_captured_backend(bridges, out);
   if (flow.client) add_return_route(std::move(bridges), *flow.client, out);
   return out;
 }

@@ -148,10 +148,10 @@ std::optional<Finding> judge_hidden(const std::string& host, const NetworkSubnet
   return std::nullopt;
 }
 
-Hop return_route_hop(const std::string& host, Finding hidden) {
-  hidden.set_severity(Finding::ERROR);
-  hidden.add_nodes(host);
-  Hop hop = failed_hop("return route", std::move(hidden));
+Hop overlap_hop(std::string name, const std::string& host, Finding overlap) {
+  overlap.set_severity(Finding::ERROR);
+  overlap.add_nodes(host);
+  Hop hop = failed_hop(std::move(name), std::move(overlap));
   hop.set_node(host);
   return hop;
 }

@@ -106,8 +106,8 @@ Outcome judge_routes(const std::string& host, const RouteFacts& facts);
 // Returns a finding if the network's subnet hides one of the needed addresses.
 std::optional<Finding> judge_hidden(const std::string& host, const NetworkSubnet& network,
                                     const RouteFacts& facts);
-// Makes the last hop of a path from such a finding about its client.
-Hop return_route_hop(const std::string& host, Finding hidden);
+// Makes the failed hop of a path from a finding of either function.
+Hop overlap_hop(std::string name, const std::string& host, Finding overlap);
 
 struct ForwardingFacts {
   bool enabled = false;    // for IPv4

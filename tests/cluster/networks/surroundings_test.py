@@ -114,6 +114,22 @@ class RoutedNodes(ClusterTest):
         self.assertTrue(connects())
         self.assertIsNone(cause(client))
 
+    def test_why_names_a_route_that_captures_a_published_endpoint(self):
+        def cause():
+            return json.loads(self.lab.shoal("h2", "why", "--json", self.ADDRESSES["h1"],
+                                             self.ADDRESSES["h2"] + ":8080",
+                                             check=False).stdout)["Cause"]
+        self.bridge("front", "--subnet", "172.29.0.0/16")
+        Workload(self, "h2", "web").attach("front", "-p", "8080:7").serve("echo", 7)
+        self.lab.on("h2", "sh", "-ec", "ip link add vpn0 up type veth peer name vpn1; "
+                    "ip link set vpn1 up; ip route add 172.29.0.0/24 dev vpn0")
+        self.addCleanup(self.lab.on, "h2", "ip", "link", "del", "vpn0")
+        found = cause()
+        self.assertEqual(found["Code"], "route-overlap")
+        self.assertIn("172.29.0.0/24 dev vpn0", found["Evidence"][0])
+        self.lab.on("h2", "ip", "route", "del", "172.29.0.0/24")
+        self.assertIsNone(cause())
+
 
 class OneHost(ContainerdTest):
     HOSTS = 1
