@@ -245,11 +245,14 @@ class Executor {
   Status operator()(const RestoreCommand& command) {
     const std::string file = SHOAL_TRY(read_backup_file(command.file));
     const auto response = SHOAL_TRY(restored(command, file));
-    out_ += "This node (" + response.node_id() + ") is now the only manager of cluster " +
-            response.cluster_id() + ", at " + response.manager_address() + ", as of " +
-            to_rfc3339({response.taken_at()}) + ": " + std::to_string(response.networks()) +
-            " networks, " + std::to_string(response.endpoints()) + " endpoints, " +
-            std::to_string(response.nodes()) + " other nodes.\n\n" + kAfterRefounding;
+    out_ +=
+        "This node (" + response.node_id() + ") is now the only manager of cluster " +
+        response.cluster_id() + ", at " + response.manager_address() + ", as of " +
+        to_rfc3339({response.taken_at()}) + ": " + std::to_string(response.networks()) +
+        " networks, " + std::to_string(response.endpoints()) + " endpoints, " +
+        std::to_string(response.nodes()) + " other nodes.\n\n" + kAfterRefounding +
+        "If no node has reconnected after 30 seconds, run 'shoal join' with this address on one "
+        "of them. It keeps its tasks, and the others follow it.\n";
     if (response.locked()) out_ += kLockedCluster;
     if (!response.port_notice().empty()) out_ += "\n" + response.port_notice();
     return ok_status();

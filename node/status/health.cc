@@ -87,7 +87,8 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
              !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
-                   "port (2377/tcp by default); containers and networks keep working"});
+                   "port (2377/tcp by default); containers and networks keep working. If the "
+                   "managers have other addresses now, run `shoal join` here with one of them"});
   }
   // A new manager has a session with the leader before its own raft has heard of that leader.
   const bool joining = (roles.changing() || roles.incomplete() || !self) && error.message.empty();

@@ -30,7 +30,7 @@ add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${file_of_lab} -v)
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once.
 set(suites control_socket demotion dns_upstreams
-    address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
+    address advertise returning connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources reachability cleanup clones cut_off daemon_down systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock locked_files versions local config story predefined gwbridge names options plugins
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks

@@ -98,6 +98,26 @@ class Encrypted(MachineTest):
             self.lab.on("h2", "nft", "delete table inet admin")
         wait_until(lambda: not causes(), "the warning clears", COMMAND_SECONDS)
 
+    def test_both_follow_a_new_address_without_a_manager(self):
+        def move(old, new):
+            self.lab.on("h2", "sh", "-ec", f"ip address del {old}/24 dev eth0; "
+                        f"ip address add {new}/24 dev eth0")
+            self.talks_to_web(*OPTIONS)
+
+        self.attach_both()
+        self.talks_to_web(*OPTIONS)
+        home = self.lab.env("h2")["ADDRESS"]
+        away = home.rsplit(".", 1)[0] + ".99"
+        self.addCleanup(wait_until, lambda: self.lab.connected("h2"), "a session", COMMAND_SECONDS)
+        self.lab.on("h2", "nft", "table inet admin { chain rules { type filter hook output "
+                    "priority 0; tcp dport 2377 drop; }; }")
+        self.addCleanup(self.lab.on, "h2", "nft", "delete table inet admin")
+        with self.all_is_sealed():
+            try:
+                move(home, away)
+            finally:
+                move(away, home)
+
     def dropped(self):
         counters = self.lab.json("h2", "status", "--json")["Counters"]
         kernels = self.lab.on("h2", "grep", "XfrmInNoStates", "/proc/net/xfrm_stat").stdout

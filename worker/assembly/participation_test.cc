@@ -60,6 +60,14 @@ TEST_F(ParticipationTest, AnEmptyNodeIsNotKeptAndReadsNoFile) {
   EXPECT_FALSE(node.wants_keeping(false));
 }
 
+TEST_F(ParticipationTest, AHostThatRebootedAtAnotherAddressMayBeACloneUntilItIsAccepted) {
+  const auto rebooted = StateOrigin::Kind::kEarlierBoot;
+  EXPECT_TRUE(may_be_clone({}, authority_of(rebooted, false)));
+  EXPECT_FALSE(may_be_clone({.accepted = true}, authority_of(rebooted, false)));
+  EXPECT_FALSE(may_be_clone({}, authority_of(rebooted, true)));
+  EXPECT_FALSE(may_be_clone({}, authority_of(StateOrigin::Kind::kThisBoot, false)));
+}
+
 TEST_F(ParticipationTest, APossibleCloneOrARemovedNodeUsesNoStoredLease) {
   node.standing = {};
   EXPECT_EQ(lease_trust(node, Authority::kUnconfirmed, false), LeaseTrust::kTrusted);

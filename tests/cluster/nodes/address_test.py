@@ -84,6 +84,44 @@ class OneManager(Underlay, ShopTest):
                            f"{network} carries {mtu - less} bytes")
 
 
+class NoManager(Underlay, ClusterTest):
+    """The workers move while h1, the only manager, is down. h4 keeps its address."""
+    HOSTS = 4
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        create_networks(cls.lab)
+
+    def lose_manager(self):
+        one, other = self.pairs("h2", "h3")
+        self.addCleanup(self.return_manager, one, other)
+        self.lab("kill", "h1")
+        return one, other
+
+    def return_manager(self, one, other):
+        self.lab("start", "h1")
+        for host in ("h2", "h3"):
+            self.wait_for_addresses(host, DataPath=self.address(host))
+        self.wait_for_traffic(one, other)
+
+    def test_an_encrypted_overlay_follows_a_worker_there_and_back(self):
+        one, other = self.lose_manager()
+        home = self.address("h3")
+        for address in (self.spare_address(), home):
+            self.set_address("h3", address)
+            self.wait_for_traffic(one, other)
+
+    @slow
+    def test_both_ends_move_and_a_daemon_restarts(self):
+        one, other = self.lose_manager()
+        self.move("h2")
+        self.move("h3")
+        self.wait_for_traffic(one, other)
+        self.lab("restart", "h2")
+        self.wait_for_traffic(one, other)
+
+
 @slow
 class ThreeManagers(Underlay, ClusterTest):
     HOSTS = MANAGERS = 3

@@ -1,11 +1,23 @@
 #!/usr/bin/env python3
 """One identity on two hosts: the original keeps it, the clone is refused, and a restore works."""
+import re
 import shutil
 from pathlib import Path
 
 import search_path  # noqa: F401
 from lab import ClusterTest, main, run, slow, wait_until
+from sites import SitesTest
 from workload import Workload
+
+
+def copy_state(lab, original, clone):
+    """Leaves both daemons stopped."""
+    for each in (original, clone):
+        lab("stop", each)
+    source, target = (Path(lab.env(each)["STATE_DIR"]) for each in (original, clone))
+    for entry in target.iterdir():
+        shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+    run("cp", "-a", f"{source}/.", target)
 
 
 class Clones(ClusterTest):
@@ -24,13 +36,7 @@ class Clones(ClusterTest):
         self.addCleanup(self.reset_spare)
 
     def copy_to_spare(self, host):
-        """Leaves both daemons stopped."""
-        for each in (host, "h5"):
-            self.lab("stop", each)
-        source, target = (Path(self.lab.env(each)["STATE_DIR"]) for each in (host, "h5"))
-        for entry in target.iterdir():
-            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
-        run("cp", "-a", f"{source}/.", target)
+        copy_state(self.lab, host, "h5")
 
     def reset_spare(self):
         self.lab("start", "h5")
@@ -122,6 +128,33 @@ class Clones(ClusterTest):
                    self.lab.env("h4")["ADDRESS"], "the node has the original's address")
         back = Workload(self, "h4", "back").attach("shop")
         near.wait_to_reach(back.ip4())
+
+
+@slow
+class LikeAReboot(SitesTest):
+    """h2 is behind NAT, so its state alone makes a host open a tunnel to the relay h1."""
+    HOSTS = 3
+    SITES = (("h2", "h3"),)
+
+    def test_a_clone_with_the_same_hardware_moves_no_tunnel(self):
+        self.lab.shoal("h3", "leave")
+        self.network("secret")
+        near, far = (Workload(self, host, name).attach("secret")
+                     for host, name in (("h1", "near"), ("h2", "far")))
+        near.wait_to_reach(far.ip4())
+        copy_state(self.lab, "h2", "h3")
+        record = Path(self.lab.env("h3")["STATE_DIR"], "host")
+        record.write_text(re.sub(r"mac .*\n", "", record.read_text()))
+        self.lab("start", "h2")
+        near.wait_to_reach(far.ip4())
+        self.lab.on("h3", "nft", "table inet test { chain out { type filter hook output priority "
+                    "0; tcp dport 2377 drop; udp dport 7947 counter; }; }")
+        self.lab("start", "h3")
+        wait_until(lambda: "no-manager" in self.lab.shoal("h3", "status", "--json").stdout and
+                   self.lab.on("h3", "ss", "-Huln", "sport = 7946").stdout,
+                   "the clone has tried the manager, and gossips")
+        self.assertIn("packets 0 ", self.lab.on("h3", "nft", "list table inet test").stdout)
+        self.assertTrue(near.reaches(far.ip4()))
 
 
 if __name__ == "__main__":
