@@ -4,6 +4,7 @@
 #include "base/runtime/log.h"
 #include "gossip/driver/datagrams.h"
 #include "gossip/driver/rate_limit.h"
+#include "gossip/driver/readmission.h"
 #include "gossip/driver/relays.h"
 #include "gossip/driver/sockets.h"
 #include "gossip/node/core.h"
@@ -366,7 +367,7 @@ Counters Driver::counters() const {
   return all;
 }
 
-class Handle final : public Gossip, public Relays {
+class Handle final : public Gossip, public Relays, public Readmission {
  public:
   explicit Handle(std::shared_ptr<Driver> driver) : driver_(std::move(driver)) {}
   ~Handle() override { driver_->stop(); }
@@ -408,6 +409,7 @@ class Handle final : public Gossip, public Relays {
     driver_->core().remove(network, key);
     driver_->wake_soon();
   }
+  void readmit(const NodeId& node) override { driver_->core().readmit(node); }
   void forget(const NodeId& node) override {
     driver_->core().forget(node, driver_->now());
     driver_->wake_soon();

@@ -125,6 +125,7 @@ class Core : private Spread::Audience {
   Status upsert(const NetworkId& network, const std::string& key, Bytes value);
   void remove(const NetworkId& network, const std::string& key);
   void forget(const NodeId& node, Instant now);
+  void readmit(const NodeId& node) { swim_.readmit(node); }
   // Pings the node there, whether or not it is a member.
   void check_address(const NodeId& node, const HostPort& address);
   const AddressChecks& address_checks() const { return address_checks_; }

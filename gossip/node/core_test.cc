@@ -381,6 +381,19 @@ TEST_F(CoreTest, AForgottenNodeIsGoneAndDoesNotComeBackByAntiEntropy) {
   EXPECT_THAT(b.shown(), UnorderedElementsAre("a/a", "b/b"));
 }
 
+TEST_F(CoreTest, AReadmittedNodeIsAMemberWithItsEntriesAgain) {
+  form();
+  const NodeId c = at("c").id;
+  for (const char* name : {"a", "b"}) at(name).core.forget(c, now_);
+  run(seconds(60));
+  EXPECT_THAT(at("a").shown(), UnorderedElementsAre("a/a", "b/b"));
+  for (const char* name : {"a", "b"}) at(name).core.readmit(c);
+  run(seconds(15));
+  for (const char* name : {"a", "b", "c"}) {
+    EXPECT_THAT(at(name).shown(), UnorderedElementsAre("a/a", "b/b", "c/c")) << name;
+  }
+}
+
 TEST_F(CoreTest, AStartIsToldOfTheForgottenBeforeItHearsOfThem) {
   form();
   at("c").cut = true;

@@ -203,6 +203,10 @@ void Swim::set_address(const HostPort& address) {
   }
 }
 
+void Swim::readmit(const NodeId& id) {
+  if (forgotten_.erase(id) != 0) std::erase(forgotten_order_, id);
+}
+
 void Swim::forget(const NodeId& id) {
   if (id == self_ || !forgotten_.insert(id).second) return;
   round_trips_.forget(id);

@@ -103,6 +103,7 @@ class Swim {
   // Announces a new address of this node, with an incarnation that outranks the old address.
   void set_address(const HostPort& address);
   void forget(const NodeId& id);
+  void readmit(const NodeId& id);  // It undoes forget().
   void leave(Instant now);
   bool left(Instant now) const { return leave_done_ && now >= *leave_done_; }
 

@@ -112,11 +112,13 @@ class Encrypted(MachineTest):
         self.lab.on("h2", "nft", "table inet admin { chain rules { type filter hook output "
                     "priority 0; tcp dport 2377 drop; }; }")
         self.addCleanup(self.lab.on, "h2", "nft", "delete table inet admin")
-        with self.all_is_sealed():
+        # all_is_sealed() would object to the ICMP errors about packets for the old address.
+        with self.lab.frames("udp and not port 7946 and not port 7947") as clear:
             try:
                 move(home, away)
             finally:
                 move(away, home)
+        self.assertEqual([line for line in clear if line.strip()], [])
 
     def dropped(self):
         counters = self.lab.json("h2", "status", "--json")["Counters"]

@@ -109,7 +109,8 @@ void Assembly::stop() {
   ports_->stop_watches();
   paths_.reset();
   logs_.reset();
-  end_tasks();
+  shutdown_.reset();
+  tasks_.reset();
   mesh_.stop();
   session_->stop();
   worker_->stop();
@@ -350,9 +351,11 @@ void Assembly::relocate(const NodeLocation& location, const std::string& hostnam
   session_->add_managers(managers);
 }
 
+// The caller kills the tasks next, and the leave may then wait long for a manager.
 void Assembly::end_tasks() {
   shutdown_.reset();
   tasks_.reset();
+  withdrawals_->withdraw_all();
 }
 
 void Assembly::leave(std::function<void(Status)> done) {

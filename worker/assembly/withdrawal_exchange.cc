@@ -14,6 +14,18 @@ void WithdrawalExchange::withdraw(const OwnWithdrawals::Changes& changes) {
   }
 }
 
+// After a restart without a manager, the catalogue has the node's backends, but not its tasks.
+void WithdrawalExchange::withdraw_all() {
+  const Catalogue& catalogue = worker_.catalogue();
+  OwnWithdrawals::Changes all;
+  for (const auto& [id, task] : catalogue.tasks()) all[id] = Withdrawal();
+  for (const auto& [service, id] : catalogue.backends_on(self_)) all[id] = Withdrawal();
+  for (const auto& [id, withdrawal] : own_) {
+    if (withdrawal.has_ended()) all.erase(id);
+  }
+  withdraw(all);
+}
+
 void WithdrawalExchange::confirm() {
   if (std::exchange(authority_, Authority::kConfirmed) == Authority::kConfirmed) return;
   for (const auto& [task, withdrawal] : own_) send(task, withdrawal);

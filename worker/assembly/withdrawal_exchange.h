@@ -19,6 +19,8 @@ class WithdrawalExchange {
       : self_(self), authority_(authority), worker_(worker), strand_(strand) {}
 
   void withdraw(const OwnWithdrawals::Changes& changes);
+  // Withdraws every task of this node that may still serve.
+  void withdraw_all();
   // A leader has accepted this host.
   void confirm();
   void on_gossip_started();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "gossip/driver/readmission.h"
 #include "worker/service/peer_liveness.h"
 
 namespace shoal::worker {
@@ -29,7 +30,17 @@ GossipMembership::GossipMembership(WorkerContext& context, gossip::Observer& obs
       observer_(observer),
       hooks_(std::move(hooks)),
       retry_timer_(context.ports.make_timer()),
-      remember_timer_(context.ports.make_timer()) {}
+      remember_timer_(context.ports.make_timer()) {
+  const auto on_change = [this](const AssignmentChange& change) {
+    gossip::Readmission* const gossip = gossip::readmission_of(gossip_.get());
+    const std::optional<ClusterInfo>& cluster = context_.cluster;
+    if (gossip == nullptr || !cluster) return;
+    for (const manager::Node& node : change.update.nodes) {
+      if (std::ranges::count(cluster->removed_nodes, node.id) == 0) gossip->readmit(node.id);
+    }
+  };
+  context.assignments.subscribe(AssignmentStage::kPeers, "readmission", on_change);
+}
 
 void GossipMembership::start(uint64_t epoch, std::vector<HostPort> seeds) {
   epoch_ = epoch;

@@ -67,12 +67,16 @@ class ReturningTest(Underlay, ClusterTest):
         lines = self.lab.on(host, "shoal-state", "gossip-keys").stdout.splitlines()
         return {line.split()[1] for line in lines[1:]}
 
-    def lose_manager(self):
-        """Returns a backup of h1, which is then lost without a word to its workers."""
+    def backup(self):
         directory = tempfile.TemporaryDirectory(dir="/var/tmp")
         self.addCleanup(directory.cleanup)
         path = os.path.join(directory.name, "backup")
         self.lab.shoal("h1", "backup", path)
+        return path
+
+    def lose_manager(self):
+        """Returns a backup of h1, which is then lost without a word to its workers."""
+        path = self.backup()
         self.lab("kill", "h1")
         return path
 
@@ -90,6 +94,7 @@ class Returning(ReturningTest):
         self.lab("start", "h3")
         self.wait_until_ready("h4", "h3")
 
+    @slow
     def test_join_names_the_manager_and_changes_nothing_else(self):
         self.join("h2")
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "shop")
@@ -159,6 +164,24 @@ class Returning(ReturningTest):
             self.wait_until_ready("h4", host)
 
     @slow
+    def test_a_node_that_was_removed_after_the_backup_is_reached_again(self):
+        self.join("h2")
+        self.join("h3")
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "shop")
+        backup = self.backup()
+        self.lab("stop", "h3")
+        removed = self.node("h1", "h3")["ID"]
+        self.lab.shoal("h1", "node", "rm", "--force", "h3")
+        wait_until(lambda: removed not in self.lab.shoal("h2", "status").stdout, "h2 forgets h3")
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "restore", backup, "--advertise-addr", self.address("h1"))
+        self.lab("start", "h3")
+        for host in ("h2", "h3"):
+            self.wait_until_ready("h1", host)
+        near, far = (Workload(self, host, host).attach("shop") for host in ("h2", "h3"))
+        near.wait_to_reach(far.ip4())
+
+    @slow
     def test_a_manager_that_was_replaced_while_it_was_off_returns_as_a_worker(self):
         self.join("h2")
         self.join("h3", "manager")
@@ -190,7 +213,7 @@ class ExpiredCertificate(ReturningTest):
         self.join("h2")
         self.replace_manager(off="h2")
         self.clocks.set(91 * 24 * 3600)
-        self.wait_until_ready("h4", "h4")
+        wait_until(lambda: "renewed this node's certificate" in self.lab.log("h4"), "h4 renews")
         token = wait_until(lambda: self.token("h4"), "h4 serves again")
         self.lab("start", "h2")
         wait_until(lambda: "certificate-expired" in self.codes("h2"), "h2 warns")
