@@ -47,9 +47,10 @@ TEST_F(StoreRefoundTest, OneManagerIsLeftAndEverythingElseStays) {
   EXPECT_EQ(*after.endpoint(web_.id), web_);
   Cluster expected = *store_.cluster();
   expected.generation = 1;
+  expected.next_vni = after.cluster()->next_vni;
   expected.version = store_.applied_index() + 1;
   EXPECT_EQ(*after.cluster(), expected);
-  // Cursors and quarantine are among what stays: nothing is given twice.
+  // The quarantine stays.
   const auto usage = [&](const Store& store) { return store.usage(web_.network_id, now_); };
   EXPECT_EQ(usage(after), usage(store_));
 }
@@ -77,7 +78,8 @@ TEST_F(StoreRefoundTest, TheSearchForAVniGoesOn) {
   const auto once = refounded(store_.objects(), as("h1"));
   ASSERT_TRUE(once.ok());
   Store after = loaded(*once, store_.applied_index() + 1);
-  EXPECT_EQ(after.cluster()->next_vni, next);
+  const Vni jumped = after.cluster()->next_vni;
+  EXPECT_GE(jumped.value, next.value + 4096) << "the lost changes may have used the next ones";
   // What a backup of it, taken later, is founded on.
   Command removal;
   removal.proposed_at = now_;
@@ -85,7 +87,51 @@ TEST_F(StoreRefoundTest, TheSearchForAVniGoesOn) {
   ASSERT_TRUE(after.apply(after.applied_index() + 1, removal).answer.ok());
   const auto twice = refounded(after.objects(), as("h4"));
   ASSERT_TRUE(twice.ok());
-  EXPECT_EQ(loaded(*twice, 100).cluster()->next_vni, next);
+  EXPECT_GE(loaded(*twice, 100).cluster()->next_vni.value, jumped.value + 4096);
+}
+
+TEST_F(StoreRefoundTest, NewAddressesAreFarFromThoseThatTheLostChangesAllocated) {
+  run(network_op("unused"));
+  const std::vector<Object> backup = store_.objects();
+  std::set<Prefix> lost;
+  for (const char* network : {"shop", "unused"}) {
+    for (int i = 0; i < 40; ++i) {
+      lost.insert(attach(network, "h1", network + std::to_string(i)).addresses.front());
+    }
+  }
+  for (uint64_t generation = 1; generation < 100; generation += 7) {
+    Refounding how = as("h1");
+    how.min_generation = generation;
+    store_ = loaded(*refounded(backup, how), how.index);
+    for (const char* network : {"shop", "unused"}) {
+      for (int i = 0; i < 40; ++i) {
+        const Prefix address = attach(network, "h1", network + std::to_string(i)).addresses.front();
+        EXPECT_FALSE(lost.contains(address)) << address.str();
+      }
+    }
+  }
+}
+
+TEST_F(StoreRefoundTest, EveryNodeIsAwaitedAndPendingTasksAreDropped) {
+  ServiceSpec spec;
+  spec.name = "db";
+  spec.task.image = "db:1";
+  const auto db = id_of<ServiceId>("db");
+  ASSERT_TRUE(run(CreateService{db, spec}).answer.ok());
+  ChangeTasks tasks{.service = db, .revision = store_.service(db)->revision};
+  tasks.create = {{id_of<TaskId>("placed"), 1, 0, id_of<NodeId>("h4")},
+                  {id_of<TaskId>("pending"), 2, 0, NodeId(), "no suitable node"}};
+  ASSERT_TRUE(run(tasks).answer.ok());
+  ASSERT_EQ(store_.task_count(), 2U);
+  Refounding how = as("new");
+  how.now = WallTime{1};  // This host's clock is behind.
+  const Store after = loaded(*refounded(store_.objects(), how), how.index);
+  EXPECT_EQ(after.recovering_nodes().size(), after.nodes().size());
+  for (const Node* node : after.nodes()) {
+    EXPECT_EQ(node->recovery.awaited_since, store_.service(db)->created_at);
+  }
+  EXPECT_NE(after.task(id_of<TaskId>("placed")), nullptr);
+  EXPECT_EQ(after.task(id_of<TaskId>("pending")), nullptr);
 }
 
 TEST_F(StoreRefoundTest, NothingToGoOnWith) {

@@ -55,6 +55,7 @@ set(suites_slow certificates chaos dead_node distance failover gossip_keys join_
     project_advice
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
+    restored_cluster
     forwarded_session)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.

@@ -88,8 +88,10 @@ class Restore(SlotsTest):
         self.shoal("backup", backup)
         self.shoal("service", "update", "--force", "db")
         self.wait_for_journal(RESTARTED)
+        former = self.shoal("node", "inspect", "-f", "{{.ID}}", "self").strip()
         self.shoal("leave", "--force")
         self.shoal("restore", backup, "--advertise-addr", self.lab.env("h1")["ADDRESS"])
+        self.shoal("node", "rm", "--force", former)
         self.wait_for_journal(RESTARTED + " h2-closes h2-opens")
         self.assertEqual(self.reachable_address(), address)
 
