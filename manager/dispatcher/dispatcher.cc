@@ -305,7 +305,9 @@ std::optional<Operation> Dispatcher::wish(const Node& node,
   const bool never_joined = node.raft_id == 0 && (node.status.state == NodeState::kUnknown ||
                                                   nat_.refused_manager(node.id));
   const bool last_manager = node.spec.role == Role::kManager && store_.manager_count() == 1;
-  if (liveness_.is_down(node.id) && never_joined && !last_manager) {
+  // An awaited node may have registered after the backup, and its removal would count as its
+  // report.
+  if (liveness_.is_down(node.id) && never_joined && !last_manager && node.recovery.empty()) {
     if (node.spec.role == Role::kWorker) return RemoveNode{node.id, true};
     UpdateNode demotion{.id = node.id, .spec = node.spec};
     demotion.spec->role = Role::kWorker;

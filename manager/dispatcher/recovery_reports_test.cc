@@ -129,6 +129,15 @@ TEST_F(RecoveryReportsTest, ALostReportIsProposedAgain) {
   EXPECT_FALSE(waits(task_));
 }
 
+TEST_F(RecoveryReportsTest, AnAwaitedNodeThatHadNotRegisteredIsNotRemoved) {
+  add_node('c');
+  add_node('d');
+  run(RecoverNode{node_id('c'), NodeRecovery{.awaited_since = draw().now}});
+  stay_with('b', std::chrono::minutes(10));
+  EXPECT_NE(store_.node(node_id('c')), nullptr);
+  EXPECT_EQ(store_.node(node_id('d')), nullptr);
+}
+
 TEST_F(RecoveryReportsTest, AnOlderNodeIsServedButHasNotReported) {
   connect(false);
   EXPECT_FALSE(told<Registered>(kStream).at(0).asks_holdings);
