@@ -43,7 +43,8 @@ class RestoredTest(SlotsTest):
         self.lab.on("h1", *shlex.split(re.search("`(.*?)`", self.warning(CODE))[1]))
 
     def assert_it_still_waits(self, journal):
-        wait_until(lambda: "may still run" in self.error(), "the new task is ready", 60)
+        wait_until(lambda: "may still run" in self.shoal("service", "ps", "--no-trunc", "db"),
+                   "the new task says why it waits", 60)
         time.sleep(2)  # A task that was told to start would have written by now.
         self.assertEqual(self.journal(), journal)
 
