@@ -64,7 +64,7 @@ class HostBridge(ContainerdTest):
         self.lab("restart", "h1")
         self.assertEqual(self.vm.probe(guest.ip4(), 7), "open")
         self.assertEqual(self.shell(STATE), before)
-        self.assertNotIn("route-overlap", self.lab.shoal("h1", "doctor", check=False).stdout)
+        self.assertNotIn('network "lan"', self.lab.shoal("h1", "doctor").stdout)
         self.lab.shoal("h1", "why", "guest", outside)
         self.assertNotIn("repair", self.lab.log("h1", 1000))
         guest.detach("lan")

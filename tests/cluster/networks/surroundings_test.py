@@ -99,7 +99,8 @@ class RoutedNodes(ClusterTest):
             return self.lab.on("h1", "socat", "-u", "/dev/null", f"TCP:{target},bind={client},"
                                "connect-timeout=1", check=False).returncode == 0
         client, target = "172.30.0.77", self.ADDRESSES["h2"] + ":7946"
-        self.lab.on("h1", "ip", "address", "add", client, "dev", "lo")
+        # With a label, h1 does not report the address as one of its own.
+        self.lab.on("h1", "ip", "address", "add", client, "dev", "lo", "label", "lo:1")
         self.addCleanup(self.lab.on, "h1", "ip", "address", "del", f"{client}/32", "dev", "lo")
         self.assertTrue(connects())
         self.bridge("wide", "--subnet", "172.30.0.0/16")
