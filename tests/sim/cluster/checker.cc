@@ -4,6 +4,7 @@
 
 #include "tests/sim/cluster/judge/dead_is_replaced.h"
 #include "tests/sim/cluster/judge/leases_last.h"
+#include "tests/sim/cluster/judge/members_return.h"
 #include "tests/sim/cluster/judge/names_are_true.h"
 #include "tests/sim/cluster/judge/operators_do_no_harm.h"
 #include "tests/sim/cluster/judge/overlays_hold.h"
@@ -36,6 +37,25 @@ struct Checker::Parts {
     overlays.check();
     leases.check();
     names.check();
+    members.check();
+  }
+
+  void applied(const manager::Store& store, const std::vector<manager::Change>& changes) {
+    containers.follow_ledger();
+    const uint64_t generation = store.cluster()->generation;
+    if (generation > history.generation()) {
+      history.recover(store);
+      owners.recovered();
+      leases.recovered();
+    } else if (generation < history.generation()) {
+      history.apply_astray(changes);
+      names.applied(changes);
+    } else if (!changes.empty() && history.apply(store.applied_index(), changes)) {
+      owners.applied(changes);
+      stops.applied(changes);
+      leases.applied(changes);
+      names.applied(changes);
+    }
   }
 
   Cluster& cluster;
@@ -54,6 +74,7 @@ struct Checker::Parts {
   judge::OverlaysHold overlays{truth, containers, verdicts};
   judge::LeasesLast leases{truth, containers, verdicts};
   judge::NamesAreTrue names{truth, containers, verdicts};
+  judge::MembersReturn members{truth, verdicts};
   bool watches_outcomes = false;
   uint64_t refreshes = 0;
 };
@@ -61,14 +82,7 @@ struct Checker::Parts {
 Checker::Checker(Cluster& cluster, Ledger& ledger)
     : parts_(std::make_unique<Parts>(cluster, ledger)) {
   Parts& parts = *parts_;
-  cluster.watch_store([&parts](raft::Index index, const std::vector<manager::Change>& changes) {
-    if (!parts.history.apply(index, changes)) return;
-    parts.owners.applied(changes);
-    parts.stops.applied(changes);
-    parts.containers.follow_ledger();
-    parts.leases.applied(changes);
-    parts.names.applied(changes);
-  });
+  cluster.watch_store(std::bind_front(&Parts::applied, &parts));
   for (HostIndex host = 0; host < cluster.size(); ++host) {
     Containerd::Observer& observer = cluster.machine(host).containerd.observer;
     observer.starting = [&parts, host](const Container& container) {

@@ -36,7 +36,9 @@ class Checker {
                                              "a container gets its last address back",
                                              "a container's last address is taken",
                                              "a client resolves a container's name",
-                                             "two leases have one address"};
+                                             "two leases have one address",
+                                             "a cluster is recovered",
+                                             "a lease is newer than the backup"};
 
   // It must be created before the first daemon starts. From then on, it checks that addresses and
   // slots have one owner, and that no task is stopped without a reason.

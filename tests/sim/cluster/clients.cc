@@ -17,6 +17,21 @@ bool serves(Cluster& cluster, HostIndex host, const Ip& address) {
   });
 }
 
+// Whether the host's overlay sends the packets for `address` to where the peer really is.
+bool has_route(Cluster& cluster, HostIndex host, HostIndex peer, const NetworkId& network,
+               const Ip& address) {
+  const Machine& own = cluster.machine(host);
+  const Machine& other = cluster.machine(peer);
+  const worker::RemoteEndpoint* const route = own.kernel.route_to(network, address);
+  if (route == nullptr || route->node != other.node.id) return false;
+  const HostPort real{cluster.network().address_of(peer), own.kernel.vtep.port};
+  if (other.kernel.vtep != real) return false;
+  if (!own.kernel.is_encrypted(network)) return route->vtep == real.ip;
+  // The tunnel also tries a claimed address, where its handshake then succeeds.
+  const worker::TunnelHost& known = own.data_plane.tunnel_peers.at(other.node.id);
+  return known.vtep == real.ip || known.claimed_vtep == real.ip;
+}
+
 }  // namespace
 
 std::string describe(Way way) {
@@ -80,7 +95,7 @@ std::vector<Ip> destinations(Cluster& cluster, const Client& client,
 bool has_key(const Machine& own, const Machine& peer) {
   const auto found = own.data_plane.tunnel_peers.find(peer.node.id);
   return found != own.data_plane.tunnel_peers.end() &&
-         as_text(found->second) == peer.node.description.tunnel_key;
+         as_text(found->second.key) == peer.node.description.tunnel_key;
 }
 
 Delivery deliver(Cluster& cluster, const Client& client, const Ip& address) {
@@ -98,7 +113,8 @@ Delivery deliver(Cluster& cluster, const Client& client, const Ip& address) {
   if (!serves(cluster, *target, address)) return Delivery::kRefused;
   const Machine& peer = cluster.machine(*target);
   if (encrypted && (!has_key(own, peer) || !has_key(peer, own))) return Delivery::kNoKey;
-  return peer.kernel.node_of(client.network, *client.address) == own.node.id
+  if (!has_route(cluster, client.host, *target, client.network, address)) return Delivery::kNoRoute;
+  return has_route(cluster, *target, client.host, client.network, *client.address)
              ? Delivery::kAnswered
              : Delivery::kNoReturnRoute;
 }

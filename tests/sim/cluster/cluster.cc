@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "vxlan/crypt/noise.h"
+#include "manager/security/data_key.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -11,22 +11,18 @@ namespace {
 // This is RestartSec of the systemd unit.
 constexpr Duration kDaemonRestartDelay = 2s;
 
-manager::Node describe_host(HostIndex host, bool is_manager, Rng& rng) {
+// An operator finds a locked manager within this time.
+constexpr Duration kUnlockDelay = 2s;
+
+manager::Node describe_host(HostIndex host, Rng& rng) {
   manager::Node node;
-  node.id = random_id<NodeId>(rng);
-  node.spec.role = is_manager ? manager::Role::kManager : manager::Role::kWorker;
-  node.certified_role = node.spec.role;
+  node.id = random_id<NodeId>(rng);  // No cluster will know this one.
   node.description.hostname = host_name(host);
   node.description.os = "linux";
   node.description.architecture = "x86_64";
   node.description.state_version = manager::state_version();
   node.description.features = {"netns", "bridge",   "veth",
                                "vxlan", "nftables", manager::kTunnelFeature};
-  node.description.tunnel_key =
-      as_text(vxlan::KeyPair::from_secret(tunnel_secret_of(node.id)).public_key);
-  node.addresses.gossip = HostPort{address_of(host), kGossipPort};
-  node.addresses.data_path = address_of(host);
-  if (is_manager) node.addresses.control = HostPort{address_of(host), kClusterPort};
   return node;
 }
 
@@ -44,21 +40,16 @@ void work_in_background(const std::shared_ptr<Process>& process, const KernelTab
 
 Cluster::Cluster(World& world, const ClusterShape& shape)
     : world_(world), shape_(shape), network_(world, shape.hosts) {
-  const auto cluster = random_id<ClusterId>(world.rng());
   for (HostIndex host = 0; host < shape.hosts; ++host) {
     Machine& machine = hosts_.emplace_back(network_, host).machine;
-    machine.cluster = cluster;
     machine.checks_paths = shape.path_checks;
-    machine.node = describe_host(host, host < shape.managers, world.rng());
+    machine.ports = shape.ports;
+    machine.node = describe_host(host, world.rng());
     machine.containerd.warm_up = shape.warm_up;
-    for (HostIndex other = 0; other < shape.managers; ++other) {
-      // A manager tries itself first.
-      const auto place = other == host ? machine.managers.begin() : machine.managers.end();
-      machine.managers.insert(place, {address_of(other), kClusterPort});
-    }
-    network_.certify(host, {true, machine.node.id, cluster, machine.node.spec.role});
   }
-  hosts_.front().joined = true;
+  world.every(kUnlockDelay, [this] {
+    for (HostIndex host = 0; host < size(); ++host) unlock(host);
+  });
 }
 
 Cluster::~Cluster() {
@@ -69,13 +60,13 @@ void Cluster::start_daemon(HostIndex host) {
   Host& own = hosts_.at(host);
   power_on(host);
   own.enabled = true;
-  if (own.daemon && own.daemon->locked()) own.process->post([this, host] { unlock(host); });
+  unlock(host);
   launch(host);
 }
 
 void Cluster::launch(HostIndex host) {
   Host& own = hosts_.at(host);
-  if (own.process || !own.enabled || !own.joined) return;
+  if (own.process || !own.enabled) return;
   world_.trace(host_name(host), "the daemon starts");
   own.process = std::make_shared<Process>(world_, host, own.machine.cpu);
   network_.host(host).process = own.process;
@@ -85,37 +76,36 @@ void Cluster::launch(HostIndex host) {
 
 void Cluster::run_daemon(HostIndex host) {
   Host& own = hosts_.at(host);
-  own.manager = std::make_unique<ManagerSteps>(
-      own.machine, network_, *own.process, [this] { return leader(); },
-      std::bind_front(&Cluster::applied, this));
   own.daemon = std::make_unique<Daemon>(own.machine, network_, *own.process, own.data_plane,
-                                        own.manager->control());
-  const Status started = own.daemon->start();
-  if (started) return;
-  world_.trace(host_name(host), "the daemon exits: " + started.error().message);
-  // A process cannot be ended inside one of its jobs.
-  world_.after(0s, [this, host, process = own.process] {
-    if (process->alive()) end_daemon(host, false);
+                                        std::bind_front(&Cluster::applied, this));
+  own.daemon->start([this, host, &own](const Status& started) {
+    if (started) return;
+    world_.trace(host_name(host), "the daemon exits: " + started.error().message);
+    // A process cannot be ended inside one of its jobs.
+    world_.after(0s, [this, host, process = own.process] {
+      if (process->alive()) end_daemon(host, false);
+    });
+    world_.after(kDaemonRestartDelay, [this, host] { launch(host); });
   });
-  world_.after(kDaemonRestartDelay, [this, host] { launch(host); });
+}
+
+std::string Cluster::unlock_key() const {
+  return shape_.autolock ? std::string(manager::kUnlockKeySize, 'k') : "";
 }
 
 void Cluster::unlock(HostIndex host) {
   Host& own = hosts_.at(host);
-  if (!own.daemon->locked() || own.machine.autolock) return;
-  const Status unlocked = own.daemon->unlock();
-  if (!unlocked) world_.trace(host_name(host), "cannot unlock: " + unlocked.error().message);
+  if (!own.daemon || !own.daemon->locked() || own.machine.autolock) return;
+  own.process->post([this, host, &own] {
+    own.daemon->unlock(unlock_key(), [this, host](const Status& unlocked) {
+      if (!unlocked) world_.trace(host_name(host), "cannot unlock: " + unlocked.error().message);
+    });
+  });
 }
 
-// A host becomes a node when its join is committed, even if the operator never gets the answer.
-void Cluster::applied(raft::Index index, const std::vector<manager::Change>& changes) {
-  for (const manager::Change& change : changes) {
-    const auto* const node = std::get_if<manager::Node>(&change.object);
-    const auto host = node != nullptr ? network_.host_of(node->id) : std::nullopt;
-    if (!host || std::exchange(hosts_.at(*host).joined, true)) continue;
-    world_.after(0s, [this, joined = *host] { launch(joined); });
-  }
-  if (on_applied_) on_applied_(index, changes);
+void Cluster::applied(const manager::Store& store, const std::vector<manager::Change>& changes) {
+  generation_ = std::max(generation_, store.cluster()->generation);
+  if (on_applied_) on_applied_(store, changes);
 }
 
 void Cluster::kill_daemon(HostIndex host) {
@@ -127,10 +117,7 @@ void Cluster::end_daemon(HostIndex host, bool power_failure) {
   Host& own = hosts_.at(host);
   if (!own.process) return;
   own.process->exit(power_failure);
-  // The manager and the worker refer to each other until both have stopped.
-  if (own.manager) own.manager->control().close();
   own.daemon.reset();
-  own.manager.reset();
   own.process.reset();
 }
 
@@ -140,6 +127,23 @@ void Cluster::power_off(HostIndex host) {
   kill_data_plane(host);
   network_.host(host).powered = false;
   machine(host).lose_power();
+}
+
+void Cluster::replace_disk(HostIndex host) {
+  Machine& own = machine(host);
+  own.identity.reset();
+  own.markers.clear();
+  own.damaged_state.reset();
+  own.manager_files = {};
+  own.worker_files = {};
+  own.containerd.containers.clear();
+  network_.host(host).certificate = {};
+}
+
+void Cluster::reset_manager(HostIndex host) {
+  if (const ManagerDaemon* const own = manager(host)) machine(host).damaged_state = own->backup();
+  kill_daemon(host);
+  machine(host).manager_files = {};
 }
 
 void Cluster::repair() {
@@ -152,7 +156,7 @@ void Cluster::repair() {
 
 ManagerDaemon* Cluster::manager(HostIndex host) {
   const Host& own = hosts_.at(host);
-  return own.manager && own.machine.manager_files.raft_id != 0 ? own.manager->current() : nullptr;
+  return own.daemon && own.machine.manager_files.raft_id != 0 ? own.daemon->manager() : nullptr;
 }
 
 WorkerDaemon* Cluster::worker(HostIndex host) {
@@ -169,7 +173,9 @@ ManagerDaemon* Cluster::leader() {
   ManagerDaemon* found = nullptr;
   for (HostIndex host = 0; host < size(); ++host) {
     ManagerDaemon* const candidate = manager(host);
-    if (candidate == nullptr || !candidate->is_leader()) continue;
+    if (candidate == nullptr || !candidate->is_leader() ||
+        candidate->generation().value_or(generation_) != generation_)
+      continue;
     if (found == nullptr || candidate->raft_status().term > found->raft_status().term) {
       found = candidate;
     }
@@ -177,10 +183,18 @@ ManagerDaemon* Cluster::leader() {
   return found;
 }
 
+bool Cluster::has_session(HostIndex host) {
+  WorkerDaemon* const own = worker(host);
+  if (own == nullptr) return false;
+  const worker::SessionClient& session = own->assembly().session();
+  return session.reachable() && session.fence().confirmed() == generation_;
+}
+
 bool Cluster::all_ready() {
   const ManagerDaemon* const lead = leader();
   return lead != nullptr && std::ranges::all_of(hosts_, [lead](const Host& host) {
-           if (!host.joined || lead->store().was_removed(host.machine.node.id)) return true;
+           if (!host.machine.identity || lead->store().was_removed(host.machine.node.id))
+             return true;
            const manager::Node* const node = lead->store().node(host.machine.node.id);
            return node != nullptr && lead->state_of(*node) == manager::NodeState::kReady;
          });

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/cluster/daemon.h"
 #include "tests/sim/cluster/data_plane.h"
-#include "tests/sim/cluster/manager_steps.h"
 
 namespace shoal::cluster_sim {
 
@@ -23,6 +23,9 @@ struct ClusterShape {
   size_t spare_hosts = 0;          // The last of `hosts` wait for Operator::join().
   uint64_t snapshot_interval = 0;  // in Raft entries; 0: the default
   bool encrypted = false;          // It applies to the network "net".
+  ClusterPorts ports{};
+  bool autolock = false;
+  uint32_t init_fails_at = 0;  // The power fails before this part of a first init; 0: never
 };
 
 class Cluster {
@@ -42,26 +45,35 @@ class Cluster {
   // Every manager reports each entry that it applies.
   void watch_store(ManagerDaemon::OnApplied on_applied) { on_applied_ = std::move(on_applied); }
 
-  // Powers the host on if it is off. A locked manager gets its key once Machine::autolock is
-  // cleared. A daemon that cannot start is started again, as by systemd. On a spare host, the
-  // daemon runs once the host has joined.
+  // Powers the host on if it is off. A locked manager gets its key within seconds, once
+  // Machine::autolock is cleared. A daemon that cannot start is started again, as by systemd.
   void start_daemon(HostIndex host);
   void power_on(HostIndex host) { network_.host(host).powered = true; }
   // The host's containers, kernel tables and data plane process stay.
   void kill_daemon(HostIndex host);
   void kill_data_plane(HostIndex host) { hosts_.at(host).data_plane.kill(); }
   void power_off(HostIndex host);
+  // The host must be off. It boots without containers or a state directory.
+  void replace_disk(HostIndex host);
+  // Runs `shoal-state reset-manager`, and kills the daemon for that.
+  void reset_manager(HostIndex host);
   // Ends every fault, and starts every daemon.
   void repair();
 
   // It stays true after the node's removal, which does not stop the daemon.
-  bool has_joined(HostIndex host) const { return hosts_.at(host).joined; }
+  bool has_joined(HostIndex host) const { return hosts_.at(host).machine.identity.has_value(); }
+  // Returns that of the latest cluster that was forced or restored, and before that 0.
+  uint64_t generation() const { return generation_; }
+  std::string unlock_key() const;
   // These return null unless that part runs on the host. A manager must have been admitted to Raft.
+  Daemon* daemon(HostIndex host) { return hosts_.at(host).daemon.get(); }
   ManagerDaemon* manager(HostIndex host);
   WorkerDaemon* worker(HostIndex host);
   const worker::Catalogue* catalogue(HostIndex host);
-  // Returns the manager that leads in the highest term, or null.
+  // Returns the manager that leads the latest generation in the highest term, or null.
   ManagerDaemon* leader();
+  // Whether the host's worker has a session with the latest generation.
+  bool has_session(HostIndex host);
   // Whether there is a leader, and it takes every node that was not removed for ready.
   bool all_ready();
   // Returns the running containers of a service, with their hosts.
@@ -78,29 +90,21 @@ class Cluster {
     DataPlane data_plane;
     std::shared_ptr<Process> process;
     std::unique_ptr<Daemon> daemon;
-    std::unique_ptr<ManagerSteps> manager;
-    bool joined = false;
     bool enabled = true;  // The daemon should run.
   };
 
   void launch(HostIndex host);
   void run_daemon(HostIndex host);
   void unlock(HostIndex host);
-  void applied(raft::Index index, const std::vector<manager::Change>& changes);
+  void applied(const manager::Store& store, const std::vector<manager::Change>& changes);
   void end_daemon(HostIndex host, bool power_failure);
 
   World& world_;
   const ClusterShape shape_;
   Network network_;
   std::deque<Host> hosts_;
+  uint64_t generation_ = 0;
   ManagerDaemon::OnApplied on_applied_;
 };
-
-template <typename Id>
-Id random_id(Rng& rng) {
-  std::array<uint8_t, 16> bytes{};
-  rng.fill(bytes);
-  return Id::from_random(bytes);
-}
 
 }  // namespace shoal::cluster_sim

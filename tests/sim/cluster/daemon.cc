@@ -2,203 +2,158 @@
 
 #include <fmt/args.h>
 
-#include <stdexcept>
+#include <algorithm>
+#include <deque>
 #include <string>
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "manager/security/data_key.h"
 #include "node/life_signs.h"
-#include "node/membership/member.h"
+#include "node/membership/recovery.h"
 #include "node/worker_views.h"
+#include "tests/sim/cluster/certificates.h"
+#include "tests/sim/cluster/disk_steps.h"
+#include "tests/sim/cluster/manager_calls.h"
+#include "tests/sim/cluster/manager_steps.h"
 
 namespace shoal::cluster_sim {
 namespace {
 
 namespace membership = node::membership;
 
-// Only init, join, leave, a recovery or a change of address takes such a step.
-[[noreturn]] void not_simulated() {
-  throw std::logic_error("the membership core took a step that the simulator does not have");
+// These two are the times of node/steps.cc.
+constexpr Duration kRegisterTimeout = 15s;
+constexpr Duration kLeaveTimeout = 20s;
+
+node::Identity at_address(node::Identity identity, const Ip& address) {
+  identity.data_path = identity.advertise.ip = identity.listen.ip = address;
+  return identity;
 }
-
-class SimulatedDiskSteps final : public membership::DiskSteps {
- public:
-  using File = membership::File;
-
-  SimulatedDiskSteps(Machine& machine, Network& network, const ManagerControl& manager)
-      : machine_(machine), network_(network), manager_(manager) {}
-
-  bool has(File file) override {
-    if (file == File::kManagerState) return manager_.has_state();
-    return file == File::kManagerLock && machine_.autolock && manager_.has_state();
-  }
-  Status remove(File /*file*/) override { return ok_status(); }
-  Result<node::Identity> load_identity() override {
-    node::Identity identity;
-    identity.node = machine_.node.id;
-    identity.cluster = machine_.cluster;
-    identity.role = machine_.node.spec.role;
-    identity.data_path = address_of(machine_.index);
-    identity.advertise = identity.listen = {identity.data_path, kClusterPort};
-    identity.gossip_port = kGossipPort;
-    identity.managers = machine_.managers;
-    return identity;
-  }
-  Status save_identity(const node::Identity& identity) override {
-    if (machine_.disk.full()) return unavailable("cannot write the certificate: the disk is full");
-    SHOAL_TRY(write_pem_files(identity));
-    machine_.node.spec.role = identity.role;
-    machine_.node.certified_role = identity.role;
-    machine_.node.addresses = node::addresses_of(identity);
-    machine_.managers = identity.managers;
-    return ok_status();
-  }
-  Status write_pem_files(const node::Identity& identity) override {
-    network_.certify(machine_.index, {true, identity.node, identity.cluster, identity.role});
-    return ok_status();
-  }
-  void warn_if_attachments_lost() override {}
-  Status remove_manager_state() override {
-    manager_.remove_state();
-    return ok_status();
-  }
-  Status move_manager_state_aside(Aside /*cause*/) override { return remove_manager_state(); }
-  void expire_manager_copies() override {}
-  bool is_from_other_host() override { return false; }
-  // On a full disk, a daemon removes the earlier record, which has the same effect.
-  void record_host() override { machine_.daemon_ran_since_boot = true; }
-
-  Status create(File /*file*/) override { not_simulated(); }
-  void remove_identity() override { not_simulated(); }
-  void remove_worker_state() override { not_simulated(); }
-  Status copy_manager_state() override { not_simulated(); }
-  std::optional<Damaged> newest_damaged_state() override { not_simulated(); }
-  Result<membership::Snapshot> salvage(const std::string& /*path*/) override { not_simulated(); }
-
- private:
-  Machine& machine_;
-  Network& network_;
-  const ManagerControl& manager_;
-};
-
-class SimulatedManagerSteps final : public membership::ManagerSteps {
- public:
-  SimulatedManagerSteps(const Machine& machine, const ManagerControl& manager,
-                        manager::LifeSigns& life_signs, Job on_removed)
-      : machine_(machine),
-        manager_(manager),
-        life_signs_(life_signs),
-        on_removed_(std::move(on_removed)) {}
-
-  bool is_open() override { return open_; }
-  Status open(const node::Identity& identity, const std::string& /*unlock_key*/) override {
-    if (machine_.kernel.taken_ports.contains(identity.listen.port)) {
-      return already_exists("the cluster port " + identity.listen.str() + " is in use");
-    }
-    manager_.open(life_signs_, on_removed_);
-    open_ = true;
-    return ok_status();
-  }
-  void close() override {
-    if (std::exchange(open_, false)) manager_.close();
-  }
-  membership::ManagerView view() override {
-    return {.generation = manager_.generation(), .node_version = manager_.node_version()};
-  }
-  Status resume() override { return manager_.resume(); }
-  // A simulated thread cannot block, so the core's next attempt finds the result.
-  Status join(const std::vector<HostPort>& managers, membership::Work /*work*/) override {
-    manager_.join(managers);
-    return unavailable("the leader has not admitted this manager yet");
-  }
-  void reload_certificate(bool /*disconnect*/) override {}
-  void look_for_successor(const std::vector<HostPort>& /*managers*/) override {}
-
-  Status leave() override { not_simulated(); }
-  Status require_no_quorum() override { not_simulated(); }
-  Status refound(const node::Identity&, std::optional<membership::Snapshot>) override {
-    not_simulated();
-  }
-  std::string halt() override { not_simulated(); }
-
- private:
-  const Machine& machine_;
-  const ManagerControl& manager_;
-  manager::LifeSigns& life_signs_;
-  const Job on_removed_;
-  bool open_ = false;
-};
-
-// The strand also serves as the lifecycle thread.
-class SimulatedDaemonSteps final : public membership::DaemonSteps {
- public:
-  SimulatedDaemonSteps(Process& process, const ManagerControl& manager)
-      : process_(process), manager_(manager) {}
-
-  Status require_running() override { return ok_status(); }
-  void on_strand(const Job& work) override { work(); }
-  void queue(Job work) override { process_.post(std::move(work)); }
-  void log(Level /*level*/, const std::string& format, const Values& values) override {
-    fmt::dynamic_format_arg_store<fmt::format_context> arguments;
-    for (const std::string& value : values) arguments.push_back(value);
-    log::write_formatted(log::Level::kInfo, "node", format, arguments);
-  }
-  void set_move_warning(std::optional<HealthWarning> /*warning*/) override {}
-  Error locked_error() override { return manager::locked_error(); }
-  Status check_key(const node::Identity& /*identity*/) override { return ok_status(); }
-  Result<node::Renewed> renew_certificate(const std::vector<HostPort>& /*managers*/) override {
-    const manager::Role role = SHOAL_TRY(manager_.renew_certificate());
-    return node::Renewed{.role = role};
-  }
-  void schedule_renewal() override {}
-  node::Identity follow_addresses(const node::Identity& identity) override { return identity; }
-
-  bool join_canceled() override { not_simulated(); }
-  void queue_leave(bool, std::function<void(const Status&)>) override { not_simulated(); }
-  Error no_cluster_error() override { not_simulated(); }
-  bool is_trusted_by(const manager::Cluster&, const node::Identity&) override { not_simulated(); }
-  Result<node::Identity> with_advertise(node::Identity, const std::string&) override {
-    not_simulated();
-  }
-  void forget_addresses() override { not_simulated(); }
-
- private:
-  Process& process_;
-  const ManagerControl& manager_;
-};
 
 }  // namespace
 
-// It owns the core and all its steps, and carries out those of the worker itself.
-class Daemon::Steps final : public node::membership::WorkerSteps {
+// It owns the core and all its steps, and carries out those of the worker and the daemon itself.
+class Daemon::Steps final : public membership::WorkerSteps, public membership::DaemonSteps {
  public:
   Steps(Machine& machine, Network& network, Process& process, DataPlane& data_plane,
-        ManagerControl manager)
-      : machine_(machine),
-        network_(network),
-        process_(process),
-        data_plane_(data_plane),
-        manager_(std::move(manager)) {}
+        ManagerDaemon::OnApplied on_applied)
+      : context{machine, network, process},
+        manager_steps(context, life_signs_, std::move(on_applied),
+                      [this] { member.roles().on_manager_removed(); }),
+        machine_(machine),
+        data_plane_(data_plane) {}
+  // The manager and the worker refer to each other until both have stopped.
+  ~Steps() override { manager_steps.close(); }
+  Steps(const Steps&) = delete;
+  Steps& operator=(const Steps&) = delete;
 
-  node::membership::Member& member() { return member_; }
-  WorkerDaemon* worker_daemon() { return worker_.get(); }
-  void tick_later() {
-    tick_timer_->wake_at(process_.world().now() + 1s, [this] {
-      member_.tick();
-      tick_later();
+  WorkerDaemon* worker() { return running() ? &workers_.back() : nullptr; }
+
+  Status start_daemon() {
+    SHOAL_TRY(member.start());
+    host_.finish_restoring();
+    tick_later();
+    return ok_status();
+  }
+
+  // Runs `work` on the lifecycle thread, and cancels the work in `canceled` that is ahead of it.
+  void preempt(const std::vector<node::Interruption*>& canceled, Job work) {
+    for (node::Interruption* each : canceled) each->begin();
+    context.lifecycle.wake();
+    queue([canceled, work = std::move(work)] {
+      for (node::Interruption* each : canceled) each->end();
+      work();
     });
   }
 
-  bool running() override { return worker_ != nullptr; }
+  // Returns an identity that has only its addresses.
+  Result<node::Identity> plan_addresses(const ClusterPorts& ports) const {
+    const std::set<uint16_t>& taken = machine_.kernel.taken_ports;
+    if (taken.contains(kClusterPort) || taken.contains(kGossipPort)) {
+      return already_exists("a port of the cluster is in use");
+    }
+    node::Identity identity;
+    identity.advertise.port = identity.listen.port = ports.cluster;
+    identity.gossip_port = ports.gossip;
+    return at_address(identity, address());
+  }
+
+  Result<node::Identity> plan_manager(const manager::Cluster& cluster, const ClusterPorts& ports) {
+    node::Identity identity = SHOAL_TRY(plan_addresses(ports));
+    identity.node = random_id<NodeId>(context.process.world().rng());
+    identity.cluster = cluster.id;
+    set_certificates(identity, issue_certificates(cluster, manager::Role::kManager));
+    identity.data_path_port = cluster.data_path_port;
+    identity.managers = {identity.advertise};
+    context.network.add_node(machine_.index, identity.node);
+    return identity;
+  }
+
+  const Ip& address() const { return context.network.address_of(machine_.index); }
+
+  // WorkerSteps
+  bool running() override { return !workers_.empty() && workers_.back().assembly().running(); }
   Status start(const node::Identity& identity) override {
-    worker_ = std::make_unique<WorkerDaemon>(identity, machine_, network_, process_, data_plane_,
-                                             hooks());
+    context.next_part();
+    registered_ = nat_checked_ = false;
+    workers_.emplace_back(identity, machine_, context.network, context.process, data_plane_, host_,
+                          hooks());
     life_signs_.set_worker(&assembly().worker());
     return ok_status();
   }
-  node::membership::SessionView session() override { return node::session_view(assembly()); }
-  void relocate(const node::Identity& identity) override { worker_->relocate(identity); }
+  void stop() override {
+    if (!running()) return;
+    context.next_part();
+    life_signs_.set_worker(nullptr);
+    workers_.back().stop();
+  }
+  void remove_leftover_tasks() override {
+    host_.containers.remove_tasks([](const Status&) {});
+  }
+  void clear_kernel() override {
+    context.next_part();
+    data_plane_.stop_beacons();
+    machine_.data_plane.tunnel_peers.clear();
+    machine_.kernel.clear_overlays();
+  }
+  membership::SessionView session() override { return node::session_view(assembly()); }
+  bool knows_other_managers() override {
+    if (assembly().session().reachable()) return true;
+    const auto& cluster = assembly().worker().cluster();
+    if (!cluster) return member.self().managers.size() > 1;
+    return std::ranges::count(cluster->managers, member.self().node, &manager::Node::id) <
+           std::ssize(cluster->managers);
+  }
+  bool wait_registered(membership::Work work) override {
+    wait_for(registered_, kRegisterTimeout, work);
+    return registered_;
+  }
+  // No simulated host is behind NAT.
+  std::optional<Ip> wait_nat_address(std::chrono::seconds timeout) override {
+    wait_for(nat_checked_, timeout, membership::Work::kJoin);
+    return std::nullopt;
+  }
+  size_t count_standalone_endpoints() override {
+    return static_cast<size_t>(
+        std::ranges::count_if(assembly().worker().endpoints(), [](const manager::Endpoint& each) {
+          return each.task_id.empty() && !each.spec.name.starts_with("ingress-");
+        }));
+  }
+  void remove_tasks() override {
+    context.next_part();
+    assembly().end_tasks();
+    std::ignore =
+        context.lifecycle.await("removing the tasks", BlockingThread::kForever,
+                                [this](const Done& done) { host_.containers.remove_tasks(done); });
+  }
+  void detach() override {
+    context.next_part();
+    std::ignore = context.lifecycle.await("detaching", kLeaveTimeout,
+                                          [this](const Done& done) { assembly().leave(done); });
+  }
+  void relocate(const node::Identity& identity) override { workers_.back().relocate(identity); }
   void report_addresses(const node::Identity& identity) override {
     assembly().session().set_addresses(node::addresses_of(identity));
   }
@@ -206,72 +161,205 @@ class Daemon::Steps final : public node::membership::WorkerSteps {
     assembly().session().set_certificate({}, {});
   }
   void reconnect_soon() override { assembly().session().hurry(); }
-  void try_manager(const HostPort& manager) override { assembly().session().try_manager(manager); }
-  void follow_successor() override {}  // A simulated cluster has only one generation.
+  void try_manager(const HostPort& address) override { assembly().session().try_manager(address); }
+  void follow_successor() override {
+    if (!manager_steps.is_open()) return;
+    if (const ca::Successor* const next = manager_steps.current()->succession().successor()) {
+      assembly().session().follow(next->generation(), *HostPort::parse(next->address()));
+    }
+  }
 
-  void stop() override { not_simulated(); }
-  void remove_leftover_tasks() override { not_simulated(); }
-  void clear_kernel() override { not_simulated(); }
-  bool knows_other_managers() override { not_simulated(); }
-  bool wait_registered(node::membership::Work /*work*/) override { not_simulated(); }
-  std::optional<Ip> wait_nat_address(std::chrono::seconds /*timeout*/) override { not_simulated(); }
-  size_t count_standalone_endpoints() override { not_simulated(); }
-  void remove_tasks() override { not_simulated(); }
-  void detach() override { not_simulated(); }
+  // DaemonSteps. A simulated daemon never stops in an orderly way.
+  Status require_running() override { return ok_status(); }
+  bool join_canceled() override { return context.join_work.token().stop_requested(); }
+  void on_strand(const Job& work) override { work(); }
+  void queue(Job work) override { context.lifecycle.queue(std::move(work)); }
+  void queue_leave(bool force, std::function<void(const Status&)> done) override {
+    std::vector<node::Interruption*> canceled;
+    if (force) canceled = {&context.join_work, &context.role_work};
+    preempt(canceled, [this, force, done = std::move(done)] { done(member.leave(force)); });
+  }
+  void log(Level /*level*/, const std::string& format, const Values& values) override {
+    fmt::dynamic_format_arg_store<fmt::format_context> arguments;
+    for (const std::string& value : values) arguments.push_back(value);
+    log::write_formatted(log::Level::kInfo, "node", format, arguments);
+  }
+  void set_move_warning(std::optional<HealthWarning> /*warning*/) override {}
+  Error locked_error() override { return manager::locked_error(); }
+  Error no_cluster_error() override { return conflict("this node is not part of a cluster"); }
+  Status check_key(const node::Identity& /*identity*/) override { return ok_status(); }
+  bool is_trusted_by(const manager::Cluster& cluster, const node::Identity& identity) override {
+    return cluster.id == identity.cluster;
+  }
+  Result<node::Renewed> renew_certificate(const std::vector<HostPort>& managers) override {
+    return cluster_sim::renew_certificate(context, managers);
+  }
+  Result<node::Renewed> prove_unlock(const std::vector<HostPort>& managers,
+                                     const std::string& /*unlock_key*/) override {
+    return unlock_certificate(context, managers);
+  }
+  void schedule_renewal() override {}
+  node::Identity follow_addresses(const node::Identity& identity) override {
+    return at_address(identity, address());
+  }
+  Result<node::Identity> with_advertise(node::Identity identity,
+                                        const std::string& advertise) override {
+    return at_address(std::move(identity), SHOAL_TRY(Ip::parse(advertise)));
+  }
+  void forget_addresses() override {}
+
+  DaemonContext context;
+  cluster_sim::ManagerSteps manager_steps;
 
  private:
-  worker::Assembly& assembly() { return worker_->assembly(); }
+  worker::Assembly& assembly() { return workers_.back().assembly(); }
+
+  void tick_later() {
+    tick_timer_->wake_at(context.process.world().now() + 1s, [this] {
+      queue([this] {
+        member.tick();
+        tick_later();
+      });
+    });
+  }
+
+  void wait_for(const bool& event, Duration timeout, membership::Work work) {
+    context.next_part();
+    const std::stop_token stop = context.token_of(work);
+    context.lifecycle.wait(timeout, [&] { return event || stop.stop_requested(); });
+  }
+
+  std::vector<HealthWarning> warnings() {
+    std::vector<HealthWarning> all = context.process.warnings();
+    // In shoald, LimitWatch measures the disks.
+    if (machine_.disk.full()) all.push_back({"disk-full", "the disk is full", "enlarge it"});
+    for (HealthWarning& each : assembly().network_warnings()) all.push_back(std::move(each));
+    if (member.locked()) all.push_back(manager::locked_warning());
+    if (!manager_steps.is_open()) return all;
+    for (HealthWarning& each : manager_steps.current()->warnings()) all.push_back(std::move(each));
+    return all;
+  }
+
   worker::AssemblyHooks hooks() {
-    worker::AssemblyHooks out = node::hooks_for(member_);
-    out.health = [this] {
-      std::vector<HealthWarning> all = process_.warnings();
-      // In shoald, LimitWatch measures the disks.
-      if (machine_.disk.full()) all.push_back({"disk-full", "the disk is full", "enlarge it"});
-      for (HealthWarning& each : assembly().network_warnings()) all.push_back(std::move(each));
-      if (member_.locked()) all.push_back(manager::locked_warning());
-      for (HealthWarning& each : manager_.warnings()) all.push_back(std::move(each));
-      return all;
+    worker::AssemblyHooks out = node::hooks_for(member);
+    out.on_registered = [this] {
+      registered_ = true;
+      context.lifecycle.wake();
     };
-    out.own_manager = [this] {
-      const std::optional<uint64_t> generation = manager_.generation();
-      return worker::OwnManager{generation.has_value(), generation};
+    out.on_cluster = [this, inner = out.on_cluster](const worker::ClusterInfo& cluster) {
+      inner(cluster);
+      if (!cluster.checking_nat && !std::exchange(nat_checked_, true)) context.lifecycle.wake();
+    };
+    out.health = [this] { return warnings(); };
+    out.own_manager = [this]() -> worker::OwnManager {
+      if (!manager_steps.is_open()) {
+        return {member.locked() && disk_steps_->has(membership::File::kSuccessor)};
+      }
+      const std::optional<uint64_t> generation = manager_steps.current()->generation();
+      return {generation.has_value(), generation};
     };
     return out;
   }
 
   Machine& machine_;
-  Network& network_;
-  Process& process_;
   DataPlane& data_plane_;
-  const ManagerControl manager_;
   node::GossipSigns life_signs_;
-  SimulatedDiskSteps disk_steps_{machine_, network_, manager_};
-  SimulatedManagerSteps manager_steps_{machine_, manager_, life_signs_,
-                                       [this] { member_.roles().on_manager_removed(); }};
-  SimulatedDaemonSteps daemon_steps_{process_, manager_};
-  const std::unique_ptr<Timer> role_timer_ = process_.make_timer();
-  const std::unique_ptr<Timer> tick_timer_ = process_.make_timer();
-  node::membership::Member member_{
-      {disk_steps_, *this, manager_steps_, daemon_steps_}, process_.world(), *role_timer_};
-  std::unique_ptr<WorkerDaemon> worker_;
+  const std::unique_ptr<membership::DiskSteps> disk_steps_ = make_disk_steps(context);
+  const std::unique_ptr<Timer> role_timer_ = context.process.make_timer();
+  const std::unique_ptr<Timer> tick_timer_ = context.process.make_timer();
+  bool registered_ = false;
+  bool nat_checked_ = false;
+
+ public:
+  membership::Member member{
+      {*disk_steps_, *this, manager_steps, *this}, context.process.world(), *role_timer_};
+
+ private:
+  HostParts host_{machine_, context.process};
+  std::deque<WorkerDaemon> workers_;  // Only the last one can run.
 };
 
 Daemon::Daemon(Machine& machine, Network& network, Process& process, DataPlane& data_plane,
-               ManagerControl manager)
-    : steps_(std::make_unique<Steps>(machine, network, process, data_plane, std::move(manager))) {}
+               ManagerDaemon::OnApplied on_applied)
+    : steps_(
+          std::make_unique<Steps>(machine, network, process, data_plane, std::move(on_applied))) {}
 
 Daemon::~Daemon() = default;
 
-Status Daemon::start() {
-  SHOAL_TRY(steps_->member().start());
-  steps_->tick_later();
-  return ok_status();
+void Daemon::start(const Done& done) {
+  steps_->queue([this, done] { done(steps_->start_daemon()); });
 }
 
-bool Daemon::locked() const { return steps_->member().locked(); }
+void Daemon::init(manager::Cluster cluster, const Done& done) {
+  steps_->queue([&steps = *steps_, cluster = std::move(cluster), done] {
+    done(status_of(steps.member.init([&]() -> Result<membership::Founding> {
+      const node::Identity self =
+          SHOAL_TRY(steps.plan_manager(cluster, steps.context.machine.ports));
+      return membership::Founding{
+          self, [&, self] { return steps.manager_steps.bootstrap(cluster, self); }};
+    })));
+  });
+}
 
-Status Daemon::unlock() { return steps_->member().unlock(std::string()); }
+void Daemon::join(const std::vector<HostPort>& remotes, manager::Role role, const Done& done) {
+  steps_->queue([&steps = *steps_, remotes, role, done] {
+    DaemonContext& context = steps.context;
+    if (steps.member.identity()) {
+      const Serve probe = [](ManagerDaemon& leader, const manager::Caller&, const CallDone& reply) {
+        reply(std::any(leader.address()));
+      };
+      const auto find = [&]() -> Result<HostPort> {
+        return std::any_cast<HostPort>(SHOAL_TRY(call_leader(context, {remotes, 10s}, probe)));
+      };
+      return steps.member.rejoin().begin(find, done);
+    }
+    done(status_of(steps.member.join([&]() -> Result<membership::Joining> {
+      return membership::Joining{
+          SHOAL_TRY(steps.plan_addresses(context.machine.ports)),
+          [&](node::Identity& self) { return request_certificate(context, remotes, role, self); }};
+    })));
+  });
+}
 
-WorkerDaemon* Daemon::worker() { return steps_->worker_daemon(); }
+void Daemon::leave(bool force, const Done& done) { steps_->queue_leave(force, done); }
+
+void Daemon::force_new_cluster(const Done& done) {
+  steps_->preempt({&steps_->context.role_work}, [&member = steps_->member, done] {
+    done(status_of(membership::force_new_cluster(member, {})));
+  });
+}
+
+// The operator names no ports.
+void Daemon::restore(membership::Snapshot backup, const Done& done) {
+  const auto plan_node = [&steps = *steps_](
+                             const manager::Cluster& cluster,
+                             membership::Snapshot from) -> Result<membership::Founding> {
+    const manager::NodeAddresses former =
+        membership::former_manager(from.objects, {steps.address()})
+            .value_or(manager::NodeAddresses());
+    ClusterPorts ports;
+    if (former.control) ports.cluster = former.control->port;
+    if (former.gossip) ports.gossip = former.gossip->port;
+    const node::Identity self = SHOAL_TRY(steps.plan_manager(cluster, ports));
+    return membership::Founding{self, [&steps, self, from = std::move(from)] {
+                                  return steps.manager_steps.refound(self, from);
+                                }};
+  };
+  steps_->preempt({&steps_->context.role_work},
+                  [&member = steps_->member, backup = std::move(backup), plan_node, done] {
+                    const auto read = [&backup] { return Result<membership::Snapshot>(backup); };
+                    done(status_of(membership::restore(member, {}, read, plan_node)));
+                  });
+}
+
+void Daemon::unlock(std::string key, const Done& done) {
+  steps_->queue([this, key = std::move(key), done] { done(steps_->member.unlock(key)); });
+}
+
+bool Daemon::locked() const { return steps_->member.locked(); }
+
+WorkerDaemon* Daemon::worker() { return steps_->worker(); }
+
+ManagerDaemon* Daemon::manager() { return steps_->manager_steps.current(); }
 
 }  // namespace shoal::cluster_sim

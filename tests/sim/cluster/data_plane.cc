@@ -69,6 +69,10 @@ void DataPlane::kill() {
   if (link_ != nullptr) link_->lose();
 }
 
+void DataPlane::stop_beacons() {
+  if (process_) handle(dataplane::SetBeacons());
+}
+
 void DataPlane::handle(dataplane::PresenceRequest request) {
   World& world = network_.world();
   if (!process_) {

@@ -27,6 +27,8 @@ class DataPlane {
   std::unique_ptr<worker::dataplane::PresenceLink> connect(Job on_lost);
   // A daemon that is connected starts a new process.
   void kill();
+  // The host leaves its cluster.
+  void stop_beacons();
   // It is false from a kill or the end of the hold time until a daemon has noticed.
   bool runs() const { return !machine_.data_plane.lost; }
 

@@ -6,6 +6,7 @@
 //   - Health warnings belong to the simulated process that raises them.
 //   - Each list that the Store returns costs CPU time for each of its objects.
 //   - So does each task that is looked up, which stands for the work on that task.
+//   - The small files of a manager are on its simulated disk.
 //   - X25519 is an exclusive or. The beacons of 1,000 hosts need a million key agreements.
 //   - A sealed text stays readable. Its tag is a checksum, which still refuses a wrong key.
 #include <algorithm>
@@ -16,10 +17,12 @@
 
 #include "base/codec/crc32c.h"
 #include "base/crypto/crypto.h"
+#include "base/runtime/files.h"
 #include "base/runtime/health.h"
 #include "base/runtime/log.h"
 #include "manager/store/store.h"
 #include "tests/sim/cluster/engine/process.h"
+#include "tests/sim/cluster/fakes/state_files.h"
 
 namespace shoal::cluster_sim {
 
@@ -54,6 +57,33 @@ void set_health(health::Source*, std::vector<HealthWarning>) asm(
 void set_health(health::Source* source, std::vector<HealthWarning> warnings) {
   if (Process* const process = Process::running())
     process->set_warnings(source, std::move(warnings));
+}
+
+Result<std::string> real_read(const std::string&, size_t) asm(
+    "__real__ZN5shoal9read_fileERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEEm");
+Result<std::string> wrap_read(const std::string&, size_t) asm(
+    "__wrap__ZN5shoal9read_fileERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEEm");
+Result<std::string> wrap_read(const std::string& path, size_t max_size) {
+  const StateFiles* const files = StateFiles::holding(path);
+  return files != nullptr ? files->read(path) : real_read(path, max_size);
+}
+
+Status write_file(const std::string&, std::string_view, unsigned, Outlives) asm(
+    "__wrap__ZN5shoal17write_file_atomicERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE"
+    "St17basic_string_viewIcS3_EjNS_8OutlivesE");
+Status write_file(const std::string& path, std::string_view content, unsigned /*mode*/,
+                  Outlives /*outlives*/) {
+  StateFiles* const files = StateFiles::holding(path);
+  SHOAL_CHECK(files != nullptr, "a simulated daemon writes a real file");
+  return files->write(path, content);
+}
+
+Status delete_file(const std::string&) asm(
+    "__wrap__ZN5shoal11remove_fileERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE");
+Status delete_file(const std::string& path) {
+  StateFiles* const files = StateFiles::holding(path);
+  SHOAL_CHECK(files != nullptr, "a simulated daemon removes a real file");
+  return files->remove(path);
 }
 
 constexpr size_t kKeyBytes = 32;

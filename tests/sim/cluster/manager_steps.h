@@ -1,53 +1,56 @@
-// ManagerSteps opens, joins and closes the manager of one simulated daemon, as the production
-// membership core tells it to. Its two calls to the leader cross the simulated network.
+// ManagerSteps opens, founds, joins and closes the manager of one simulated daemon, as the
+// production membership core tells it to.
 #pragma once
 
 #include <deque>
-#include <functional>
-#include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
-#include "tests/sim/cluster/daemon.h"
-#include "tests/sim/cluster/fakes/connection.h"
+#include "tests/sim/cluster/daemon_context.h"
 #include "tests/sim/cluster/manager_daemon.h"
 
 namespace shoal::cluster_sim {
 
-class ManagerSteps {
+class ManagerSteps final : public node::membership::ManagerSteps {
  public:
-  // `leader` returns the cluster's leader, or null. Destroy this object after the process's exit.
-  ManagerSteps(Machine& machine, Network& network, Process& process,
-               std::function<ManagerDaemon*()> leader, ManagerDaemon::OnApplied on_applied)
-      : machine_(machine),
-        network_(network),
-        process_(process),
-        leader_(std::move(leader)),
-        on_applied_(std::move(on_applied)) {}
+  // Destroy this object after the process's exit.
+  ManagerSteps(DaemonContext& context, manager::LifeSigns& life_signs,
+               ManagerDaemon::OnApplied on_applied, Job on_removed);
 
-  ManagerControl control();
   // Returns null unless a manager is open.
   ManagerDaemon* current();
+  Status bootstrap(const manager::Cluster& cluster, const node::Identity& identity);
+
+  bool is_open() override { return current() != nullptr; }
+  Status open(const node::Identity& identity, const std::string& unlock_key) override;
+  void close() override;
+  node::membership::ManagerView view() override;
+  Status resume() override;
+  Status join(const std::vector<HostPort>& managers, node::membership::Work work) override;
+  Status leave() override;
+  Status require_no_quorum() override;
+  Status refound(const node::Identity& identity,
+                 std::optional<node::membership::Snapshot> from) override;
+  Result<node::Renewed> own_certificate(const node::Identity& identity) override;
+  Result<node::Identity> protect(const node::Identity& identity) override;
+  std::string halt() override;
+  void reload_certificate(bool /*disconnect*/) override {}
+  void look_for_successor(const std::vector<HostPort>& managers) override;
 
  private:
-  // The leader answers with the job that the caller then runs on its own strand.
-  using Reply = std::function<void(const Job&)>;
-  using Serve = std::function<void(manager::Assembly& leader, const Reply&)>;
+  ManagerDaemon& own() { return managers_.back(); }
+  manager::Node describe(const node::Identity& identity) const;
+  Status start_leading(const manager::RaftMemberFile& member);
+  Status save_member(const manager::RaftMemberFile& member);
 
-  void join();
-  Result<manager::Role> renew_certificate();
-  // Does nothing while an earlier call is under way.
-  void call_leader(const Serve& serve);
-  void end_call();
-
-  Machine& machine_;
-  Network& network_;
-  Process& process_;
-  const std::function<ManagerDaemon*()> leader_;
+  DaemonContext& context_;
+  ManagerFiles& files_;
+  manager::LifeSigns& life_signs_;
   const ManagerDaemon::OnApplied on_applied_;
-  std::shared_ptr<Connection> call_;
-  Instant call_deadline_;
-  std::optional<manager::Role> certified_;  // The next renewal returns this answer.
-  std::deque<ManagerDaemon> managers_;      // Only the last one can be open.
+  const Job on_removed_;
+  bool halted_ = false;
+  std::deque<ManagerDaemon> managers_;  // Only the last one can be open.
 };
 
 }  // namespace shoal::cluster_sim

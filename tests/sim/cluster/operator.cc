@@ -7,6 +7,7 @@
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/containers.pb.h"
+#include "tests/sim/cluster/manager_calls.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -20,10 +21,6 @@ using manager::Store;
 
 constexpr Duration kRetryInterval = 200ms;
 constexpr size_t kMaxHostsOfDefaultSubnet = 60;
-
-bool is_transient(const Error& error) {
-  return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
-}
 
 // Returns an attempt that arrives as if another manager had forwarded it. The leader then neither
 // forwards nor repeats the call, both of which would take real time.
@@ -58,9 +55,9 @@ auto plain_command(const std::function<Result<manager::Command>(const Store&, Dr
   };
 }
 
-auto node_update(HostIndex host, const std::string& field, const manager::NodeSpec& spec) {
+auto node_update(const NodeId& node, const std::string& field, const manager::NodeSpec& spec) {
   control::UpdateNodeRequest message;
-  message.set_node(host_name(host));
+  message.set_node(node.str());
   message.add_fields(field);
   *message.mutable_spec() = manager::wire::to_wire(spec);
   return api_call(rpc::kUpdateNode, message);
@@ -111,21 +108,30 @@ void Operator::try_leader(const Outcome& outcome, const Request& request, const 
   };
   if (leader == nullptr) return tried(unavailable("there is no leader"));
   leader->process().post([=] {
+    if (!leader->is_open()) return tried(unavailable("the manager has stopped"));
     if (*outcome) return;  // The leader was paused until after the deadline.
     Process::charge(Work::kMessage, 2);
     attempt(leader->assembly(), request, tried);
   });
 }
 
-Operator::Outcome Operator::ask_worker(HostIndex host, const std::string& what,
-                                       const std::function<void(WorkerDaemon&, const Done&)>& ask) {
+Operator::Outcome Operator::ask_daemon(HostIndex host, const std::string& what,
+                                       const std::function<void(Daemon&, const Done&)>& ask) {
   const Done done = begin(what + " on " + host_name(host));
-  if (WorkerDaemon* const daemon = cluster_.worker(host)) {
+  if (Daemon* const daemon = cluster_.daemon(host)) {
     cluster_.network().host(host).process->post([=] { ask(*daemon, done); });
   } else {
-    done(unavailable("no worker runs"));
+    done(unavailable("no daemon runs"));
   }
   return records_.back().outcome;
+}
+
+Operator::Outcome Operator::ask_worker(HostIndex host, const std::string& what,
+                                       const std::function<void(WorkerDaemon&, const Done&)>& ask) {
+  return ask_daemon(host, what, [ask](Daemon& daemon, const Done& done) {
+    if (daemon.worker() == nullptr) return done(unavailable("no worker runs"));
+    ask(*daemon.worker(), done);
+  });
 }
 
 Status Operator::wait(const Outcome& outcome) {
@@ -157,51 +163,84 @@ void Operator::form_cluster() {
 }
 
 void Operator::init() {
-  Machine& first = cluster_.machine(0);
-  manager::Node node = first.node;
-  node.raft_id = first.manager_files.raft_id = cluster_.world().rng().next() | 1;
-  manager::Cluster cluster{.id = first.cluster, .root_certificate = "unused", .root_key = "unused"};
-  if (const uint64_t interval = cluster_.shape().snapshot_interval; interval != 0) {
-    cluster.settings.snapshot_interval = interval;
-    cluster.settings.kept_log_entries = interval / 2;
+  const ClusterShape& shape = cluster_.shape();
+  World& world = cluster_.world();
+  manager::Cluster cluster{.root_certificate = "unused", .root_key = "unused"};
+  cluster.data_path_port = shape.ports.data;
+  cluster.unlock_key = cluster_.unlock_key();
+  if (shape.snapshot_interval != 0) {
+    cluster.settings.snapshot_interval = shape.snapshot_interval;
+    cluster.settings.kept_log_entries = shape.snapshot_interval / 2;
   }
+  const auto attempt = [&] {
+    cluster.id = random_id<ClusterId>(world.rng());
+    return ask_daemon(0, "init",
+                      [cluster](Daemon& daemon, const Done& done) { daemon.init(cluster, done); });
+  };
+  for (HostIndex host = 0; host < cluster_.size(); ++host) cluster_.start_daemon(host);
+  world.run_for(100ms);
+  Machine& first = cluster_.machine(0);
+  first.fuse = {shape.init_fails_at, [this] { cluster_.power_off(0); }};
+  const Outcome outcome = attempt();
+  world.run_until(kDeadline, [&] { return outcome->has_value() || first.boots > 0; });
+  first.fuse = {};
+  if (first.boots == 0) return must(outcome);
   cluster_.start_daemon(0);
-  must(ask_leader("init", plain_command([cluster, node](const Store& store, Draw draw) {
-                    return commands::init_cluster(store, cluster, node, draw);
-                  })));
+  world.run_for(1s);
+  if (!cluster_.has_joined(0)) must(attempt());
+  require(world.run_until(kDeadline, [this] { return cluster_.all_ready(); }),
+          "the first manager does not return");
 }
 
+// The next worker need not wait for the leader's check for NAT.
 void Operator::join_all(HostIndex first, HostIndex end) {
+  const bool manages = first < cluster_.shape().managers;
   std::vector<Outcome> outcomes;
-  for (HostIndex host = first; host < end; ++host) outcomes.push_back(join(host));
-  for (const Outcome& outcome : outcomes) must(outcome);
-  if (first >= cluster_.shape().managers) return;
-  const auto votes = [this, first] {
-    ManagerDaemon* const joiner = cluster_.manager(first);
-    return joiner != nullptr && joiner->assembly().has_joined();
-  };
-  require(cluster_.world().run_until(kDeadline, votes), "a manager does not become a voter");
-  cluster_.world().run_for(200ms);
+  for (HostIndex host = first; host < end; ++host) {
+    outcomes.push_back(join(host, manages ? manager::Role::kManager : manager::Role::kWorker));
+  }
+  if (manages) must(outcomes.front());
+  for (HostIndex host = first; host < end; ++host) {
+    require(cluster_.world().run_until(kDeadline, [&] { return cluster_.has_joined(host); }),
+            "a host does not join");
+  }
 }
 
-Operator::Outcome Operator::join(HostIndex host) {
-  const auto attempt = [this, host](Assembly& leader, const Request& request, const Done& done) {
-    if (cluster_.has_joined(host)) {
-      return done(request.since != 0 ? ok_status() : Status(conflict("the host is a node")));
+std::vector<HostPort> Operator::managers() const {
+  if (const ManagerDaemon* const leader = cluster_.leader()) return {leader->address()};
+  std::vector<HostPort> all;
+  for (HostIndex host = 0; host < cluster_.size(); ++host) {
+    const ManagerDaemon* const each = cluster_.manager(host);
+    if (each != nullptr && each->generation() == cluster_.generation()) {
+      all.push_back(each->address());
     }
-    const Network& network = cluster_.network();
-    const HostIndex at = Process::running()->host();
-    if (!network.passes(host, at, kClusterPort) || !network.passes(at, host, kClusterPort)) {
-      return done(unavailable("the host cannot reach the leader"));
-    }
-    Machine& machine = cluster_.machine(host);
-    const HostPort address{address_of(at), kClusterPort};
-    if (std::ranges::count(machine.managers, address) == 0) machine.managers.push_back(address);
-    plain_command([&machine](const Store& store, Draw draw) {
-      return commands::create_node(store, machine.node, draw);
-    })(leader, request, done);
+  }
+  return all;
+}
+
+Operator::Outcome Operator::join(HostIndex host, manager::Role role) {
+  return ask_daemon(host, "join", [remotes = managers(), role](Daemon& daemon, const Done& done) {
+    daemon.join(remotes, role, done);
+  });
+}
+
+Operator::Outcome Operator::back_up(std::function<void(node::membership::Snapshot)> keep) {
+  const auto attempt = [this, keep = std::move(keep)](Assembly& leader, const Request&,
+                                                      const Done& done) {
+    leader.read([own = cluster_.network().host(Process::running()->host()).manager, keep,
+                 done](const Status& current) {
+      if (current) keep(own->backup());
+      done(current);
+    });
   };
-  return ask_leader("join " + host_name(host), attempt);
+  return ask_leader("back up", attempt);
+}
+
+Operator::Outcome Operator::yield(HostIndex host) {
+  return ask_daemon(host, "yield", [](Daemon& daemon, const Done& done) {
+    if (daemon.manager() == nullptr) return done(conflict("this node is not a manager"));
+    done(daemon.manager()->succession().yield());
+  });
 }
 
 manager::ServiceSpec Operator::web_service(const std::string& name, uint16_t port,
@@ -259,20 +298,25 @@ Operator::Outcome Operator::remove(const std::string& service) {
 
 Operator::Outcome Operator::set_availability(HostIndex host, manager::Availability availability) {
   constexpr std::array kVerbs = {"activate ", "pause ", "drain "};
-  return ask_leader(kVerbs.at(static_cast<size_t>(availability)) + host_name(host),
-                    node_update(host, "availability", {.availability = availability}));
+  return ask_leader(
+      kVerbs.at(static_cast<size_t>(availability)) + host_name(host),
+      node_update(cluster_.machine(host).node.id, "availability", {.availability = availability}));
 }
 
 Operator::Outcome Operator::set_role(HostIndex host, manager::Role role) {
   return ask_leader((role == manager::Role::kManager ? "promote " : "demote ") + host_name(host),
-                    node_update(host, "role", {.role = role}));
+                    node_update(cluster_.machine(host).node.id, "role", {.role = role}));
 }
 
 Operator::Outcome Operator::remove_node(HostIndex host, bool force) {
+  return remove_node(cluster_.machine(host).node.id, force);
+}
+
+Operator::Outcome Operator::remove_node(const NodeId& node, bool force) {
   control::RemoveNodeRequest message;
-  message.set_node(host_name(host));
+  message.set_node(node.str());
   message.set_force(force);
-  return ask_leader("remove the node " + host_name(host), api_call(rpc::kRemoveNode, message));
+  return ask_leader("remove the node " + node.str(), api_call(rpc::kRemoveNode, message));
 }
 
 Operator::Outcome Operator::create_network(const std::string& name, std::optional<Prefix> subnet,

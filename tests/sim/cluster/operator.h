@@ -10,6 +10,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "manager/control/commands.h"
 #include "tests/sim/cluster/cluster.h"
@@ -58,10 +59,15 @@ class Operator {
   Outcome roll_back(const std::string& service);
   Outcome remove(const std::string& service);
   Outcome set_availability(HostIndex host, manager::Availability availability);
-  // A spare host joins as a worker, if it can reach the leader.
-  Outcome join(HostIndex host);
+  // Returns the addresses that the operator gives to `join`.
+  std::vector<HostPort> managers() const;
+  Outcome join(HostIndex host, manager::Role role = manager::Role::kWorker);
+  Outcome back_up(std::function<void(node::membership::Snapshot)> keep);
+  // Runs `shoal raft yield`.
+  Outcome yield(HostIndex host);
   Outcome set_role(HostIndex host, manager::Role role);
   Outcome remove_node(HostIndex host, bool force = true);
+  Outcome remove_node(const NodeId& node, bool force = true);
   // It is attachable. The default subnet is too small for a task on each host of a large cluster.
   Outcome create_network(const std::string& name, std::optional<Prefix> subnet = {},
                          bool encrypted = false);
@@ -72,7 +78,9 @@ class Operator {
   // Has the managers release the endpoint of a node that is down.
   Outcome disconnect_by_force(const std::string& network, const std::string& endpoint);
   Outcome remove_network(const std::string& name);
-  // Runs `ask` in a job of the host's daemon.
+  // These two run `ask` in a job of the host's daemon.
+  Outcome ask_daemon(HostIndex host, const std::string& what,
+                     const std::function<void(Daemon&, const Done&)>& ask);
   Outcome ask_worker(HostIndex host, const std::string& what,
                      const std::function<void(WorkerDaemon&, const Done&)>& ask);
   static Outcome ended_with(Status status) {

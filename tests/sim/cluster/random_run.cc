@@ -9,6 +9,7 @@
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/container_workload.h"
 #include "tests/sim/cluster/faults.h"
+#include "tests/sim/cluster/membership_workload.h"
 #include "tests/sim/cluster/workload.h"
 
 namespace shoal::cluster_sim {
@@ -17,6 +18,7 @@ namespace {
 // TCP's backoff, an update and the restarts after it all fit into this time.
 constexpr Duration kRestTimeout = 180s;
 constexpr uint64_t kEntriesPerFrequentSnapshot = 10;
+constexpr ClusterPorts kOtherPorts{2400, 7950, 4800};
 
 ClusterShape shape_of(const RunPlan& plan) {
   return {.hosts = size_t{plan.hosts} + plan.spare_hosts,
@@ -24,7 +26,10 @@ ClusterShape shape_of(const RunPlan& plan) {
           .path_checks = plan.path_checks,
           .spare_hosts = plan.spare_hosts,
           .snapshot_interval = plan.frequent_snapshots ? kEntriesPerFrequentSnapshot : 0,
-          .encrypted = plan.encrypted};
+          .encrypted = plan.encrypted,
+          .ports = plan.other_ports ? kOtherPorts : ClusterPorts(),
+          .autolock = plan.autolock,
+          .init_fails_at = plan.init_fails_at};
 }
 
 class PlannedRun {
@@ -34,7 +39,8 @@ class PlannedRun {
         run_(world, shape_of(plan)),
         faults_(run_.cluster),
         workload_(run_, plan),
-        containers_(run_, plan) {
+        containers_(run_, plan),
+        membership_(run_, faults_) {
     for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
       run_.cluster.machine(host).loses_unsynced_files = plan.loses_unsynced_files;
     }
@@ -52,6 +58,7 @@ class PlannedRun {
     run_.world.after(RunPlan::kCalmTime - 1ms, [this] { check_calm(); });
     run_.world.run_for(end + 1s);
     if (heals) {
+      membership_.wind_up();
       workload_.restore();
       if (run_.checker.expect_rest(kRestTimeout)) containers_.wind_up();
     }
@@ -86,6 +93,10 @@ class PlannedRun {
     run_.world.trace("step",
                      describe(step) + " host=" + host_name(host) + " peer=" + host_name(peer));
     if (is_lasting(step.action)) return faults_.begin(step, host, peer);
+    if (concerns_membership(step.action)) {
+      events_.emplace_back(&step, membership_.perform(step, host));
+      return;
+    }
     events_.emplace_back(&step, concerns_container(step.action) ? containers_.perform(step, host)
                                                                 : workload_.perform(step, host));
   }
@@ -109,6 +120,7 @@ class PlannedRun {
   ActiveFaults faults_;
   Workload workload_;
   ContainerWorkload containers_;
+  MembershipWorkload membership_;
   std::map<Target, HostIndex> hosts_;
   std::vector<std::pair<const Step*, Operator::Outcome>> events_;
 };

@@ -11,9 +11,7 @@
 #include "tests/sim/cluster/fakes/kernel.h"
 #include "tests/sim/cluster/fakes/manager_channel.h"
 #include "tests/sim/cluster/fakes/probe_transport.h"
-#include "tests/sim/cluster/fakes/resolvers.h"
 #include "tests/sim/cluster/fakes/runtime.h"
-#include "worker/assembly/inherited_names_expiry.h"
 #include "worker/overlay/paths/path_monitor.h"
 
 namespace shoal::cluster_sim {
@@ -58,6 +56,30 @@ class PresenceUntilExit final : public worker::dataplane::PresenceLink {
 
 }  // namespace
 
+HostParts::HostParts(Machine& machine, Process& process)
+    : process(process),
+      resolvers(machine.kernel, machine.data_plane, process),
+      sandboxes({resolvers, process.world(), process.world().rng(),
+                 [&process](Job job) { process.post(std::move(job)); },
+                 [&process] { return process.make_timer(); }}),
+      containers(machine.containerd, machine.disk, process, sandboxes, [this](std::set<Ip> fixed) {
+        fixed_addresses = std::move(fixed);
+        report_fixed_addresses();
+      }) {}
+
+void HostParts::finish_restoring() {
+  resolvers.finish_restoring();
+  inherited_names.emplace(
+      process.strand(), process.world(),
+      [this] { return assembly != nullptr ? &assembly->worker() : nullptr; },
+      [this](const auto& awaited) { resolvers.drop_inherited_names(awaited); });
+}
+
+void HostParts::report_fixed_addresses() const {
+  if (assembly == nullptr) return;
+  assembly->session().set_local_ranges({.fixed = {fixed_addresses.begin(), fixed_addresses.end()}});
+}
+
 class WorkerDaemon::Host {
  public:
   Host(Machine& machine, Process& process, worker::Assembly& assembly)
@@ -70,32 +92,31 @@ class WorkerDaemon::Host {
             [this](const auto& problems) { assembly_.worker().on_balance_problems(problems); }),
         mesh_(machine.kernel, process,
               [this](const auto& problems) { assembly_.mesh().on_problems(problems); }),
-        disk_(machine.worker_files, machine.disk, process),
-        resolvers_(machine.kernel, machine.data_plane, process),
-        sandboxes_({resolvers_, process.world(), process.world().rng(),
-                    [&process](Job job) { process.post(std::move(job)); },
-                    [&process] { return process.make_timer(); }}),
-        containers_(machine.containerd, machine.disk, process, sandboxes_,
-                    [this](const std::set<Ip>& fixed) {
-                      assembly_.session().set_local_ranges({.fixed = {fixed.begin(), fixed.end()}});
-                    }) {}
+        disk_(machine.worker_files, machine.disk, process) {}
 
-  FakeContainers& containers() { return containers_; }
+  void stop() {
+    kernel_.stop();
+    balance_.stop();
+    mesh_.stop();
+    disk_.stop();
+  }
 
-  worker::AssemblyPorts ports(Network& network, DataPlane& data_plane) {
-    worker::AssemblyPorts out{kernel_, sandboxes_, kernel_, balance_, disk_};
+  worker::AssemblyPorts ports(Network& network, DataPlane& data_plane, HostParts& parts) {
+    worker::AssemblyPorts out{kernel_, parts.sandboxes, kernel_, balance_, disk_};
     out.set_ingress = std::bind_front(&FakeMesh::set_state, &mesh_);
     out.save_generation = std::bind_front(&WorkerDisk::save_generation, &disk_);
     out.connect = fake_channels(network, process_);
-    out.source_towards = [this](const HostPort&) { return address_of(machine_.index); };
+    out.source_towards = [this, &network](const HostPort&) {
+      return network.address_of(machine_.index);
+    };
     out.open_gossip = [this, &network](const HostPort& at, bool) {
       return open_gossip(network, at);
     };
     out.connect_presence = [this, &data_plane](Job on_lost) {
       return std::make_unique<PresenceUntilExit>(data_plane.connect(std::move(on_lost)), process_);
     };
-    out.make_runtime = [this] {
-      return make_fake_runtime(machine_.containerd, process_, containers_);
+    out.make_runtime = [this, &parts] {
+      return make_fake_runtime(machine_.containerd, process_, parts.containers);
     };
     out.make_host_probes = [this] {
       return make_fake_probes(machine_.containerd, machine_.disk, process_);
@@ -108,18 +129,11 @@ class WorkerDaemon::Host {
     return out;
   }
 
-  void finish_restoring() {
-    resolvers_.finish_restoring();
-    inherited_names_.emplace(
-        process_.strand(), process_.world(), [this] { return &assembly_.worker(); },
-        [this](const auto& awaited) { resolvers_.drop_inherited_names(awaited); });
-  }
-
  private:
   worker::DataPlaneOptions kernel_reports() {
     worker::DataPlaneOptions options;
     options.on_endpoint_gone = [this](const EndpointId& id, const std::string& reason) {
-      assembly_.worker().on_endpoint_gone(id, reason);
+      if (assembly_.running()) assembly_.worker().on_endpoint_gone(id, reason);
     };
     options.on_problems = [this](std::vector<std::string> problems) {
       assembly_.worker().kernel().set_problems(std::move(problems));
@@ -132,11 +146,11 @@ class WorkerDaemon::Host {
   }
 
   Result<std::unique_ptr<gossip::Transport>> open_gossip(Network& network, const HostPort& at) {
-    if (machine_.kernel.taken_ports.contains(at.port)) {
+    if (machine_.kernel.taken_ports.contains(kGossipPort)) {
       return already_exists("the gossip port " + at.str() + " is in use");
     }
     return std::unique_ptr<gossip::Transport>(
-        std::make_unique<FakeGossipTransport>(network, process_));
+        std::make_unique<FakeGossipTransport>(network, process_, at.port));
   }
 
   Machine& machine_;
@@ -146,27 +160,31 @@ class WorkerDaemon::Host {
   FakeBalance balance_;
   FakeMesh mesh_;
   WorkerDisk disk_;
-  FakeResolvers resolvers_;
-  worker::Sandboxes sandboxes_;
-  FakeContainers containers_;
-  std::optional<worker::InheritedNamesExpiry> inherited_names_;
 };
 
 WorkerDaemon::WorkerDaemon(const node::Identity& identity, Machine& machine, Network& network,
-                           Process& process, DataPlane& data_plane, worker::AssemblyHooks hooks)
+                           Process& process, DataPlane& data_plane, HostParts& parts,
+                           worker::AssemblyHooks hooks)
     : machine_(machine),
       process_(process),
+      parts_(parts),
       assembly_(process.strand(), process.world(), process.world().rng()),
       host_(std::make_unique<Host>(machine, process, assembly_)) {
-  const Status started = assembly_.start(load_worker_config(identity, machine),
-                                         host_->ports(network, data_plane), std::move(hooks));
+  const Status started =
+      assembly_.start(load_worker_config(identity, machine),
+                      host_->ports(network, data_plane, parts), std::move(hooks));
   SHOAL_CHECK(started.ok(), "a simulated host has no watch that could fail");
-  host_->finish_restoring();
+  parts.assembly = &assembly_;
+  if (!parts.fixed_addresses.empty()) parts.report_fixed_addresses();
 }
 
 WorkerDaemon::~WorkerDaemon() { assembly_.stop(); }
 
-FakeContainers& WorkerDaemon::containers() { return host_->containers(); }
+void WorkerDaemon::stop() {
+  parts_.assembly = nullptr;
+  assembly_.stop();
+  host_->stop();
+}
 
 void WorkerDaemon::relocate(const node::Identity& identity) {
   assembly_.relocate(simulated_location(identity), machine_.node.description.hostname);

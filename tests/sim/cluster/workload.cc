@@ -10,12 +10,14 @@ namespace shoal::cluster_sim {
 namespace {
 
 constexpr char kServerImage[] = "web:1";
+constexpr char kDatabaseImage[] = "database:1";
 constexpr char kJobImage[] = "job:1";
 constexpr char kMissingImage[] = "missing:1";
 constexpr char kCrashingImage[] = "crashing:1";
 constexpr Duration kChangeTimeout = 60s;
 
 const char* image_of(const PlannedService& service) {
+  if (service.stops_slowly) return kDatabaseImage;
   return service.is_job() ? kJobImage : kServerImage;
 }
 
@@ -47,6 +49,7 @@ Workload::Workload(Run& run, const RunPlan& plan) : run_(run), plan_(plan) {
   for (HostIndex host = 0; host < run.cluster.size(); ++host) {
     Containerd& containerd = run.cluster.machine(host).containerd;
     containerd.missing_images.insert(kMissingImage);
+    containerd.programs[kDatabaseImage] = {.shuts_down_in = 8s};
     containerd.programs[kJobImage] = {.exits_after = 25s};
     containerd.programs[kCrashingImage] = {.exits_after = 1s, .exit_code = 1};
   }

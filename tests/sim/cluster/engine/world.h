@@ -2,6 +2,7 @@
 // happens is one of its events, so a run depends only on its seed.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -64,6 +65,13 @@ class World final : public Clock {
   uint64_t digest_ = 0;
   bool trace_;
 };
+
+template <typename Id>
+Id random_id(Rng& rng) {
+  std::array<uint8_t, 16> bytes{};
+  rng.fill(bytes);
+  return Id::from_random(bytes);
+}
 
 inline double seconds_of(Duration time) { return std::chrono::duration<double>(time).count(); }
 

@@ -25,6 +25,7 @@ class FakeBalance final : public worker::Balance {
   void change(std::vector<worker::VipChange> changes, Job done) override;
   // A simulated request has no connection that could outlive it.
   void reset_flows(worker::LostBackends /*lost*/) override {}
+  void stop() { loop_.stop(); }
 
  private:
   struct Pass {
@@ -50,6 +51,7 @@ class FakeMesh {
   FakeMesh(KernelTables& tables, Process& process, OnProblems on_problems);
 
   void set_state(worker::IngressState state, std::function<void(worker::IngressPass)> done);
+  void stop() { loop_.stop(); }
 
  private:
   worker::IngressPass pass();

@@ -12,15 +12,17 @@ constexpr Duration kMaxRetransmit = 120s;
 
 }  // namespace
 
-Connection::Connection(Network& network, HostIndex client, HostIndex server, uint16_t port)
-    : network_(network), port_(port) {
+Connection::Connection(Network& network, HostIndex client, const HostPort& server, uint16_t service)
+    : network_(network), service_(service), port_(server.port) {
   end(Side::kClient).host = client;
-  end(Side::kServer).host = server;
+  end(Side::kClient).address = network.address_of(client);
+  end(Side::kServer).host = network.owner_of(server.ip);
+  end(Side::kServer).address = server.ip;
 }
 
-std::shared_ptr<Connection> Connection::dial(Network& network, Process& client, HostIndex server,
-                                             uint16_t port) {
-  auto connection = std::make_shared<Connection>(network, client.host(), server, port);
+std::shared_ptr<Connection> Connection::dial(Network& network, Process& client,
+                                             const HostPort& server, uint16_t service) {
+  auto connection = std::make_shared<Connection>(network, client.host(), server, service);
   connection->bind(Side::kClient, client.shared_from_this());
   Process::charge(Work::kConnection);
   connection->send(Side::kClient, 0, [] {});
@@ -66,8 +68,9 @@ void Connection::transmit(Side from) {
   if (sender.process->lost_power()) return sender.unsent.clear();
   for (; !sender.unsent.empty(); sender.unsent.pop_front()) {
     Segment& segment = sender.unsent.front();
-    const auto delay = network_.transit(sender.host, to, port_, segment.bytes);
-    if (!delay || !network_.passes(to, sender.host, port_)) {
+    const auto delay = network_.transit(sender.host, to, service_, segment.bytes);
+    if (!delay || !network_.passes(to, sender.host, service_) ||
+        std::ranges::any_of(ends_, std::bind_front(&Connection::has_moved, this))) {
       if (sender.timeout == Duration::zero()) sender.stalled_since = world.now();
       sender.timeout = std::clamp(sender.timeout * 2, kMinRetransmit, kMaxRetransmit);
       return world.after(sender.timeout,
@@ -88,8 +91,9 @@ void Connection::deliver(Side to, const Job& arrive) {
   const Network::Sockets& sockets = network_.host(receiver.host);
   if (!sockets.powered) return;
   if (!receiver.process && receiver.open) {
-    receiver.open =
-        port_ == kGossipPort ? sockets.gossip != nullptr : sockets.dispatcher != nullptr;
+    receiver.open = service_ == kGossipPort
+                        ? sockets.gossip != nullptr && sockets.gossip_port == port_
+                        : sockets.dispatcher != nullptr && sockets.cluster_port == port_;
     if (receiver.open) bind(to, sockets.process);
   }
   if (receiver.open && receiver.process->alive()) return arrive();

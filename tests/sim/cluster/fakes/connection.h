@@ -2,7 +2,8 @@
 // the path is broken in either direction, they are retransmitted with Linux's exponential backoff.
 //
 // The kernel accepts connections and data for a process that is paused, and resets those of a
-// process that has exited. A host without power says nothing.
+// process that has exited. A host without power says nothing, nor does an address that its host
+// has given up.
 #pragma once
 
 #include <array>
@@ -17,10 +18,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
  public:
   enum class Side : uint8_t { kClient, kServer };
 
-  // Data may be sent immediately.
-  static std::shared_ptr<Connection> dial(Network& network, Process& client, HostIndex server,
-                                          uint16_t port);
-  Connection(Network& network, HostIndex client, HostIndex server, uint16_t port);
+  // `service` is kClusterPort or kGossipPort. Data may be sent immediately.
+  static std::shared_ptr<Connection> dial(Network& network, Process& client, const HostPort& server,
+                                          uint16_t service);
+  Connection(Network& network, HostIndex client, const HostPort& server, uint16_t service);
 
   // `arrive` is called by the receiver's kernel, and only while the receiver's process exists.
   void send(Side from, size_t bytes, Job arrive);
@@ -44,6 +45,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   };
   struct End {
     HostIndex host = 0;
+    Ip address;
     std::shared_ptr<Process> process;
     std::shared_ptr<Job> cleanup;
     bool open = true;
@@ -57,11 +59,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
   static Side other(Side side) { return side == Side::kClient ? Side::kServer : Side::kClient; }
   End& end(Side side) { return ends_.at(static_cast<size_t>(side)); }
   void bind(Side side, std::shared_ptr<Process> process);
+  bool has_moved(const End& end) const { return network_.address_of(end.host) != end.address; }
   void transmit(Side from);
   void deliver(Side to, const Job& arrive);
   void reset(Side side);
 
   Network& network_;
+  const uint16_t service_;
   const uint16_t port_;
   std::array<End, 2> ends_;
 };

@@ -67,7 +67,9 @@ Status Containerd::signal_process(Container& container, uint32_t signal) {
   if (signal == worker::lifecycle::kSigKill) {
     exit(container, kKilledExitCode);
   } else if (world.now() < container.unhealthy_from) {
-    exit_after(world.between(500ms, 1s), container, 0);
+    const auto program = programs.find(container.record.container.spec().image());
+    const Duration extra = program == programs.end() ? 0s : program->second.shuts_down_in;
+    exit_after(world.between(500ms, 1s) + extra, container, 0);
   }
   return ok_status();
 }

@@ -44,6 +44,7 @@ struct Program {
   std::optional<Duration> exits_after{};
   int exit_code = 0;
   std::optional<Duration> unhealthy_after{};
+  Duration shuts_down_in{};  // It goes on for this much longer than others after SIGTERM.
 };
 
 struct Containerd {

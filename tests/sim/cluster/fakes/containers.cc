@@ -123,6 +123,21 @@ void FakeContainers::rename(const std::string& id, const std::string& name, cons
   });
 }
 
+void FakeContainers::remove_tasks(const Done& done) {
+  with_containers(done, [this, done] {
+    const auto open = std::make_shared<size_t>(1);
+    const Done count_down = [open, done](const Status& /*removed*/) {
+      if (--*open == 0) done(ok_status());
+    };
+    for (auto& [id, driver] : drivers_) {
+      if (!worker::is_task_spec(driver.record().spec())) continue;
+      ++*open;
+      driver.request(lifecycle::Remove{.force = true}, count_down);
+    }
+    count_down(ok_status());
+  });
+}
+
 void FakeContainers::report(const containers::Container& record, bool gone) {
   if (listener_) listener_({record, gone, ++reports_});
   if (!gone) return;

@@ -36,6 +36,8 @@ class FakeContainers {
   void request(const std::string& id, const worker::lifecycle::Request::Command& command,
                const Done& done, const std::function<Status()>& may_run = nullptr);
   void rename(const std::string& id, const std::string& name, const Done& done);
+  // Kills and removes the containers of all tasks, if containerd answers.
+  void remove_tasks(const Done& done);
 
  private:
   void adopt();

@@ -22,7 +22,7 @@ struct DataPlaneTables {
   worker::dns::NameTable names;
   std::map<std::string, worker::dns::View> views;  // by worker::space_key()
   // The tunnel talks only to these. It has none while the host has no encrypted overlay.
-  std::map<NodeId, worker::TunnelKey> tunnel_peers;
+  std::map<NodeId, worker::TunnelHost> tunnel_peers;
   bool lost = false;  // No daemon has worked since the tables were lost.
 
   // The daemon that runs now sets these two.

@@ -25,6 +25,7 @@ struct FakeGossipTransport::Exchange {
 void FakeGossipTransport::start(Hooks hooks) {
   hooks_ = std::move(hooks);
   network_.host(process_.host()).gossip = this;
+  network_.host(process_.host()).gossip_port = port_;
 }
 
 void FakeGossipTransport::close() {
@@ -54,7 +55,7 @@ std::span<const gossip::Transport::Received> FakeGossipTransport::receive() {
     Bytes& packet = batch_.emplace_back(std::move(queued_.front().bytes));
     Process::charge(Work::kPacket);
     Process::charge(Work::kByte, packet.size());
-    received_.push_back({{address_of(queued_.front().from), kGossipPort}, packet});
+    received_.push_back({queued_.front().from, packet});
   }
   return received_;
 }
@@ -71,7 +72,8 @@ void FakeGossipTransport::send(Network& network, HostIndex from, const HostPort&
   const std::optional<HostIndex> host = network.host_at(to.ip);
   const auto delay = host ? network.transit(from, *host, kGossipPort, bytes.size()) : std::nullopt;
   if (!host || !delay) return;
-  Datagram datagram{from, std::move(bytes)};
+  if (network.host(*host).gossip_port != to.port) return;
+  Datagram datagram{{network.address_of(from), network.host(from).gossip_port}, std::move(bytes)};
   network.world().after(*delay,
                         [&sockets = network.host(*host), datagram = std::move(datagram)]() mutable {
                           if (sockets.gossip != nullptr)
@@ -88,17 +90,16 @@ void FakeGossipTransport::ask(const HostPort& to, Bytes sealed, Finish finish) {
 
 void FakeGossipTransport::probe(const HostPort& to, Bytes sealed, Duration timeout,
                                 FinishProbe finish) {
-  const std::optional<HostIndex> host = network_.host_at(to.ip);
-  SHOAL_CHECK(host.has_value(), "gossip dials an address that no host has");
-  const auto exchange = std::make_shared<Exchange>(Exchange{
-      process_.shared_from_this(), Connection::dial(network_, process_, *host, kGossipPort),
-      lifetime_.guard(std::move(finish))});
+  const auto exchange = std::make_shared<Exchange>(
+      Exchange{process_.shared_from_this(), Connection::dial(network_, process_, to, kGossipPort),
+               lifetime_.guard(std::move(finish))});
   const size_t size = sealed.size();
   Process::charge(Work::kByte, size);
   exchange->connection->on_closed(Side::kClient,
                                   [exchange] { exchange->end(Reach::kRefused, {}); });
   exchange->connection->send(
-      Side::kClient, size, [&sockets = network_.host(*host), exchange, sealed = std::move(sealed)] {
+      Side::kClient, size,
+      [&sockets = network_.host(network_.owner_of(to.ip)), exchange, sealed = std::move(sealed)] {
         if (sockets.gossip == nullptr) return exchange->connection->close(Side::kServer);
         sockets.gossip->serve(exchange, sealed);
       });

@@ -12,17 +12,17 @@ namespace shoal::cluster_sim {
 
 class FakeGossipTransport final : public gossip::Transport {
  public:
-  FakeGossipTransport(Network& network, Process& process) : network_(network), process_(process) {}
+  FakeGossipTransport(Network& network, Process& process, uint16_t port)
+      : network_(network), process_(process), port_(port) {}
   ~FakeGossipTransport() override { close(); }
 
   // Sends a datagram to a gossip port from any process of the host.
   static void send(Network& network, HostIndex from, const HostPort& to, Bytes bytes);
 
   void start(Hooks hooks) override;
-  uint16_t port() const override { return kGossipPort; }
-  Status rebind(const HostPort& at) override {
-    return unavailable("a simulated host cannot move to " + at.str());
-  }
+  uint16_t port() const override { return port_; }
+  // The socket listens on whichever address its host has.
+  Status rebind(const HostPort& /*at*/) override { return ok_status(); }
   void close() override;
 
   void wait(std::function<void()> ready) override;
@@ -41,7 +41,7 @@ class FakeGossipTransport final : public gossip::Transport {
   static constexpr size_t kMaxQueued = 2048;
 
   struct Datagram {
-    HostIndex from = 0;
+    HostPort from;
     Bytes bytes;
   };
   struct Exchange;
@@ -52,6 +52,7 @@ class FakeGossipTransport final : public gossip::Transport {
 
   Network& network_;
   Process& process_;
+  const uint16_t port_;
   Hooks hooks_;
   std::function<void()> ready_;
   std::deque<Datagram> queued_;

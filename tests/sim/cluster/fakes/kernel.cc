@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/types/list_changes.h"
+#include "tests/sim/cluster/fakes/network.h"
 
 namespace shoal::cluster_sim {
 
@@ -56,7 +57,7 @@ worker::PassResult FakeKernel::pass() {
 
 Status FakeKernel::check_kernel() const {
   if (tables_.calls_fail) return kernel_refusal();
-  if (tables_.overlays.empty() && tables_.taken_ports.contains(state_.data_path_port)) {
+  if (tables_.overlays.empty() && tables_.taken_ports.contains(kDataPort)) {
     return conflict("another program uses the VXLAN port");
   }
   return ok_status();
@@ -94,6 +95,7 @@ void FakeKernel::apply_locals(worker::PassResult& result) {
 
 void FakeKernel::apply_overlays() {
   std::set<NetworkId> used;
+  tables_.vtep = {state_.data_path_address, state_.data_path_port};
   tables_.ingress_address.reset();
   for (const auto& [id, local] : tables_.local) {
     used.insert(local.network);
@@ -109,7 +111,7 @@ void FakeKernel::apply_remotes() {
   const auto [removed, added] = list_changes(tables_.remote, state_.remote);
   Process::charge(Work::kObject, removed.size() + added.size());
   for (const worker::RemoteEndpoint* const remote : removed) {
-    for (const Ip& ip : remote->ips) tables_.leftovers[{remote->network, ip}] = remote->node;
+    for (const Ip& ip : remote->ips) tables_.leftovers[{remote->network, ip}] = *remote;
   }
   tables_.remote = state_.remote;
   if (complete_) tables_.leftovers.clear();
@@ -122,7 +124,7 @@ void FakeKernel::apply_tunnel() {
   const auto is_encrypted = [](const auto& each) { return each.second.encrypted; };
   if (std::ranges::none_of(tables_.overlays, is_encrypted)) return;
   for (const worker::TunnelHost& host : state_.tunnel_hosts) {
-    data_plane_.tunnel_peers.emplace(host.node, host.key);
+    data_plane_.tunnel_peers.emplace(host.node, host);
   }
 }
 

@@ -29,6 +29,8 @@ class FakeKernel final : public worker::Kernel, public worker::WaysOut {
   FakeKernel(const FakeKernel&) = delete;
   FakeKernel& operator=(const FakeKernel&) = delete;
 
+  void stop() { loop_.stop(); }
+
   // Kernel
   void set_state(worker::WorkerState state, std::function<void(worker::PassResult)> done) override;
   void check_namespace(NamespaceRef ref, std::string ifname,

@@ -26,16 +26,29 @@ void KernelTables::reboot() {
   *this = {.calls_fail = calls_fail, .taken_ports = taken_ports, .last_inode = last_inode};
 }
 
+void KernelTables::clear_overlays() {
+  auto kept = std::move(namespaces);
+  for (auto& [inode, each] : kept) each.vips.clear();
+  reboot();
+  namespaces = std::move(kept);
+}
+
 std::optional<NodeId> KernelTables::node_of(const NetworkId& network, const Ip& address) const {
-  if (!overlays.contains(network)) return std::nullopt;
+  const worker::RemoteEndpoint* const route = route_to(network, address);
+  return route == nullptr ? std::nullopt : std::optional(route->node);
+}
+
+const worker::RemoteEndpoint* KernelTables::route_to(const NetworkId& network,
+                                                     const Ip& address) const {
+  if (!overlays.contains(network)) return nullptr;
   const auto key_of = [](const worker::RemoteEndpoint& each) {
     return std::tie(each.network, each.ips.front());
   };
   const auto key = std::tie(network, address);
   const auto found = remote.lower_bound(key, key_of);
-  if (found != remote.end() && key_of(*found) == key) return found->node;
+  if (found != remote.end() && key_of(*found) == key) return &*found;
   const auto left = leftovers.find({network, address});
-  return left == leftovers.end() ? std::nullopt : std::optional(left->second);
+  return left == leftovers.end() ? nullptr : &left->second;
 }
 
 std::vector<Ip> KernelTables::backends(uint16_t port) const {

@@ -29,8 +29,11 @@ struct KernelTables {
   }
   // Forgets everything but the faults.
   void reboot();
+  // Removes everything that belongs to a cluster.
+  void clear_overlays();
 
-  // Returns the node that an overlay sends a remote IPv4 address to.
+  // These return where an overlay sends a remote IPv4 address to. The first may return null.
+  const worker::RemoteEndpoint* route_to(const NetworkId& network, const Ip& address) const;
   std::optional<NodeId> node_of(const NetworkId& network, const Ip& address) const;
   std::optional<NodeId> node_of(const Ip& address) const {
     return node_of(ingress_network, address);
@@ -53,11 +56,12 @@ struct KernelTables {
   uint64_t last_inode = 0;
   std::function<void()> on_namespace_gone;  // The daemon that runs now sets it.
 
+  HostPort vtep;  // The overlays send from here.
   std::map<NetworkId, worker::OverlayNetwork> overlays;
   std::map<EndpointId, worker::LocalEndpoint> local;  // These have an interface.
   SharedList<worker::RemoteEndpoint> remote;          // sorted
   // An incomplete state lacks these remote addresses, but does not remove them.
-  std::map<std::pair<NetworkId, Ip>, NodeId> leftovers;
+  std::map<std::pair<NetworkId, Ip>, worker::RemoteEndpoint> leftovers;
 
   NetworkId ingress_network;
   std::optional<Ip> ingress_address;         // this node's own on the ingress network

@@ -64,15 +64,9 @@ auto server_of(std::string_view method) {
   return kMethods.at(method);
 }
 
-HostIndex dialed_host(const Network& network, const HostPort& address) {
-  const std::optional<HostIndex> host = network.host_at(address.ip);
-  SHOAL_CHECK(host.has_value(), "a node dials an address that no host has");
-  return *host;
-}
-
 class FakeChannel final : public worker::ManagerChannel {
  public:
-  FakeChannel(Network& network, Process& process, HostIndex manager)
+  FakeChannel(Network& network, Process& process, const HostPort& manager)
       : network_(network), process_(process), manager_(manager) {}
 
   std::shared_ptr<worker::Stream> make_stream(Strand& /*strand*/,
@@ -94,7 +88,7 @@ class FakeChannel final : public worker::ManagerChannel {
     const std::string bytes = request.SerializeAsString();
     charge_message(bytes.size());
     call->connection->send(Connection::Side::kClient, bytes.size(),
-                           [=, &server = network_.host(manager_),
+                           [=, &server = network_.host(network_.owner_of(manager_.ip)),
                             caller = network_.host(process_.host()).certificate] {
                              server.process->post(Process::Thread::kRpc, [=, &server] {
                                serve(server, caller, call, bytes);
@@ -113,21 +107,21 @@ class FakeChannel final : public worker::ManagerChannel {
  private:
   Network& network_;
   Process& process_;
-  const HostIndex manager_;
+  const HostPort manager_;
 };
 
 }  // namespace
 
 worker::ConnectToManager fake_channels(Network& network, Process& process) {
   return [&network, &process](const HostPort& address) {
-    return std::make_shared<FakeChannel>(network, process, dialed_host(network, address));
+    return std::make_shared<FakeChannel>(network, process, address);
   };
 }
 
 manager::LeaderLink fake_leader_link(Network& network, Process& process) {
   manager::LeaderLink link;
   link.make_stream = [&network, &process](const HostPort& leader, const auto& from) {
-    return make_forwarded_stream(network, process, dialed_host(network, leader), from);
+    return make_forwarded_stream(network, process, leader, from);
   };
   link.call = [&network, &process](const HostPort& leader, const Message& request,
                                    const manager::LeaderLink::Done& done) {
@@ -135,7 +129,7 @@ manager::LeaderLink fake_leader_link(Network& network, Process& process) {
     const auto ended = [&process, response, done](const grpc::Status& status, const auto&) {
       process.strand().post(std::bind_front(done, status, response->response()));
     };
-    FakeChannel channel(network, process, dialed_host(network, leader));
+    FakeChannel channel(network, process, leader);
     return channel.call("ForwardCall", request, *response, std::nullopt, ended);
   };
   return link;

@@ -9,21 +9,30 @@ constexpr Duration kTimePerByte = 8ns;  // 1 Gbit/s
 
 }  // namespace
 
-Ip address_of(HostIndex host) { return Ip::v4(kFirstAddress + host); }
-
 Network::Network(World& world, size_t hosts)
     : world_(world), net_(world.rng().next()), hosts_(hosts) {
   set_loss(0);
+  for (HostIndex host = 0; host < hosts; ++host) move(host);
+}
+
+void Network::move(HostIndex host) {
+  hosts_.at(host).address = Ip::v4(kFirstAddress + static_cast<uint32_t>(owners_.size()));
+  owners_.push_back(host);
+}
+
+HostIndex Network::owner_of(const Ip& address) const {
+  const auto position = static_cast<uint32_t>(address.number()) - kFirstAddress;
+  SHOAL_CHECK(address.is_v4() && position < owners_.size(), "no host has ever had this address");
+  return owners_[position];
 }
 
 std::optional<HostIndex> Network::host_at(const Ip& address) const {
-  const auto host = static_cast<HostIndex>(address.number()) - kFirstAddress;
-  return address.is_v4() && host < hosts_.size() ? std::optional(host) : std::nullopt;
+  const HostIndex host = owner_of(address);
+  return address_of(host) == address ? std::optional(host) : std::nullopt;
 }
 
-void Network::certify(HostIndex host, const manager::Caller& certificate) {
-  hosts_.at(host).certificate = certificate;
-  const auto owner = by_probe_mac_.emplace(worker::probe_mac(certificate.node), host).first;
+void Network::add_node(HostIndex host, const NodeId& node) {
+  const auto owner = by_probe_mac_.emplace(worker::probe_mac(node), host).first;
   SHOAL_CHECK(owner->second == host, "two hosts have the same probe MAC");
 }
 

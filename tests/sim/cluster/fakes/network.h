@@ -24,24 +24,35 @@ namespace shoal::cluster_sim {
 class FakeGossipTransport;
 class FakeProbeTransport;
 class FakeRaftTransport;
+class ManagerDaemon;
 
+// These are the default ports. In faults and in passes(), each also stands for the port that a
+// cluster uses instead.
 inline constexpr uint16_t kClusterPort = 2377;
 inline constexpr uint16_t kGossipPort = 7946;
 inline constexpr uint16_t kDataPort = 4789;
 inline constexpr uint16_t kTunnelPort = 7947;
 
-Ip address_of(HostIndex host);
+struct ClusterPorts {
+  uint16_t cluster = kClusterPort;
+  uint16_t gossip = kGossipPort;
+  uint16_t data = kDataPort;
+};
 
 class Network {
  public:
   // What the daemon of a host listens with. A pointer is null while its socket is closed.
   struct Sockets {
     bool powered = true;
+    Ip address;
+    uint16_t cluster_port = 0;  // of `manager`
+    uint16_t gossip_port = 0;   // of `gossip`
     manager::Caller certificate;
     std::shared_ptr<Process> process;
     FakeGossipTransport* gossip = nullptr;
     FakeProbeTransport* probes = nullptr;
     FakeRaftTransport* raft = nullptr;
+    ManagerDaemon* manager = nullptr;
     manager::DispatcherServer* dispatcher = nullptr;
     uint64_t session_bytes = 0;  // The daemon has received these as the client of session streams.
   };
@@ -52,8 +63,14 @@ class Network {
   size_t size() const { return hosts_.size(); }
   Sockets& host(HostIndex index) { return hosts_.at(index); }
   const Sockets& host(HostIndex index) const { return hosts_.at(index); }
-  void certify(HostIndex host, const manager::Caller& certificate);
+  const Ip& address_of(HostIndex index) const { return host(index).address; }
+  // Gives the host an address that no host has had. Its old address answers no more.
+  void move(HostIndex host);
+  // Returns the host that has the address, or once had it.
+  HostIndex owner_of(const Ip& address) const;
   std::optional<HostIndex> host_at(const Ip& address) const;
+  // A host keeps the nodes that it has been.
+  void add_node(HostIndex host, const NodeId& node);
   std::optional<HostIndex> host_of(const NodeId& node) const {
     return host_probed_at(worker::probe_mac(node));
   }
@@ -75,6 +92,7 @@ class Network {
   World& world_;
   gossip::sim::Net net_;
   std::vector<Sockets> hosts_;
+  std::vector<HostIndex> owners_;  // of each address, from the first one
   std::map<Mac, HostIndex> by_probe_mac_;
   std::set<std::pair<HostIndex, HostIndex>> blocked_links_;
   std::set<std::pair<HostIndex, uint16_t>> blocked_ports_;

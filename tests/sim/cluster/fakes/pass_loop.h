@@ -40,11 +40,14 @@ class PassLoop {
     if (std::exchange(passing_, true)) return;
     process_.work(Work::kKernelPass, [this] { process_.post([this] { finish(); }); });
   }
+  // No pass follows, and no request is answered.
+  void stop() { stopped_ = true; }
 
  private:
   static constexpr int kQuickRetries = 6;
 
   void finish() {
+    if (stopped_) return;
     passing_ = false;
     const Pass result = pass_();
     const std::set<std::string> failures = result.failures();
@@ -69,6 +72,7 @@ class PassLoop {
   int quick_retries_ = 0;
   bool passing_ = false;
   bool unresolved_ = false;
+  bool stopped_ = false;
 };
 
 }  // namespace shoal::cluster_sim

@@ -25,15 +25,15 @@ class FakeRuntime final : public worker::TaskRuntime {
   size_t cpus() const override { return kCpus; }
 
   void follow(worker::ContainerTable::Listener listener, Listed done) override {
-    containers_.when_adopted([this, listener, done](const Status& adopted) {
+    containers_.when_adopted(lifetime_.guard([this, listener, done](const Status& adopted) {
       if (!adopted) return done(adopted.error());
       done(containers_.follow(listener));
-    });
+    }));
   }
 
   void fetch(worker::TaskImage image, Done done) override {
-    const auto look = [this, name = image.reference]() -> Status {
-      if (containerd_.missing_images.contains(name)) return not_found("No such image: " + name);
+    const auto look = [&containerd = containerd_, name = image.reference]() -> Status {
+      if (containerd.missing_images.contains(name)) return not_found("No such image: " + name);
       return ok_status();
     };
     containerd_.call(process_, kContainerdLatency, worker::Containerd::kCallTime, look,
@@ -82,6 +82,7 @@ class FakeRuntime final : public worker::TaskRuntime {
   Containerd& containerd_;
   Process& process_;
   FakeContainers& containers_;
+  Lifetime lifetime_;
 };
 
 class FakeProbes final : public worker::HostProbes {
@@ -91,17 +92,17 @@ class FakeProbes final : public worker::HostProbes {
 
   void probe_runtime(Done done) override {
     using enum worker::ProbeAnswer;
-    process_.work(Work::kSync, [this, done = std::move(done)] {
+    process_.work(Work::kSync, lifetime_.guard([this, done = std::move(done)] {
       if (containerd_.absent) return done(kAbsent);
       containerd_.call(process_, kContainerdLatency, worker::Containerd::kTaskTime, ok_status,
                        [done](const Status& status) { done(status ? kAnswered : kFailed); });
-    });
+    }));
   }
   // As with the real probe, a full disk counts as an answer.
   void probe_disk(Done done) override {
-    process_.work(Work::kSync, [this, done = std::move(done)] {
+    process_.work(Work::kSync, lifetime_.guard([this, done = std::move(done)] {
       disk_.submit(process_, kFileLatency, [done] { done(worker::ProbeAnswer::kAnswered); });
-    });
+    }));
   }
   void echo(std::function<void()> done) override {
     process_.post(Process::Thread::kPool, std::move(done));
@@ -113,6 +114,7 @@ class FakeProbes final : public worker::HostProbes {
   Containerd& containerd_;
   Device& disk_;
   Process& process_;
+  Lifetime lifetime_;
 };
 
 }  // namespace

@@ -88,11 +88,12 @@ class ManagerEnd final : public manager::SessionStream,
 // It moves the messages for a worker's stream, or for one that a follower forwards.
 class ClientEnd {
  public:
-  ClientEnd(Network& network, Process& process, HostIndex manager,
+  ClientEnd(Network& network, Process& process, const HostPort& manager,
             const manager::SessionRequest& request)
       : network_(network),
         process_(process.shared_from_this()),
-        manager_host_(manager),
+        address_(manager),
+        manager_host_(network.owner_of(manager.ip)),
         request_(request) {}
   virtual ~ClientEnd() = default;
 
@@ -137,6 +138,7 @@ class ClientEnd {
 
   Network& network_;
   std::shared_ptr<Process> process_;
+  const HostPort address_;
   const HostIndex manager_host_;
   manager::SessionRequest request_;
   std::shared_ptr<Connection> connection_;
@@ -153,7 +155,7 @@ template <typename Stream>
 class ClientStream : public Stream, public ClientEnd {
  public:
   template <typename Argument>
-  ClientStream(Argument& argument, Network& network, Process& process, HostIndex server,
+  ClientStream(Argument& argument, Network& network, Process& process, const HostPort& server,
                const manager::SessionRequest& request)
       : Stream(argument), ClientEnd(network, process, server, request) {}
 
@@ -240,7 +242,7 @@ void ManagerEnd::progress() {
 }
 
 void ClientEnd::dial() {
-  connection_ = Connection::dial(network_, *process_, manager_host_, kClusterPort);
+  connection_ = Connection::dial(network_, *process_, address_, kClusterPort);
   connection_->on_closed(Connection::Side::kClient, [end = self()] {
     post_to(end, &ClientEnd::ended, grpc::Status(grpc::UNAVAILABLE, "Connection reset"), "");
   });
@@ -263,7 +265,7 @@ void ClientEnd::accept() {
     Process::charge(Work::kConnection);
     if (is_first_contact(process_, sockets.process)) Process::charge(Work::kHandshake);
     request_.caller = network_.host(process_->host()).certificate;
-    request_.source = address_of(process_->host());
+    request_.source = network_.address_of(process_->host());
     sockets.dispatcher->accept(request_, [&](ManagerEnd::Events events) {
       manager_ =
           std::make_shared<ManagerEnd>(*sockets.process, std::move(events), connection_, end);
@@ -303,14 +305,14 @@ void ClientEnd::progress() {
 }  // namespace
 
 std::shared_ptr<worker::Stream> make_fake_stream(Network& network, Process& worker,
-                                                 HostIndex manager,
+                                                 const HostPort& manager,
                                                  const std::optional<HostPort>& unreachable) {
   const manager::SessionRequest request{.unreachable = unreachable};
   return std::make_shared<WorkerEnd>(worker.strand(), network, worker, manager, request);
 }
 
 std::shared_ptr<manager::LeaderStream> make_forwarded_stream(Network& network, Process& follower,
-                                                             HostIndex leader,
+                                                             const HostPort& leader,
                                                              const manager::ForwardedNode& from) {
   const manager::LeaderStream::Post post = [&follower](std::function<void()> job) {
     follower.strand().post(std::move(job));

@@ -10,10 +10,10 @@
 namespace shoal::cluster_sim {
 
 std::shared_ptr<worker::Stream> make_fake_stream(Network& network, Process& worker,
-                                                 HostIndex manager,
+                                                 const HostPort& manager,
                                                  const std::optional<HostPort>& unreachable);
 std::shared_ptr<manager::LeaderStream> make_forwarded_stream(Network& network, Process& follower,
-                                                             HostIndex leader,
+                                                             const HostPort& leader,
                                                              const manager::ForwardedNode& from);
 
 // Charges the running job for sending or receiving one gRPC message.

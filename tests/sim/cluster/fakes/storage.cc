@@ -108,11 +108,12 @@ std::optional<worker::CachedCluster> WorkerFiles::load_cache() const {
 }
 
 void WorkerDisk::write(Job change, Done done) {
-  process_.work(Work::kFileWrite, [this, change = std::move(change), done = std::move(done)] {
-    const Status written = disk_.check_room();
-    if (written) change();
-    process_.post(std::bind_front(done, written));
-  });
+  process_.work(Work::kFileWrite,
+                lifetime_.guard([this, change = std::move(change), done = std::move(done)] {
+                  const Status written = disk_.check_room();
+                  if (written) change();
+                  process_.post(lifetime_.guard(std::bind_front(done, written)));
+                }));
 }
 
 void WorkerDisk::write_cache(bool appends, Job change, Done done) {
@@ -122,8 +123,9 @@ void WorkerDisk::write_cache(bool appends, Job change, Done done) {
     if (log_is_whole_) change();
     done(disk_.check_room());
   };
-  process_.work(Work::kFileWrite,
-                [this, complete] { disk_.submit(process_, kSyncLatency, complete); });
+  process_.work(Work::kFileWrite, [this, complete] {
+    disk_.submit(process_, kSyncLatency, lifetime_.guard(complete));
+  });
 }
 
 // Call it before the endpoint's record changes. A daemon removes a record that is empty.
@@ -159,11 +161,11 @@ void WorkerDisk::save_endpoint(worker::Attachment attachment, Done done) {
 
 // A removal needs no room on the disk.
 void WorkerDisk::forget_endpoint(const EndpointId& id, Done done) {
-  process_.work(Work::kFileWrite, [this, id, done = std::move(done)] {
+  process_.work(Work::kFileWrite, lifetime_.guard([this, id, done = std::move(done)] {
     remember_endpoint(id);
     files_.records.attachments.erase(id);
-    process_.post(std::bind_front(done, ok_status()));
-  });
+    process_.post(lifetime_.guard(std::bind_front(done, ok_status())));
+  }));
 }
 
 void WorkerDisk::save_epoch(uint64_t epoch, Done done) {

@@ -12,6 +12,7 @@
 #include "tests/fakes/raft_fakes.h"
 #include "tests/sim/cluster/fakes/device.h"
 #include "tests/sim/cluster/fakes/page_cache.h"
+#include "tests/sim/cluster/fakes/state_files.h"
 #include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
 #include "worker/session/wire.h"
@@ -25,6 +26,9 @@ struct ManagerFiles {
   // The tables hold the state of the last snapshot. A restart replays the rest of the log.
   std::vector<manager::Object> tables;
   raft::Index tables_index = 0;
+  StateFiles::Contents small_files;
+  std::string data_key;    // Each new state has another one.
+  std::string unlock_key;  // It is empty unless the state is locked.
 };
 
 struct WorkerFiles {
@@ -112,6 +116,8 @@ class WorkerDisk final : public worker::Disk {
                     Done done) override;
   void log_cluster_changes(std::vector<worker::Assignments> changes, Done done) override;
   Status save_generation(const worker::GenerationFence::Record& record);
+  // The writes that are under way are lost.
+  void stop() { lifetime_.end(); }
 
  private:
   void write(Job change, Done done);
@@ -124,6 +130,7 @@ class WorkerDisk final : public worker::Disk {
   Device& disk_;
   Process& process_;
   bool log_is_whole_ = false;  // The cache's log can be continued.
+  Lifetime lifetime_;
 };
 
 }  // namespace shoal::cluster_sim

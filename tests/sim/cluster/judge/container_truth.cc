@@ -41,7 +41,11 @@ void ContainerTruth::acquit(const Standalone& container) {
 bool ContainerTruth::is_in_doubt(const ContainerFacts& facts) const {
   const Standalone& container = *facts.asked;
   const Period& ailment = ailing(container.host);
-  if (truth_.host(container.host).node->removed()) return true;
+  const Machine& machine = truth_.cluster().machine(container.host);
+  if (truth_.host(container.host).node->removed() || !machine.identity ||
+      machine.markers.contains(node::membership::File::kLeaving)) {
+    return true;
+  }
   // This policy gives up after a start that fails, and promises nothing for a reboot.
   if (container.policy == Policy::kOnFailure && ailment.holds() && !runs(container)) return true;
   return std::ranges::any_of(container.requests, [&](const ContainerRequest& request) {

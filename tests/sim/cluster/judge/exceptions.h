@@ -22,6 +22,12 @@ enum class Exception : uint8_t {
   kLateStart,
   kRemovedOwner,
   kUninformedLoser,
+  kNewerTask,
+  kNewerNode,
+  kNewerLease,
+  kUnheardAddress,
+  kSplitCluster,
+  kNoKnownAddress,
 };
 
 struct ExceptionRow {
@@ -71,6 +77,24 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "An address has a second owner whose lease was released by force. That owner's host is not "
      "healthy, or has heard neither the managers nor the new owner's host.",
      "A forced disconnect does not wait for the node, which can only act on what it learns."},
+    {"newer-task",
+     "A task that a recovered state lacks or lists otherwise is stopped, or shares a slot that is "
+     "not stable.",
+     "The managers no longer know that anybody asked for it."},
+    {"newer-node", "A node that joined after the backup is no member of the restored cluster.",
+     "Its certificate does not show whether it was removed since."},
+    {"newer-lease",
+     "A container loses a lease that the recovered state lacks, because that state gives its name "
+     "or address to another owner.",
+     "Only one of the two can stay, and the other owner may still run."},
+    {"unheard-address",
+     "A recovered cluster allocates an address in use, of which no node in its reach had heard.",
+     "Allocation must not wait for nodes that may never return."},
+    {"split-cluster", "Former managers have a quorum beside a forced or restored cluster.",
+     "Each side acts for the nodes that follow it, until one yields or the operator chooses."},
+    {"no-known-address",
+     "A member knows the current address of no manager, and of no reachable node with a session.",
+     "It has nobody to ask, until the operator runs `join` on it."},
 });
 
 }  // namespace shoal::cluster_sim

@@ -24,6 +24,53 @@ bool History::apply(uint64_t index, const std::vector<manager::Change>& changes)
   return true;
 }
 
+void History::recover(const manager::Store& store) {
+  generation_ = store.cluster()->generation;
+  index_ = store.applied_index();
+  last_recovery_ = world_.now();
+  verdicts_.saw("a cluster is recovered");
+  if (store.cluster()->gossip_keys != gossip_keys_) last_removal_ = world_.now();
+  for (auto& [id, task] : tasks_) {
+    const manager::Task* const kept = store.task(id);
+    if (kept == nullptr && task.deleted) continue;
+    task.rewound |= kept == nullptr || task.deleted || kept->desired != task.stored.desired ||
+                    kept->node_id != task.stored.node_id;
+    if (kept == nullptr) note(task.stored, true);
+  }
+  for (const auto& [id, service] : services_) {
+    if (store.service(id) == nullptr && !service.removed) note(service.stored, true);
+  }
+  for (auto& [id, node] : nodes_) {
+    if (store.node(id) != nullptr || !node.member.holds()) continue;
+    note(node.stored, true);
+    node.rewound = true;
+    verdicts_.excuse(Exception::kNewerNode);
+  }
+  const auto before = std::exchange(endpoints_, {});
+  for (const manager::Object& each : store.objects()) {
+    std::visit([this](const auto& object) { this->note(object, false); }, each);
+  }
+  for (const auto& [id, endpoint] : before) {
+    if (!endpoints_.contains(id)) rewound_endpoints_.insert(id);
+  }
+  for (const auto& [id, endpoint] : endpoints_) {
+    if (!before.contains(id)) rewound_endpoints_.insert(id);
+  }
+}
+
+void History::apply_astray(const std::vector<manager::Change>& changes) {
+  for (const manager::Change& change : changes) {
+    const auto* const endpoint = std::get_if<manager::Endpoint>(&change.object);
+    if (endpoint != nullptr && !endpoints_.contains(endpoint->id)) {
+      rewound_endpoints_.insert(endpoint->id);
+    }
+    const auto* const task = std::get_if<manager::Task>(&change.object);
+    if (task == nullptr || (tasks_.contains(task->id) && !tasks_.at(task->id).astray)) continue;
+    note(*task, true);
+    tasks_.at(task->id).rewound = tasks_.at(task->id).astray = true;
+  }
+}
+
 const TaskFacts* History::successor_of(const TaskFacts& task) const {
   const auto slot = started_.find(task.slot);
   if (slot == started_.end() || slot->second.back() == &task) return nullptr;
@@ -66,6 +113,7 @@ void History::note(const manager::Task& task, bool removed) {
   TaskFacts& facts = entry->second;
   if (is_new) facts.created = now;
   facts.stored = task;
+  facts.deleted = removed;
   facts.slot = {task.service_id, task.slot, task.slot == 0 ? task.node_id : NodeId()};
   ServiceFacts& service = services_[task.service_id];
   if (world_.tracing() && !removed) {
@@ -84,7 +132,7 @@ void History::note(const manager::Task& task, bool removed) {
     facts.told_to_stop = std::min(facts.told_to_stop, now);
     return;
   }
-  if (!facts.wanted()) verdicts_.saw("an eviction is undone");
+  if (!facts.wanted() && !facts.rewound) verdicts_.saw("an eviction is undone");
   facts.told_to_stop = Instant::max();
   facts.reported = task.status.state == TaskState::kRunning;
   if (placed && facts.told_to_start == Instant::max()) note_placement(facts);
@@ -125,6 +173,7 @@ void History::note(const manager::Node& node, bool removed) {
   if (removed || (facts.member.holds() && node.spec != facts.stored.spec)) facts.changed = now;
   if (removed) last_removal_ = now;
   facts.member.set(!removed, now);
+  facts.rewound = false;
   facts.down.set(down, now);
   facts.held.set(manager::is_held(node), now);
   facts.drained.set(node.spec.availability == manager::Availability::kDrain, now);
@@ -145,6 +194,7 @@ void History::note(const manager::Network& network, bool /*removed*/) {
 }
 
 void History::note(const manager::Cluster& cluster, bool /*removed*/) {
+  gossip_keys_ = cluster.gossip_keys;
   eviction_hold_ = cluster.settings.eviction_hold.value_or(manager::kDefaultEvictionHold);
 }
 

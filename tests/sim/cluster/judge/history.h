@@ -8,6 +8,7 @@
 #include <tuple>
 #include <vector>
 
+#include "manager/store/store.h"
 #include "model/command.h"
 #include "tests/sim/cluster/judge/verdicts.h"
 
@@ -39,6 +40,9 @@ struct TaskFacts {
   Instant told_to_stop = Instant::max();
   bool reported = false;  // The managers knew that it ran when they told it to stop.
   bool extra = false;     // It was told to start beside a wanted task on a down node.
+  bool deleted = false;
+  bool rewound = false;  // A recovered state lacks it, or has an earlier decision about it.
+  bool astray = false;   // Former managers started it after a recovery.
   // Its replica left these nodes during a hold, and they were still away when it was placed.
   std::set<NodeId> stands_in_for;
 
@@ -64,6 +68,7 @@ struct NodeFacts {
   Period down;
   Period held;
   Period drained;
+  bool rewound = false;  // It is no member because a recovered state lacks it.
 
   bool removed() const { return member.began != kLongAgo && !member.holds(); }
 };
@@ -74,7 +79,15 @@ class History {
 
   // Returns false if another manager has applied the entry before.
   bool apply(uint64_t index, const std::vector<manager::Change>& changes);
+  // Continues from the first state of a forced or restored cluster.
+  void recover(const manager::Store& store);
+  // Takes note of the tasks and endpoints that the managers of an earlier generation still create.
+  void apply_astray(const std::vector<manager::Change>& changes);
 
+  uint64_t generation() const { return generation_; }
+  Instant last_recovery() const { return last_recovery_; }
+  // Whether a recovered state lacked the endpoint, or had it although it was already released.
+  bool is_rewound(const EndpointId& id) const { return rewound_endpoints_.contains(id); }
   uint64_t index() const { return index_; }
   const std::map<manager::ServiceId, ServiceFacts>& services() const { return services_; }
   const TaskFacts& task(const manager::TaskId& id) const { return tasks_.at(id); }
@@ -90,7 +103,7 @@ class History {
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
   const std::string& network_name(const NetworkId& network) const { return names_.at(network); }
-  Instant last_removal() const { return last_removal_; }  // of a node
+  Instant last_removal() const { return last_removal_; }  // of a node, or of gossip keys
   Duration eviction_hold() const { return eviction_hold_; }
 
  private:
@@ -105,7 +118,11 @@ class History {
 
   World& world_;
   Verdicts& verdicts_;
+  uint64_t generation_ = 0;
   uint64_t index_ = 0;
+  Instant last_recovery_ = kLongAgo;
+  std::set<EndpointId> rewound_endpoints_;
+  manager::GossipKeyRing gossip_keys_;
   std::map<manager::TaskId, TaskFacts> tasks_;
   std::map<SlotId, std::vector<const TaskFacts*>> started_;
   std::map<SlotId, std::map<NodeId, Instant>> left_during_hold_;

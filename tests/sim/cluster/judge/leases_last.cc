@@ -42,6 +42,12 @@ bool LeasesLast::is_free_for(const ContainerFacts& facts, const NetworkId& netwo
 
 void LeasesLast::released(const ContainerFacts& facts, const manager::Endpoint& lease) {
   Past& past = past_of(facts, lease.network_id);
+  // A restore has brought back a lease that the container had given up.
+  const auto kept = facts.kept.find(lease.network_id);
+  if (truth_.history().is_rewound(lease.id) &&
+      (kept == facts.kept.end() || kept->second.id != lease.id)) {
+    return;
+  }
   if (!was_forced(lease)) {
     past.released = truth_.now();
     return;
@@ -95,6 +101,26 @@ void LeasesLast::applied(const std::vector<manager::Change>& changes) {
   }
 }
 
+void LeasesLast::recovered() {
+  const auto& leases = truth_.history().endpoints();
+  for (const auto& [id, facts] : containers_.all()) {
+    if (!facts.due.holds()) continue;
+    for (const auto& [network, kept] : facts.kept) {
+      if (leases.contains(kept.id)) continue;
+      verdicts_.saw("a lease is newer than the backup");
+      const auto is_rival = [&, &own = facts, &interface = kept](const auto& each) {
+        const manager::Endpoint& lease = each.second;
+        return lease.network_id == interface.network && containers_.owner_of(lease) != &own &&
+               (lease.addresses.front() == interface.addresses.front() ||
+                own.asked->names.contains(lease.spec.name));
+      };
+      if (std::ranges::none_of(leases, is_rival)) continue;
+      verdicts_.excuse(Exception::kNewerLease);
+      containers_.acquit(*facts.asked);
+    }
+  }
+}
+
 void LeasesLast::starting(HostIndex host, const Container& container) {
   const std::string& id = container.record.container.id();
   const ContainerFacts& facts = containers_.all().at(id);
@@ -113,8 +139,9 @@ void LeasesLast::starting(HostIndex host, const Container& container) {
   }
   const Instant informed = std::max({own.node->member.ended, own.changed, own.cut_off.ended,
                                      truth_.quorum().began, truth_.heavy_loss().ended});
-  if (own.node->removed() && own.ailment.empty() && truth_.trouble_of_managers().empty() &&
-      informed <= truth_.now() - kTimeToLearn && !containers_.interfaces(*facts.asked).empty()) {
+  if (own.node->removed() && !own.node->rewound && own.ailment.empty() &&
+      truth_.trouble_of_managers().empty() && informed <= truth_.now() - kTimeToLearn &&
+      !containers_.interfaces(*facts.asked).empty()) {
     verdicts_.violation("lease/used-after-removal",
                         id + " starts on an overlay of the removed node " + host_name(host));
   }
@@ -184,8 +211,7 @@ void LeasesLast::check_left_over(const ContainerFacts& facts, const manager::End
       !truth_.trouble_of_managers().empty()) {
     return;
   }
-  const auto exception =
-      truth_.heavy_loss().holds() ? std::optional(Exception::kHeavyLoss) : std::nullopt;
+  const auto exception = truth_.disorder();
   if (!left_over_.overdue(lease.id, host.changed, kReleaseLimit, exception)) return;
   verdicts_.violation(stored != nullptr ? "lease/held-while-stopped" : "lease/held-after-removal",
                       container.id + " still holds " + lease.addresses.front().ip.str());

@@ -26,6 +26,7 @@ class LeasesLast {
         left_over_(verdicts) {}
 
   void applied(const std::vector<manager::Change>& changes);
+  void recovered();
   void starting(HostIndex host, const Container& container);
   void check();
 

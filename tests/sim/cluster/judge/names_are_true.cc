@@ -31,7 +31,8 @@ void NamesAreTrue::check_stranger(const Answer& answer, const NetworkId& network
   if (interface == nullptr) return;
   const Standalone* const receiver = containers_.owner_of(host, *interface);
   if (receiver != nullptr && receiver->names.contains(name)) return;
-  if (!strangers_.overdue(answer, containers_.ailing(own).ended, kStrangerLimit, std::nullopt))
+  if (!strangers_.overdue(answer, containers_.ailing(own).ended, kStrangerLimit,
+                          truth_.excuse_for(address)))
     return;
   verdicts_.violation("name/leads-to-a-stranger", "on " + host_name(own) + ", " + name +
                                                       " leads to " + interface->name + " on " +
@@ -63,7 +64,7 @@ void NamesAreTrue::check_stale(const Answer& answer, const Claim& claim) {
     if (!host.ailment.empty()) exception = Exception::kUnobservedExit;
     if (truth_.are_strangers(own, owner->host)) exception = Exception::kOutdatedKeys;
   }
-  if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
+  if (truth_.disorder()) exception = truth_.disorder();
   if (!stale_.overdue(answer, event, kStaleLimit, exception)) return;
   const Standalone& last = *claim.owners.back();
   verdicts_.violation("name/outlives-its-container/" + truth_.trouble_between(own, last.host),

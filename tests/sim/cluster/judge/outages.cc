@@ -9,7 +9,7 @@ namespace shoal::cluster_sim::judge {
 
 bool Outages::gets_traffic(const Life& life) const {
   const HostTruth& own = truth_.host(life.host);
-  if (!life.serves || own.node->removed()) return false;
+  if (!life.serves || life.node->removed()) return false;
   const manager::Task& task = life.task->stored;
   for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
     if (!truth_.host(host).healthy() || truth_.host(host).cut_off.holds()) continue;
@@ -40,7 +40,7 @@ Outage::Cause Outages::cause_of(const Life& life) const {
   const TaskFacts& task = *life.task;
   if (task.wanted() || life.died) return kDeath;
   const ServiceFacts& service = truth_.history().service_of(task);
-  const NodeFacts& node = *truth_.host(life.host).node;
+  const NodeFacts& node = *life.node;
   if (node.removed()) return kDeath;
   if (task.stored.desired == manager::TaskState::kRemove && service.shrunk >= task.created) {
     return kScaleDown;
@@ -118,7 +118,7 @@ Duration Outages::configured_delay(const Outage& outage) const {
 
 std::optional<Exception> Outages::exception_for(const Outage& outage) const {
   const ServiceFacts& service = *outage.service;
-  if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
+  if (truth_.disorder()) return truth_.disorder();
   if (truth_.lacks_image(service) || truth_.exits_by_itself(service))
     return Exception::kBrokenImage;
   size_t unobserved = 0;

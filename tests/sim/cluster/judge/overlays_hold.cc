@@ -52,7 +52,7 @@ void OverlaysHold::compare(const Client& client, HostIndex host) {
     }
     std::optional<Exception> exception;
     if (truth_.are_strangers(client.host, host)) exception = Exception::kOutdatedKeys;
-    if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
+    if (truth_.disorder()) exception = truth_.disorder();
     const Instant event = std::max(truth_.host(client.host).changed, truth_.host(host).changed);
     if (!pairs_.overdue({client.host, id}, event, kOverlayLimit, exception)) continue;
     const Ip& address = endpoint.addresses.front().ip;
@@ -89,8 +89,7 @@ void OverlaysHold::check_removal(HostIndex peer, HostIndex removed) {
   bool route = false;
   for (const worker::RemoteEndpoint& remote : own.kernel.remote) route |= remote.node == node;
   if (!key && !route) return;
-  const auto exception =
-      truth_.heavy_loss().holds() ? std::optional(Exception::kHeavyLoss) : std::nullopt;
+  const auto exception = truth_.disorder();
   if (!removals_.overdue({peer, removed}, truth_.host(peer).changed, kOverlayLimit, exception))
     return;
   const std::string kept = key ? "key" : "route";
@@ -104,7 +103,7 @@ std::optional<Exception> OverlaysHold::excuse_for(HostIndex host, const Endpoint
   const HostTruth& own = truth_.host(host);
   if (own.node->removed()) return Exception::kRemovedOwner;
   if (truth_.history().endpoints().contains(id)) return std::nullopt;
-  if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
+  if (truth_.disorder()) return truth_.disorder();
   const bool hears = truth_.host(rival).healthy() && truth_.reaches(host, rival) &&
                      !truth_.are_strangers(host, rival);
   const bool informed = hears || own.managed.age(truth_.now()) >= kTimeToLearn;
@@ -120,7 +119,8 @@ void OverlaysHold::check_addresses() {
       if (is_first) continue;
       const auto& [first, first_id] = owner->second;
       verdicts_.saw("two leases have one address");
-      std::optional<Exception> exception = excuse_for(host, id, first);
+      std::optional<Exception> exception = truth_.excuse_for(owner->first.second);
+      if (!exception) exception = excuse_for(host, id, first);
       if (!exception) exception = excuse_for(first, first_id, host);
       if (!addresses_.overdue(owner->first, kLongAgo, kOverlayLimit, exception)) continue;
       verdicts_.violation("address/two-endpoints", "endpoints on " + host_name(first) + " and " +

@@ -66,8 +66,7 @@ Unrest unrest_of_service(const Truth& truth, const ServiceFacts& service) {
   const std::string& name = stored.spec.name;
   size_t running = 0;
   for (const Life* life : truth.running()) {
-    if (life->task->stored.service_id != stored.id || truth.host(life->host).node->removed())
-      continue;
+    if (life->task->stored.service_id != stored.id || life->node->removed()) continue;
     ++running;
     if (!life->task->wanted() || !life->task->reported) {
       return Violation{"task-unknown", "the managers do not know that " + life->name + " runs"};

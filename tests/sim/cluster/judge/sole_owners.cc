@@ -11,14 +11,23 @@ void SoleOwners::applied(const std::vector<manager::Change>& changes) {
     const auto* const endpoint = std::get_if<manager::Endpoint>(&change.object);
     if (endpoint == nullptr) continue;
     for (const Prefix& address : endpoint->addresses) {
-      const auto owner =
-          owners_.try_emplace({endpoint->network_id, address.ip}, endpoint->id).first;
+      const auto [owner, is_new] =
+          owners_.try_emplace({endpoint->network_id, address.ip}, endpoint->id);
+      if (is_new) truth_.allocated(*endpoint);
       if (owner->second != endpoint->id) {
         verdicts_.violation("address/in-the-store",
                             "the store gives " + address.ip.str() + " to two endpoints");
       }
       if (change.removed) owners_.erase(owner);
     }
+  }
+}
+
+void SoleOwners::recovered() {
+  owners_.clear();
+  for (const auto& [id, endpoint] : truth_.history().endpoints()) {
+    for (const Prefix& address : endpoint.addresses)
+      owners_[{endpoint.network_id, address.ip}] = id;
   }
 }
 
@@ -33,8 +42,15 @@ void SoleOwners::starting(const Life& life) {
 }
 
 void SoleOwners::share_address(const Life& old, const Life& young) {
-  if (truth_.host(old.host).node->removed() != truth_.host(young.host).node->removed()) {
+  if (old.task->astray || young.task->astray) return verdicts_.excuse(Exception::kSplitCluster);
+  if (old.node->removed() != young.node->removed()) {
     return verdicts_.excuse(Exception::kRemovedOwner);
+  }
+  for (const Ip& address : young.addresses) {
+    const std::optional<Exception> exception = truth_.excuse_for(address);
+    if (exception && std::ranges::count(old.addresses, address) > 0) {
+      return verdicts_.excuse(*exception);
+    }
   }
   verdicts_.violation("address/two-containers", "two running containers have one address: " +
                                                     old.name + " and " + young.name);
@@ -44,9 +60,11 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
   const ServiceFacts& service = truth_.history().service_of(*young.task);
   if (service.ever_start_first) return;
   const std::string text = "a stop-first slot runs twice: " + old.name + " and " + young.name;
+  if (old.task->astray || young.task->astray) return verdicts_.excuse(Exception::kSplitCluster);
   if (has_stable_slots(service.stored.spec)) return verdicts_.violation("slot/stable", text);
+  if (old.task->rewound || young.task->rewound) return verdicts_.excuse(Exception::kNewerTask);
   const auto was_lost = [this](const Life& life) {
-    const NodeFacts& node = *truth_.host(life.host).node;
+    const NodeFacts& node = *life.node;
     return node.removed() || node.down.ended >= life.task->created;
   };
   if (old.host != young.host) {

@@ -13,16 +13,17 @@ namespace shoal::cluster_sim::judge {
 
 class SoleOwners {
  public:
-  SoleOwners(const Truth& truth, Verdicts& verdicts) : truth_(truth), verdicts_(verdicts) {}
+  SoleOwners(Truth& truth, Verdicts& verdicts) : truth_(truth), verdicts_(verdicts) {}
 
   void applied(const std::vector<manager::Change>& changes);
+  void recovered();
   void starting(const Life& life);
 
  private:
   void share_address(const Life& old, const Life& young);
   void share_slot(const Life& old, const Life& young);
 
-  const Truth& truth_;
+  Truth& truth_;
   Verdicts& verdicts_;
   std::map<std::pair<NetworkId, Ip>, EndpointId> owners_;
 };

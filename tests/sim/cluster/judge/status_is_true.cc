@@ -18,8 +18,7 @@ bool StatusIsTrue::is_warned_of(const Life& life, const ManagerDaemon& leader) c
   const auto names_job = [&job](const HealthWarning& warning) {
     return warning.code == "job-state-unknown" && warning.cause.find(job) != std::string::npos;
   };
-  if (truth_.host(life.host).node->down.holds() &&
-      std::ranges::any_of(leader.process().warnings(), names_job)) {
+  if (life.node->down.holds() && std::ranges::any_of(leader.process().warnings(), names_job)) {
     return true;
   }
   const auto says_unknown = [&](const HealthWarning& warning) {
@@ -29,7 +28,7 @@ bool StatusIsTrue::is_warned_of(const Life& life, const ManagerDaemon& leader) c
     return (code == "containerd-hung" || code == "containerd-unreachable") &&
            !truth_.rebooted_since(life);
   };
-  return std::ranges::any_of(leader.health_of(truth_.host(life.host).node->stored), says_unknown);
+  return std::ranges::any_of(leader.health_of(life.node->stored), says_unknown);
 }
 
 void StatusIsTrue::check(const ServiceFacts& service, const ManagerDaemon& leader) {
@@ -53,7 +52,7 @@ void StatusIsTrue::check(const ServiceFacts& service, const ManagerDaemon& leade
     std::optional<Exception> exception;
     // Any other cause of an unobserved exit can itself be observed, and calls for a warning.
     if (host.ailment == "daemon-starved") exception = Exception::kUnobservedExit;
-    if (truth_.heavy_loss().holds()) exception = Exception::kHeavyLoss;
+    if (truth_.disorder()) exception = truth_.disorder();
     const Instant event = std::max(host.changed, truth_.quorum().began);
     if (!clocks_.overdue(life->task->stored.id, event, kStatusLimit, exception)) continue;
     verdicts_.violation(

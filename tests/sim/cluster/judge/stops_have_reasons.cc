@@ -55,7 +55,7 @@ void StopsHaveReasons::applied(const std::vector<manager::Change>& changes) {
 const char* StopsHaveReasons::plain_reason(const Life& life) const {
   const TaskFacts& task = *life.task;
   const ServiceFacts& service = truth_.history().service_of(task);
-  const NodeFacts& node = *truth_.host(life.host).node;
+  const NodeFacts& node = *life.node;
   if (task.wanted()) return nullptr;
   if (task.stored.revision != service.stored.revision || service.revised > task.created)
     return "an update";
@@ -84,7 +84,12 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
     verdicts_.violation("stop/" + circumstance,
                         "a serving task is stopped without a reason: " + life.name);
   };
+  if (task.astray) return verdicts_.excuse(Exception::kSplitCluster);
+  if (task.rewound && task.deleted) return verdicts_.excuse(Exception::kNewerTask);
   if (const char* const reason = plain_reason(life)) return accept(reason);
+  if (truth_.split().ended >= truth_.now() - kAftermath) {
+    return verdicts_.excuse(Exception::kSplitCluster);
+  }
 
   const HostTruth& host = truth_.host(life.host);
   const bool troubled = !host.healthy() || host.changed + kAftermath >= truth_.now();

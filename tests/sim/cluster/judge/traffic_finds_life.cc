@@ -43,7 +43,7 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
                                                          Delivery delivery) const {
   const HostIndex own = attempt.client.host;
   const HostTruth& host = truth_.host(target.host);
-  if (truth_.heavy_loss().holds()) return Exception::kHeavyLoss;
+  if (truth_.disorder()) return truth_.disorder();
   if (truth_.are_strangers(own, target.host) || truth_.are_strangers(own, attempt.alive.host)) {
     return Exception::kOutdatedKeys;
   }
@@ -134,7 +134,7 @@ void TrafficFindsLife::send(const Attempt& attempt) {
 void TrafficFindsLife::check() {
   std::map<manager::ServiceId, std::vector<const Life*>> serving;
   for (const Life* life : truth_.running()) {
-    if (life->serves && !truth_.host(life->host).node->removed())
+    if (life->serves && !life->node->removed())
       serving[life->task->stored.service_id].push_back(life);
   }
   std::map<Way, uint64_t> sent;

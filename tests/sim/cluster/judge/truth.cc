@@ -60,10 +60,41 @@ std::string first_of(std::initializer_list<std::string> circumstances) {
 Truth::Truth(Cluster& cluster, History& history)
     : cluster_(cluster), history_(history), hosts_(cluster.size()) {
   for (HostIndex index = 0; index < cluster.size(); ++index) {
-    const NodeId& node = cluster.machine(index).node.id;
-    hosts_[index].node = &history.node(node);
-    indexes_[node] = index;
+    hosts_[index].node = &history.node(cluster.machine(index).node.id);
   }
+}
+
+HostIndex Truth::host_of(const TaskFacts& task) const {
+  const std::optional<HostIndex> host = cluster_.network().host_of(task.stored.node_id);
+  SHOAL_CHECK(host.has_value(), "a task is on a node that no host has been");
+  return *host;
+}
+
+std::optional<Exception> Truth::disorder() const {
+  if (heavy_loss_.holds()) return Exception::kHeavyLoss;
+  return split_.holds() ? std::optional(Exception::kSplitCluster) : std::nullopt;
+}
+
+void Truth::allocated(const manager::Endpoint& endpoint) {
+  if (history_.last_recovery() == kLongAgo || endpoint.addresses.empty()) return;
+  const Ip& address = endpoint.addresses.front().ip;
+  bool used = false;
+  bool heard = false;
+  for (HostIndex index = 0; index < hosts_.size(); ++index) {
+    const KernelTables& kernel = cluster_.machine(index).kernel;
+    const bool has = std::ranges::any_of(kernel.local, [&](const auto& each) {
+      return each.first != endpoint.id && history_.is_rewound(each.first) &&
+             each.second.addresses.front().ip == address;
+    });
+    used |= has;
+    heard |= host(index).managed.holds() && (has || kernel.node_of(endpoint.network_id, address));
+  }
+  if (used && !heard) shared_addresses_[address] = Exception::kUnheardAddress;
+}
+
+std::optional<Exception> Truth::excuse_for(const Ip& address) const {
+  const auto found = shared_addresses_.find(address);
+  return found == shared_addresses_.end() ? std::nullopt : std::optional(found->second);
 }
 
 void Truth::refresh() {
@@ -83,15 +114,23 @@ void Truth::refresh() {
 void Truth::examine(HostIndex index) {
   HostTruth& own = hosts_[index];
   const Machine& machine = cluster_.machine(index);
-  own.powered = cluster_.network().host(index).powered;
+  const Network::Sockets& sockets = cluster_.network().host(index);
+  const NodeFacts* const node = &history_.node(machine.node.id);
+  if (node != own.node || sockets.address != own.address) own.changed = now();
+  own.node = node;
+  own.address = sockets.address;
+  own.has_session = cluster_.has_session(index);
+  own.powered = sockets.powered && (machine.identity || cluster_.worker(index) != nullptr);
   own.port_taken.set(!machine.kernel.taken_ports.empty(), now());
   own.paused.set(machine.cpu.paused, now());
   const std::string_view daemon =
-      !own.powered ? "host-dead"
+      !own.powered ? (sockets.powered ? "node-left" : "host-dead")
                    : daemon_ailment(machine, cluster_.catalogue(index) != nullptr,
                                     own.paused.age(now()) >= kMaxHiccup);
   const std::string_view disk = disk_ailment(machine.disk);
-  const std::string_view kernel = kernel_ailment(machine.kernel);
+  const std::string_view kernel = machine.markers.contains(node::membership::File::kLeaving)
+                                      ? "node-leaves"
+                                      : kernel_ailment(machine.kernel);
   own.daemon_works = daemon.empty();
   own.disk_works = disk.empty();
   own.containerd_works = !machine.containerd.absent && !machine.containerd.device.hung();
@@ -109,33 +148,44 @@ void Truth::examine(HostIndex index) {
 }
 
 bool Truth::can_vote(HostIndex index) const {
-  return host(index).daemon_works && host(index).disk_works && cluster_.manager(index) != nullptr;
+  const ManagerDaemon* const manager = cluster_.manager(index);
+  return host(index).daemon_works && host(index).disk_works && manager != nullptr &&
+         manager->generation().value_or(history_.generation()) == history_.generation();
 }
 
 void Truth::find_quorum() {
   std::optional<HostIndex> leader;
   if (const ManagerDaemon* const lead = cluster_.leader()) {
     const raft::RaftStatus status = lead->raft_status();
-    if (status.term > term_) elections_.push_back(now());
-    if (status.term >= term_) {
-      term_ = status.term;
+    const std::pair term(history_.generation(), status.term);
+    if (term > term_) elections_.push_back(now());
+    if (term >= term_) {
+      term_ = term;
       leader = lead->process().host();
       voters_.clear();
       for (const raft::MemberStatus& each : status.members) {
-        const auto voter = cluster_.network().host_at(HostPort::parse(each.member.address)->ip);
-        if (voter && !each.member.learner) voters_.push_back(*voter);
+        if (!each.member.learner) voters_.push_back(each.member.id);
       }
     }
   }
-  const auto has_majority = [this](HostIndex candidate) {
+  std::vector<HostIndex> voters;
+  bool split = false;
+  for (HostIndex index = 0; index < hosts_.size(); ++index) {
+    const raft::RaftId id = cluster_.machine(index).manager_files.raft_id;
+    if (std::ranges::count(voters_, id) > 0) voters.push_back(index);
+    const ManagerDaemon* const each = cluster_.manager(index);
+    split |= each != nullptr && each->is_leader() && each->generation() < history_.generation();
+  }
+  split_.set(split, now());
+  const auto has_majority = [&](HostIndex candidate) {
     const auto follows = [&](HostIndex voter) {
       return can_vote(voter) && passes(candidate, voter, kClusterPort);
     };
-    return 2 * std::ranges::count_if(voters_, follows) > std::ssize(voters_);
+    return 2 * std::ranges::count_if(voters, follows) > std::ssize(voters_);
   };
   const auto electable = std::ranges::find_if(
-      voters_, [&](HostIndex each) { return can_vote(each) && has_majority(each); });
-  quorum_.set(electable != voters_.end(), now());
+      voters, [&](HostIndex each) { return can_vote(each) && has_majority(each); });
+  quorum_.set(electable != voters.end(), now());
   hub_ = quorum_.holds() && !(leader && has_majority(*leader)) ? *electable : leader;
   leaderless_.set(quorum_.holds() && hub_ != leader, now());
 }
@@ -170,9 +220,28 @@ bool Truth::has_witness(HostIndex index, HostIndex hub) const {
   return false;
 }
 
+// A host knows the nodes of its last assignments, and the managers that it was ever told of.
+bool Truth::knows_a_way(HostIndex index) const {
+  if (host(index).has_session || !host(index).daemon_works) return true;
+  worker::Assembly& own = cluster_.worker(index)->assembly();
+  const auto leads_on = [&](const HostPort& address) {
+    const std::optional<HostIndex> other = cluster_.network().host_at(address.ip);
+    return other && can_vote(*other) && passes(index, *other, kClusterPort);
+  };
+  if (can_vote(index) || std::ranges::any_of(own.session().managers(), leads_on)) return true;
+  return std::ranges::any_of(own.worker().catalogue().nodes(), [&](const auto& each) {
+    const std::optional<HostPort>& address = each.second.addresses.gossip;
+    const auto other = address ? cluster_.network().host_at(address->ip) : std::nullopt;
+    return other && host(*other).has_session && host(*other).programs &&
+           host(*other).node->stored.id == each.first && passes(index, *other, kGossipPort);
+  });
+}
+
 void Truth::locate(HostIndex index, HostIndex hub) {
   HostTruth& own = hosts_[index];
-  const Contact contact = contact_of(index, hub);
+  Contact contact = contact_of(index, hub);
+  own.stranded = contact <= Contact::kFollowers && !knows_a_way(index);
+  if (own.stranded) contact = Contact::kFaint;
   // An election changes only which of the managers is the leader.
   if (std::max(contact, Contact::kFollowers) != std::max(own.contact, Contact::kFollowers))
     own.changed = now();
@@ -219,6 +288,7 @@ bool Truth::are_strangers(HostIndex a, HostIndex b) const {
 const Life& Truth::starting(HostIndex host, const Container& container) {
   Life& life = lives_.emplace_back(
       Life{.task = &history_.task(container.task),
+           .node = &history_.node(cluster_.machine(host).node.id),
            .host = host,
            .boot = cluster_.machine(host).boots,
            .container = container.record.container.id(),
@@ -251,7 +321,8 @@ void Truth::follow_tasks() {
   for (Life* life : running_) {
     const Container* const container = container_of(*life);
     const bool runs = container != nullptr && container->runs();
-    life->serves = runs && container->serves(now());
+    const HostTruth& own = host(life->host);
+    life->serves = runs && container->serves(now()) && own.powered && own.node == life->node;
     if (!runs) life->ended = now();
     if (life->died || life->stopped || (runs && now() < container->unhealthy_from)) continue;
     life->died = true;

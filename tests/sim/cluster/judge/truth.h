@@ -30,7 +30,10 @@ struct HostTruth {
   const NodeFacts* node = nullptr;
   std::string_view ailment;  // the host's worst fault, as a part of a violation's kind
   std::string ailments;      // all of them
-  bool powered = false;
+  bool powered = false;      // It is also false while the host is in no cluster.
+  bool has_session = false;
+  bool stranded = false;  // It could reach a manager, but knows no address that leads to one.
+  Ip address;
   bool daemon_works = false;  // It runs, and gets enough CPU time.
   bool disk_works = false;
   bool containerd_works = false;
@@ -53,6 +56,7 @@ struct HostTruth {
 // One run of a task's process.
 struct Life {
   const TaskFacts* task = nullptr;
+  const NodeFacts* node = nullptr;  // Its host may have become another node since.
   HostIndex host = 0;
   uint64_t boot = 0;
   std::string container;
@@ -85,7 +89,7 @@ class Truth {
 
   const std::vector<HostTruth>& hosts() const { return hosts_; }
   const HostTruth& host(HostIndex index) const { return hosts_.at(index); }
-  HostIndex host_of(const TaskFacts& task) const { return indexes_.at(task.stored.node_id); }
+  HostIndex host_of(const TaskFacts& task) const;
   // Whether packets of the port pass in both directions.
   bool passes(HostIndex a, HostIndex b, uint16_t port) const;
   // Whether both gossip and the overlay's packets do.
@@ -95,6 +99,14 @@ class Truth {
   // A working manager reaches a majority of working voters. It need not have been elected.
   const Period& quorum() const { return quorum_; }
   const Period& heavy_loss() const { return heavy_loss_; }
+  // A manager of an earlier generation leads.
+  const Period& split() const { return split_; }
+  // Returns the exception for either of these two, while it lasts.
+  std::optional<Exception> disorder() const;
+  // Call it when the managers allocate an address.
+  void allocated(const manager::Endpoint& endpoint);
+  // Returns why a recovery may have given this address a second owner.
+  std::optional<Exception> excuse_for(const Ip& address) const;
   // Whether a node was removed while this one could not ask a manager, as it still cannot.
   bool missed_removal(HostIndex index) const;
   // Whether one of the two has missed a removal or the other's join, and cannot ask a manager.
@@ -132,21 +144,23 @@ class Truth {
   bool can_vote(HostIndex index) const;
   Contact contact_of(HostIndex index, HostIndex hub) const;
   bool has_witness(HostIndex index, HostIndex hub) const;
+  bool knows_a_way(HostIndex index) const;
   void locate(HostIndex index, HostIndex hub);
   void follow_tasks();
   const Container* container_of(const Life& life) const;
 
   Cluster& cluster_;
-  const History& history_;
+  History& history_;
   std::vector<HostTruth> hosts_;
-  std::map<NodeId, HostIndex> indexes_;
-  std::vector<HostIndex> voters_;
-  std::optional<HostIndex> hub_;  // the leader, or else a manager that could be elected
-  raft::Term term_ = 0;
+  std::vector<raft::RaftId> voters_;
+  std::optional<HostIndex> hub_;          // the leader, or else a manager that could be elected
+  std::pair<uint64_t, raft::Term> term_;  // with its generation
   std::vector<Instant> elections_;
   Period quorum_;
   Period leaderless_;
   Period heavy_loss_;
+  Period split_;
+  std::map<Ip, Exception> shared_addresses_;
   std::deque<Life> lives_;
   std::vector<Life*> running_;
   std::map<manager::TaskId, Life*> by_task_;

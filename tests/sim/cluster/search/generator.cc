@@ -6,6 +6,7 @@
 
 #include "tests/sim/cluster/search/container_generator.h"
 #include "tests/sim/cluster/search/dice.h"
+#include "tests/sim/cluster/search/membership_generator.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -54,6 +55,7 @@ class PlanGenerator : private Dice {
     add_containers(seed_, plan_);
     // Path checks are expensive to simulate.
     plan_.path_checks = one_in(8) || std::ranges::any_of(plan_.steps, breaks_paths, &Step::action);
+    add_membership(seed_, plan_);
     std::ranges::stable_sort(plan_.steps, {}, &Step::at);
     uint32_t position = 0;
     for (Step& step : plan_.steps) step.number = ++position;
@@ -68,7 +70,7 @@ class PlanGenerator : private Dice {
   std::vector<Action> choose_actions(bool lasting, uint32_t count) {
     std::vector<Action> weighted;
     for (const ActionInfo& info : all_actions()) {
-      if (is_lasting(info.action) == lasting && !concerns_container(info.action))
+      if (is_lasting(info.action) == lasting && info.action < Action::kRunContainer)
         weighted.insert(weighted.end(), info.weight, info.action);
     }
     std::vector<Action> chosen(count);

@@ -59,6 +59,19 @@ constexpr auto kActions = std::to_array<ActionInfo>({
     {Action::kRenameContainer, "rename", "CONTAINER to box-AMOUNT", 1, 0, 12},
     {Action::kRemoveContainer, "remove", "CONTAINER"},
     {Action::kForceDisconnect, "forced disconnect", "of CONTAINER"},
+    {Action::kLeave, "leave", "on HOST"},
+    {Action::kJoinAgain, "join again", "on HOST"},
+    {Action::kMove, "new address", "of HOST"},
+    {Action::kReplaceManagers, "replace the managers", "by a node other than HOST"},
+    {Action::kBackup, "backup", "of the cluster"},
+    {Action::kDestroyManagers, "lost disks", "on all managers but AMOUNT"},
+    {Action::kDamageManagers, "damaged state", "on all managers but AMOUNT"},
+    {Action::kManagersAway, "absence", "of all managers but AMOUNT"},
+    {Action::kRestore, "restore", "on a free host, or else on HOST"},
+    {Action::kForceNewCluster, "force a new cluster", "on a manager that is left"},
+    {Action::kSettleSplit, "choose a side", "of a split cluster"},
+    {Action::kRemoveLostNodes, "remove the nodes", "that no host is"},
+    {Action::kReleaseSlots, "release the slots", "that wait"},
 });
 
 std::string seconds_text(Duration time) {
@@ -89,6 +102,7 @@ std::string service_text(const PlannedService& service) {
   if (service.rolls_back) text += ", rolls back";
   if (service.health_check) text += ", health check";
   if (!service.restarts) text += ", never restarts";
+  if (service.stops_slowly) text += ", stops slowly";
   return text;
 }
 
@@ -122,7 +136,8 @@ std::string describe(const Step& step) {
   fill_in(text, "SERVICE", service_name(step.service));
   fill_in(text, "CONTAINER", container_name(step.container));
   fill_in(text, "AMOUNT", std::to_string(step.amount));
-  if (is_lasting(step.action))
+  if (step.fails_at != 0) text += ", without power at part " + std::to_string(step.fails_at);
+  if (is_lasting(step.action) || step.lasts != Duration::zero())
     text += step.forever ? ", forever" : ", for " + seconds_text(step.lasts);
   return text;
 }
@@ -134,6 +149,9 @@ std::string describe(const RunPlan& plan) {
   if (plan.encrypted) text += ", encrypted";
   if (plan.loses_unsynced_files) text += ", loses unsynced files";
   if (plan.frequent_snapshots) text += ", frequent snapshots";
+  if (plan.other_ports) text += ", other ports";
+  if (plan.autolock) text += ", autolock";
+  if (plan.init_fails_at != 0) text += ", init fails at part " + std::to_string(plan.init_fails_at);
   for (const Step& step : plan.steps) {
     text += "\n  " + describe(step);
     if (step.action == Action::kRunContainer)

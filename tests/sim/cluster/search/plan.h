@@ -67,6 +67,20 @@ enum class Action : uint8_t {
   kRenameContainer,
   kRemoveContainer,
   kForceDisconnect,
+  // These change who belongs to the cluster, and may take a while.
+  kLeave,
+  kJoinAgain,
+  kMove,
+  kReplaceManagers,
+  kBackup,
+  kDestroyManagers,
+  kDamageManagers,
+  kManagersAway,
+  kRestore,
+  kForceNewCluster,
+  kSettleSplit,
+  kRemoveLostNodes,
+  kReleaseSlots,
 };
 
 struct ActionInfo {
@@ -86,7 +100,10 @@ inline const ActionInfo& info_of(Action action) {
   return all_actions()[static_cast<size_t>(action)];
 }
 inline bool is_lasting(Action action) { return action < Action::kTaskExit; }
-inline bool concerns_container(Action action) { return action >= Action::kRunContainer; }
+inline bool concerns_membership(Action action) { return action >= Action::kLeave; }
+inline bool concerns_container(Action action) {
+  return action >= Action::kRunContainer && !concerns_membership(action);
+}
 
 // A target names a host. The run looks it up when a step first uses it, and later steps with the
 // same target get the same host, even if the leader or the task has moved since.
@@ -112,7 +129,8 @@ struct Step {
   uint32_t service = 0;
   uint32_t container = 0;
   uint32_t amount = 0;
-  uint64_t variant = 0;  // It decides the remaining details, such as the sides of a partition.
+  uint64_t variant = 0;   // It decides the remaining details, such as the sides of a partition.
+  uint32_t fails_at = 0;  // The power fails before this part of the command; 0: never
 
   friend bool operator==(const Step&, const Step&) = default;
 };
@@ -132,6 +150,7 @@ struct PlannedService {
   bool health_check = false;
   bool restarts = true;
   Duration restart_delay{};
+  bool stops_slowly = false;
 
   bool is_job() const { return mode >= Mode::kJob; }
 };
@@ -164,6 +183,9 @@ struct RunPlan {
   bool encrypted = false;
   bool loses_unsynced_files = false;
   bool frequent_snapshots = false;
+  bool other_ports = false;
+  bool autolock = false;
+  uint32_t init_fails_at = 0;            // as in Step
   std::vector<PlannedService> services;  // A service exists once a step has deployed it.
   std::vector<PlannedContainer> containers;
   std::vector<Step> steps;  // in the order of time
