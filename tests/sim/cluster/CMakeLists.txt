@@ -61,9 +61,9 @@ foreach(patch IN LISTS patches)
   target_link_options(${program} PRIVATE LINKER:--allow-multiple-definition)
   set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   add_dependencies(mutants ${program} cluster_sim)
-  # The test passes only if the simulator reports the violation that the patch names.
-  file(STRINGS ${patch} expected REGEX "^Violation: " LIMIT_COUNT 1)
-  string(REPLACE "Violation: " "" expected "${expected}")
+  # The test passes only if the simulator reports each violation that the patch names.
+  file(STRINGS ${patch} expected REGEX "^Violation: ")
+  list(TRANSFORM expected REPLACE "Violation: " "")
   # A patch may name a scenario that shows the bug. Otherwise the random runs have to.
   file(STRINGS ${patch} scenario REGEX "^Scenario: " LIMIT_COUNT 1)
   if(scenario)

@@ -42,8 +42,8 @@ bool ContainerTruth::is_in_doubt(const ContainerFacts& facts) const {
   const Standalone& container = *facts.asked;
   const Period& ailment = ailing(container.host);
   const Machine& machine = truth_.cluster().machine(container.host);
-  if (truth_.host(container.host).node->removed() || !machine.identity ||
-      machine.markers.contains(node::membership::File::kLeaving)) {
+  if (truth_.host(container.host).node != facts.node || facts.node->removed() ||
+      !machine.identity || machine.markers.contains(node::membership::File::kLeaving)) {
     return true;
   }
   // This policy gives up after a start that fails, and promises nothing for a reboot.
@@ -92,6 +92,7 @@ void ContainerTruth::refresh() {
       facts.due.set(!is_in_doubt(facts), now);
     } else if (has_settled(facts)) {
       facts.due.set(true, now);
+      facts.node = truth_.host(container.host).node;
       facts.kept = interfaces(container);
     }
   }

@@ -15,6 +15,7 @@ struct ContainerFacts {
   const Standalone* asked = nullptr;
   Instant started = kLongAgo;  // its latest run
   Instant seen_running = kLongAgo;
+  const NodeFacts* node = nullptr;  // Its host was this node when `due` last began.
   // It has run on all its networks, and only crashes, reboots and `restart` have interrupted it
   // since. It ends whenever a user could not be sure of that, as after a stop that failed.
   Period due;

@@ -207,6 +207,8 @@ void LeasesLast::check_left_over(const ContainerFacts& facts, const manager::End
   const Container* const stored = containers_.stored(container);
   const bool active = stored != nullptr && (stored->runs() || stored->is_listed_as_restarting());
   if (active || std::ranges::any_of(container.requests, &ContainerRequest::is_open)) return;
+  // A node that has left keeps its leases until it is removed.
+  if (lease.node_id != host.node->stored.id) return;
   if (!host.healthy() || host.managed.age(truth_.now()) < kTimeToLearn ||
       !truth_.trouble_of_managers().empty()) {
     return;

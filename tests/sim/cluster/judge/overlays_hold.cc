@@ -135,7 +135,8 @@ void OverlaysHold::check() {
     if (!truth_.host(own).healthy()) continue;
     const std::vector<Client> clients = clients_inside(truth_.cluster(), own);
     for (HostIndex other = 0; other < truth_.hosts().size(); ++other) {
-      if (truth_.host(other).node->removed()) check_removal(own, other);
+      const NodeFacts& node = *truth_.host(other).node;
+      if (node.removed() && !node.rewound) check_removal(own, other);
       if (!truth_.host(other).healthy() || !truth_.reaches(own, other)) continue;
       for (const Client& client : clients) compare(client, other);
     }
