@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The node of a slot's data, which 0.3.0 knew only from its tasks, becomes replicated state."""
+"""The node of a slot's data, which 0.3.0 knew only from its tasks, becomes replicated state.
+A restored cluster does not take the silence of a 0.5.0 node for its report."""
 from releases import BIN, RELEASES
 from lab import main, wait_until
 from slots import SlotsTest
@@ -33,6 +34,29 @@ class SlotsUpgrade(ReleasedLab, SlotsTest):
         self.warning("slot-waiting")
         self.availability("h2", "active")
         wait_until(lambda: self.lab.shoal("h2", "ps", "-q").stdout, "db runs on h2")
+
+
+class RestoreBesideAnOlderNode(ReleasedLab, SlotsTest):
+    RELEASE = RELEASES[4]
+
+    def test_a_stable_slot_waits_until_the_node_is_upgraded(self):
+        self.database("--label", "shoal.stable=true", linger=0)
+        self.shoal("backup", self.files / "backup")
+        self.shoal("service", "update", "--force", "db")
+        former = self.shoal("node", "inspect", "-f", "{{.ID}}", "self").strip()
+        self.upgrade_manager("h1")
+        self.shoal("leave", "--force")
+        self.shoal("restore", self.files / "backup", "--advertise-addr",
+                   self.lab.env("h1")["ADDRESS"])
+        self.shoal("node", "rm", "--force", former)
+        stopped = "h2-opens h2-closes h2-opens h2-closes"
+        self.wait_for_journal(stopped)
+        wait_until(lambda: "may still run" in self.shoal("service", "ps", "--no-trunc", "db"),
+                   "h2 has prepared the next task")
+        self.assertIn("node h2 (older shoald)", self.lab.shoal("h1", "status", check=False).stdout)
+        self.assertEqual(self.journal(), stopped)
+        self.replace_daemon("h2", BIN)
+        self.wait_for_journal(stopped + " h2-opens")
 
 
 if __name__ == "__main__":
