@@ -18,6 +18,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "swarm"))
 from clusters import Lab, containers, run, wait_until  # noqa: E402
 from container_steps import HOSTS  # noqa: E402
 from fault_hosts import CONTAINERD_SOCKET, START_SECONDS, Host, ShoalHost  # noqa: E402
+from own_changes import (COMMANDS, OWN_ADDRESS, OWN_MAC, WITHOUT_LINK, Inside,  # noqa: E402
+                         OwnChange, addresses_of, change_of_link, loss_of_default)
 from probes import PORT, Prober  # noqa: E402
 
 HOST_NAME = "host.docker.internal"
@@ -66,6 +68,8 @@ class Container:
     document: dict = field(default_factory=dict)
     # leases() after the last step. It is empty if the test has started the container since.
     earlier_leases: dict[tuple[str, str], str] = field(default_factory=dict)
+    # What the present process has changed, by network and kind of change.
+    changes: dict[tuple[str, str], OwnChange] = field(default_factory=dict)
 
     def leases(self) -> dict[tuple[str, str], str]:
         """Returns the addresses ("4", "6") and the MAC ("mac") for each network."""
@@ -84,7 +88,7 @@ class Container:
                  if endpoint.get(key)}
         routes = Path(f"/proc/{self.pid}/net/fib_trie").read_text()
         for address in re.findall(r"(\S+)\n\s+/32 host LOCAL", routes):
-            if address not in found.values() and not address.startswith("127."):
+            if address not in (OWN_ADDRESS, *found.values()) and not address.startswith("127."):
                 found["gwbridge", 4] = address
         return found
 
@@ -155,6 +159,8 @@ class Hosts:
                        f"the state of {name} names no process that has ended", pause=0.5)
             if container.pid != old:
                 self.prober.leave(name)
+                container.changes = {}
+                container.options.pop("changed", None)
             if container.pid and name not in self.prober.places:
                 self.prober.serve(name, f"/proc/{container.pid}/ns/net",
                                   "only4" in container.options)
@@ -286,6 +292,7 @@ class Hosts:
             "NetworkingConfig": {"EndpointsConfig": {network: self._endpoint(network, options)}},
             "HostConfig": {"NetworkMode": network, "PortBindings": bindings,
                            "ExtraHosts": [f"{HOST_NAME}:host-gateway"],
+                           "CapAdd": ["NET_ADMIN"] * ("netadmin" in options),
                            "RestartPolicy": {"Name": options.get("restart", "no")}}})
         created = self.hosts[host].api("GET", f"/containers/{name}/json")
         self.containers[name] = Container(host, created["Id"], name, options, {network: words})
@@ -307,6 +314,50 @@ class Hosts:
         self._call(container.host, "POST", f"/networks/{network}/disconnect",
                    {"Container": container.id})
         container.endpoints.pop(network, None)
+        container.changes = {key: change for key, change in container.changes.items()
+                             if key[0] != network and container.endpoints}
+
+    def _exec(self, container: Container, command: str) -> None:
+        api = self.hosts[container.host].api
+        route = "/exec/" + api("POST", f"/containers/{container.id}/exec",
+                               {"Cmd": ["sh", "-c", command]})["Id"]
+        self._call(container.host, "POST", f"{route}/start", {"Detach": True})
+
+        def ended() -> dict:
+            state = api("GET", f"{route}/json")
+            return {} if state["Running"] or state["ExitCode"] is None else state
+        if wait_until(ended, f"`{command}` has ended", pause=0.2)["ExitCode"]:
+            raise StepFailed(f"`{command}` has failed")
+
+    def _change(self, name: str, what: str, network: str = "all") -> None:
+        container = self._container(name)
+        if not container.pid:
+            raise StepFailed(f"{name} does not run")
+        before, changes = Inside.of(container.pid), container.changes
+        if what in WITHOUT_LINK:
+            self._exec(container, COMMANDS[what])
+            families = before.default_families()
+        else:
+            address = container.addresses().get((network, 4), "")
+            if not (link := before.holder(address)) or any(key[0] == network for key in changes):
+                raise StepFailed(f"{name} has no unchanged interface on {network}")
+            mac = OWN_MAC.format(int(name[1:]) % 256)
+            self._exec(container, COMMANDS[what].format(
+                link=link["ifname"], mac=mac, address=f"{address}/{addresses_of(link)[address]}"))
+            if what != "flap":
+                changes[network, what] = change_of_link(what, link["ifindex"], address, mac)
+            # The kernel removes these routes with the address, or when the link goes down.
+            families = before.default_families(link["ifname"]) & \
+                {"down": {4, 6}, "flap": {4, 6}, "no-address": {4}}.get(what, set())
+        if families:
+            changes["all", "no-default"] = loss_of_default(families)
+        container.options["changed"] = ""
+        if what == "mac":
+            container.earlier_leases.pop((network, "mac"), None)
+            # Otherwise the result would depend on when each neighbor entry expires.
+            for netns in (self.netns[container.host], *(
+                    f"/proc/{self.containers[each].pid}/ns/net" for each in self.running())):
+                run("nsenter", f"--net={netns}", "ip", "neigh", "flush", "all")
 
     def _rename(self, name: str, new: str) -> None:
         container = self._container(name)

@@ -64,6 +64,8 @@ class Comparison(DockerOnly):
                 self.transcript.append(step)
                 self._take_like(step, docker)
                 self._compare(step, docker["facts"], self.renames)
+                if step.startswith("restart-daemon"):
+                    self._reset_changes(step.split()[1])
             capture.terminate()
             self._check_cleartext(json.loads(capture.communicate(timeout=60)[0]))
         if self.reported:
@@ -92,6 +94,13 @@ class Comparison(DockerOnly):
         if error := self.hosts.set_running(docker["running"]):
             raise Violation("start", error)
         self.running = docker["running"]
+
+    def _reset_changes(self, host: str) -> None:
+        """dockerd has restarted its containers, which has ended their own changes."""
+        for name in sorted(self.last.changed()):
+            if self.hosts.containers[name].host == host and (
+                    error := self.hosts.take(f"restart {name}")):
+                raise Violation("start", error)
 
     def _undo_own_stops(self, due: list[str]) -> None:
         """Starts the containers that Docker's next boot starts, if the test has stopped them.

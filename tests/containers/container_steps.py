@@ -7,6 +7,9 @@ ALIASES = ("db", "web")
 MAX_CONTAINERS, MAX_NETWORKS = 6, 5
 ENCRYPTED_EVERY = 5
 BINDINGS = ("any", "any", "any", "any", "any4", "any6", "loopback4", "host4")
+CHANGES = ("no-default", "vpn", "route", "address", "no-address", "mac", "down", "flap")
+# In these sequences, and in every other one from seed 1000 on, containers have NET_ADMIN.
+NET_ADMIN_SEEDS, NET_ADMIN_STEPS = range(101, 126), 11
 # These seeds stand for written sequences, whose steps the generator rarely combines.
 WRITTEN = {
     26: """create z1 h1 overlay; create a2 h1 overlay; create m3 h1 bridge;
@@ -168,10 +171,52 @@ class Generator:
         return f"{self.random.choice(('restart-daemon', 'reboot'))} {self.random.choice(HOSTS)}"
 
 
+class NetAdminGenerator(Generator):
+    """It leaves out aliases and priorities, whose accepted differences assume intact containers."""
+
+    def _some(self, **chances: float) -> list[str]:
+        return [word for word in super()._some(**chances) if word not in ("alias", "priority")]
+
+    def run(self, host: str = "", network: str = "") -> str:
+        step = super().run(host, network)
+        return step and f"{step} netadmin"
+
+    def change(self) -> str:
+        name = self._pick([name for name, each in self.containers.items()
+                           if each.running and each.networks])
+        if not name:
+            return ""
+        what, networks = self.random.choice(CHANGES), self.containers[name].networks
+        if what in ("no-default", "vpn"):
+            return f"change {name} {what}"
+        only_overlays = all(network != "bridge" and self.networks[network].hosts == HOSTS
+                            for network in networks)
+        return f"change {name} {what} {self._pick(networks + ['gwbridge'] * only_overlays)}"
+
+    def restart_daemon(self) -> str:
+        return f"restart-daemon {self.random.choice(HOSTS)}"
+
+
+def generate_changes(seed: int) -> list[str]:
+    each = NetAdminGenerator(seed)
+    lines = [each.create("overlay"), each.create("bridge")]
+    overlay, bridge = (line.split() for line in lines)
+    lines += [each.run(host, overlay[1]) for host in HOSTS]
+    lines += [each.run(bridge[2], bridge[1]), each.change()]
+    weights = {each.change: 10, each.connect: 6, each.disconnect: 2, each.restart: 1,
+               each.restart_daemon: 2}
+    while len(lines) < NET_ADMIN_STEPS:
+        if line := each.random.choices(list(weights), list(weights.values()))[0]():
+            lines.append(line)
+    return lines
+
+
 def generate(seed: int, steps: int) -> list[str]:
     """Returns the setup and the steps. The first steps put both hosts on one overlay."""
     if seed in WRITTEN:
         return ["plain", *(step.strip() for step in WRITTEN[seed].split(";"))]
+    if seed in NET_ADMIN_SEEDS or (seed >= 1000 and seed % 2):
+        return ["plain" if seed % ENCRYPTED_EVERY else "encrypted", *generate_changes(seed)]
     each = Generator(seed)
     lines = [each.create("overlay"), each.create("bridge")]
     lines += [each.run(host, lines[0].split()[1]) for host in HOSTS]

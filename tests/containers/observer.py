@@ -6,6 +6,7 @@
     name c1 db 4                    c1 resolves a name, and connects to each IPv4 address
     reverse c1 c2 m3 4              c1 looks up the name of that address
     kept c1 m3 4                    c1 still has its earlier IPv4 address on m3; also 6 and mac
+    own c1 m3 down                  what c1 has changed in its interface on m3 still holds
     open KEY                        the connection or UDP flow that KEY opened before the step
 """
 import ipaddress
@@ -14,6 +15,7 @@ from collections.abc import Iterator
 
 from container_hosts import HOST_NAME, Hosts
 from container_steps import HOSTS
+from own_changes import Inside
 from probes import (A, AAAA, EXTERNAL_NAME, PORT, PRIVATE_PORT, PTR, QUIET_SECONDS, SECRET, Probe,
                     dns_answers, dns_query)
 from verdicts import NOBODY, Facts
@@ -38,7 +40,8 @@ class Observer:
         direct = {key: probe for key, probe in (*self._by_address(), *self._by_port())
                   if only is None or key in only}
         facts, named = self._resolve(only, quiet)
-        facts |= {key: value for key, value in self._kept() if only is None or key in only}
+        facts |= {key: value for key, value in (*self._kept(), *self._own())
+                  if only is None or key in only}
         clients = self.prober.connect(
             [*direct.values(), *(probe for probes in named.values() for probe in probes)])
         kept = {key: pair for key, pair in self.open.items() if only is None or key in only}
@@ -86,6 +89,19 @@ class Observer:
                 if network in container.endpoints:
                     yield (f"kept {name} {network} {kind}",
                            name if leases.get((network, kind)) == earlier else NOBODY)
+
+    def _own(self) -> Iterator[tuple[str, str]]:
+        for name in self.addresses:
+            container = self.hosts.containers[name]
+            if not container.changes:
+                continue
+            inside = Inside.of(container.pid)
+            for (network, what), change in list(container.changes.items()):
+                # The interface on the gateway bridge goes when a bridge network takes over.
+                if network == "gwbridge" and not inside.link(change.index):
+                    del container.changes[network, what]
+                else:
+                    yield f"own {name} {network} {what}", name if change.lasts(inside) else NOBODY
 
     def _is_flow(self, key: str, probe: Probe) -> bool:
         return key.startswith("port") and key.endswith(f"udp/{probe.port}") and \

@@ -37,6 +37,18 @@ class Scene:
                 if max(priorities(name, "overlay"), default=-math.inf) >
                 max(priorities(name, "bridge"), default=math.inf)}
 
+    def changed(self) -> set[str]:
+        """Returns the containers that have changed their own interfaces or routes."""
+        return {name for name, options in self.options.items() if "changed" in options}
+
+    def diverged(self) -> set[str]:
+        """Returns the containers with a change that only one of the two daemons has undone."""
+        names = {key.split()[1] for key in self.docker | self.shoal if key.startswith("own")
+                 and self.docker.get(key, NOBODY) != self.shoal.get(key, NOBODY)}
+        # dockerd restarts its containers with itself.
+        return names | {name for name in self.changed()
+                        if self.step == f"restart-daemon {self.options[name]['host']}"}
+
     def joins(self, network: str, source: str, target: str, family: str) -> bool:
         """Returns whether both containers have addresses of that family on one network."""
         return all(network in self.members.get(each, {}) for each in (source, target)) and \
@@ -78,6 +90,9 @@ class Difference:
     def __str__(self) -> str:
         return f"{self.key}: Docker {self.docker}, Shoal {self.shoal}"
 
+    def involves(self, names: set[str]) -> bool:
+        return bool(names & set(re.findall(r"\w+", f"{self.key} {self.docker} {self.shoal}")))
+
     def listed_as(self) -> str:
         return next((name for name, rule in LISTED.items() if rule(self)), "")
 
@@ -101,9 +116,9 @@ def differences(scene: Scene) -> list[Difference]:
         docker, shoal = scene.docker.get(key, NOBODY), scene.shoal.get(key, NOBODY)
         # A fault of Docker's overlays must not hide the same fault in Shoal.
         both_fail = shoal == NOBODY and key.startswith(("address", "reverse")) and \
-            scene.among_members(key, "overlay")
-        # Docker keeps an address on a bridge only while no lower one is free. Shoal always must.
-        lost = key.startswith("kept") and scene.shoal.get(key) == NOBODY
+            scene.among_members(key, "overlay") and not scene.changed() & set(key.split())
+        # Docker does not always keep a lease, or a container's own change. Shoal always must.
+        lost = key.startswith(("kept", "own")) and scene.shoal.get(key) == NOBODY
         if docker != shoal or both_fail or lost:
             found.append(Difference(key, docker, shoal, scene))
     return found
@@ -196,8 +211,25 @@ def no_ipv6_proxy(each: Difference) -> bool:
     return False
 
 
+def change_survives(each: Difference) -> bool:
+    return each.key.startswith("own") and each.shoal == each.key.split()[1]
+
+
+def overlay_mac(each: Difference) -> bool:
+    match each.key.split():
+        case ["own", _, network, "mac"]:
+            return each.shoal == NOBODY and "overlay" in each.scene.networks.get(network, [])
+    return False
+
+
+def effect_of_change(each: Difference) -> bool:
+    """The two rules above judge the change itself."""
+    return not each.key.startswith(("own", "kept")) and each.involves(each.scene.diverged())
+
+
 LISTED: dict[str, Callable[[Difference], bool]] = {
     rule.__name__.replace("_", "-"): rule
     for rule in (overlay_members, overlay_ipv6_egress, overlay_priority, rename_updates_dns,
                  ipv6_from_next_network, localhost_falls_back, connection_survives, lease_survives,
-                 client_address, host_gateway, no_ipv6_proxy)}
+                 client_address, host_gateway, no_ipv6_proxy, change_survives, overlay_mac,
+                 effect_of_change)}

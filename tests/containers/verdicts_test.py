@@ -4,7 +4,8 @@ import re
 import unittest
 from pathlib import Path
 
-from container_steps import generate
+from container_steps import NET_ADMIN_SEEDS, generate
+from own_changes import COMMANDS
 from probes import A, EXTERNAL_NAME, dns_answers, dns_query, upstream_response
 from verdicts import LISTED, Scene, differences, renamed
 
@@ -59,6 +60,18 @@ class Verdicts(unittest.TestCase):
             self.assertEqual(verdicts(key, "-", "c3"), ["lease-survives"], key)
             self.assertEqual(verdicts(key, "c3", "c3"), [], key)
 
+    def test_a_containers_change_must_last_even_where_docker_undoes_it(self):
+        for key in ("own c3 all no-default", "own c3 z2 mac", "own c1 a1 down"):
+            name = key.split()[1]
+            self.assertEqual(verdicts(key, name, "-"), ["unlisted"], key)
+            self.assertEqual(verdicts(key, "-", "-"), ["unlisted"], key)
+            self.assertEqual(verdicts(key, "-", name), ["change-survives"], key)
+        self.assertEqual(verdicts("own c1 a1 mac", "c1", "-"), ["overlay-mac"])
+
+    def test_a_change_that_lasts_on_both_sides_excuses_no_leak(self):
+        self.assertEqual(verdicts("egress c1 outside 4", "-", "outside",
+                                  **{"own c1 all no-default": "c1"}), ["unlisted"])
+
     def test_a_rename_changes_only_the_names(self):
         before = {"name c1 c1.a1 4": "c1", "name c1 c12 4": "c12", "reverse c1 c1 a1 4": "c1.a1"}
         self.assertEqual(renamed(before, "c1", "new"), {
@@ -79,6 +92,11 @@ class Inputs(unittest.TestCase):
         self.assertLessEqual(set(
             "create destroy run remove connect disconnect rename stop start restart restart-daemon "
             "reboot internal ipv6 noicc alias ip priority tcp udp only4 any6".split()), words)
+
+    def test_the_seeds_cover_every_change(self):
+        steps = [step.split() for seed in NET_ADMIN_SEEDS for step in generate(seed, 20)]
+        self.assertEqual({words[2] for words in steps if words[0] == "change"}, set(COMMANDS))
+        self.assertIn("gwbridge", {words[-1] for words in steps})
 
     def test_the_upstream_knows_one_name(self):
         for name, answers in ((EXTERNAL_NAME, ["192.0.2.1"]), ("c1", [])):
