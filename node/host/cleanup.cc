@@ -205,6 +205,7 @@ void remove_run_dir(const Paths& paths, ErrorList& errors) {
   collect(worker::HostShutdown(paths.run_dir).cancel(), "record of a shutdown", errors);
   api::docker::remove_spooled_bodies(paths.spool_dir());
   fs::remove_all(paths.run_dir + "/floating", error);
+  fs::remove_all(paths.run_dir + "/interfaces", error);
   for (const char* each : {"/names", "/netns", ""}) rmdir((paths.run_dir + each).c_str());
 }
 

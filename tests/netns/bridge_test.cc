@@ -280,8 +280,7 @@ TEST_F(Bridges, DamageIsRepaired) {
       {"h1", "nft delete table inet shoal"},
       {"h1", "nft flush chain inet shoal postrouting"},
       {"h1", "sysctl -qw net.ipv4.ip_forward=0"},
-      {"e2", "ip route del default"},
-      {"e2", "ip addr flush dev eth0"}};
+      {"e2", "ip link del eth0"}};
   const Ip outside4 = ip("192.168.90.12");
   const Ip outside6 = ip("fd90::12");
   for (const auto& [space, damage] : damages) {

@@ -95,8 +95,8 @@ class CrowdedHost : public ::testing::Test {
   // Returns after the plane has handled the notifications of all earlier changes.
   void catch_up() {
     for (int round = 0; round < 2; ++round) {
-      lab_.in(name(1), "ip link set lo down");
-      EXPECT_TRUE(eventually([&] { return succeeds(name(1), "ip link show lo | grep -q UP"); }));
+      lab_.in(name(1), "ip link set eth0 alias other");
+      EXPECT_TRUE(eventually([&] { return succeeds(name(1), "ip link | grep -q shoal:"); }));
     }
   }
   bool reaches_gateway(int number) { return ping(lab_.space(name(number)), address(0), 84, 200ms); }
@@ -187,7 +187,7 @@ TEST_F(CrowdedHost, NotifiedDriftNeedsNoPeriodicPass) {
   const std::string port = vxlan::port_name(id(kCrowd));
   const std::string plugged = "ip link show " + port + " | grep -q master";
   expect_repaired({
-      {last, "ip address flush dev eth0", "ip -4 address show eth0 | grep -q inet"},
+      {last, "ip link delete eth0", "ip -4 address show eth0 | grep -q inet"},
       {last, "nft flush ruleset", "nft list table ip shoal-dns"},
       {"h1", "ip link set " + port + " nomaster", plugged},
       {"h1", "ip link delete " + port, plugged},
@@ -234,7 +234,6 @@ TEST_F(CrowdedHost, ThePeriodicPassFindsTheRest) {
   grow(kCrowd);
   const std::string accept_ra = "net.ipv6.conf." + vxlan::port_name(id(kCrowd)) + ".accept_ra";
   expect_repaired({
-      {name(kCrowd), "ip route delete default", "ip route | grep -q default"},
       {"h1", "sysctl -qw " + accept_ra + "=1", "sysctl -n " + accept_ra + " | grep -q 0"},
   });
   lab_.remove_namespace(name(9));
@@ -295,7 +294,7 @@ TEST_F(CrowdedHost, WorksWithoutTheCapabilityToShareMonitors) {
   ASSERT_NE(plane_, nullptr);
   grow(kCrowd);
   expect_repaired({{name(kCrowd), "nft flush ruleset", "nft list table ip shoal-dns"},
-                   {name(kCrowd), "ip link set eth0 down", "ip link show eth0 | grep -q ,UP"}});
+                   {name(kCrowd), "ip link delete eth0", "ip link show eth0 | grep -q ,UP"}});
 }
 
 TEST_F(CrowdedHost, ALackOfDescriptorsFailsOnlyTheNewEndpoint) {

@@ -162,7 +162,7 @@ TEST_F(Endpoints, ANetworkWithoutIPv4LeadsOutByIPv6) {
   EXPECT_EQ(lab_.in("h1", "ip -4 -o addr show dev " + vxlan::bridge_name(networks_[1].id)), "");
 }
 
-TEST_F(Endpoints, LinkLocalAddressesAnswerAndArePutBack) {
+TEST_F(Endpoints, LinkLocalAddressesAnswerAndReturnWithTheInterface) {
   add_network(1, true);
   link_local_ = {prefix("169.254.7.7/16"), prefix("fe80::254:77/64")};
   ASSERT_TRUE(apply(1).endpoint_errors.empty());
@@ -175,8 +175,7 @@ TEST_F(Endpoints, LinkLocalAddressesAnswerAndArePutBack) {
   EXPECT_TRUE(answers());
   EXPECT_TRUE(gets_out("192.168.90.12")) << "and the world sees the network's address";
   EXPECT_TRUE(gets_out("fd90::12"));
-  lab_.in("e", "ip addr del 169.254.7.7/16 dev eth0");
-  lab_.in("e", "ip addr del fe80::254:77/64 dev eth0");
+  lab_.in("e", "ip link del eth0");
   EXPECT_TRUE(eventually(answers));
   plane_.reset();
   start();

@@ -88,14 +88,18 @@ TEST_F(Handover, TheRuntimesSetupIsCompletedAndIsNoRepair) {
   EXPECT_TRUE(lab_.gone(1).empty());
 }
 
-TEST_F(Handover, ThePortAndTheLeasedAddressAreRepaired) {
+TEST_F(Handover, ThePortIsRepairedButARemovedAddressIsNot) {
   join();
   move_in();
   ASSERT_TRUE(reaches("fd01::2"));
+  ASSERT_TRUE(apply().failures().empty());
+  lab_.in("e1", "ip address del fd01::1/64 dev eth0");
   lab_.in_overlay(1, network_, "ip link set " + vxlan::port_name(id_) + " nomaster");
-  lab_.in("e1", "ip address flush dev eth0");
   EXPECT_TRUE(reaches("10.0.2.2"));
   EXPECT_TRUE(eventually([&] { return lab_.repairs(1) > 0; }));
+  restart();
+  EXPECT_EQ(apply().ops, 0U);
+  EXPECT_EQ(lab_.in("e1", "ip -6 address show dev eth0 scope global"), "");
 }
 
 TEST_F(Handover, TheMtuIsFollowedInTheHostAndInTheContainer) {

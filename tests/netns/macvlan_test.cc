@@ -247,9 +247,10 @@ TEST_F(Macvlan, AParentThatGoesAndReturnsBringsItsEndpointsBack) {
   EXPECT_TRUE(on_the_lan(2));
   lab_.in("e2", "ip link del eth0");
   EXPECT_TRUE(on_the_lan(2));
-  lab_.in("e2", "ip route del default");
-  EXPECT_TRUE(
-      eventually([&] { return lab_.in("e2", "ip route").find("default") != std::string::npos; }));
+  EXPECT_NE(lab_.in("e2", "ip route show default"), "");
+  lab_.in("e2", "sh -c 'ip route del default; ip link del eth0'");
+  EXPECT_TRUE(on_the_lan(2));
+  EXPECT_EQ(lab_.in("e2", "ip route show default"), "");
 }
 
 TEST_F(Macvlan, ANewPlaneAdoptsWhatItFindsAndLeavesNothing) {

@@ -92,12 +92,19 @@ INSTANTIATE_TEST_SUITE_P(
                "bridge fdb del 02:00:00:00:00:01 dev veend1x00000 master"},
         Damage{"LearningOn", false, "bridge link set dev vxlan0 learning on"},
         Damage{"InterfaceRemoved", true, "ip link del eth0"},
-        Damage{"InterfaceDown", true, "ip link set eth0 down"},
-        Damage{"AddressesFlushed", true, "ip addr flush dev eth0"},
         Damage{"MacChanged", true, "ip link set eth0 address 02:00:00:00:00:77"},
         Damage{"MtuRaised", true, "ip link set eth0 mtu 1500"},
         Damage{"AliasRemoved", true, "ip link set eth0 alias other"}),
     [](const auto& info) { return info.param.name; });
+
+TEST(RepairTest, AWorkloadsChangesStayThroughARestart) {
+  for (const char* change : {"ip link set eth0 down", "ip addr flush dev eth0"}) {
+    Pair pair;
+    pair.lab.in("e1", change);
+    EXPECT_EQ(pair.ops_of_a_fresh_start(), 0U) << change;
+    EXPECT_FALSE(pair.all_reachable()) << change;
+  }
+}
 
 // With rules of its own the host tracks connections; packets of overlays are none.
 TEST(UntrackedTest, PacketsOfOverlaysAreNoConnectionsOfTheHost) {

@@ -9,6 +9,7 @@
 #include "base/types/result.h"
 #include "vxlan/model/model.h"
 #include "vxlan/plan/op.h"
+#include "vxlan/plan/provided.h"
 
 namespace shoal::vxlan {
 
@@ -22,10 +23,11 @@ Plan plan_overlay(const DesiredOverlay& desired, const NamespaceState& observed,
 // The veth pair, its port and the interface inside; or the link upon its parent, which is looked
 // for in `observed.overlay`. kAlreadyExists when the asked-for name is taken by an interface that
 // is not this endpoint's, naming it; kUnavailable when the parent is not there.
-// The workload's own addresses, routes and lower MTU stay (endpoint_mtu.h). `applied_mtu` is the
-// network's MTU as the caller last applied it, or 0 if the caller does not know it.
+// The workload's changes stay, which needs `provided` (provided.h), and so does its lower MTU
+// (endpoint_mtu.h). `applied_mtu` is the network's MTU as the caller last applied it, or 0 if the
+// caller does not know it.
 Result<Plan> plan_endpoint(const DesiredEndpoint& desired, const ObservedEndpoint& observed,
-                           uint32_t applied_mtu = 0);
+                           uint32_t applied_mtu = 0, Provided* provided = nullptr);
 
 // Takes every VXLAN device away.
 Plan plan_remove_clear(const NamespaceState& overlay);

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "vxlan/plan/endpoint_mtu.h"
+#include "vxlan/plan/interface_setup.h"
 #include "vxlan/plan/link_change.h"
 #include "vxlan/plan/plan.h"
 #include "vxlan/plan/plan_handover.h"
@@ -29,8 +30,12 @@ bool is_end_of(const Link& port, const Link& link, const Mac& mac) {
 class EndpointPlanner {
  public:
   EndpointPlanner(const DesiredEndpoint& desired, const ObservedEndpoint& observed,
-                  uint32_t applied_mtu)
-      : desired_(desired), observed_(observed), applied_mtu_(applied_mtu) {
+                  uint32_t applied_mtu, Provided& provided)
+      : desired_(desired),
+        observed_(observed),
+        applied_mtu_(applied_mtu),
+        provided_(provided),
+        set_up_(provided.done.contains({Provision::Kind::kInterface, desired.id})) {
     port_.name = port_name(desired.id);
     port_.kind = LinkKind::kVeth;
     port_.alias = endpoint_alias(desired.id);
@@ -73,9 +78,7 @@ class EndpointPlanner {
       if (old_inside_->name == making_name(desired_.id)) put_settings(change);
       if (!change.empty()) add(Place::kEndpoint, std::move(change));
     }
-    plan_addresses();
-    raise_inside();
-    plan_routes();
+    configure_inside();
     if (has_port(desired_)) open_port();
     return std::move(plan_);
   }
@@ -115,7 +118,7 @@ class EndpointPlanner {
   }
 
   bool is_misnamed(const Link& link) const {
-    return !desired_.ifname.empty() && link.name != desired_.ifname && link.up;
+    return !set_up_ && !desired_.ifname.empty() && link.name != desired_.ifname && link.up;
   }
 
   // As pick_pair(). The kernel removes a link with its parent: one that is there may be upon
@@ -183,6 +186,7 @@ class EndpointPlanner {
   }
 
   Result<std::string> choose_name() const {
+    if (set_up_ && !made_) return old_inside_->name;
     if (!desired_.ifname.empty()) {
       if (foreign(desired_.ifname) != nullptr) {
         return already_exists("interface " + desired_.ifname +
@@ -263,11 +267,16 @@ class EndpointPlanner {
       std::erase_if(addresses_, [](const Prefix& address) { return address.ip.is_v6(); });
     }
     SetLink change = link_change(inside_, old);
+    // On an overlay, the MAC is the endpoint's identity, and the MTU is what the paths carry.
+    if (set_up_ && (!has_port(desired_) || desired_.port.learning)) {
+      change.mac.reset();
+      if (previous_mtu() == desired_.mtu) change.mtu.reset();
+    }
     const bool smaller_gso = old.gso_max_size != 0 && old.gso_max_size < inside_.gso_max_size;
     if (smaller_gso && !change.mtu) change.gso_max_size.reset();
-    // Once the interface is up, its IPv6 sysctls are the workload's, unless a lease needs IPv6.
-    const bool lease_blocked = old.inet6 && old.inet6->disabled && has_address(Family::kV6);
-    if (old.up && old.inet6 && !lease_blocked) change.inet6.reset();
+    // Once the interface is up, its IPv6 sysctls are the workload's, unless a new lease needs IPv6.
+    const bool lease_blocked = old.inet6 && old.inet6->disabled && lacks_ipv6_lease();
+    if ((old.up || set_up_) && old.inet6 && !lease_blocked) change.inet6.reset();
     return change;
   }
 
@@ -286,109 +295,26 @@ class EndpointPlanner {
       change.inet6.reset();
     }
     if (!change.empty()) add(Place::kEndpoint, std::move(change));
-    if (!configured) return;
-    plan_addresses();
-    plan_routes();
+    if (configured) configure_inside();
   }
 
-  bool has_address(Family family) const {
-    return std::any_of(addresses_.begin(), addresses_.end(),
-                       [&](const Prefix& address) { return address.ip.family() == family; });
+  // Plans the addresses, the link state and the routes.
+  void configure_inside() {
+    const InterfaceSetup setup{desired_,     observed_.inside, made_ ? nullptr : old_inside_,
+                               inside_.name, addresses_,       has_ipv6(),
+                               handed_over_};
+    plan_setup(setup, provided_, plan_);
   }
 
-  // A workload that adds the interface to a bridge moves the addresses and routes to that bridge.
-  bool is_bridged() const { return !made_ && old_inside_->port.has_value(); }
-
-  // Adds the leased addresses. Every other address belongs to the workload.
-  void plan_addresses() {
-    if (is_bridged()) return;
-    for (const Prefix& leased : addresses_) {
-      bool there = false;
-      for (const Address& address : observed_.inside.addresses) {
-        if (made_ || address.link != old_inside_->name || address.prefix.ip != leased.ip) continue;
-        if (address.prefix == leased) {
-          there = true;
-        } else if (leased.ip.is_v6()) {
-          // A link holds an IPv6 address only once, and its prefix length cannot be changed.
-          add(Place::kEndpoint, DeleteAddress{{inside_.name, address.prefix}});
-        }
-      }
-      if (!there) add(Place::kEndpoint, PutAddress{{inside_.name, leased}});
-    }
+  bool has_ipv6() const {
+    return addresses_ == desired_.addresses && !inside_inet6(desired_, true).disabled;
   }
 
-  void raise_inside() {
-    const auto& links = observed_.inside.links;
-    const auto loopback = std::find_if(links.begin(), links.end(), [](const Link& link) {
-      return link.kind == LinkKind::kLoopback;
+  bool lacks_ipv6_lease() const {
+    return std::ranges::any_of(addresses_, [&](const Prefix& address) {
+      return address.ip.is_v6() &&
+             !provided_.done.contains({Provision::Kind::kAddress, desired_.id, address});
     });
-    if (loopback != links.end() && !loopback->up) {
-      add(Place::kEndpoint, SetLink{.name = loopback->name, .index = loopback->index, .up = true});
-    }
-    if (made_ || !old_inside_->up) {
-      add(Place::kEndpoint, SetLink{.name = inside_.name, .up = true});
-    }
-  }
-
-  std::vector<Route> desired_routes() const {
-    std::vector<Route> routes;
-    for (const Prefix& subnet : desired_.subnets) {
-      const bool connected =
-          std::any_of(desired_.addresses.begin(), desired_.addresses.end(),
-                      [&](const Prefix& own) { return own.network().contains(subnet); });
-      const auto source =
-          std::find_if(desired_.addresses.begin(), desired_.addresses.end(),
-                       [&](const Prefix& own) { return own.ip.family() == subnet.ip.family(); });
-      if (connected || source == desired_.addresses.end()) continue;
-      routes.push_back({inside_.name, subnet.network(), source->ip});
-    }
-    for (const Way& way : desired_.ways) {
-      routes.push_back(
-          {.link = inside_.name, .destination = way.destination, .gateway = way.gateway});
-    }
-    for (const Ip& gateway : desired_.gateways) {
-      const Prefix all{gateway.is_v4() ? Ip() : Ip::v6({}), 0};
-      Route route{.link = inside_.name, .destination = all};
-      if (!gateway.is_unspecified()) route.gateway = gateway;
-      routes.push_back(std::move(route));
-    }
-    return routes;
-  }
-
-  // A route of the workload to the same destination replaces ours, on any of its interfaces.
-  bool is_replaced(const Route& route) const {
-    const auto& routes = observed_.inside.routes;
-    return !made_ && std::any_of(routes.begin(), routes.end(), [&](const Route& other) {
-      return !other.ours && other.destination == route.destination;
-    });
-  }
-
-  void plan_routes() {
-    if (is_bridged()) return;
-    const std::vector<Route> wanted = desired_routes();
-    std::vector<Route> seen;
-    if (!made_) {
-      for (Route route : observed_.inside.routes) {
-        if (route.link != old_inside_->name || !route.ours) continue;
-        route.link = inside_.name;
-        seen.push_back(std::move(route));
-      }
-    }
-    // The source is not compared, because a workload may prefer an address of its own.
-    const auto contains = [](const std::vector<Route>& routes, const Route& route) {
-      return std::any_of(routes.begin(), routes.end(), [&](const Route& other) {
-        return other.destination == route.destination && other.gateway == route.gateway;
-      });
-    };
-    for (const Route& route : seen) {
-      if (!contains(wanted, route)) add(Place::kEndpoint, DeleteRoute{route});
-    }
-    for (const Route& route : wanted) {
-      const bool no_ipv6 = route.destination.ip.is_v6() && (addresses_ != desired_.addresses ||
-                                                            inside_inet6(desired_, true).disabled);
-      if (contains(seen, route) || no_ipv6 || is_replaced(route)) continue;
-      add(Place::kEndpoint, PutRoute{route, handed_over_});
-    }
   }
 
   // Last of all: from here on frames flow.
@@ -424,6 +350,8 @@ class EndpointPlanner {
   const DesiredEndpoint& desired_;
   const ObservedEndpoint& observed_;
   const uint32_t applied_mtu_;
+  Provided& provided_;
+  const bool set_up_;  // An interface that still exists belongs to the workload.
   std::vector<Prefix> addresses_ = desired_.addresses;  // those that the interface's MTU allows
   Link port_;
   Link inside_;
@@ -440,8 +368,10 @@ class EndpointPlanner {
 }  // namespace
 
 Result<Plan> plan_endpoint(const DesiredEndpoint& desired, const ObservedEndpoint& observed,
-                           uint32_t applied_mtu) {
-  return EndpointPlanner(desired, observed, applied_mtu).run();
+                           uint32_t applied_mtu, Provided* provided) {
+  Provided none;
+  return EndpointPlanner(desired, observed, applied_mtu, provided != nullptr ? *provided : none)
+      .run();
 }
 
 const Link* find_handed_over(const DesiredEndpoint& desired, const Link& port,
@@ -454,8 +384,10 @@ const Link* find_handed_over(const DesiredEndpoint& desired, const Link& port,
 }
 
 Plan plan_handover(const DesiredEndpoint& desired, const ObservedEndpoint& observed,
-                   bool in_container, uint32_t applied_mtu) {
-  return EndpointPlanner(desired, observed, applied_mtu).run_handed_over(in_container);
+                   bool in_container, uint32_t applied_mtu, Provided* provided) {
+  Provided none;
+  return EndpointPlanner(desired, observed, applied_mtu, provided != nullptr ? *provided : none)
+      .run_handed_over(in_container);
 }
 
 Plan plan_remove_child(const EndpointId& endpoint, const std::vector<Link>& inside) {

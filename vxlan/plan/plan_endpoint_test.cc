@@ -2,6 +2,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <utility>
+
 #include "vxlan/plan/kernel_model.h"
 #include "vxlan/plan/plan.h"
 #include "vxlan/plan/plan_handover.h"
@@ -39,7 +41,8 @@ class EndpointPlan : public ::testing::Test {
   DesiredEndpoint wanted_;
 };
 
-// No plan here is told the MTU that was applied before, as after a restart.
+// No plan here is told the MTU that was applied before, as after a restart. Nor is there a record
+// of what Shoal has provided, as for an endpoint of an older release.
 class OwnSettings : public EndpointPlan {
  protected:
   OwnSettings() {
@@ -154,6 +157,154 @@ TEST_F(OwnSettings, AnInterfaceInTheWorkloadsBridgeNeedsNoAddress) {
 TEST_F(OwnSettings, AChangedAliasDoesNotCostTheInterface) {
   eth0().alias = "uplink";
   EXPECT_THAT(explained(plan()), ElementsAre(HasSubstr("set eth0: alias shoal:")));
+}
+
+class WorkloadChanges : public EndpointPlan {
+ protected:
+  WorkloadChanges() {
+    wanted_.port.learning = true;
+    wanted_.ifname = "eth0";
+    wanted_.gateways = {cidr("10.0.1.1/32").ip, cidr("fd01::1/128").ip};
+    kernel_.add(Place::kEndpoint, {.name = "lo", .kind = LinkKind::kLoopback});
+    other_ = wanted_;
+    other_.id = EndpointId(std::string(kIdLength, 'f'));
+    other_.ifname = "eth1";
+    other_.addresses = {cidr("10.0.9.7/24")};
+    other_.subnets.clear();
+    other_.gateways = {cidr("10.0.9.1/32").ip};
+    pass(wanted_);
+  }
+
+  // Does what the worker does. It applies at most `max_ops` operations, as if it then died.
+  std::vector<std::string> pass(const DesiredEndpoint& wanted, size_t max_ops = 99) {
+    Provided provided{parse_provisions(stored_), {}, std::exchange(edits_, {})};
+    provided.review(wanted_.id, kernel_.inside);
+    Plan plan = *plan_endpoint(wanted, kernel_.observe(), 0, &provided);
+    if (plan.size() > max_ops) {
+      plan.resize(max_ops);
+    } else {
+      provided.done.merge(provided.planned);
+    }
+    kernel_.apply(plan);
+    stored_ = to_text(provided.done);
+    return explained(plan);
+  }
+  std::vector<std::string> routes() const {
+    std::vector<std::string> out;
+    for (const Route& route : kernel_.inside.routes) {
+      if (route.ours) out.push_back(route.destination.str() + " " + route.link);
+    }
+    std::ranges::sort(out);
+    return out;
+  }
+  void delete_route(const char* destination) {
+    std::erase_if(kernel_.inside.routes,
+                  [&](const Route& route) { return route.destination == cidr(destination); });
+  }
+  void delete_interface() { kernel_.remove(Place::kEndpoint, eth0().index); }
+
+  DesiredEndpoint other_;
+  RouteEdits edits_;
+  std::string stored_;
+};
+
+TEST_F(WorkloadChanges, AllOfThemStay) {
+  kernel_.inside.addresses.clear();
+  kernel_.set_down(Place::kEndpoint, *kernel_.find(Place::kEndpoint, "lo"));
+  kernel_.set_down(Place::kEndpoint, eth0());
+  eth0().mac = Mac({2, 7, 7, 7, 7, 7});
+  eth0().mtu = 9000;
+  eth0().inet6 = Inet6Config{true, true};
+  eth0().name = "mine";
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+  kernel_.find(Place::kEndpoint, "mine")->up = true;
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+  pass(other_);
+  EXPECT_FALSE(kernel_.find(Place::kEndpoint, "lo")->up);
+}
+
+TEST_F(WorkloadChanges, AnOverlayRestoresTheMacAndItsMtu) {
+  wanted_.port.learning = false;
+  eth0().mac = Mac({2, 7, 7, 7, 7, 7});
+  eth0().mtu = 9000;
+  pass(wanted_);
+  EXPECT_EQ(std::pair(eth0().mac, eth0().mtu), std::pair(wanted_.mac, 1450U));
+}
+
+TEST_F(WorkloadChanges, ARepairThatIsInterruptedAnywhereRestoresNoRemovedRoute) {
+  delete_route("0.0.0.0/0");
+  delete_route("10.0.2.0/24");
+  pass(wanted_);
+  for (size_t ops = 0; ops < 10; ++ops) {
+    delete_interface();
+    pass(wanted_, ops);
+    pass(wanted_);
+    EXPECT_THAT(routes(), ElementsAre("::/0 eth0")) << ops;
+    EXPECT_EQ(kernel_.inside.addresses.size(), 2U) << ops;
+    EXPECT_TRUE(eth0().up) << ops;
+  }
+}
+
+TEST_F(WorkloadChanges, OnlyANotificationShowsARouteThatWentJustBeforeItsInterface) {
+  edits_.deleted = {cidr("::/0")};
+  delete_interface();
+  pass(wanted_);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth0", "10.0.2.0/24 eth0"));
+}
+
+TEST_F(WorkloadChanges, AReplacedDefaultRouteIsWithdrawn) {
+  edits_.replaced = {cidr("0.0.0.0/0")};
+  pass(wanted_);
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+  EXPECT_THAT(routes(), ElementsAre("10.0.2.0/24 eth0", "::/0 eth0"));
+}
+
+TEST_F(WorkloadChanges, TheDefaultRouteMovesUnlessItWasRemoved) {
+  DesiredEndpoint demoted = wanted_;
+  demoted.gateways.clear();
+  pass(other_);
+  pass(demoted);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth1", "10.0.2.0/24 eth0"));
+  EXPECT_THAT(pass(wanted_), IsEmpty()) << "the subnets' routes are missing";
+  for (const char* subnet : {"10.0.1.0/24", "fd01::/64"}) {
+    kernel_.inside.routes.push_back({"eth0", cidr(subnet), {}, false});
+  }
+  pass(wanted_);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth0", "10.0.2.0/24 eth0", "::/0 eth0"));
+  delete_route("0.0.0.0/0");
+  kernel_.remove(Place::kEndpoint, kernel_.find(Place::kEndpoint, "eth1")->index);
+  pass(other_);
+  pass(demoted);
+  EXPECT_THAT(routes(), ElementsAre("10.0.2.0/24 eth0"));
+}
+
+TEST_F(WorkloadChanges, Ipv6ReturnsWithTheNetworksMtu) {
+  wanted_.mtu = 1200;
+  pass(wanted_);
+  kernel_.inside.addresses.pop_back();
+  delete_route("::/0");
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+  wanted_.mtu = 1450;
+  pass(wanted_);
+  EXPECT_EQ(kernel_.inside.addresses.size(), 2U);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth0", "10.0.2.0/24 eth0", "::/0 eth0"));
+}
+
+TEST_F(WorkloadChanges, AnEndpointOfAnOlderReleaseIsAdoptedWithItsReplacedRoute) {
+  stored_ = "unreadable\n";
+  delete_route("0.0.0.0/0");
+  kernel_.inside.routes.push_back({"tun0", cidr("0.0.0.0/0"), {}, false});
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+  delete_route("0.0.0.0/0");
+  EXPECT_THAT(pass(wanted_), IsEmpty());
+}
+
+TEST_F(WorkloadChanges, ANewNamespaceWithTheSameInodeInheritsNothing) {
+  delete_route("0.0.0.0/0");
+  pass(wanted_);
+  delete_interface();
+  pass(other_);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth1"));
 }
 
 class HandedOver : public EndpointPlan {

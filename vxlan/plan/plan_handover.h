@@ -2,7 +2,7 @@
 //
 // dockerd sets the interface down, renames it, gives it its addresses, sets it up, and then adds
 // its routes. It fails if an address or a route exists already. Shoal therefore changes only the
-// MTU and the GSO size until the interface is up in the container. From then on, it adds the leased
+// MTU and the GSO size until the interface is up in the container. Then it adds, once, the leased
 // addresses and the on-link routes that are missing, such as IPv6 on a Docker network without
 // `--ipv6`. Those routes have a metric that dockerd does not use. Shoal never renames the interface
 // and never sets it up.
@@ -12,6 +12,7 @@
 
 #include "base/types/result.h"
 #include "vxlan/plan/op.h"
+#include "vxlan/plan/provided.h"
 
 namespace shoal::vxlan {
 
@@ -36,9 +37,9 @@ const Link* find_handed_over(const DesiredEndpoint& desired, const Link& port,
                              const NamespaceState& links);
 
 // Creates the pair if `observed.overlay` has no port. Place::kEndpoint and `observed.inside` are
-// the container's namespace if `in_container` is set, and otherwise the host's. `applied_mtu` is as
-// for plan_endpoint().
+// the container's namespace if `in_container` is set, and otherwise the host's. The other arguments
+// are as for plan_endpoint().
 Plan plan_handover(const DesiredEndpoint& desired, const ObservedEndpoint& observed,
-                   bool in_container, uint32_t applied_mtu = 0);
+                   bool in_container, uint32_t applied_mtu = 0, Provided* provided = nullptr);
 
 }  // namespace shoal::vxlan

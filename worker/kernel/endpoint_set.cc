@@ -1,11 +1,15 @@
 #include "worker/kernel/endpoint_set.h"
 
 #include <fcntl.h>
+#include <linux/rtnetlink.h>
+#include <net/if.h>
 #include <poll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "vxlan/netlink/message.h"
 #include "worker/kernel/look.h"
 
 namespace shoal::worker {
@@ -19,6 +23,35 @@ constexpr size_t kOpenHandles = 4;
 constexpr size_t kNameCheckPeriods = 8;
 
 bool is_small_host(size_t endpoints) { return scan_slice_size(endpoints) == endpoints; }
+
+// Notes a change to a route of Shoal that a later dump might not show. Returns whether it is new.
+bool note_route_edit(const nlmsghdr* message, EndpointHandle& handle) {
+  constexpr size_t kMaxDeletedRoutes = 256;
+  constexpr uint32_t kDefaultMetricV6 = 1024;
+  if (message->nlmsg_type == RTM_NEWLINK) {
+    const auto& link = *static_cast<const ifinfomsg*>(nlmsg_data(message));
+    const bool down = (link.ifi_flags & IFF_UP) == 0;
+    if (down || handle.closed_link == link.ifi_index)
+      handle.closed_link = down ? link.ifi_index : 0;
+  }
+  if (message->nlmsg_type != RTM_NEWROUTE && message->nlmsg_type != RTM_DELROUTE) return false;
+  const auto& route = *static_cast<const rtmsg*>(nlmsg_data(message));
+  const auto attributes = vxlan::Attributes::of<rtmsg>(message);
+  const bool v4 = route.rtm_family == AF_INET;
+  const Prefix destination{attributes.ip(RTA_DST).value_or(v4 ? Ip() : Ip::v6({})),
+                           route.rtm_dst_len};
+  vxlan::RouteEdits& edits = handle.route_edits;
+  if (message->nlmsg_type == RTM_NEWROUTE) {
+    // `ip route replace default` would replace Docker's route, but Shoal's has another metric.
+    const uint32_t metric = attributes.number<uint32_t>(RTA_PRIORITY).value_or(0);
+    return destination.length == 0 && metric == (v4 ? 0 : kDefaultMetricV6) &&
+           route.rtm_protocol != RTPROT_RA && edits.replaced.insert(destination).second;
+  }
+  // The kernel also reports the IPv6 routes of a link that is deleted, after it has set it down.
+  return route.rtm_protocol == vxlan::kRouteProtocol &&
+         attributes.number<int32_t>(RTA_OIF) != handle.closed_link &&
+         edits.deleted.size() < kMaxDeletedRoutes && edits.deleted.insert(destination).second;
+}
 
 }  // namespace
 
@@ -107,20 +140,23 @@ bool EndpointSet::handle_event(uint64_t token) {
     return true;
   }
   bool stirred = false;
-  namespaces_.read(token, [&](const EndpointId& id, EndpointWatch::Change change) {
-    using enum EndpointWatch::Change;
-    if (change == kDnsRules || change == kLost) handles_.at(id).rules_changed = true;
-    // A workload replaces a route in several steps, and a routing daemon changes routes all the
-    // time. Neither it nor a flood of notifications may cause more than one check in each period.
-    if (change == kInterface || change == kDnsRules) {
-      stirred_.insert(id);
-      stirred = true;
-    } else {
-      deferred_.insert(id);
-    }
-    // A check that is due anyway covers the routes too.
-    if (stirred_.contains(id)) deferred_.erase(id);
-  });
+  namespaces_.read(
+      token, [&](const EndpointId& id, EndpointWatch::Change change, const nlmsghdr* message) {
+        using enum EndpointWatch::Change;
+        const bool edited =
+            (change == kInterface || change == kRoute) && note_route_edit(message, handles_.at(id));
+        if (change == kDnsRules || change == kLost) handles_.at(id).rules_changed = true;
+        // A routing daemon changes its routes all the time. Neither it nor a flood of notifications
+        // may cause more than one check in each period.
+        if (change == kInterface || change == kDnsRules || edited) {
+          stirred_.insert(id);
+          stirred = true;
+        } else {
+          deferred_.insert(id);
+        }
+        // A check that is due anyway covers the routes too.
+        if (stirred_.contains(id)) deferred_.erase(id);
+      });
   return stirred;
 }
 

@@ -135,10 +135,10 @@ void EndpointWatch::read(uint64_t token, const Report& report) {
         of_rules ? change_of_rules_message(message) : change_of_route_message(message);
     if (!change) return;
     const auto [first, last] = listener.members.equal_range(namespace_id);
-    for (auto at = first; at != last; ++at) report(at->second, *change);
+    for (auto at = first; at != last; ++at) report(at->second, *change, message);
   });
   if (whole) return;
-  for (const auto& [namespace_id, id] : listener.members) report(id, Change::kLost);
+  for (const auto& [namespace_id, id] : listener.members) report(id, Change::kLost, nullptr);
 }
 
 }  // namespace shoal::worker

@@ -27,7 +27,8 @@ class EndpointWatch {
     kDnsRules,
     kLost,  // The kernel dropped notifications, so anything may have changed.
   };
-  using Report = std::function<void(const EndpointId&, Change)>;
+  // The message is null for kLost.
+  using Report = std::function<void(const EndpointId&, Change, const nlmsghdr*)>;
 
   EndpointWatch(WatchSet& watches, BackgroundCloser& closer) : watches_(watches), closer_(closer) {}
 

@@ -13,6 +13,7 @@
 #include "vxlan/model/model.h"
 #include "vxlan/netlink/namespace.h"
 #include "vxlan/netlink/socket.h"
+#include "vxlan/plan/provided.h"
 #include "worker/kernel/namespace_check.h"
 
 namespace shoal::worker {
@@ -59,6 +60,8 @@ class EndpointHandle {
   std::optional<vxlan::DesiredEndpoint> applied;  // as in OverlayHandle
   // Its side of the overlay namespace, when that was last looked at and nothing was to be done.
   std::optional<vxlan::NamespaceState> port;
+  vxlan::RouteEdits route_edits;
+  int closed_link = 0;         // the index of the link that was last reported as down
   std::string ifname;          // as attached
   uint32_t mtu = 0;            // the network's, as last applied; 0: unknown
   uint16_t dns_port = 0;       // the DNS redirect that this handle installed

@@ -14,6 +14,7 @@
 #include "vxlan/netlink/wait.h"
 #include "vxlan/plan/plan.h"
 #include "vxlan/plan/plan_handover.h"
+#include "worker/kernel/provided_file.h"
 
 namespace shoal::worker {
 namespace {
@@ -105,6 +106,58 @@ Result<bool> find_replacements(const vxlan::Plan& plan, vxlan::NetlinkSocket& so
   return inside.routes.size() > before;
 }
 
+// Dumps the namespace, and notes which routes of the endpoint the workload has removed.
+Result<vxlan::NamespaceState> review_inside(vxlan::NetlinkSocket& socket, const EndpointId& id,
+                                            const std::string& alias, vxlan::Provided& provided) {
+  vxlan::NamespaceState inside = SHOAL_TRY(vxlan::dump_inside(socket, alias));
+  vxlan::Provided trial = provided;
+  trial.review(id, inside);
+  if (trial.done == provided.done) return inside;
+  // The link may have been deleted between the dump of the links and that of its routes.
+  inside = SHOAL_TRY(vxlan::dump_inside(socket, alias));
+  provided.review(id, inside);
+  return inside;
+}
+
+// Before the default route moves to this endpoint, the workload must still have it.
+Status review_default_routes(const vxlan::DesiredEndpoint& wanted, vxlan::NetlinkSocket& socket,
+                             vxlan::Provided& provided) {
+  if (wanted.gateways.empty()) return ok_status();
+  for (const vxlan::Provision& each : vxlan::Provisions(provided.done)) {
+    const bool is_default = each.kind == vxlan::Provision::Kind::kRoute && each.prefix.length == 0;
+    const bool needed =
+        std::ranges::count(wanted.gateways, each.prefix.ip.family(), &Ip::family) > 0;
+    if (!is_default || !needed || each.endpoint == wanted.id) continue;
+    SHOAL_TRY(review_inside(socket, each.endpoint, vxlan::endpoint_alias(each.endpoint), provided));
+  }
+  return ok_status();
+}
+
+// Plans twice if the workload turns out to have routes of its own in place of the planned ones.
+template <typename Planner>
+Result<vxlan::Plan> plan_beside_own_routes(vxlan::NetlinkSocket& socket,
+                                           vxlan::NamespaceState& inside, vxlan::Provided& provided,
+                                           const Planner& planner) {
+  vxlan::Provided before = provided;
+  vxlan::Plan plan = SHOAL_TRY(planner());
+  if (!SHOAL_TRY(find_replacements(plan, socket, inside))) return plan;
+  provided = std::move(before);
+  return planner();
+}
+
+void warn_of_restored_mac(const vxlan::DesiredEndpoint& wanted, const vxlan::Plan& plan) {
+  for (const vxlan::Op& op : plan) {
+    const auto* const change = std::get_if<vxlan::SetLink>(&op.action);
+    if (op.place != vxlan::Place::kEndpoint || change == nullptr || !change->mac) continue;
+    if (!vxlan::has_port(wanted) || wanted.port.learning) continue;
+    log::warn("data_plane",
+              "restored the MAC address that a workload changed, because an overlay identifies the "
+              "endpoint by it; to choose the address, use --mac-address endpoint={} interface={} "
+              "mac={}",
+              wanted.id.str(), change->name, wanted.mac.str());
+  }
+}
+
 // Returns whether the runtime has moved, renamed, raised or lowered the link since it was seen.
 bool was_disturbed(vxlan::NetlinkSocket& socket, const vxlan::Link& seen) {
   const Result<vxlan::Link> now = vxlan::get_link(socket, seen.name);
@@ -114,14 +167,16 @@ bool was_disturbed(vxlan::NetlinkSocket& socket, const vxlan::Link& seen) {
 // Looks for the container's end in the container, and then in the host. Returns whether it is in
 // the container.
 Result<bool> observe_handed_over(const vxlan::DesiredEndpoint& wanted, vxlan::NetlinkSocket& host,
-                                 EndpointHandle* handle, vxlan::ObservedEndpoint& observed) {
+                                 EndpointHandle* handle, vxlan::ObservedEndpoint& observed,
+                                 vxlan::Provided& provided) {
   const vxlan::Link* const port = observed.overlay.find(vxlan::port_name(wanted.id));
   if (port == nullptr) return false;
   if (handle != nullptr) {
-    observed.inside =
-        SHOAL_TRY(vxlan::dump_inside(handle->socket, vxlan::handover_alias(wanted.id)));
+    observed.inside = SHOAL_TRY(
+        review_inside(handle->socket, wanted.id, vxlan::handover_alias(wanted.id), provided));
     if (vxlan::find_handed_over(wanted, *port, observed.inside) != nullptr) return true;
     observed.inside = {};
+    provided.forget(wanted.id);
   }
   Result<vxlan::Link> waiting = vxlan::get_link(host, vxlan::handover_name(wanted.id));
   if (waiting.ok()) {
@@ -138,21 +193,31 @@ Result<bool> plumb(const vxlan::DesiredEndpoint& wanted, const vxlan::NamespaceS
                    const Plumbing& plumbing, EndpointHandle& handle) {
   const std::string alias = vxlan::endpoint_alias(wanted.id);
   vxlan::ObservedEndpoint observed;
-  observed.inside = SHOAL_TRY(vxlan::dump_inside(handle.socket, alias));
+  ProvidedFile file(plumbing.run_dir, handle.opened.ref);
+  vxlan::Provided provided{file.provisions(), {}, handle.route_edits};
+  observed.inside = SHOAL_TRY(review_inside(handle.socket, wanted.id, alias, provided));
   observed.overlay = seen;
-  vxlan::Plan plan = SHOAL_TRY(vxlan::plan_endpoint(wanted, observed, handle.mtu));
-  if (SHOAL_TRY(find_replacements(plan, handle.socket, observed.inside))) {
-    plan = SHOAL_TRY(vxlan::plan_endpoint(wanted, observed, handle.mtu));
-  }
+  SHOAL_TRY(review_default_routes(wanted, handle.socket, provided));
+  const auto planner = [&] {
+    return vxlan::plan_endpoint(wanted, observed, handle.mtu, &provided);
+  };
+  const vxlan::Plan plan =
+      SHOAL_TRY(plan_beside_own_routes(handle.socket, observed.inside, provided, planner));
+  file.store(provided.done);
   vxlan::Places places = plumbing.places;
   places.endpoint = &handle.socket;
   places.endpoint_space = &handle.opened.fd;
   // If the plan fails halfway, only the port knows which MTU was applied.
   handle.mtu = 0;
   SHOAL_TRY(plumbing.run(plan, places));
+  file.add(std::move(provided.planned));
+  handle.route_edits = {};
   handle.mtu = wanted.mtu;
   handle.ifname = interface_name(plan, observed, alias);
   if (plan.empty()) return false;
+  warn_of_restored_mac(wanted, plan);
+  // No carrier comes while the workload keeps its interface down.
+  if (!SHOAL_TRY(vxlan::get_link(handle.socket, handle.ifname)).up) return true;
   const Status running = vxlan::wait_running(handle.socket, handle.ifname);
   // A parent without carrier is as a cable that is not plugged in: the endpoint has it when the
   // host has. Whether what was lent has any is its maker's business.
@@ -175,13 +240,18 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
   handover.applied.reset();
   vxlan::Places places = plumbing.places;
   vxlan::ObservedEndpoint observed{.overlay = seen};
-  const bool in_container = SHOAL_TRY(observe_handed_over(wanted, *places.host, handle, observed));
+  ProvidedFile file =
+      handle != nullptr ? ProvidedFile(plumbing.run_dir, handle->opened.ref) : ProvidedFile("", {});
+  vxlan::Provided provided{file.provisions(), {}, {}};
+  const bool in_container =
+      SHOAL_TRY(observe_handed_over(wanted, *places.host, handle, observed, provided));
   places.endpoint = in_container ? &handle->socket : places.host;
   places.endpoint_space = in_container ? &handle->opened.fd : &host;
-  vxlan::Plan plan = vxlan::plan_handover(wanted, observed, in_container, handover.mtu);
-  if (SHOAL_TRY(find_replacements(plan, *places.endpoint, observed.inside))) {
-    plan = vxlan::plan_handover(wanted, observed, in_container, handover.mtu);
-  }
+  const auto planner = [&]() -> Result<vxlan::Plan> {
+    return vxlan::plan_handover(wanted, observed, in_container, handover.mtu, &provided);
+  };
+  const vxlan::Plan plan =
+      SHOAL_TRY(plan_beside_own_routes(*places.endpoint, observed.inside, provided, planner));
   const vxlan::Link* const port = seen.find(vxlan::port_name(wanted.id));
   const vxlan::Link* const end =
       port == nullptr ? nullptr : vxlan::find_handed_over(wanted, *port, observed.inside);
@@ -192,8 +262,12 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
   const bool arriving = configured && !handover.arrived;
   const bool in_transit = port != nullptr && end == nullptr;
   if (!in_transit) handover.mtu = 0;
+  file.store(provided.done);
   const Status done = arriving ? vxlan::apply(plan, places) : plumbing.run(plan, places);
   if (!done.ok()) return disturbed() ? Result<bool>(true) : Result<bool>(done.error());
+  file.add(std::move(provided.planned));
+  if (handle != nullptr) handle->route_edits = {};
+  if (!arriving) warn_of_restored_mac(wanted, plan);
   if (!in_transit) handover.mtu = wanted.mtu;
   handover.arrived = configured;
   handover.applied = wanted;
@@ -204,16 +278,35 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
   return !plan.empty();
 }
 
-Result<bool> raise_loopback(const Plumbing& plumbing, EndpointHandle& handle) {
+Result<bool> raise_loopback(const EndpointId& id, const Plumbing& plumbing,
+                            EndpointHandle& handle) {
   handle.ifname = vxlan::kLoopbackName;
+  ProvidedFile file(plumbing.run_dir, handle.opened.ref);
+  const vxlan::Provision raised{vxlan::Provision::Kind::kEndpoint, id};
+  if (file.provisions().contains(raised)) return false;
   const vxlan::Link loopback = SHOAL_TRY(vxlan::get_link(handle.socket, handle.ifname));
-  if (loopback.up) return false;
   vxlan::Places places = plumbing.places;
   places.endpoint = &handle.socket;
   places.endpoint_space = &handle.opened.fd;
   const vxlan::SetLink raise{.name = loopback.name, .index = loopback.index, .up = true};
-  SHOAL_TRY(plumbing.run({{vxlan::Place::kEndpoint, raise}}, places));
-  return true;
+  if (!loopback.up) SHOAL_TRY(plumbing.run({{vxlan::Place::kEndpoint, raise}}, places));
+  file.add({raised});
+  return !loopback.up;
+}
+
+void forget_provided(const std::string& run_dir, const DepartedEndpoint& departed,
+                     EndpointHandle* handle) {
+  ProvidedFile file(run_dir, handle != nullptr ? handle->opened.ref : departed.space);
+  vxlan::Provided provided{file.provisions(), {}, {}};
+  if (handle != nullptr) {
+    // The workload may have removed a route since the last pass.
+    provided.edits = handle->route_edits;
+    const std::string alias = vxlan::endpoint_alias(departed.id);
+    const auto seen = review_inside(handle->socket, departed.id, alias, provided);
+    if (!seen) log::debug("data_plane", "cannot list routes error={}", seen.error().message);
+  }
+  provided.forget(departed.id);
+  file.store(provided.done);
 }
 
 Result<bool> lead_dns(uint16_t port, bool look, EndpointHandle& handle) {

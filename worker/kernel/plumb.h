@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 
 #include "vxlan/netlink/apply.h"
 #include "vxlan/plan/op.h"
@@ -18,6 +19,7 @@ struct Plumbing {
   std::function<Status(const vxlan::Plan&, const vxlan::Places&)> run;
   // Whether to announce the addresses of an interface that was changed.
   bool announce = true;
+  std::string run_dir{};  // for the ProvidedFile
 };
 
 // `seen`: the port and its entries, seen or believed. Sets `handle.ifname`. True when anything was
@@ -34,7 +36,11 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
                                Handover& handover);
 
 // As plumb(), for an endpoint that has its loopback alone.
-Result<bool> raise_loopback(const Plumbing& plumbing, EndpointHandle& handle);
+Result<bool> raise_loopback(const EndpointId& id, const Plumbing& plumbing, EndpointHandle& handle);
+
+// Takes an endpoint out of its namespace's ProvidedFile. `handle` is null if none is open.
+void forget_provided(const std::string& run_dir, const DepartedEndpoint& departed,
+                     EndpointHandle* handle);
 
 // Leads DNS to `port` of the namespace's 127.0.0.11; 0: no longer. The rules are looked at when
 // they may have changed: on a notification, or with `look` if they are not watched. True when they

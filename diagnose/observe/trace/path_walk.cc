@@ -361,7 +361,15 @@ void PathWalk::through_host(const TracedEndpoint& endpoint, const RouteAnswer& r
   if (bridge == nullptr) return;
   const Ip next_hop = route.gateway.value_or(destination);
   if (const AddressOwner* owner = subject_.owner_of(endpoint.network, next_hop)) {
-    if (own_neighbor_entry(route, next_hop, owner->mac, out)) {
+    // A workload may change its MAC, and the bridge then learns the new one at the same port.
+    Mac mac = owner->mac;
+    const auto cached = look_up_neighbor(inside_.socket, route.link, next_hop);
+    if (const Mac seen = cached ? cached->mac.value_or(mac) : mac; seen != mac) {
+      const Result<vxlan::NamespaceState> tables = vxlan::dump_overlay(host_.socket);
+      const vxlan::Fdb learned{vxlan::port_name(owner->id), seen, {}, false};
+      if (tables && std::ranges::count(tables->fdb, learned) > 0) mac = seen;
+    }
+    if (own_neighbor_entry(route, next_hop, mac, out)) {
       across_bridge(endpoint, *owner, packet, out);
     }
     return;

@@ -222,7 +222,7 @@ Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
   HopList ping_firewall;
   DestinationTrace back;
   const Result<vxlan::Link> found = vxlan::find_link_with_address(inside.socket, destination.ip);
-  *hops.Add() = judge_interface(subject, found, destination.ip);
+  *hops.Add() = judge_interface(subject, inside.state, found, destination.ip);
   const vxlan::Link* link = found && found->running ? &*found : nullptr;
   const TracedEndpoint* endpoint = link ? walk.endpoint_of(*link) : nullptr;
   const bool attached = link && (endpoint == nullptr || walk.bridge_port(*endpoint, hops));

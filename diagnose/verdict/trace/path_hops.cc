@@ -53,11 +53,42 @@ bool trace_vip(const TraceSubject& subject, const Result<VipBackends>& vips, con
   return true;
 }
 
-diagnose::Hop judge_interface(const TraceSubject& subject, const Result<vxlan::Link>& link,
-                              const Ip& address) {
+namespace {
+
+diagnose::Hop changed_by_workload(const TraceSubject& subject, std::string hop, std::string summary,
+                                  std::string evidence) {
+  diagnose::FindingText text{
+      std::move(summary),
+      "Shoal keeps what a workload changes in its interfaces; to reset them, restart the "
+      "container, or detach the namespace from all networks and attach it again",
+      {std::move(evidence)},
+      {subject.hostname}};
+  return diagnose::failed_hop(std::move(hop),
+                              diagnose::error_finding("workload-changed", std::move(text)));
+}
+
+}  // namespace
+
+diagnose::Hop judge_interface(const TraceSubject& subject, const vxlan::NamespaceState& inside,
+                              const Result<vxlan::Link>& link, const Ip& address) {
   if (link && link->running) {
     return diagnose::passed_hop("interface", link->name + " is up with " + address.str() +
                                                  ", MTU " + std::to_string(link->mtu));
+  }
+  for (const TracedEndpoint& endpoint : subject.endpoints) {
+    const vxlan::Link* own = vxlan::find_interface(inside, endpoint.id);
+    if (own == nullptr || std::ranges::count(endpoint.addresses, address, &Prefix::ip) == 0)
+      continue;
+    if (!own->up) {
+      return changed_by_workload(subject, "interface",
+                                 subject.quoted() + " has set its interface " + own->name + " down",
+                                 own->name + " is administratively down");
+    }
+    if (!link && link.error().code == ErrorClass::kNotFound) {
+      return changed_by_workload(subject, "interface",
+                                 subject.quoted() + " has removed its address " + address.str(),
+                                 "no interface in its network namespace has the address");
+    }
   }
   if (link) {
     return subject.damaged(
@@ -78,9 +109,14 @@ diagnose::Hop no_route(const TraceSubject& subject, const vxlan::NamespaceState&
     const vxlan::Link* link = vxlan::find_interface(inside, endpoint.id);
     const auto covers = [&](const Prefix& own) { return own.network().contains(destination); };
     if (std::ranges::none_of(endpoint.addresses, covers) || (link != nullptr && link->up)) continue;
+    if (link != nullptr) {
+      return changed_by_workload(
+          subject, "route", subject.quoted() + " has set its interface " + link->name + " down",
+          error.message);
+    }
     return subject.damaged("route",
                            "the interface of " + subject.quoted() + " on network " +
-                               quote_input(endpoint.network_name) + " is down or missing",
+                               quote_input(endpoint.network_name) + " is missing",
                            error.message);
   }
   const std::string show = std::string("ip ") + (destination.is_v4() ? "" : "-6 ") + "route";

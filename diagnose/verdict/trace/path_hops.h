@@ -18,8 +18,8 @@ bool trace_vip(const TraceSubject& subject, const Result<VipBackends>& vips, con
                agent::DestinationTrace& out);
 
 // `link` is the one that holds the address.
-diagnose::Hop judge_interface(const TraceSubject& subject, const Result<vxlan::Link>& link,
-                              const Ip& address);
+diagnose::Hop judge_interface(const TraceSubject& subject, const vxlan::NamespaceState& inside,
+                              const Result<vxlan::Link>& link, const Ip& address);
 // `inside` has the links of the workload's namespace.
 diagnose::Hop no_route(const TraceSubject& subject, const vxlan::NamespaceState& inside,
                        const Ip& destination, const Error& error);

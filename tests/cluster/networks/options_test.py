@@ -71,7 +71,7 @@ class Options(ClusterTest):
         client.assert_mtu(1400, web)
 
     def test_who_connects_announces_the_addresses_it_asked_for(self):
-        web = Workload(self, "h1", "web").attach("bridge")
+        Workload(self, "h1", "web").attach("bridge")
         client = Workload(self, "h1", "client")
         for make, name, number in ((self.bridge, "front", 77), (self.network, "shop", 78)):
             make(name, "--ipv6", "--subnet", f"10.{number}.0.0/24", "--subnet", f"fd{number}::/64")
@@ -177,8 +177,7 @@ class Options(ClusterTest):
                  if each["Name"] == "web"}
         self.assertEqual(shown, {"front": ["fe80::8:8"], "back": ["169.254.7.7", "fe80::7:7"]})
         self.lab("kill", "h1")
-        web.run("ip", "addr", "del", "169.254.7.7/16", "dev", "eth1")
-        web.run("ip", "addr", "del", "fe80::7:7/64", "dev", "eth1")
+        web.run("ip", "link", "del", "eth1")
         self.lab("start", "h1")
         wait_until(lambda: reached() == ["refused", "refused"], "the addresses are back")
 

@@ -13,6 +13,7 @@ from metrics_test import Scrape, configuration
 from workload import Workload
 
 RECONCILERS = ("data_plane", "host_plane")
+OWN_MAC = "02:00:00:00:00:77"
 # $1 is the interface. $2 and $3 begin the addresses of its IPv4 and IPv6 subnets.
 SETTINGS = """set -e
 ip address add $2.200/24 dev $1
@@ -128,13 +129,97 @@ class OwnSettings(ClusterTest):
         self.assertEqual(self.repairs(), 0)
         self.assertNotRegex(self.log_since(logged), "repair|cannot reach the desired state")
 
-        # The leased address and the MAC are still Shoal's.
-        for workload, before in zip(workloads[:3], chosen):
-            mac = workload.link()["address"]
-            workload.run("sh", "-ec", f"ip link set {workload.ifname()} address 02:00:00:00:00:77; "
+        for workload in workloads[:4]:
+            workload.run("sh", "-ec", f"ip link set {workload.ifname()} address {OWN_MAC}; "
                          f"ip address del {workload.ip6()}/64 dev {workload.ifname()}")
-            wait_until(lambda: (workload.link()["address"], self.settings_of(workload)[1]) ==
-                       (mac, before[1]), f"{workload.name} has its MAC and its address again")
+        workloads[0].run("ip", "link", "set", gateway["dev"], "address", OWN_MAC, "down")
+        small.run("sh", "-ec", f"ip link set {small.ifname()} down name mine mtu 9000; "
+                  "ip link set lo down")
+        wait_until(lambda: "--mac-address" in self.log_since(logged), "the overlay's MAC returns")
+        self.wait_for_passes()
+        chosen = [self.settings_of(each) for each in workloads]
+        self.restart()
+        self.assertEqual([self.settings_of(each) for each in workloads], chosen)
+        self.assertEqual([each.link()["address"] == OWN_MAC for each in workloads[:4]],
+                         [False, True, True, True])
+        for workload in workloads[:4]:
+            self.assertNotIn(workload.ip6() + "/", workload.run("ip", "address").stdout)
+        self.assertRegex(workloads[0].run("ip", "link", "show", gateway["dev"]).stdout,
+                         f"(?s)state DOWN.*{OWN_MAC}")
+        self.assertRegex(small.run("ip", "link").stdout,
+                         r"(?s)lo: <LOOPBACK> .*mine@\S+ <BROADCAST,MULTICAST> mtu 9000")
+        self.assertNotIn("cannot reach the desired state", self.log_since(logged))
+
+    def restart(self):
+        self.lab("restart", "h1")
+        self.wait_for_passes()
+
+    @staticmethod
+    def default_routes(workload):
+        """Returns the interface of each default route, first of IPv4 and then of IPv6."""
+        return [[route["dev"] for route in json.loads(
+            workload.run("ip", "-j", family, "route", "show", "default").stdout)]
+                for family in ("-4", "-6")]
+
+    def test_a_removed_default_route_never_returns(self):
+        self.local_network("first", 72, "-d", "bridge")
+        self.local_network("second", 73, "-d", "bridge")
+        self.network("net")
+        plain, deleter, replacer = workloads = [
+            Workload(self, "h1", name).attach("first") for name in ("plain", "deleter", "replacer")]
+
+        def expect(link):
+            self.wait_for_passes()
+            self.assertEqual([self.default_routes(each) for each in workloads],
+                             [[[link], [link]], [[], [link]], [[], []]])
+
+        # The daemon has no time to look between these commands.
+        deleter.run("sh", "-ec", "ip route del default; ip link del eth0")
+        plain.run("ip", "link", "del", "eth0")
+        replacer.run("sh", "-ec", "ip link add tun up type bridge; "
+                     "ip route replace default dev tun; ip -6 route replace default dev tun; "
+                     "ip link del tun")
+        expect("eth0")
+        self.lab("kill", "h1")
+        for workload in workloads:
+            workload.run("ip", "link", "del", "eth0")
+        self.lab("start", "h1")
+        for workload in workloads:
+            workload.attach("second", "--gw-priority", "1")
+        expect("eth1")
+        for workload in workloads:
+            workload.attach("net")
+            workload.detach("first")
+            workload.detach("second")
+        self.assertEqual([self.default_routes(each)[0] for each in workloads], [["gw0"], [], []])
+
+        replacer.detach("net")
+        self.assertEqual(self.default_routes(replacer.attach("first")), [["eth0"], ["eth0"]])
+        for workload in workloads:
+            workload.detach(*workload.endpoints)
+        wait_until(lambda: not self.lab.on("h1", "ls", "/run/shoal/interfaces").stdout,
+                   "the records end with the endpoints")
+
+    def test_why_tells_a_workloads_change_from_a_fault(self):
+        self.local_network("own", 72, "-d", "bridge")
+        client, server = (Workload(self, "h1", name).attach("own") for name in ("client", "server"))
+
+        def cause():
+            report = self.lab.shoal("h1", "why", "client", server.ip4(), "--json", check=False)
+            return (json.loads(report.stdout)["Cause"] or {}).get("Code")
+
+        server.run("ip", "link", "set", "eth0", "address", OWN_MAC)
+        client.wait_to_reach(server.ip4())
+        self.assertIsNone(cause())
+        for workload, change in ((server, "link set eth0 down"), (client, "link set eth0 down"),
+                                 (server, "-4 address flush dev eth0")):
+            workload.run("ip", *change.split())
+            self.assertEqual(cause(), "workload-changed", change)
+            self.lab.shoal("h1", "doctor")
+            address = workload.ip4()
+            workload.detach("own")
+            workload.attach("own", "--ip", address)
+            self.assertIsNone(cause(), change)
 
     def test_a_lower_mtu_outlasts_changes_of_the_networks(self):
         self.network("net")

@@ -109,9 +109,8 @@ class Repair(ClusterTest):
         self.assert_repaired()
         self.assertEqual(self.client.link()["address"], mac)
 
-    def test_a_deleted_address(self):
-        address = self.client.endpoints["shop"]["Addresses"][0]
-        self.client.run("ip", "addr", "del", address, "dev", self.client.ifname())
+    def test_a_deleted_interface(self):
+        self.client.run("ip", "link", "del", self.client.ifname())
         self.assert_repaired()
 
     @slow

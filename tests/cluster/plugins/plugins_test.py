@@ -77,10 +77,6 @@ class Plugins(ClusterTest):
         self.assertEqual(endpoint["Options"]["speed"], "fast")
         (port,) = endpoint["out"]["com.docker.network.portmap"]
         self.assertEqual((port["Port"], port["HostPort"]), (80, 8080))
-        # What somebody breaks inside is put right.
-        web.run("ip", "addr", "flush", "dev", "wool0")
-        wait_until(lambda: client.traffic("say", web.ip4(), 80, "tcp")["result"] == "ok",
-                   "the address is back")
         web.detach("wool")
         client.detach("wool")
         self.assertEqual(web.run("ip", "-o", "link", "show", "type", "veth").stdout, "")

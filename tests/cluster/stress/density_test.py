@@ -56,8 +56,8 @@ class FullHost(ClusterTest):
         self.crowd.attach("e0", "wide")
 
     def check_repairs(self):
-        damage = {"e1": "ip link del eth0", "e250": "ip link set eth0 down",
-                  "e500": "ip -4 address flush dev eth0", "e750": "ip route del default",
+        damage = {"e1": "ip link del eth0", "e250": "ip link set eth0 address 02:00:00:00:00:77",
+                  "e500": "ip link del eth0", "e750": "ip link del gw0",
                   "e900": "ip link del gw0", "e1021": "nft flush ruleset"}
         for name, command in damage.items():
             self.crowd.inside(name, *command.split())

@@ -455,7 +455,8 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   }
   EndpointHandle& handle = **ensured;
   const bool bare = wanted.desired.ifname == vxlan::kLoopbackName;
-  if (!bare && handle.opened.fd.identity() == host_.identity()) {
+  const bool in_host = handle.opened.fd.identity() == host_.identity();
+  if (!bare && in_host) {
     return invalid_argument(
         "cannot attach the host's own network namespace: the endpoint needs a separate one");
   }
@@ -468,14 +469,16 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   if (const auto* const network = host_bridge_of(*state_, wanted.desired)) {
     host_bridge = SHOAL_TRY(vxlan::get_link(socket_, network->bridge.name));
   }
-  const Plumbing plumbing{places(), [&](const vxlan::Plan& plan, const vxlan::Places& all) {
+  const Plumbing plumbing{places(),
+                          [&](const vxlan::Plan& plan, const vxlan::Places& all) {
                             return run(host_bridge ? keeping_mac_of(*host_bridge, plan) : plan, all,
                                        where, result);
-                          }};
+                          },
+                          true, in_host ? "" : options_.run_dir};
   vxlan::DesiredEndpoint effective = bridge_guard_.effective(wanted.desired);
   // A bridge takes the lowest MTU of its ports.
   if (host_bridge) effective.mtu = host_bridge->mtu;
-  const bool changed = bare ? SHOAL_TRY(raise_loopback(plumbing, handle))
+  const bool changed = bare ? SHOAL_TRY(raise_loopback(id, plumbing, handle))
                             : SHOAL_TRY(plumb(effective, port, plumbing, handle));
   if (wanted.dns_port != 0) dns_.settle(handle.opened.fd.identity());
   if (SHOAL_TRY(lead_dns(wanted.dns_port, log_.repairing(), handle))) {

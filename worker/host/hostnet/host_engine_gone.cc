@@ -13,6 +13,7 @@
 #include "vxlan/plan/plan.h"
 #include "worker/host/hostnet/host_engine.h"
 #include "worker/host/hostnet/lent_link.h"
+#include "worker/kernel/plumb.h"
 
 namespace shoal::worker {
 namespace {
@@ -45,6 +46,7 @@ void HostEngine::report_gone(const EndpointId& id, const std::string& reason) {
       log::warn(kComponent, "cannot clean up after an endpoint error={}", removed.error().message);
   }
   if (!endpoints_.mark_gone(id, wanted->space, reason)) return;
+  forget_provided(options_.run_dir, {id, {}, wanted->space, {}}, nullptr);
   const Result<vxlan::NamespaceState> port = outer(vxlan::port_name(id), nullptr);
   const Status removed = port.ok() ? vxlan::apply(vxlan::plan_remove_endpoint(id, *port), places())
                                    : Status(port.error());
@@ -76,6 +78,7 @@ void HostEngine::take_out_departed(HostPass& result) {
 // thread; the endpoint has departed when all are done.
 Status HostEngine::take_out(const DepartedEndpoint& departed, HostPass& result) {
   const EndpointId& id = departed.id;
+  forget_provided(options_.run_dir, departed, endpoints_.find(id));
   if (!departed.lent.empty()) SHOAL_TRY(return_lent(departed, host_));
   const vxlan::NamespaceState port = SHOAL_TRY(outer(vxlan::port_name(id), nullptr));
   const vxlan::Plan plan = vxlan::plan_remove_endpoint(id, port);
@@ -187,6 +190,7 @@ void HostEngine::forget_undesired() {
     at = wanted == nullptr ? touched_.erase(at) : std::next(at);
     const EndpointHandle* const held = endpoints_.find(id);
     if (held == nullptr || (wanted != nullptr && wanted->space == held->requested)) continue;
+    forget_provided(options_.run_dir, {id, {}, held->opened.ref, {}}, endpoints_.find(id));
     const std::shared_ptr<EndpointHandle> handle = endpoints_.take(id);
     // The endpoint was not listed as departed, so only a dump finds its port.
     if (wanted == nullptr) applied_.reset();

@@ -327,6 +327,8 @@ void Engine::take_out_departed(PassResult& result) {
 // What has a handle loses its DNS rules with that, and its port by the overlay's plan once the
 // state is complete.
 Status Engine::take_out(const DepartedEndpoint& departed, PassResult& result) {
+  // An overlay has no default route, so the namespace's other endpoints inherit nothing.
+  forget_provided(options_.run_dir, departed, nullptr);
   // The other end of a handed-over endpoint may be in any namespace.
   if (!complete_ && !departed.network.empty()) {
     // Without the overlay's namespace there is no port.

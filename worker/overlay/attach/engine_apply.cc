@@ -393,7 +393,8 @@ Plumbing Engine::plumbing_of(const Visit& visit, const vxlan::DesiredEndpoint& w
           [this, &wanted, &visit](const vxlan::Plan& plan, const vxlan::Places& places) {
             return run(plan, places, "endpoint " + wanted.id.str(), visit.result);
           },
-          announce};
+          announce,
+          options_.run_dir};
 }
 
 Status Engine::pass_handed_over(const Visit& visit, const vxlan::DesiredEndpoint& wanted) {

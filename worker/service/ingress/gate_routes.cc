@@ -75,6 +75,7 @@ Status put_gate_routes(const vxlan::NamespaceFd& netns, const vxlan::ReturnTable
                        std::span<const vxlan::IngressGate> gates) {
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(netns));
   const vxlan::Link seen = SHOAL_TRY(vxlan::get_link(socket, task.ifname));
+  if (!seen.up) return ok_status();
   const int link = seen.index;
   for (const GateRoute& route : gate_routes(task, gates)) {
     // A task that lowers its MTU below 1280 has no IPv6 on the interface.

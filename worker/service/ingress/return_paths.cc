@@ -73,6 +73,8 @@ Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& ta
   const vxlan::Link seen = SHOAL_TRY(vxlan::get_link(socket, tables.ifname));
   const int link = seen.index;
   SHOAL_TRY(put_rules(socket, tables, own_rules));
+  // The task has set its interface down. A later pass adds the routes.
+  if (!seen.up) return ok_status();
   for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
     // A task that lowers its MTU below 1280 has no IPv6 on the interface.
     if (!address || (address->is_v6() && (!seen.inet6 || seen.inet6->disabled))) continue;

@@ -1,0 +1,72 @@
+#include "vxlan/plan/provided.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include "vxlan/plan/endpoint_mtu.h"
+#include "vxlan/plan/plan_handover.h"
+
+namespace shoal::vxlan {
+
+void Provided::review(const EndpointId& id, const NamespaceState& inside) {
+  const Link* const link = find_interface(inside, id);
+  // The kernel has removed IPv6 from such a link, and Shoal adds it again with a larger MTU.
+  if (link != nullptr && link->mtu < kMinLinkMtuV6) {
+    std::erase_if(
+        done, [&](const Provision& each) { return each.endpoint == id && each.prefix.ip.is_v6(); });
+  }
+  for (const Provision& each : Provisions(done)) {
+    if (each.kind != Provision::Kind::kRoute || each.endpoint != id) continue;
+    const auto is_it = [&](const Route& route) {
+      return route.ours && route.destination == each.prefix;
+    };
+    const bool deleted = link != nullptr ? std::ranges::none_of(inside.routes, is_it)
+                                         : edits.deleted.contains(each.prefix);
+    if (deleted || edits.replaced.contains(each.prefix)) note_removed(each.prefix);
+  }
+}
+
+void Provided::note_removed(const Prefix& destination) {
+  std::erase_if(done, [&](const Provision& each) {
+    return each.kind == Provision::Kind::kRoute && each.prefix == destination;
+  });
+  done.insert({Provision::Kind::kRemoved, {}, destination});
+}
+
+void Provided::forget(const EndpointId& id) {
+  std::erase_if(done, [&](const Provision& each) { return each.endpoint == id; });
+  if (std::ranges::count(done, Provision::Kind::kEndpoint, &Provision::kind) == 0) done.clear();
+}
+
+void Provided::forget_absent(const NamespaceState& inside) {
+  for (const Provision& each : Provisions(done)) {
+    if (each.kind != Provision::Kind::kEndpoint) continue;
+    if (find_interface(inside, each.endpoint) == nullptr) forget(each.endpoint);
+  }
+}
+
+std::string to_text(const Provisions& provisions) {
+  std::string text;
+  for (const Provision& each : provisions) {
+    text += static_cast<char>(each.kind);
+    text += " " + each.prefix.str() + " " + each.endpoint.str() + "\n";
+  }
+  return text;
+}
+
+Provisions parse_provisions(std::string_view text) {
+  Provisions provisions;
+  std::istringstream lines{std::string(text)};
+  for (std::string line; std::getline(lines, line);) {
+    char kind = 0;
+    std::string prefix;
+    std::string endpoint;
+    std::istringstream(line) >> kind >> prefix >> endpoint;
+    const Result<Prefix> parsed = Prefix::parse(prefix);
+    if (!parsed || std::string_view("eiarx").find(kind) == std::string_view::npos) continue;
+    provisions.insert({static_cast<Provision::Kind>(kind), EndpointId(endpoint), *parsed});
+  }
+  return provisions;
+}
+
+}  // namespace shoal::vxlan
