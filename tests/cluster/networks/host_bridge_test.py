@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A bridge network on a bridge that belongs to the host."""
 import json
+from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
@@ -43,7 +44,8 @@ class HostBridge(ContainerdTest):
     def test_containers_join_the_lan_and_the_bridge_stays_as_it_is(self):
         outside, own = self.lab.env("h2")["ADDRESS"], self.lab.env("h1")["ADDRESS"]
         wait_until(lambda: '"operstate":"UP"' in self.shell(STATE), "the bridge has a carrier")
-        before = self.shell(STATE)
+        log = Path(self.lab.env("h1")["LOG"])
+        before, logged = self.shell(STATE), len(log.read_text())
         self.lan()
         guest = Workload(self, "h1", "guest").attach("lan", "-p", "8080:7")
         guest.serve("echo", 7)
@@ -66,7 +68,7 @@ class HostBridge(ContainerdTest):
         self.assertEqual(self.shell(STATE), before)
         self.assertNotIn('network "lan"', self.lab.shoal("h1", "doctor").stdout)
         self.lab.shoal("h1", "why", "guest", outside)
-        self.assertNotIn("repair", self.lab.log("h1", 1000))
+        self.assertNotIn("repair", log.read_text()[logged:])
         guest.detach("lan")
         self.lab.shoal("h1", "network", "rm", "lan")
         self.assertEqual(self.shell(STATE), before)
