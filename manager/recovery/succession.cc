@@ -217,6 +217,11 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
 
 void Succession::ask(const HostPort& address, uint64_t claimed) {
   if (!running_ || yielding_ || !generation() || address == address_) return;
+  // While there is a leader, raft's own calls would show that a peer has begun a later generation.
+  if (claimed == 0 && successor() == nullptr && replica_.leader_raft_id() != 0 &&
+      std::ranges::count(replica_.peers(), address, &Replica::Peer::address) > 0) {
+    return;
+  }
   const std::string target = address.str();
   if (!asking_.insert(target).second) return;
   send(target, successor(), claimed, [this, target](bool) { asking_.erase(target); });

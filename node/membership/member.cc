@@ -270,11 +270,10 @@ void Member::tick() {
   manager_.follow_missed_demotion();
   follow_autolock();
   if (!steps_.manager.is_open()) return;
-  // The session may know of a manager that raft does not dial, such as one that has moved.
-  steps_.daemon.on_strand([this] {
-    const SessionView session = steps_.worker.session();
-    if (!session.reachable) steps_.manager.look_for_successor(session.dialed_managers);
-  });
+  // The session may know of a manager that raft does not dial, such as one that has moved, or
+  // one that was restored on another host.
+  steps_.daemon.on_strand(
+      [this] { steps_.manager.look_for_successor(steps_.worker.session().dialed_managers); });
 }
 
 Identity Member::follow_addresses(const Identity& identity) {

@@ -224,10 +224,14 @@ void Assembly::start_search(const AssemblyConfig& config) {
     if (gossip != nullptr) gossip->send_marked_datagram(to, datagram);
   };
   ports.own_managers = [this] { return own_managers(); };
-  ports.on_answer = [this](const manager::Invitation& answer) { session_->invite(answer); };
+  ports.on_answer = [this](const manager::Invitation& answer) {
+    const bool is_news = answer.generation != session_->fence().record().generation;
+    if (is_news || !session_->reachable()) session_->invite(answer);
+  };
   search_ = std::make_unique<ManagerSearch>(config.self, config.tunnel_secret,
                                             worker_->catalogue().nodes(), std::move(ports),
                                             strand_.make_timer(), clock_, rng_);
+  if (config.location.is_manager && config.cache) search_->ask_on_return();
 }
 
 // The asking node may be at this node's site, and need the same address for a manager.

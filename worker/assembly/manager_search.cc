@@ -20,8 +20,13 @@ ManagerSearch::ManagerSearch(const NodeId& self, const crypto::SecretKey& tunnel
   on_session(false);
 }
 
+void ManagerSearch::ask_on_return() {
+  return_rounds_ = kReturnRounds;
+  timer_->wake_at(clock_.now() + kInterval, [this] { ask(); });
+}
+
 void ManagerSearch::on_session(bool active) {
-  if (std::exchange(searching_, !active) == !active) return;
+  if (std::exchange(searching_, !active) == !active || return_rounds_ > 0) return;
   nonce_.reset();
   keys_.keep_only(nodes_);
   if (active) return timer_->cancel();
@@ -30,6 +35,8 @@ void ManagerSearch::on_session(bool active) {
 
 // The nodes take turns from a random one on, so that a whole cluster does not ask the same few.
 void ManagerSearch::ask() {
+  if (return_rounds_ == 0 && !searching_) return;
+  if (return_rounds_ > 0) --return_rounds_;
   timer_->wake_at(clock_.now() + kInterval, [this] { ask(); });
   if (nodes_.empty()) return;
   if (!nonce_) {

@@ -24,6 +24,7 @@ class ManagerSearch {
   static constexpr Duration kPatience = std::chrono::seconds(4);
   static constexpr Duration kInterval = std::chrono::seconds(2);
   static constexpr size_t kNodesPerRound = 4;
+  static constexpr int kReturnRounds = 5;
 
   struct Ports {
     std::function<void(const HostPort& to, ByteView datagram)> send;
@@ -38,6 +39,9 @@ class ManagerSearch {
                 const std::map<NodeId, manager::Node>& nodes, Ports ports,
                 std::unique_ptr<Timer> timer, const Clock& clock, Rng& rng);
 
+  // Asks for kReturnRounds even with a session. A returning manager may have one with a leader
+  // that a restore has superseded meanwhile.
+  void ask_on_return();
   void on_session(bool active);
   void receive(const HostPort& from, ByteView datagram);
 
@@ -52,6 +56,7 @@ class ManagerSearch {
   Rng& rng_;
   dataplane::BeaconKeys keys_;
   bool searching_ = false;
+  int return_rounds_ = 0;          // that are left
   std::optional<uint64_t> nonce_;  // of this search, from its first round on
   NodeId last_asked_;
 };

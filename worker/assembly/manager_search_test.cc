@@ -97,6 +97,20 @@ TEST_F(ManagerSearchTest, AsksAFewNodesAtATimeUntilItHasASession) {
   for (const Member& member : members_) EXPECT_TRUE(member.sent.empty());
 }
 
+TEST_F(ManagerSearchTest, AReturningManagerAsksForAWhileAlthoughItHasASession) {
+  seeker().search->ask_on_return();
+  seeker().search->on_session(true);
+  loop_.advance(ManagerSearch::kInterval);
+  seeker().search->receive(source_, deliver(seeker().sent.at(0)).at(0).datagram);
+  EXPECT_EQ(seeker().answers, std::vector{managers_});
+  loop_.advance(std::chrono::minutes(1));
+  EXPECT_EQ(seeker().sent.size(), ManagerSearch::kReturnRounds * ManagerSearch::kNodesPerRound);
+  seeker().sent.clear();
+  seeker().search->on_session(false);
+  loop_.advance(ManagerSearch::kPatience);
+  EXPECT_EQ(seeker().sent.size(), ManagerSearch::kNodesPerRound);
+}
+
 TEST_F(ManagerSearchTest, ASmallClusterIsAskedOncePerRound) {
   std::erase_if(nodes_, [](const auto& item) { return item.first > id_of(1); });
   loop_.advance(ManagerSearch::kPatience);

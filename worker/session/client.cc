@@ -14,6 +14,8 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kLog[] = "session";
+// Any member could send an invitation, so its addresses are not tried for ever.
+constexpr Duration kInvitationLife = std::chrono::seconds(30);
 
 // This node is not theirs (any more): trying again does not change that.
 bool is_refusal(ErrorClass code) {
@@ -119,6 +121,10 @@ void SessionClient::Impl::follow(uint64_t generation, const HostPort& manager) {
 
 void SessionClient::Impl::invite(const manager::Invitation& invitation) {
   const std::optional<uint64_t> own = fence_.record().generation;
+  if (own && invitation.generation > *own) {
+    later_ = invitation;
+    later_at_ = clock_.now();
+  }
   if (stopped_ ||
       (session_.active() ? own != invitation.generation : own > invitation.generation)) {
     return;
@@ -126,6 +132,19 @@ void SessionClient::Impl::invite(const manager::Invitation& invitation) {
   const auto leader = session_.forwarded_to() ? session_.forwarded_to() : advertised_leader();
   session_.invite(invitation.managers, leader == invitation.managers.front(), clock_.now());
   turn_soon();
+}
+
+// Former managers with a quorum have sessions with their own leader, and must still meet their
+// successor.
+std::vector<HostPort> SessionClient::Impl::dialed_managers() const {
+  std::vector<HostPort> out = session_.invited();
+  out.insert(out.end(), session_.managers().begin(), session_.managers().end());
+  if (later_.managers.empty() || clock_.now() - later_at_ >= kInvitationLife) return out;
+  const OwnManager own = config_.own_manager ? config_.own_manager() : OwnManager();
+  if (own.generation && later_.generation > *own.generation) {
+    out.insert(out.end(), later_.managers.begin(), later_.managers.end());
+  }
+  return out;
 }
 
 dispatch::WorkerMessage SessionClient::Impl::registration() {
@@ -417,10 +436,6 @@ std::optional<HostPort> SessionClient::forwarded_to() const {
 }
 ManagerAddresses& SessionClient::addresses() { return impl_->addresses(); }
 const std::vector<HostPort>& SessionClient::managers() const { return impl_->session().managers(); }
-std::vector<HostPort> SessionClient::dialed_managers() const {
-  std::vector<HostPort> out = impl_->session().invited();
-  out.insert(out.end(), managers().begin(), managers().end());
-  return out;
-}
+std::vector<HostPort> SessionClient::dialed_managers() const { return impl_->dialed_managers(); }
 
 }  // namespace shoal::worker

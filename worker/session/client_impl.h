@@ -48,6 +48,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
     turn_soon();
   }
   void invite(const manager::Invitation& invitation);
+  std::vector<HostPort> dialed_managers() const;
   void set_host_routes(std::vector<Prefix> routes);
   void set_local_ranges(manager::LocalRanges ranges);
   void report_tunnel(const std::vector<TunnelPath>& paths);
@@ -142,6 +143,8 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   Standing standing_;  // as the observer knows it
   GenerationFence fence_;
   std::optional<uint64_t> asked_stream_;  // Its leader has asked for the holdings.
+  manager::Invitation later_;             // the last one from a later generation
+  Instant later_at_;
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> health_timer_;
   std::function<std::vector<HealthWarning>()> health_source_;

@@ -60,6 +60,9 @@ class ReturningTest(Underlay, ClusterTest):
                    "h4 is the only voter")
         self.lab.shoal("h1", "leave", "--force")
         self.lab.shoal("h4", "node", "rm", "--force", "h1")
+        self.wait_for_new_gossip_keys(off)
+
+    def wait_for_new_gossip_keys(self, off):
         outdated = self.gossip_keys(off)
         wait_until(lambda: not self.gossip_keys("h4") & outdated, "new gossip keys", deadline=90)
 
@@ -162,6 +165,23 @@ class Returning(ReturningTest):
         self.assertEqual(self.addresses("h4"), (self.port("h4"), f"{self.address('h4')}:8004"))
         for host in ("h2", "h3"):
             self.wait_until_ready("h4", host)
+
+    @slow
+    def test_a_former_sole_manager_meets_a_restore_on_another_host(self):
+        for rotated in (False, True):
+            with self.subTest(gossip_keys_rotated=rotated):
+                self.dissolve()
+                self.lab.shoal("h1", "init", *self.ports("h1"))
+                self.join("h2")
+                self.join("h3")
+                self.lab.shoal("h4", "restore", self.lose_manager(), *self.ports("h4"))
+                self.wait_until_ready("h4", "h2")
+                if rotated:
+                    self.lab.shoal("h4", "node", "rm", "--force", "h3")
+                    self.wait_for_new_gossip_keys(off="h1")
+                self.lab("start", "h1")
+                self.wait_until_ready("h4", "h1")
+                self.assertEqual(self.node("h4", "h1")["Spec"]["Role"], "worker")
 
     @slow
     def test_a_node_that_was_removed_after_the_backup_is_reached_again(self):

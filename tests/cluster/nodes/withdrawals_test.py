@@ -43,7 +43,8 @@ class Leaving(ShopTest):
                 wait_until(lambda: not self.lab.shoal("h3", "ps", "-q").stdout, "the task is gone")
                 for _ in range(8):
                     self.assertRegex(self.asked("h2")[1], "^h2-")
-            self.assertEqual(leave.returncode, 0)
+                _, errors = leave.communicate(timeout=60)
+            self.assertEqual(leave.returncode, 0, errors)
         finally:
             self.lab("heal")
             wait_until(lambda: self.lab.shoal("h1", "node", "rm", "--force", "h3"), "h3 is removed")
