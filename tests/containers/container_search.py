@@ -12,7 +12,7 @@ from collections import Counter
 
 from container_hosts import Hosts, RebootedShoalHost
 from container_steps import HOSTS, generate
-from docker_recording import DISTURBANCES, on_docker
+from docker_recording import DAD_SECONDS, DISTURBANCES, QUIET_SECONDS, on_docker
 from fault_run import sleep
 from lab import SOURCE, Lab
 from observer import Observer
@@ -97,10 +97,15 @@ class Comparison(DockerOnly):
 
     def _reset_changes(self, host: str) -> None:
         """dockerd has restarted its containers, which has ended their own changes."""
-        for name in sorted(self.last.changed()):
-            if self.hosts.containers[name].host == host and (
-                    error := self.hosts.take(f"restart {name}")):
+        names = [name for name in self.last.changed() if self.hosts.containers[name].host == host]
+        if not names:
+            return
+        for name in sorted(names):
+            if error := self.hosts.take(f"restart {name}"):
                 raise Violation("start", error)
+        # This opens the connections that the containers already have on Docker.
+        sleep(DAD_SECONDS)
+        self.observer.end_step(self.observer.observe(quiet=QUIET_SECONDS))
 
     def _undo_own_stops(self, due: list[str]) -> None:
         """Starts the containers that Docker's next boot starts, if the test has stopped them.

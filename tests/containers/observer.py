@@ -136,7 +136,9 @@ class Observer:
                     yield f"egress {target} {place} {family}", Probe(target, "tcp", address, PORT)
 
     def _crosses(self, source: str, host: str, network: str, family: int) -> bool:
-        return (network, family) in self.addresses.get(source, {}) and network != "gwbridge" and \
+        # A container that has removed its own route sends by its default route, in the clear.
+        return (network, family) in self.addresses.get(source, {}) and \
+            "changed" not in self.hosts.containers[source].options and network != "gwbridge" and \
             self.hosts.networks[network].driver == "overlay" and \
             self.hosts.containers[source].host != host
 

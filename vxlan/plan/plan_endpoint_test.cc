@@ -307,6 +307,13 @@ TEST_F(WorkloadChanges, ANewNamespaceWithTheSameInodeInheritsNothing) {
   EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth1"));
 }
 
+TEST_F(WorkloadChanges, ARemovedRouteWithoutAnyEndpointIsForgotten) {
+  delete_interface();
+  stored_ = to_text({{Provision::Kind::kRemoved, {}, cidr("0.0.0.0/0")}});
+  pass(other_);
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth1"));
+}
+
 class HandedOver : public EndpointPlan {
  protected:
   HandedOver() {

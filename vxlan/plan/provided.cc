@@ -43,6 +43,7 @@ void Provided::forget_absent(const NamespaceState& inside) {
     if (each.kind != Provision::Kind::kEndpoint) continue;
     if (find_interface(inside, each.endpoint) == nullptr) forget(each.endpoint);
   }
+  if (std::ranges::count(done, Provision::Kind::kEndpoint, &Provision::kind) == 0) done.clear();
 }
 
 std::string to_text(const Provisions& provisions) {

@@ -1,5 +1,6 @@
 #include "worker/kernel/provided_file.h"
 
+#include <algorithm>
 #include <mutex>
 
 #include "base/runtime/files.h"
@@ -11,6 +12,11 @@ namespace {
 vxlan::Provisions read_provisions(const std::string& path) {
   const Result<std::string> text = read_file(path);
   return text ? vxlan::parse_provisions(*text) : vxlan::Provisions();
+}
+
+bool has_endpoint(const vxlan::Provisions& provisions) {
+  using vxlan::Provision;
+  return std::ranges::count(provisions, Provision::Kind::kEndpoint, &Provision::kind) > 0;
 }
 
 Status write_provisions(const std::string& path, const vxlan::Provisions& provisions) {
@@ -39,6 +45,8 @@ void ProvidedFile::store(const vxlan::Provisions& provisions) {
   for (const vxlan::Provision& each : provisions) {
     if (!known_.contains(each)) merged.insert(each);
   }
+  // Each of two loops may remove an endpoint while it believes that the other's remains.
+  if (has_endpoint(known_) && !has_endpoint(merged)) merged.clear();
   known_ = provisions;
   if (const Status written = write_provisions(path_, merged); !written) {
     log::warn("data_plane", "cannot record a workload's addresses and routes error={}",

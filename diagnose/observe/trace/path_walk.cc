@@ -361,13 +361,16 @@ void PathWalk::through_host(const TracedEndpoint& endpoint, const RouteAnswer& r
   if (bridge == nullptr) return;
   const Ip next_hop = route.gateway.value_or(destination);
   if (const AddressOwner* owner = subject_.owner_of(endpoint.network, next_hop)) {
-    // A workload may change its MAC, and the bridge then learns the new one at the same port.
+    // A workload may change its MAC, so a learned entry is wrong only if it leads to another port.
     Mac mac = owner->mac;
     const auto cached = look_up_neighbor(inside_.socket, route.link, next_hop);
-    if (const Mac seen = cached ? cached->mac.value_or(mac) : mac; seen != mac) {
+    if (cached && !cached->permanent && cached->mac.value_or(mac) != mac) {
+      const Mac seen = cached->mac.value_or(mac);
       const Result<vxlan::NamespaceState> tables = vxlan::dump_overlay(host_.socket);
-      const vxlan::Fdb learned{vxlan::port_name(owner->id), seen, {}, false};
-      if (tables && std::ranges::count(tables->fdb, learned) > 0) mac = seen;
+      const auto elsewhere = [&](const vxlan::Fdb& entry) {
+        return entry.mac == seen && entry.link != vxlan::port_name(owner->id);
+      };
+      if (tables && std::ranges::none_of(tables->fdb, elsewhere)) mac = seen;
     }
     if (own_neighbor_entry(route, next_hop, mac, out)) {
       across_bridge(endpoint, *owner, packet, out);

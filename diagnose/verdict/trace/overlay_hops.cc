@@ -9,7 +9,9 @@ namespace {
 std::string port_fault(const vxlan::NamespaceState& state, const std::string& name) {
   const vxlan::Link* port = state.find(name);
   if (port == nullptr) return "the interface " + name + " does not exist";
-  if (!port->running) return "the interface " + name + " is down";
+  // A veth port lacks carrier while its workload keeps the other end down. A later hop says so.
+  const bool usable = port->kind == vxlan::LinkKind::kVeth || port->running;
+  if (!port->up || !usable) return "the interface " + name + " is down";
   if (!port->port) return "the interface " + name + " is not a port of any bridge";
   const vxlan::Link* bridge = state.find(port->port->bridge);
   if (bridge == nullptr || !bridge->up) return "the bridge " + port->port->bridge + " is down";

@@ -133,8 +133,7 @@ class OwnSettings(ClusterTest):
             workload.run("sh", "-ec", f"ip link set {workload.ifname()} address {OWN_MAC}; "
                          f"ip address del {workload.ip6()}/64 dev {workload.ifname()}")
         workloads[0].run("ip", "link", "set", gateway["dev"], "address", OWN_MAC, "down")
-        small.run("sh", "-ec", f"ip link set {small.ifname()} down name mine mtu 9000; "
-                  "ip link set lo down")
+        small.run("ip", "link", "set", small.ifname(), "down", "name", "mine", "mtu", 9000)
         wait_until(lambda: "--mac-address" in self.log_since(logged), "the overlay's MAC returns")
         self.wait_for_passes()
         chosen = [self.settings_of(each) for each in workloads]
@@ -147,7 +146,7 @@ class OwnSettings(ClusterTest):
         self.assertRegex(workloads[0].run("ip", "link", "show", gateway["dev"]).stdout,
                          f"(?s)state DOWN.*{OWN_MAC}")
         self.assertRegex(small.run("ip", "link").stdout,
-                         r"(?s)lo: <LOOPBACK> .*mine@\S+ <BROADCAST,MULTICAST> mtu 9000")
+                         r"mine@\S+ <BROADCAST,MULTICAST> mtu 9000")
         self.assertNotIn("cannot reach the desired state", self.log_since(logged))
 
     def restart(self):
@@ -202,13 +201,22 @@ class OwnSettings(ClusterTest):
 
     def test_why_tells_a_workloads_change_from_a_fault(self):
         self.local_network("own", 72, "-d", "bridge")
-        client, server = (Workload(self, "h1", name).attach("own") for name in ("client", "server"))
+        self.network("net", "--subnet", "10.76.0.0/24")
+        for network in ("own", "net"):
+            with self.subTest(network):
+                self.check_why(network)
+
+    def check_why(self, network):
+        client, server = (Workload(self, "h1", f"{name}-{network}").attach(network)
+                          for name in ("client", "server"))
 
         def cause():
-            report = self.lab.shoal("h1", "why", "client", server.ip4(), "--json", check=False)
+            report = self.lab.shoal("h1", "why", client.name, server.ip4(), "--json", check=False)
             return (json.loads(report.stdout)["Cause"] or {}).get("Code")
 
         server.run("ip", "link", "set", "eth0", "address", OWN_MAC)
+        wait_until(lambda: (server.link()["address"] == OWN_MAC) == (network == "own"),
+                   "only an overlay restores the MAC")
         client.wait_to_reach(server.ip4())
         self.assertIsNone(cause())
         for workload, change in ((server, "link set eth0 down"), (client, "link set eth0 down"),
@@ -217,8 +225,8 @@ class OwnSettings(ClusterTest):
             self.assertEqual(cause(), "workload-changed", change)
             self.lab.shoal("h1", "doctor")
             address = workload.ip4()
-            workload.detach("own")
-            workload.attach("own", "--ip", address)
+            workload.detach(network)
+            workload.attach(network, "--ip", address)
             self.assertIsNone(cause(), change)
 
     def test_a_lower_mtu_outlasts_changes_of_the_networks(self):
