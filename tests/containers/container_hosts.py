@@ -344,6 +344,9 @@ class Hosts:
             mac = OWN_MAC.format(int(name[1:]) % 256)
             self._exec(container, COMMANDS[what].format(
                 link=link["ifname"], mac=mac, address=f"{address}/{addresses_of(link)[address]}"))
+            if what == "route":  # It has replaced the route on another interface.
+                for key in [key for key in changes if key[1] == what]:
+                    del changes[key]
             if what != "flap":
                 changes[network, what] = change_of_link(what, link["ifindex"], address, mac)
             # The kernel removes these routes with the address, or when the link goes down.

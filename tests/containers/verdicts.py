@@ -184,7 +184,8 @@ def overlay_ipv6_egress(each: Difference) -> bool:
 
 
 def uses_gwbridge(scene: Scene, name: str) -> bool:
-    return f"address outside {name} gwbridge 4 tcp/80" in scene.shoal
+    return bool({f"address outside {name} gwbridge 4 tcp/80", f"own {name} gwbridge no-address"}
+                & scene.shoal.keys())
 
 
 def client_address(each: Difference) -> bool:
@@ -222,8 +223,25 @@ def overlay_mac(each: Difference) -> bool:
     return False
 
 
+def only_own_subnets(each: Difference) -> bool:
+    """Without a default route, it matters which address of the host a container sees."""
+    scene = each.scene
+
+    def is_confined(name: str) -> bool:
+        return scene.shoal.get(f"own {name} all no-default") == name
+
+    match each.key.removeprefix("open ").split():
+        case ["name", source, "host.docker.internal", _]:
+            return is_confined(source) and each.shoal in (NOBODY, scene.options[source]["host"])
+        case ["port", source, host, "eth0", _, _] if source == host:
+            return each.docker == NOBODY and is_confined(each.shoal)
+        case ["port", _, _, "eth0", _, _]:
+            return each.shoal == NOBODY and is_confined(each.docker.split()[0])
+    return False
+
+
 def effect_of_change(each: Difference) -> bool:
-    """The two rules above judge the change itself."""
+    """`change-survives` and `overlay-mac` judge the change itself."""
     return not each.key.startswith(("own", "kept")) and each.involves(each.scene.diverged())
 
 
@@ -232,4 +250,4 @@ LISTED: dict[str, Callable[[Difference], bool]] = {
     for rule in (overlay_members, overlay_ipv6_egress, overlay_priority, rename_updates_dns,
                  ipv6_from_next_network, localhost_falls_back, connection_survives, lease_survives,
                  client_address, host_gateway, no_ipv6_proxy, change_survives, overlay_mac,
-                 effect_of_change)}
+                 only_own_subnets, effect_of_change)}

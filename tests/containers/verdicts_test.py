@@ -69,8 +69,10 @@ class Verdicts(unittest.TestCase):
         self.assertEqual(verdicts("own c1 a1 mac", "c1", "-"), ["overlay-mac"])
 
     def test_a_change_that_lasts_on_both_sides_excuses_no_leak(self):
-        self.assertEqual(verdicts("egress c1 outside 4", "-", "outside",
-                                  **{"own c1 all no-default": "c1"}), ["unlisted"])
+        for key, place in (("egress c1 outside 4", "outside"),
+                           ("port outside h1 eth0 4 tcp/8001", "c1")):
+            self.assertEqual(verdicts(key, "-", place, **{"own c1 all no-default": "c1"}),
+                             ["unlisted"], key)
 
     def test_a_rename_changes_only_the_names(self):
         before = {"name c1 c1.a1 4": "c1", "name c1 c12 4": "c12", "reverse c1 c1 a1 4": "c1.a1"}
