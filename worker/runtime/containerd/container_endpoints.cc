@@ -106,7 +106,10 @@ Status ContainerEndpoints::set_shares(const ContainerPtr& of, const Attachments&
 }
 
 void ContainerEndpoints::reshare(const ContainerPtr& of, const containers::Container& before) {
-  if (is_task_spec(before.spec()) || before.status().endpoints().empty()) return;
+  // A running container's first endpoint after it had none must become ranked too.
+  const bool has_endpoints =
+      !before.status().endpoints().empty() || !of->record.status().endpoints().empty();
+  if (is_task_spec(before.spec()) || !has_endpoints) return;
   const Attachments all = attachments_of(of->spec());
   Status moved = set_shares(of, share_out(all, networks_, true, before.ranks_networks()), before);
   // The best network may bind another address, on which a port is in use.
