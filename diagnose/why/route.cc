@@ -71,6 +71,20 @@ Result<Report> from_outside(const Directory& directory, const Reference& source,
   return out;
 }
 
+// An outside client may have the same address as a container, which then hides that client.
+void warn_of_hidden_client(const Directory& directory, const Reference& source,
+                           const Destination& destination, Report& out) {
+  if (!source.address || out.has_cause() || out.has_warning()) return;
+  if (!destination.address && !directory.find_node(destination.name).ok()) return;
+  const Result<Report> outside = from_outside(directory, source, destination);
+  if (!outside || outside->cause().code() != "route-overlap") return;
+  Finding& warning = *out.mutable_warning();
+  warning = outside->cause();
+  warning.set_severity(Finding::WARNING);
+  warning.add_evidence("This applies only if you mean a client outside the cluster, and not " +
+                       out.source() + ", which has the same address");
+}
+
 Result<Report> from_source(const Directory& directory, const Reference& source,
                            const Destination& destination) {
   if (source.is_plain_name() && source.name == "outside") {
@@ -86,7 +100,11 @@ Result<Report> from_source(const Directory& directory, const Reference& source,
     return ambiguity(directory, source.name, workloads, {"service/" + service->name()});
   }
   if (workloads.size() > 1) return ambiguity(directory, source.name, workloads, {});
-  if (workloads.size() == 1) return from_workload(directory, workloads.front(), destination);
+  if (workloads.size() == 1) {
+    Report out = SHOAL_TRY(from_workload(directory, workloads.front(), destination));
+    warn_of_hidden_client(directory, source, destination, out);
+    return out;
+  }
   if (source.address) {
     const std::optional<std::string> node = directory.node_of_endpoint(source.name);
     if (!node) return from_outside(directory, source, destination);

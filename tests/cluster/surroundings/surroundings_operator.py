@@ -13,7 +13,7 @@ MAX_REMEDIES = 8  # for one step
 START_SECONDS = 60
 OVERLAYS = ("overlay", "encrypted")
 # The operator skips the commands that only show something.
-COMMAND = r"`((?:ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|sysctl -w)[^`]+)`"
+COMMAND = r"`((?:ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|sysctl -w|shoal restart )[^`]+)`"
 
 
 @dataclass
@@ -22,7 +22,7 @@ class Network:
     kind: str
     host: str  # An overlay belongs to h1.
     flags: str
-    is_informed: bool = True  # No VPN has come up and no node has joined since its creation.
+    is_informed: bool = True  # No VPN, node or route has appeared since its creation.
 
 
 @dataclass
@@ -57,6 +57,11 @@ class Operator:
             if not self.repair([*questions, (host, "doctor")], followed, is_known=False):
                 verb = next(word for word in command.split()[1:] if word[0] != "-")
                 raise Violation(f"refused {verb}", f"{command}\n{done.stderr}")
+
+    def surprise(self):
+        """Shoal learns of addresses that it could not avoid for the existing networks."""
+        for network in self.networks:
+            network.is_informed = False
 
     def create(self, network):
         self.must(network.host, f"shoal network create {network.flags} {network.name}")
@@ -150,6 +155,7 @@ class Operator:
             raise Violation("failing remedy", f"{command}\n{done.stderr}")
         if command.startswith("ip route "):
             self.machines.added_routes[host].append(command)
+            self.surprise()
 
     def allow(self, port, protocol, source):
         plans = self.machines.plans

@@ -30,15 +30,26 @@ class Search(unittest.TestCase):
     def setUp(self):
         self.enterContext(shared_containerd())
 
-    def test_a_seed_in_which_0_5_0_loses_its_manager(self):
-        outcome = play(World, generate(seed=3, steps=4))
+    def assert_passes(self, world_type, sequence):
+        outcome = play(world_type, sequence)
         self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
+
+    def test_a_seed_in_which_0_5_0_loses_its_manager(self):
+        self.assert_passes(World, generate(seed=3, steps=4))
+
+    @slow
+    def test_why_names_the_name_servers_that_a_container_has_from_before_a_vpn(self):
+        self.assert_passes(World, [f"{HARMLESS} vpn=198.18.6.53/24", "run h2 default", "vpn h2",
+                                   "vpn h2"])
+
+    @slow
+    def test_why_names_a_client_that_has_the_address_of_a_container(self):
+        self.assert_passes(World, [f"{HARMLESS} client=172.17.0.2", "run h2 default"])
 
     @slow
     def test_doctor_names_the_host_for_each_of_two_different_firewalls(self):
         setup = HARMLESS.replace("h2", "firewall=iptables h2") + " firewall=nftables"
-        outcome = play(CarefulWorld, [setup, "join", "doctor"])
-        self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
+        self.assert_passes(CarefulWorld, [setup, "join", "doctor"])
 
     @slow
     def test_the_judge_notices_planted_faults(self):

@@ -29,10 +29,6 @@ class World:
         """The check of the last step may have come before that step's effect."""
         self.judge.check()
 
-    def surprise(self):
-        for network in self.operator.networks:
-            network.is_informed = False
-
     def do_init(self):
         if self.operator.members:
             return False
@@ -45,7 +41,7 @@ class World:
         self.take("init")
         manager = self.plans["h1"].address
         token = self.machines.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
-        self.surprise()
+        self.operator.surprise()
         # A join goes on in the daemon after the command has timed out.
         self.operator.must("h2", f"shoal --timeout=8 join --token {token} {manager}",
                            [("h2", f"doctor {manager}"), ("h1", "doctor")],
@@ -131,4 +127,4 @@ class World:
         self.machines.toggle_vpn(self.plans[host])
         state = "up" if host in self.machines.vpns_up else "down"
         self.machines.transcript.append(f"# the VPN of {host} goes {state}")
-        self.surprise()
+        self.operator.surprise()
