@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """dockerd's containers and tasks keep their own settings, and get all of an overlay."""
 import json
+import time
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -81,6 +82,26 @@ class PublishedTask(ShopTest):
                        "the daemon sets up the return path again")
         wait_until(lambda: self.fetch("h1") == "1200\n", "the task still answers")
         self.assertNotIn("cannot reach the desired state", log.read_text())
+
+    def test_a_tasks_changes_stay_and_raise_no_warning(self):
+        self.service("changed", "--cap-add", "NET_ADMIN", "--publish", "8081:80", "--entrypoint",
+                     "sh", "--stop-grace-period", "0s", command=("-c", "exec sleep 999"))
+        task = wait_until(lambda: self.lab.shoal("h1", "ps", "-q", "-f", "name=changed").stdout,
+                          "the task runs").strip()
+        log = Path(self.lab.env("h1")["LOG"])
+
+        def inside(command):
+            return self.lab.shoal("h1", "exec", task, "sh", "-ec", command).stdout
+
+        changes = ("ip route del default", "ip address flush dev eth0", "ip link set eth0 down")
+        for change in changes:
+            inside(change)
+            before, logged = inside("ip -4 address; ip route"), len(log.read_text())
+            self.lab("restart", "h1")
+            time.sleep(6)  # All reconcile loops make a full pass in this time.
+            self.assertEqual(inside("ip -4 address; ip route"), before, change)
+            self.assertNotRegex(log.read_text()[logged:], "cannot (reach|configure)", change)
+        self.assertNotRegex(before, "default|eth0.*,UP")
 
 
 if __name__ == "__main__":
