@@ -74,6 +74,12 @@ std::vector<Command> plan_holdings(const Store& store, const Node& node, const H
   std::vector<Command> out;
   out.reserve(reports.size());
   for (RecoverNode& report : reports) out.push_back({draw.now, 0, std::move(report)});
+  // The renames come first, because a newer endpoint may have taken an old name.
+  for (const Endpoint& endpoint : holdings.endpoints) {
+    const Endpoint* known = store.endpoint(endpoint.id);
+    if (known == nullptr || known->spec.name == endpoint.spec.name) continue;
+    out.push_back({draw.now, 0, RenameEndpoint{endpoint.id, node.id, endpoint.spec.name}});
+  }
   // A requested address leaves its quarantine.
   for (const Endpoint& endpoint : holdings.endpoints) {
     if (auto command = adopt(store, node, endpoint, draw)) out.push_back(*std::move(command));
