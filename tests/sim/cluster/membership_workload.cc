@@ -1,6 +1,9 @@
 #include "tests/sim/cluster/membership_workload.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
+#include <sstream>
 #include <stdexcept>
 #include <tuple>
 #include <utility>
@@ -21,6 +24,19 @@ constexpr Duration kPatience = 60s;
 constexpr Duration kTimeToReturn = 100s;
 constexpr Duration kReboot = 3s;
 constexpr int kAttempts = 3;
+
+// Returns the entries of all `--label-add shoal.release=...` in the text.
+std::set<std::string> released_by(const std::string& text) {
+  const std::string key = std::string(manager::kReleaseLabel) + '=';
+  std::set<std::string> entries;
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (!word.starts_with(key)) continue;
+    std::istringstream list(word.substr(key.size()));
+    for (std::string entry; std::getline(list, entry, ',');) entries.insert(entry);
+  }
+  return entries;
+}
 
 }  // namespace
 
@@ -80,13 +96,13 @@ class MembershipWorkload::Procedure {
       if (leave(host)) std::ignore = join(host, Role::kWorker);
     }
     const auto all_back = [this] { return hosts_where(&Procedure::is_away).empty(); };
-    if (owner_.backup_ && !thread_.poll(kTimeToReturn, 1s, all_back)) {
+    if (owner_.has_steps_ && !thread_.poll(kTimeToReturn, 1s, all_back)) {
       for (const HostIndex host : hosts_where(&Procedure::is_away)) {
         std::ignore = join(host, Role::kWorker);
       }
     }
     std::ignore = remove_lost_nodes();
-    if (!owner_.backup_) return;
+    if (!owner_.has_steps_) return;
     // The release of a recovery's wait may bring out a slot that waits for its node.
     for (int round = 0; round < kAttempts; ++round) {
       thread_.sleep(5s);
@@ -352,11 +368,10 @@ class MembershipWorkload::Procedure {
       for (const manager::Task* task : store.tasks_of(service->id)) {
         if (task->desired <= manager::TaskState::kRunning) text += task->status.message + ' ';
       }
-      const std::string key = std::string(manager::kReleaseLabel) + '=';
-      const size_t start = text.find(key);
-      if (start == std::string::npos) continue;
-      text.erase(0, start + key.size());
-      labels[service->spec.name] = text.substr(0, text.find(' '));
+      std::string entries;
+      for (const std::string& each : released_by(text))
+        entries += (entries.empty() ? "" : ",") + each;
+      if (!entries.empty()) labels[service->spec.name] = entries;
     }
     Status status = not_found("no slot waits");
     for (const auto& [service, value] : labels) {
@@ -389,6 +404,7 @@ Operator::Outcome MembershipWorkload::begin(const std::function<Status(Procedure
 }
 
 Operator::Outcome MembershipWorkload::perform(const Step& step, HostIndex host) {
+  has_steps_ = true;
   return begin([step, host](Procedure& procedure) { return procedure.perform(step, host); });
 }
 

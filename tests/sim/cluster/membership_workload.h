@@ -31,6 +31,7 @@ class MembershipWorkload {
   Run& run_;
   ActiveFaults& faults_;
   std::optional<node::membership::Snapshot> backup_;  // the latest
+  bool has_steps_ = false;
   bool managers_lost_ = false;  // Since the last recovery, the quorum may have been lost for good.
   std::deque<BlockingThread> threads_;
 };

@@ -24,6 +24,7 @@ std::span<const Scenario> scenarios() {
              stalls_scenarios(),
              placement_scenarios(),
              schedule_scenarios(),
+             whole_life_scenarios(),
              withdrawal_scenarios(),
              witness_scenarios(),
          }) {

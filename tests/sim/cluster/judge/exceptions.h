@@ -23,11 +23,13 @@ enum class Exception : uint8_t {
   kRemovedOwner,
   kUninformedLoser,
   kNewerTask,
+  kNewerService,
   kNewerNode,
   kNewerLease,
   kUnheardAddress,
   kSplitCluster,
   kNoKnownAddress,
+  kPossibleClone,
 };
 
 struct ExceptionRow {
@@ -81,6 +83,10 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "A task that a recovered state lacks or lists otherwise is stopped, or shares a slot that is "
      "not stable.",
      "The managers no longer know that anybody asked for it."},
+    {"newer-service",
+     "A stable service that is newer than the backup is created again, while a node that runs its "
+     "old task has no session.",
+     "Only that node may know of the old service, and new services cannot all wait for it."},
     {"newer-node", "A node that joined after the backup is no member of the restored cluster.",
      "Its certificate does not show whether it was removed since."},
     {"newer-lease",
@@ -95,6 +101,9 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"no-known-address",
      "A member knows the current address of no manager, and of no reachable node with a session.",
      "It has nobody to ask, until the operator runs `join` on it."},
+    {"possible-clone",
+     "A host has booted with another address than it registered, and has had no session since.",
+     "Only a leader can tell it from a clone, whose word must not affect the original."},
 });
 
 }  // namespace shoal::cluster_sim

@@ -190,7 +190,9 @@ void LeasesLast::check_runs(const ContainerFacts& facts) {
     return;
   const bool backs_off = containers_.impaired(container.host).ended >= facts.seen_running;
   const Duration limit = kReturnLimit + (backs_off ? kLongestRestartDelay : Duration());
-  if (!down_.overdue(container.id, ailing.ended, limit, std::nullopt)) return;
+  std::optional<Exception> exception;
+  if (truth_.host(container.host).unproven) exception = Exception::kPossibleClone;
+  if (!down_.overdue(container.id, ailing.ended, limit, exception)) return;
   const std::string where = container.id + " on " + host_name(container.host);
   if (runs) {
     return verdicts_.violation("lease/off-its-network/" + circumstance(container),

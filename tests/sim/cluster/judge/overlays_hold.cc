@@ -51,6 +51,9 @@ void OverlaysHold::compare(const Client& client, HostIndex host) {
       if (life == nullptr || !life->serves || !life->task->wanted()) continue;
     }
     std::optional<Exception> exception;
+    if (truth_.host(client.host).unproven || truth_.host(host).unproven) {
+      exception = Exception::kPossibleClone;
+    }
     if (truth_.are_strangers(client.host, host)) exception = Exception::kOutdatedKeys;
     if (truth_.disorder()) exception = truth_.disorder();
     const Instant event = std::max(truth_.host(client.host).changed, truth_.host(host).changed);

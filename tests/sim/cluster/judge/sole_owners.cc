@@ -38,7 +38,24 @@ void SoleOwners::starting(const Life& life) {
         std::ranges::find_first_of(rival->addresses, life.addresses) != rival->addresses.end();
     if (address && truth_.runs_now(*rival)) share_address(*rival, life);
     if (rival->task->slot == life.task->slot && truth_.runs_now(*rival)) share_slot(*rival, life);
+    if (rival->task->rewound && truth_.runs_now(*rival)) compare_namesakes(*rival, life);
   }
+}
+
+// A service that is created again under its name takes over the stable slots and their data.
+void SoleOwners::compare_namesakes(const Life& old, const Life& young) {
+  const manager::Service& lost = truth_.history().service_of(*old.task).stored;
+  const manager::Service& again = truth_.history().service_of(*young.task).stored;
+  if (lost.id == again.id || lost.spec.name != again.spec.name || !has_stable_slots(lost.spec) ||
+      old.task->stored.slot != young.task->stored.slot) {
+    return;
+  }
+  const HostTruth& host = truth_.host(old.host);
+  if (host.session.began > young.task->told_to_start || !host.session.holds()) {
+    return verdicts_.excuse(Exception::kNewerService);
+  }
+  verdicts_.violation("slot/stable-created-again",
+                      "a stable slot runs twice: " + old.name + " and " + young.name);
 }
 
 void SoleOwners::share_address(const Life& old, const Life& young) {

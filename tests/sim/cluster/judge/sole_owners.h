@@ -21,6 +21,7 @@ class SoleOwners {
 
  private:
   void share_address(const Life& old, const Life& young);
+  void compare_namesakes(const Life& old, const Life& young);
   void share_slot(const Life& old, const Life& young);
 
   Truth& truth_;

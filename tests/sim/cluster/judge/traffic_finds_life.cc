@@ -47,6 +47,8 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
   if (truth_.are_strangers(own, target.host) || truth_.are_strangers(own, attempt.alive.host)) {
     return Exception::kOutdatedKeys;
   }
+  if (truth_.host(own).unproven || (host.unproven && host.powered))
+    return Exception::kPossibleClone;
   if (!attempt.client.address) {
     const bool helpless = !truth_.host(own).managed.holds() && !has_ingress_lease(truth_, own);
     return helpless ? std::optional(Exception::kNoLease) : std::nullopt;

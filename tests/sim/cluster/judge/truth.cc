@@ -104,9 +104,13 @@ void Truth::refresh() {
   for (HostIndex index = 0; index < hosts_.size(); ++index) {
     if (hub_) locate(index, *hub_);
     HostTruth& each = hosts_[index];
-    each.managed.set(
-        quorum_.holds() && each.daemon_works && each.node->member.holds() && !each.cut_off.holds(),
-        now());
+    // A former manager follows the new cluster only once it has yielded.
+    const ManagerDaemon* const own = cluster_.manager(index);
+    const bool former =
+        own != nullptr && own->generation().value_or(history_.generation()) < history_.generation();
+    each.managed.set(quorum_.holds() && each.daemon_works && each.node->member.holds() &&
+                         !each.cut_off.holds() && !former,
+                     now());
   }
   follow_tasks();
 }
@@ -119,7 +123,10 @@ void Truth::examine(HostIndex index) {
   if (node != own.node || sockets.address != own.address) own.changed = now();
   own.node = node;
   own.address = sockets.address;
-  own.has_session = cluster_.has_session(index);
+  own.session.set(cluster_.has_session(index), now());
+  if (own.session.holds()) own.registered = {own.address, machine.boots};
+  own.unproven = own.registered && own.registered->first != own.address &&
+                 own.registered->second != machine.boots;
   own.powered = sockets.powered && (machine.identity || cluster_.worker(index) != nullptr);
   own.port_taken.set(!machine.kernel.taken_ports.empty(), now());
   own.paused.set(machine.cpu.paused, now());
@@ -222,7 +229,7 @@ bool Truth::has_witness(HostIndex index, HostIndex hub) const {
 
 // A host knows the nodes of its last assignments, and the managers that it was ever told of.
 bool Truth::knows_a_way(HostIndex index) const {
-  if (host(index).has_session || !host(index).daemon_works) return true;
+  if (host(index).session.holds() || !host(index).daemon_works) return true;
   worker::Assembly& own = cluster_.worker(index)->assembly();
   const auto leads_on = [&](const HostPort& address) {
     const std::optional<HostIndex> other = cluster_.network().host_at(address.ip);
@@ -232,7 +239,7 @@ bool Truth::knows_a_way(HostIndex index) const {
   return std::ranges::any_of(own.worker().catalogue().nodes(), [&](const auto& each) {
     const std::optional<HostPort>& address = each.second.addresses.gossip;
     const auto other = address ? cluster_.network().host_at(address->ip) : std::nullopt;
-    return other && host(*other).has_session && host(*other).programs &&
+    return other && host(*other).session.holds() && host(*other).programs &&
            host(*other).node->stored.id == each.first && passes(index, *other, kGossipPort);
   });
 }
@@ -334,7 +341,12 @@ void Truth::follow_tasks() {
         container->process.exit_code == 0)
       completed_.insert(service);
   }
-  std::erase_if(running_, [](const Life* life) { return !life->runs(); });
+  if (std::erase_if(running_, [](const Life* life) { return !life->runs(); }) == 0) return;
+  // After a recovery, the earlier of two owners may outlive the later one.
+  if (history_.last_recovery() == kLongAgo) return;
+  for (const Life* life : running_) {
+    for (const Ip& address : life->addresses) by_address_[address] = life;
+  }
 }
 
 const Life* Truth::life_of(const manager::TaskId& task) const {

@@ -31,10 +31,11 @@ struct HostTruth {
   std::string_view ailment;  // the host's worst fault, as a part of a violation's kind
   std::string ailments;      // all of them
   bool powered = false;      // It is also false while the host is in no cluster.
-  bool has_session = false;
-  bool stranded = false;  // It could reach a manager, but knows no address that leads to one.
+  bool stranded = false;     // It could reach a manager, but knows no address that leads to one.
+  bool unproven = false;  // Since its last session, it has both rebooted and changed its address.
   Ip address;
-  bool daemon_works = false;  // It runs, and gets enough CPU time.
+  std::optional<std::pair<Ip, uint64_t>> registered;  // its address and boots in that session
+  bool daemon_works = false;                          // It runs, and gets enough CPU time.
   bool disk_works = false;
   bool containerd_works = false;
   bool programs = false;  // Its daemon works, gossips, and can change the kernel's tables.
@@ -42,13 +43,14 @@ struct HostTruth {
   Instant changed = kLongAgo;  // A fault of the host or its links last began or ended then.
   Period paused;
   Period port_taken;
+  Period session;  // with the latest generation
 
   // The next four keep their values while no manager leads or could lead.
   Contact contact = Contact::kLeader;
   Period unheard;  // Neither the leader nor a witness can be sure to hear it.
   Period silent;   // None of its packets arrive.
   Period cut_off;  // It reaches no manager.
-  Period managed;  // Its daemon works, and reaches a manager of a quorum.
+  Period managed;  // Its daemon works, reaches a manager of a quorum, and is no former manager.
 
   bool healthy() const { return ailment.empty() && node->member.holds(); }
 };

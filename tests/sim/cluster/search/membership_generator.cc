@@ -32,10 +32,10 @@ class MembershipGenerator : private Dice {
     add(Action::kBackup, RunPlan::kCalmTime - 1s);
     Duration start = RunPlan::kCalmTime + time(0s, 10s);
     for (uint32_t episodes = one_in(3) ? 2 : 1; episodes > 0; --episodes) {
-      const uint32_t kind = number(1, 8);
+      const uint32_t kind = number(1, 9);
       const Duration end = kind == 1   ? add_second_join(start)
                            : kind == 2 ? add_new_address(start)
-                           : kind == 3 ? add_new_managers(start)
+                           : kind <= 4 ? add_new_managers(start)
                                        : add_recovery(start);
       if (plan_.autolock && one_in(2)) {
         add_fault(Action::kRebootWithoutKey, time(start, end), time(30s, 50s),
@@ -101,10 +101,18 @@ class MembershipGenerator : private Dice {
   Duration add_recovery(Duration start) {
     if (start < RunPlan::kCalmTime + 20s && !one_in(3)) make_database(plan_.services.front());
     if (one_in(2)) add(Action::kBackup, start);
+    // The operator deploys this service again after the recovery.
+    const bool redeploys =
+        std::ranges::count(plan_.steps, Action::kDeploy, &Step::action) == 2 && one_in(2);
+    if (redeploys) {
+      make_database(plan_.services.back());
+      add(Action::kDeploy, start + 1s).service = 2;
+    }
     for (uint32_t changes = number(1, 4); changes > 0; --changes) add_change(start + time(1s, 12s));
     const Duration lost = start + time(25s, 35s);
-    const auto loss = pick<Action>({Action::kDestroyManagers, Action::kDestroyManagers,
-                                    Action::kDamageManagers, Action::kManagersAway});
+    const auto loss =
+        pick<Action>({Action::kDestroyManagers, Action::kDestroyManagers, Action::kDamageManagers,
+                      Action::kManagersAway, Action::kManagersAway});
     const bool survivor = plan_.managers > 1 && one_in(3);
     add(loss, lost).amount = survivor ? 1 : 0;
     const Duration away = loss == Action::kManagersAway ? time(30s, 70s) : time(2s, 4s);
@@ -115,16 +123,27 @@ class MembershipGenerator : private Dice {
       add_fault(fault, lost, time(30s, 80s), host_of_a_task());
     }
     const Duration recovered = lost + time(6s, 20s);
+    if (one_in(3)) add_mishap(lost + time(0s, 40s));
     const bool salvaged = loss == Action::kDamageManagers && plan_.managers == 1 && one_in(2);
     add_command(survivor || salvaged ? Action::kForceNewCluster : Action::kRestore, recovered,
                 any_worker());
     for (uint32_t changes = number(1, 3); changes > 0; --changes) {
-      add_change(recovered + time(0s, 15s));
+      // The first nodes report to the new manager within seconds.
+      add_change(recovered + time(0s, one_in(2) ? 2s : 15s));
     }
+    if (redeploys) add(Action::kDeploy, recovered + time(0s, 15s)).service = 2;
     if (!one_in(3)) add(Action::kRemoveLostNodes, recovered + time(2s, 30s));
     if (one_in(2)) add_command(Action::kJoinAgain, recovered + time(2s, 30s), any_host());
     if (loss != Action::kManagersAway) return recovered + 30s;
     return add(Action::kSettleSplit, lost + away + time(10s, 30s)).at;
+  }
+
+  void add_mishap(Duration at) {
+    const auto action = pick<Action>(
+        {Action::kPowerFailure, Action::kDaemonCrash, Action::kMove, Action::kPromote});
+    const Target leader{Target::By::kLeader, any_host().host, 0, ++labels_};
+    const bool lasts = is_lasting(action);
+    add_fault(action, at, lasts ? time(1s, 10s) : 0s, lasts && one_in(2) ? leader : any_worker());
   }
 
   void make_database(PlannedService& service) {
@@ -141,9 +160,10 @@ class MembershipGenerator : private Dice {
     if (kind <= 3) return add_slot_move(at);
     if (kind <= 5) return add_container(at);
     if (kind == 6) {
-      const Target host = any_worker();
+      const Target host = one_in(2) ? host_of_a_task() : any_worker();
       add(Action::kLeave, at, host);
       add(Action::kJoinAgain, at + time(2s, 5s), host);
+      add(Action::kReleaseSlots, at + 12s);
       return;
     }
     const auto action =
