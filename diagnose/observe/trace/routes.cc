@@ -4,9 +4,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <algorithm>
-
-#include "base/codec/shell_word.h"
 #include "base/runtime/files.h"
 #include "diagnose/observe/flows/policy_hops.h"
 #include "diagnose/observe/trace/trace.h"
@@ -55,40 +52,6 @@ std::string read_name_file(const AgentContext& node, const OpenedWorkload& workl
   return text ? *text : "";
 }
 
-std::optional<Ip> first_outside_server(const std::vector<ZonedIp>& servers) {
-  for (const ZonedIp& server : servers) {
-    if (server.ip.is_v4() && !server.ip.is_loopback()) return server.ip;
-  }
-  return std::nullopt;
-}
-
-// As in Docker, a container on the default bridge keeps the servers that it got when it started.
-std::optional<diagnose::Finding> find_outdated_servers(const OpenedWorkload& workload,
-                                                       const std::string& name,
-                                                       const agent::NameTrace& trace) {
-  const TraceSubject& subject = workload.subject;
-  const NameSetup& setup = workload.names;
-  if (!workload.is_container || !setup.own_upstreams.empty() || subject.endpoints.size() != 1 ||
-      subject.endpoints.front().network_name != "bridge" || name.find('.') == std::string::npos) {
-    return std::nullopt;
-  }
-  const std::optional<Ip> own = first_outside_server(plan_lookups(setup.resolv_conf, name).servers);
-  const std::optional<Ip> hosts = first_outside_server(setup.host_upstreams);
-  if (!own || !hosts || own == hosts || trace.answered_by() == own->str() ||
-      trace.answered_by() == "/etc/hosts") {
-    return std::nullopt;
-  }
-  return diagnose::error_finding(
-      "dns-servers-outdated",
-      {subject.quoted() + " first asks the DNS server " + own->str() + ", which does not resolve " +
-           quote_input(name) + ", but " + subject.hostname + " now uses " + hosts->str(),
-       "run `shoal restart " + as_shell_word(subject.name) + "` on " + subject.hostname +
-           ", or replace the container if it is a task; on a network that you create, containers "
-           "follow the host's servers without a restart",
-       {"On the default bridge, a container gets the host's servers only when it starts."},
-       {subject.hostname}});
-}
-
 Result<agent::NameTrace> trace_workloads_name(const AgentContext& node, OpenedWorkload& workload,
                                               const std::string& name) {
   NameSetup& setup = workload.names;
@@ -104,10 +67,9 @@ Result<agent::NameTrace> trace_workloads_name(const AgentContext& node, OpenedWo
     }
   }
   agent::NameTrace out = SHOAL_TRY(trace_name(workload.subject, workload.space.fd, setup, name));
-  if (std::optional<diagnose::Finding> outdated = find_outdated_servers(workload, name, out)) {
-    out.Clear();
-    out.set_outcome(agent::NameTrace::FAILED);
-    *out.mutable_hop() = diagnose::failed_hop("dns", std::move(*outdated));
+  if (workload.is_container && setup.own_upstreams.empty()) {
+    judge_outdated_servers(workload.subject, name, plan_lookups(setup.resolv_conf, name).servers,
+                           setup.host_upstreams, out);
   }
   out.mutable_hop()->set_node(workload.subject.hostname);
   return out;

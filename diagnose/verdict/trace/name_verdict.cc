@@ -5,6 +5,7 @@
 #include <sstream>
 #include <system_error>
 
+#include "base/codec/shell_word.h"
 #include "worker/dns/codec/name.h"
 
 namespace shoal::diagnose {
@@ -46,6 +47,13 @@ std::string reply_text(const DnsReply& reply) {
   if (reply.is_nxdomain()) return "answers NXDOMAIN";
   if (reply.code == kServfail) return "answers SERVFAIL";
   return reply.code == kRefused ? "answers REFUSED" : "answers RCODE " + std::to_string(reply.code);
+}
+
+std::optional<Ip> first_outside_server(const std::vector<ZonedIp>& servers) {
+  for (const ZonedIp& server : servers) {
+    if (server.ip.is_v4() && !server.ip.is_loopback()) return server.ip;
+  }
+  return std::nullopt;
 }
 
 class NameJudge {
@@ -290,6 +298,33 @@ NameTrace resolved_name(const std::string& name, std::vector<Ip> addresses,
       "dns", answered_by + " resolves " + quote_input(name) + " to " + comma_separated(shown) +
                  (more == 0 ? "" : " and " + std::to_string(more) + " more"));
   return out;
+}
+
+void judge_outdated_servers(const TraceSubject& subject, const std::string& name,
+                            const std::vector<ZonedIp>& own_servers,
+                            const std::vector<ZonedIp>& host_servers, NameTrace& trace) {
+  if (subject.endpoints.size() != 1 || subject.endpoints.front().network_name != "bridge" ||
+      name.find('.') == std::string::npos) {
+    return;
+  }
+  const std::optional<Ip> own = first_outside_server(own_servers);
+  const std::optional<Ip> hosts = first_outside_server(host_servers);
+  if (!own || !hosts || own == hosts || trace.answered_by() == own->str() ||
+      trace.answered_by() == "/etc/hosts") {
+    return;
+  }
+  diagnose::FindingText text{
+      subject.quoted() + " first asks the DNS server " + own->str() + ", which does not resolve " +
+          quote_input(name) + ", but " + subject.hostname + " now uses " + hosts->str(),
+      "run `shoal restart " + as_shell_word(subject.name) + "` on " + subject.hostname +
+          ", or replace the container if it is a task; on a network that you create, containers "
+          "follow the host's servers without a restart",
+      {"On the default bridge, a container gets the host's servers only when it starts."},
+      {subject.hostname}};
+  trace.Clear();
+  trace.set_outcome(NameTrace::FAILED);
+  *trace.mutable_hop() =
+      diagnose::failed_hop("dns", diagnose::error_finding("dns-servers-outdated", std::move(text)));
 }
 
 NameTrace judge_name(const TraceSubject& subject, const NameEvidence& evidence) {

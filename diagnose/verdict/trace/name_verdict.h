@@ -60,6 +60,11 @@ struct NameEvidence {
   std::optional<diagnose::Finding> obstacle;
 };
 agent::NameTrace judge_name(const TraceSubject& subject, const NameEvidence& evidence);
+// As in Docker, a container on the default bridge keeps the servers that it got when it started.
+// Replaces `trace` if the first of them is no longer the host's, and has not resolved the name.
+void judge_outdated_servers(const TraceSubject& subject, const std::string& name,
+                            const std::vector<ZonedIp>& own_servers,
+                            const std::vector<ZonedIp>& host_servers, agent::NameTrace& trace);
 agent::NameTrace resolved_name(const std::string& name, std::vector<Ip> addresses,
                                const std::string& answered_by);
 

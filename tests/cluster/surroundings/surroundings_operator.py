@@ -13,7 +13,8 @@ MAX_REMEDIES = 8  # for one step
 START_SECONDS = 60
 OVERLAYS = ("overlay", "encrypted")
 # The operator skips the commands that only show something.
-COMMAND = r"`((?:ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|sysctl -w|shoal restart )[^`]+)`"
+PROGRAMS = r"ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|sysctl -w|shoal restart "
+COMMAND = rf"`((?:{PROGRAMS})[^`]+)`"
 
 
 @dataclass
