@@ -111,6 +111,10 @@ class Judge:
         asked = [(probe.host, f"why {why}")] if why else []
         if why and probe.host != "h1" and probe.host in self.operator.members:
             asked.append(("h1", f"why {why}"))
+        if probe.subject == "node":  # Either of the two hosts may hide the other.
+            other = self.machines.plans[probe.server]
+            own = self.machines.plans[probe.host]
+            asked.append((other.name, f"why {own.address} {endpoint(other.address, probe.port)}"))
         return asked + [(host, "doctor") for host in sorted(HOSTS, key=probe.host.__ne__)]
 
     def expect_members(self):

@@ -35,7 +35,7 @@ class Search(unittest.TestCase):
         self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
 
     def test_a_seed_in_which_0_5_0_loses_its_manager(self):
-        self.assert_passes(World, generate(seed=3, steps=4))
+        self.assert_passes(World, generate(seed=3, steps=12)[:6])
 
     @slow
     def test_why_names_the_name_servers_that_a_container_has_from_before_a_vpn(self):
