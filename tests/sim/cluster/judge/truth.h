@@ -32,9 +32,9 @@ struct HostTruth {
   std::string ailments;      // all of them
   bool powered = false;      // It is also false while the host is in no cluster.
   bool stranded = false;     // It could reach a manager, but knows no address that leads to one.
-  bool unproven = false;  // Since its last session, it has both rebooted and changed its address.
+  bool unproven = false;  // It has rebooted and moved since a leader last accepted it.
   Ip address;
-  std::optional<std::pair<Ip, uint64_t>> registered;  // its address and boots in that session
+  std::optional<std::pair<Ip, uint64_t>> registered;  // its address and boots at that time
   bool daemon_works = false;                          // It runs, and gets enough CPU time.
   bool disk_works = false;
   bool containerd_works = false;
