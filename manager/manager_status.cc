@@ -131,7 +131,11 @@ QuorumView ManagerImpl::quorum() const {
   const bool leading = driver()->is_leader();
   const std::vector<raft::MemberStatus> members = driver()->status().members;
   for (const auto& member : members) {
-    const auto reply = leading ? std::nullopt : survey_->reply_of(member.member.id);
+    auto reply = leading ? std::nullopt : survey_->reply_of(member.member.id);
+    // A newer cluster answers a former manager that it has promoted, but is no part of its quorum.
+    if (reply && succession_->has_moved_on(member.member.address)) {
+      reply = QuorumSurvey::Reply{QuorumSurvey::Reply::Kind::kRejectsUs, 0, reply->received};
+    }
     if (reply && reply->leader != 0 && reply->leader != own_raft_id()) {
       out.follower = member_name(member.member);
       out.leader = "a manager that joined recently";

@@ -208,6 +208,11 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
       found.set_generation(claimed);
       found.set_verdict(ca::Successor::YIELD);
     }
+    const auto is_there = [&](const Replica::Peer& peer) { return peer.address.str() == address; };
+    if (found.generation() > generation().value_or(0) &&
+        std::ranges::any_of(replica_.peers(), is_there)) {
+      moved_on_.insert(address);
+    }
     found.set_address(address);
     learn(std::move(found));
     done(status.ok());

@@ -64,6 +64,8 @@ class Succession {
 
   // Returns null unless this manager has met a later generation.
   const ca::Successor* successor() const;
+  // Returns whether the raft peer at `address` has answered as a manager of a later generation.
+  bool has_moved_on(const std::string& address) const { return moved_on_.contains(address); }
   // Refuses while there is a successor.
   Status check_writable() const;
 
@@ -90,6 +92,7 @@ class Succession {
   ca::Baselines baselines_;
   ca::Successor successor_;
   std::set<std::string> asking_;  // addresses with a call in progress
+  std::set<std::string> moved_on_;
   std::optional<Instant> no_quorum_since_;
   std::optional<Instant> split_reported_;  // by former managers that hold their state
   health::Source health_;

@@ -194,7 +194,8 @@ std::optional<manager::QuorumView> ManagerDaemon::quorum_without_leader() const 
   manager::QuorumView out;
   for (const raft::Member& member : assembly_.driver()->members()) {
     const bool is_self = member.id == assembly_.raft_id();
-    const ManagerDaemon* const peer = is_self ? this : answering_peer(member);
+    const ManagerDaemon* peer = is_self ? this : answering_peer(member);
+    if (succession_.has_moved_on(member.address)) peer = nullptr;
     const raft::RaftId leader = peer != nullptr ? peer->assembly_.leader_raft_id() : 0;
     if (leader != 0 && leader != assembly_.raft_id()) out.follower = member.address;
     if (member.learner) continue;

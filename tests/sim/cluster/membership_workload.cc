@@ -207,12 +207,14 @@ class MembershipWorkload::Procedure {
 
   Status leave(HostIndex host) {
     if (is_manager(host) && !owner_.backup_) return conflict("there is no backup");
-    owner_.managers_lost_ |= is_manager(host);
     const auto gone = [this, host] { return !cluster_.has_joined(host); };
     const auto attempt = [&](bool force) {
-      return insist(
+      const bool manages = is_manager(host);
+      Status status = insist(
           host, force ? "leave by force" : "leave",
           [force](Daemon& daemon, const auto& done) { daemon.leave(force, done); }, gone);
+      owner_.managers_lost_ |= manages;
+      return status;
     };
     const uint32_t fails_at = fails_at_;
     if (attempt(false)) return ok_status();

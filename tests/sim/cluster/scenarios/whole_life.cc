@@ -78,6 +78,15 @@ Report former_manager_meets_a_restore(World& world) {
                {.action = Action::kSettleSplit, .at = 130s}});
 }
 
+// The forced manager keeps its Raft ID, and answers the former one as a voter with a leader.
+Report former_manager_is_promoted_while_away(World& world) {
+  const Target away{.host = 1};
+  return live(world, {.hosts = 3, .managers = 2}, kEverywhere,
+              {{.action = Action::kPowerFailure, .at = 15s, .lasts = 1min, .host = away},
+               {.action = Action::kForceNewCluster, .at = 25s},
+               {.action = Action::kPromote, .at = 40s, .host = away}});
+}
+
 // The other nodes had banned the node from their gossip.
 Report restore_undoes_a_removal(World& world) {
   return live(world, {.hosts = 4}, kEverywhere,
@@ -113,6 +122,7 @@ std::vector<Scenario> whole_life_scenarios() {
       {"restore-keeps-a-newer-container", restore_keeps_a_newer_container},
       {"restore-keeps-a-newer-name", restore_keeps_a_newer_name},
       {"former-manager-meets-a-restore", former_manager_meets_a_restore},
+      {"former-manager-is-promoted-while-away", former_manager_is_promoted_while_away},
       {"restore-undoes-a-removal", restore_undoes_a_removal},
       {"node-leaves-without-a-manager", node_leaves_without_a_manager},
       {"managers-are-replaced-while-a-node-is-off", managers_are_replaced_while_a_node_is_off},
