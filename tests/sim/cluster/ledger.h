@@ -62,6 +62,7 @@ struct Ledger {
 
   std::map<std::string, Standalone> containers;  // by ID, also after their removal
   std::vector<ForcedDisconnect> forced;
+  std::multiset<HostIndex> leaving;  // A `leave` is under way on these hosts.
 };
 
 }  // namespace shoal::cluster_sim

@@ -210,9 +210,11 @@ class MembershipWorkload::Procedure {
     const auto gone = [this, host] { return !cluster_.has_joined(host); };
     const auto attempt = [&](bool force) {
       const bool manages = is_manager(host);
+      const auto entry = owner_.run_.ledger.leaving.insert(host);
       Status status = insist(
           host, force ? "leave by force" : "leave",
           [force](Daemon& daemon, const auto& done) { daemon.leave(force, done); }, gone);
+      owner_.run_.ledger.leaving.erase(entry);
       owner_.managers_lost_ |= manages;
       return status;
     };

@@ -43,7 +43,8 @@ bool ContainerTruth::is_in_doubt(const ContainerFacts& facts) const {
   const Period& ailment = ailing(container.host);
   const Machine& machine = truth_.cluster().machine(container.host);
   if (truth_.host(container.host).node != facts.node || facts.node->removed() ||
-      !machine.identity || machine.markers.contains(node::membership::File::kLeaving)) {
+      !machine.identity || ledger_.leaving.contains(container.host) ||
+      machine.markers.contains(node::membership::File::kLeaving)) {
     return true;
   }
   // This policy gives up after a start that fails, and promises nothing for a reboot.

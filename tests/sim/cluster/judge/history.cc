@@ -41,10 +41,12 @@ void History::recover(const manager::Store& store) {
     if (store.service(id) == nullptr && !service.removed) note(service.stored, true);
   }
   for (auto& [id, node] : nodes_) {
-    if (store.node(id) != nullptr || !node.member.holds()) continue;
-    note(node.stored, true);
-    node.rewound = true;
-    verdicts_.excuse(Exception::kNewerNode);
+    if (store.node(id) != nullptr || node.member.began == kLongAgo) continue;
+    if (node.member.holds()) {
+      note(node.stored, true);
+      verdicts_.excuse(Exception::kNewerNode);
+    }
+    node.rewound = !store.was_removed(id);
   }
   const auto before = std::exchange(endpoints_, {});
   for (const manager::Object& each : store.objects()) {

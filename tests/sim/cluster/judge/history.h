@@ -68,7 +68,7 @@ struct NodeFacts {
   Period down;
   Period held;
   Period drained;
-  bool rewound = false;  // It is no member because a recovered state lacks it.
+  bool rewound = false;  // A recovered state knows neither of it nor of its removal.
 
   bool removed() const { return member.began != kLongAgo && !member.holds(); }
 };

@@ -160,6 +160,14 @@ bool Truth::can_vote(HostIndex index) const {
          manager->generation().value_or(history_.generation()) == history_.generation();
 }
 
+void Truth::note_voters(const raft::RaftStatus& status) {
+  voters_index_ = status.last_index;
+  voters_.clear();
+  for (const raft::MemberStatus& each : status.members) {
+    if (!each.member.learner) voters_.push_back(each.member.id);
+  }
+}
+
 void Truth::find_quorum() {
   std::optional<HostIndex> leader;
   if (const ManagerDaemon* const lead = cluster_.leader()) {
@@ -169,11 +177,15 @@ void Truth::find_quorum() {
     if (term >= term_) {
       term_ = term;
       leader = lead->process().host();
-      voters_.clear();
-      for (const raft::MemberStatus& each : status.members) {
-        if (!each.member.learner) voters_.push_back(each.member.id);
-      }
+      note_voters(status);
     }
+  }
+  // A leader may have changed the voters and died since the last refresh.
+  for (HostIndex index = 0; !leader && index < hosts_.size(); ++index) {
+    const ManagerDaemon* const each = cluster_.manager(index);
+    if (each == nullptr || each->generation() != term_.first) continue;
+    const raft::RaftStatus status = each->raft_status();
+    if (status.term >= term_.second && status.last_index > voters_index_) note_voters(status);
   }
   std::vector<HostIndex> voters;
   bool split = false;

@@ -32,7 +32,7 @@ struct HostTruth {
   std::string ailments;      // all of them
   bool powered = false;      // It is also false while the host is in no cluster.
   bool stranded = false;     // It could reach a manager, but knows no address that leads to one.
-  bool unproven = false;  // It has rebooted and moved since a leader last accepted it.
+  bool unproven = false;     // It has rebooted and moved since a leader last accepted it.
   Ip address;
   std::optional<std::pair<Ip, uint64_t>> registered;  // its address and boots at that time
   bool daemon_works = false;                          // It runs, and gets enough CPU time.
@@ -142,6 +142,7 @@ class Truth {
 
  private:
   void examine(HostIndex index);
+  void note_voters(const raft::RaftStatus& status);
   void find_quorum();
   bool can_vote(HostIndex index) const;
   Contact contact_of(HostIndex index, HostIndex hub) const;
@@ -155,6 +156,7 @@ class Truth {
   History& history_;
   std::vector<HostTruth> hosts_;
   std::vector<raft::RaftId> voters_;
+  raft::Index voters_index_ = 0;          // The log that names them ends here.
   std::optional<HostIndex> hub_;          // the leader, or else a manager that could be elected
   std::pair<uint64_t, raft::Term> term_;  // with its generation
   std::vector<Instant> elections_;
