@@ -12,7 +12,7 @@ shoal_add_units(counted_store ${counted_sources})
 shoal_precompiled_headers(counted_store pure)
 target_link_libraries(counted_store PUBLIC base_template base_types)
 target_compile_options(counted_store PRIVATE -fsanitize-coverage=trace-pc)
-shoal_test(store_scale_test OPTIMIZED ALONE store_scale_test.cc edge_counter.cc DEPS counted_store)
+shoal_test(store_scale_test OPTIMIZED ALONE store_scale_test.cc counted_version.cc edge_counter.cc DEPS counted_store)
 set_source_files_properties(store_scale_test.cc PROPERTIES COMPILE_OPTIONS -fsanitize-coverage=trace-pc)
 
 # Randomized tests and simulations, which spend their time in their own code.
