@@ -88,6 +88,7 @@ TEST(HostVerdicts, ASubnetThatHidesANeededAddressIsAWarning) {
   facts.subnets[0].taken = {server};
   EXPECT_TRUE(judge_routes("h", facts).findings.at(0).remedy().starts_with("To end the overlap"));
   facts.needed[0].address = *Ip::parse("10.6.0.53");
+  facts.routes[1].gateway = Ip::v4(0xc0000202);
   EXPECT_EQ(codes(judge_routes("h", facts)), Codes{"NOTE route-overlap"});
 }
 
