@@ -84,14 +84,14 @@ std::optional<HealthWarning> recovery_warning(const Store& store, const Service&
       const bool older = silent[i]->description.state_version < kRecoveryVersion;
       places +=
           (i == 0 ? "" : ", ") + store.node_name(silent[i]->id) + (older ? " (older shoald)" : "");
-      arguments += " " + node_argument(store, *silent[i]);
+      arguments += (i == 0 ? "" : " ") + node_argument(store, *silent[i]);
     }
     if (silent.size() > kMaxNamedNodes) {
       places += " and " + std::to_string(silent.size() - kMaxNamedNodes) + " more";
     }
     remedy = "let each node report, which needs a session, containerd and shoald 0.6.0; if " +
              std::string(silent.size() == 1 ? "that host is" : "all of those hosts are") +
-             " off for good, run `shoal node rm --force" + arguments + "`; ";
+             " off for good, run `shoal node rm --force " + arguments + "`; ";
   }
   if (unknown_host != nullptr) {
     places += (places.empty() ? "host " : ", or on host ") + printable(*unknown_host) +
