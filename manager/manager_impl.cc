@@ -12,7 +12,7 @@ namespace shoal::manager {
 namespace {
 
 LeaderCalls::Connect connect_as(const IdentityFiles& identity) {
-  return [identity](const std::string& address) { return manager_channel(identity, address); };
+  return [identity](const std::string& address) { return forwarding_channel(identity, address); };
 }
 
 }  // namespace

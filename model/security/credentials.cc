@@ -48,11 +48,21 @@ std::shared_ptr<CertificateProviderInterface> provider_of(const IdentityFiles& f
                                                           files.root_certificate, kReloadSeconds);
 }
 
+TlsChannelCredentialsOptions options_of_node(const IdentityFiles& files) {
+  TlsChannelCredentialsOptions options;
+  options.set_certificate_provider(provider_of(files));
+  options.watch_root_certs();
+  options.watch_identity_key_cert_pairs();
+  options.set_certificate_verifier(std::make_shared<HostNameCertificateVerifier>());
+  return options;
+}
+
 std::shared_ptr<grpc::Channel> channel_with(const TlsChannelCredentialsOptions& options,
-                                            const std::string& address) {
+                                            const std::string& address,
+                                            int max_message_bytes = kMaxMessageBytes) {
   grpc::ChannelArguments arguments;
   arguments.SetSslTargetNameOverride(kManagerServerName);
-  arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
+  arguments.SetMaxReceiveMessageSize(max_message_bytes);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveAnswerMs);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
@@ -140,12 +150,13 @@ std::shared_ptr<grpc::ServerCredentials> server_credentials(const IdentityFiles&
 
 std::shared_ptr<grpc::Channel> manager_channel(const IdentityFiles& files,
                                                const std::string& address) {
-  TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(provider_of(files));
-  options.watch_root_certs();
-  options.watch_identity_key_cert_pairs();
-  options.set_certificate_verifier(std::make_shared<HostNameCertificateVerifier>());
-  return channel_with(options, address);
+  return channel_with(options_of_node(files), address);
+}
+
+std::shared_ptr<grpc::Channel> forwarding_channel(const IdentityFiles& files,
+                                                  const std::string& address) {
+  constexpr int kNoLimit = -1;
+  return channel_with(options_of_node(files), address, kNoLimit);
 }
 
 std::shared_ptr<grpc::Channel> joining_channel(const std::string& root_certificate,

@@ -30,6 +30,11 @@ std::shared_ptr<grpc::ServerCredentials> server_credentials(const IdentityFiles&
 std::shared_ptr<grpc::Channel> manager_channel(const IdentityFiles& files,
                                                const std::string& address);
 
+// The same for the calls that a follower forwards. It takes an answer of any size, as the leader's
+// own clients do.
+std::shared_ptr<grpc::Channel> forwarding_channel(const IdentityFiles& files,
+                                                  const std::string& address);
+
 // For a host that is not a node yet: the server is verified against `root_certificate` (PEM) only.
 std::shared_ptr<grpc::Channel> joining_channel(const std::string& root_certificate,
                                                const std::string& address);

@@ -105,5 +105,22 @@ class LongLists(DockerTest):
         self.assert_listed("volumes", self.create("volumes", {}))
 
 
+class ThroughAFollower(DockerTest):
+    HOSTS = 2
+    MANAGERS = 2
+
+    def test_a_list_larger_than_the_buffers_of_the_cluster_port(self):
+        """The list has 72 MB. A message between nodes may have 16 MiB, and all buffers 64 MiB."""
+        count = 150
+        spec = {"Image": "busybox", "Env": [f"V{each}={'x' * 120000}" for each in range(4)]}
+        for number in range(count):
+            self.api("POST", "/services/create", {
+                "Name": f"n{number}", "Mode": {"Replicated": {"Replicas": 0}},
+                "TaskTemplate": {"ContainerSpec": spec}})
+        for host in self.hosts:
+            self.assertEqual(len(self.lab.shoal(host, "service", "ls", "-q").stdout.split()), count)
+            self.assertEqual(len(Api(self.sockets[host])("GET", "/services")), count)
+
+
 if __name__ == "__main__":
     main()
