@@ -13,8 +13,11 @@ bool is_done(const Service& service, const Slot& slot) {
 }
 
 bool is_at_work(const Service& service, const Slot& slot, WallTime now) {
-  if (slot.is_inhabited() || slot.ready != nullptr) return true;
-  return slot.last != nullptr && !is_done(service, slot) && next_start(service, slot, now);
+  if (slot.old != nullptr || slot.ready != nullptr) return true;
+  const bool done = is_done(service, slot);
+  // The plan withdraws a successor that a completed slot has not started.
+  if (slot.fresh != nullptr) return !done || slot.fresh->status.state >= TaskState::kStarting;
+  return slot.last != nullptr && !done && next_start(service, slot, now);
 }
 
 size_t count_at_work(const Service& service, const Slots& slots, const Parked& parked,

@@ -1,6 +1,7 @@
 #include "manager/orchestrator/plan_tasks.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 
 #include "manager/orchestrator/adoption.h"
@@ -115,15 +116,18 @@ void fill(const Service& service, const Slots& slots, const Parked& parked, Wall
   }
 }
 
-// Enforces stop-first. A withdrawn task is removed, so the restart policy does not count it.
+// A withdrawn task is removed, so the restart policy does not count it.
+void withdraw_unstarted(ServicePlan& plan, Slot& slot, const Task*& task) {
+  if (task == nullptr || task->status.state >= TaskState::kStarting) return;
+  plan.remove.push_back(task->id);
+  std::erase(slot.tasks, task);
+  slot.last = slot.tasks.empty() ? nullptr : slot.tasks.back();
+  task = nullptr;
+}
+
+// Enforces stop-first.
 void hold_back(const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& plan) {
-  const auto withdraw = [&plan](Slot& slot, const Task*& task) {
-    if (task == nullptr || task->status.state >= TaskState::kStarting) return;
-    plan.remove.push_back(task->id);
-    std::erase(slot.tasks, task);
-    slot.last = slot.tasks.empty() ? nullptr : slot.tasks.back();
-    task = nullptr;
-  };
+  const auto withdraw = std::bind_front(withdraw_unstarted, std::ref(plan));
   for (auto& [key, slot] : slots) {
     // A start-first update can leave two tasks to a stop-first one.
     if (slot.old != nullptr) withdraw(slot, slot.fresh);
@@ -146,6 +150,8 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     const auto weight = around.parked.weights.find(key);
     if (weight != around.parked.weights.end()) slot.weight = weight->second;
     if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
+    // A node that was down has reported that the successor is not needed.
+    if (is_done(service, slot)) withdraw_unstarted(plan, slot, slot.fresh);
     if (found.unstopped.contains(key)) slot.unstopped = found.unstopped.at(key);
     if (slot.ready == nullptr) continue;
     // A ready task may have been given the room of any task of its slot on the same node.

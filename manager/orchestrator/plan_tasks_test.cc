@@ -364,5 +364,24 @@ TEST_F(PlanTasksTest, AJobEndsWhenSoManyAreComplete) {
   EXPECT_EQ(tasks_.front().revision, 2U);
 }
 
+TEST_F(PlanTasksTest, AJobThatCompletedOnALostNodeNeedsNoSuccessor) {
+  service_.spec.mode = ServiceMode::kReplicatedJob;
+  service_.spec.replicas = 1;
+  run(1);
+  const NodeId node = tasks_.front().node_id;
+  lost_.insert(node);
+  nodes_.erase(node);
+  for (int i = 0; i < 3; ++i) carry_out(plan());
+  ASSERT_EQ(tasks_.size(), 2U);
+  lost_.clear();
+  nodes_.insert(node);
+  tasks_.front().status.state = TaskState::kComplete;
+  EXPECT_EQ(run(1), 0U);
+  run(20);
+  EXPECT_EQ(std::ranges::count(tasks_, TaskState::kComplete,
+                               [](const Task& task) { return task.status.state; }),
+            1);
+}
+
 }  // namespace
 }  // namespace shoal::manager
