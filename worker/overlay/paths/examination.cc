@@ -20,6 +20,7 @@ constexpr int kMinStepsOnDemand = 5;
 constexpr int kControlsNeeded = 3;
 constexpr int kMaxMisses = 2;
 constexpr int kMaxSteps = 16;
+constexpr int kMaxUnansweredWithProbes = 2;
 constexpr int kMaxUnconfirmed = 5;
 // A peer that has never answered is probably too old, and gets fewer queries.
 constexpr int kMaxUnconfirmedStranger = 3;
@@ -91,6 +92,10 @@ Examination::Step Examination::begin_step(bool introduced) {
     step.probes = kSmallBit | kTcpBit;
     step.echoes = kSmallBit;
   }
+  // Further probes would only wait in the socket of a daemon that does not run.
+  if (unanswered_ >= kMaxUnansweredWithProbes && purpose_ != Purpose::kOnDemand && !answered_) {
+    step = {};
+  }
   // A healthy path needs no query.
   step.query = !hopeful && (steps_ > 0 || !introduced || urgent_);
   const bool hurried = introduced || purpose_ == Purpose::kOnDemand;
@@ -119,6 +124,7 @@ KindSet Examination::on_frame(const ProbeFrame& frame, uint32_t newest) {
   const bool returned = frame.role == ProbeFrame::Role::kReply && is_current(frame.number, newest);
   prove(returned ? kind : 0, kind);
   if (!returned) return 0;
+  answered_ = true;
   ProbeCount& count = counts.of(frame.kind);
   count.answered = std::min(count.answered + 1, count.sent);
   if (frame.kind == ProbeKind::kSmall) evidence_.control_returned = true;
@@ -136,6 +142,7 @@ void Examination::on_report(const PathReport& report, uint32_t dropped_here, uin
   unanswered_ = 0;
   peer_unready_ = !report.ready;
   if (!report.ready) return restart(newest);
+  answered_ = true;
   unconfirmed_ = 0;
   peer_handshake_ = report.handshake;
   if (report.dropped) evidence_.dropped_by_peer.read(*report.dropped);

@@ -83,10 +83,15 @@ class Examination {
   // Requests may be failing, so the first step already sends a query.
   void hurry() { urgent_ = true; }
   KindSet wanted() const;
-  // Most introductions need no measurement, and a recheck must stay cheap.
+  // Most introductions need no measurement, and a recheck must stay cheap. Without a user's
+  // request, a peer that may merely be late gets none.
   bool needs_meter() const {
-    return purpose_ == Purpose::kIntroduction ? steps_ > 2 : purpose_ != Purpose::kRecheck;
+    if (purpose_ == Purpose::kOnDemand) return true;
+    if (purpose_ == Purpose::kRecheck || !answered_) return false;
+    return purpose_ == Purpose::kSuspicion || steps_ > 2;
   }
+  // The peer's daemon answers, and the path still seems to be faulty.
+  bool is_inconclusive() const { return evidence_.reports > 0 && !evidence_.complete; }
   Purpose purpose() const { return purpose_; }
 
   Instant next_step;
@@ -135,6 +140,7 @@ class Examination {
   int steps_ = 0;
   int unanswered_ = 0;   // queries since the last report
   int unconfirmed_ = 0;  // steps since the last report of a peer that was ready
+  bool answered_ = false;
   bool urgent_ = false;
   bool introduced_ = false;
   bool peer_unready_ = false;

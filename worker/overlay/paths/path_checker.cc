@@ -11,6 +11,7 @@ constexpr Duration kStep = std::chrono::milliseconds(800);
 constexpr Duration kLongestStepWithoutKeys = std::chrono::seconds(2);
 constexpr Duration kStepOnDemand = std::chrono::milliseconds(200);
 static_assert(kStepOnDemand * Examination::kMaxStepsOnDemand < std::chrono::milliseconds(1500));
+constexpr Duration kLateReply = std::chrono::milliseconds(1500);
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
 // In probe intervals. A peer that starts or becomes ready sends a query, which ends the wait.
 constexpr int kLongestRetry = 8;
@@ -39,6 +40,7 @@ uint32_t PathChecker::dropped(const Path& path) const {
 }
 
 void PathChecker::set_targets(const ProbeTargets& targets, Instant now) {
+  if (paths_.empty()) next_round_ = std::max(next_round_, now);  // No round was due meanwhile.
   const auto changes = list_changes(targets_, targets, &ProbeTarget::path);
   std::set<Key> gone;
   for (const ProbeTarget* const target : changes.removed) gone.insert(target->path());
@@ -92,12 +94,19 @@ void PathChecker::reconfigure(Path& path, Instant now) {
   if (path.on_demand) path.on_demand->restart(path.newest);
 }
 
+void PathChecker::end_suspicion(Path& path) {
+  path.continuous.reset();
+  path.suspected = false;
+}
+
 void PathChecker::learn(Path& path, uint64_t token, uint16_t paths, Instant now) {
   path.peer_paths = paths;
   const uint64_t before = std::exchange(path.peer_token, token);
   if (before == token) return;
   path.received = {};
   reconfigure(path, now);
+  // The peer's restart explains the lost probes.
+  if (before != 0 && path.verdict.state == PathState::kHealthy) end_suspicion(path);
   // Until now, an examination could send only queries.
   for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
     if (!slot->has_value() || before != 0) continue;
@@ -127,6 +136,20 @@ void PathChecker::send_probes(Path& path, Examination& examination, KindSet kind
   }
 }
 
+void PathChecker::note_reply(Path& path, const ProbeFrame& frame, Instant now) {
+  Routine& routine = path.routine.of(frame.kind);
+  if (frame.kind == ProbeKind::kTcp) path.lost_heartbeats = 0;
+  if (frame.number == path.newest) {
+    path.round_trip = now - path.newest_sent;
+    path.fastest = std::min(path.fastest, path.round_trip);
+  }
+  const bool missed = routine.missed == frame.number;
+  if (!missed && routine.awaited != frame.number) return;
+  (missed ? routine.missed : routine.awaited).reset();
+  if (missed || now - routine.sent >= kLateReply) path.late_until = now + kLateMemory;
+  if (missed && path.verdict.state == PathState::kHealthy) end_suspicion(path);
+}
+
 void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& frame, Instant now) {
   const auto sender = senders_.find({network, frame.from});
   if (frame.token != token_ || sender == senders_.end()) return;
@@ -139,12 +162,7 @@ void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& fram
     routine.own_turn = true;
     send(path, ProbeFrame::Role::kReply, frame.kind, frame.number);
   } else if (frame.role == ProbeFrame::Role::kReply) {
-    if (frame.kind == ProbeKind::kTcp) path.lost_heartbeats = 0;
-    if (routine.awaited == frame.number) routine.awaited.reset();
-    if (frame.number == path.newest) {
-      path.round_trip = now - path.newest_sent;
-      path.fastest = std::min(path.fastest, path.round_trip);
-    }
+    note_reply(path, frame, now);
   }
   for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
     if (!slot->has_value()) continue;
@@ -153,6 +171,7 @@ void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& fram
       examination.meter->on_reply(frame.kind, frame.number, now);
     }
     send_probes(path, examination, examination.on_frame(frame, path.newest));
+    start_meter(path, examination, now);
   }
   finish_if_healthy(path, now);
 }
@@ -189,7 +208,10 @@ void PathChecker::answer(const NodeId& from, const PathQuery& query, Instant now
       }
       path.retry_at = std::min(path.retry_at, now);
       if (path.continuous) path.continuous->on_ready();
-      if (query.suspects && !path.continuous) path.suspected = true;
+      // A path without a verdict gets its introduction anyway.
+      const bool judged = path.verdict.state != PathState::kUnknown;
+      if (query.suspects && !path.continuous && judged && !is_late(path, now))
+        path.suspected = true;
     }
   }
   effects_.notes.push_back({from, encode_path_note(report), query.every_route});
@@ -252,10 +274,7 @@ void PathChecker::begin_step(Path& path, Examination& examination, Instant now) 
   }
   examination.next_step = now + step_length(path, purpose);
   next_step_ = std::min(next_step_, examination.next_step);
-  if (!examination.meter && examination.needs_meter() && path.peer_token != 0) {
-    examination.meter.emplace(pace(path, purpose), now);
-    measure(path, examination, now);
-  }
+  start_meter(path, examination, now);
 }
 
 Duration PathChecker::step_length(const Path& path, Purpose purpose) const {
@@ -297,6 +316,9 @@ void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now
     // Without a measurement, random loss may be behind the difference.
     path.disputed = true;
     return;
+  } else if (ended && verdict.state == PathState::kHealthy &&
+             path.verdict.state == PathState::kLossy) {
+    return;  // Only a measurement shows that the loss has ended.
   }
   if (verdict.state == PathState::kUnknown) {
     const Duration longest = interval(path, ProbeKind::kTcp) * kLongestRetry;

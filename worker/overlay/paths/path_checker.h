@@ -7,6 +7,9 @@
 // lost probe starts an Examination, and only an examination can declare a fault. A lossy path
 // is examined again every few intervals.
 //
+// A reply that is late is not lost. While either end of a path is known to run late, its probes get
+// more time, and its loss is not measured. Loss is measured on one path at a time.
+//
 // A busy path also gets heartbeats, which are ordinary probes beyond that budget. They find a break
 // within about two seconds.
 #pragma once
@@ -98,10 +101,15 @@ class PathChecker {
  private:
   using Purpose = Examination::Purpose;
 
+  // Lateness tends to recur, so it is remembered for this long.
+  static constexpr Duration kLateMemory = std::chrono::seconds(15);
+
   struct Routine {
     Instant last;                     // when either node sent a probe
     bool own_turn = true;             // The peer sent it.
     std::optional<uint32_t> awaited;  // the number of a probe that has no reply yet
+    Instant sent;                     // when this node sent that probe
+    std::optional<uint32_t> missed;   // the number of the last probe that was taken for lost
   };
   struct Path {
     ProbeTarget target;
@@ -119,6 +127,7 @@ class PathChecker {
     PerKind<Routine> routine{};
     PerKind<std::optional<uint32_t>> received{};
     std::optional<uint32_t> last_query;  // A query may arrive by several routes.
+    Instant late_until;                  // A reply was late, so the next ones may be too.
     Instant heartbeat_sent;
     int lost_heartbeats = 0;  // They were sent since the last reply.
     bool suspected = false;
@@ -145,6 +154,9 @@ class PathChecker {
   Duration interval(const Path& path, ProbeKind kind) const;
   Duration first_check_delay(const Path& path);
   LossMeter::Pace pace(const Path& path, Purpose purpose) const;
+  bool is_late(const Path& path, Instant now) const;
+  bool is_measuring() const;
+  void start_meter(Path& path, Examination& examination, Instant now);
   void measure(Path& path, Examination& examination, Instant now);
   void continue_examinations(Path& path, Instant now);
   void notice_losses(Path& path, Instant now);
@@ -156,6 +168,8 @@ class PathChecker {
   void send(Path& path, ProbeFrame::Role role, ProbeKind kind, uint32_t number);
   void send_probes(Path& path, Examination& examination, KindSet kinds);
   void learn(Path& path, uint64_t token, uint16_t paths, Instant now);
+  static void end_suspicion(Path& path);
+  static void note_reply(Path& path, const ProbeFrame& frame, Instant now);
   void forget_sender(const ProbeTarget& target);
   void reconfigure(Path& path, Instant now);
   void answer(const NodeId& from, const PathQuery& query, Instant now);
@@ -183,6 +197,7 @@ class PathChecker {
   std::set<Key> awaited_;
   std::set<Key> busy_;
   Instant next_round_;
+  Instant late_until_;  // This process has run late.
   Instant next_heartbeat_ = Instant::max();
   Instant next_step_ = Instant::max();  // No examination has an earlier one.
   PathTotals totals_;

@@ -340,5 +340,28 @@ TEST_F(PathCheckerTest, ANodeWith500PeersStaysWithinTheBudget) {
   EXPECT_LT(bytes_per_second(0, 300s), 5000U);
 }
 
+TEST_F(PathCheckerTest, StallsCauseAtMostTwiceTheProbes) {
+  mesh(12);
+  run(60s);
+  const auto probes_with = [this](Duration stall) {
+    const auto total = [this] {
+      uint64_t sum = 0;
+      for (const Host& host : hosts_) sum += host.core->totals().probes_sent;
+      return sum;
+    };
+    const uint64_t before = total();
+    for (size_t turn = 0; turn < 24; ++turn) {
+      for (size_t i = turn % 3; i < hosts_.size(); i += 3) hosts_[i].paused = true;
+      run(stall);
+      for (Host& host : hosts_) host.paused = false;
+      run(5s - stall);
+    }
+    return total() - before;
+  };
+  const uint64_t calm = probes_with(0s);
+  for (const Duration stall : {2s, 4s}) EXPECT_LE(probes_with(stall), 2 * calm);
+  EXPECT_EQ(changes(), 0U);
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -17,6 +17,10 @@ constexpr Duration kMinFullInterval = std::chrono::seconds(6);
 constexpr Duration kTcpIntervalPerPath = std::chrono::milliseconds(300);
 // The node that sent the last probe waits this much longer, so that the peer sends the next one.
 constexpr Duration kYield = std::chrono::milliseconds(1500);
+// A round that is this much overdue shows that this process runs late.
+constexpr Duration kLateRound = std::chrono::seconds(1);
+// A probe has this long, instead of one round, while either end runs late.
+constexpr Duration kLatePatience = std::chrono::seconds(6);
 constexpr size_t kMaxTcpPerRound = 4;
 constexpr size_t kMaxFullPerRound = 1;
 // Examinations that run at the same time. Old peers never answer, so they have their own limit.
@@ -86,6 +90,27 @@ LossMeter::Pace PathChecker::pace(const Path& path, Purpose purpose) const {
   return out;
 }
 
+bool PathChecker::is_late(const Path& path, Instant now) const {
+  return now < std::max(late_until_, path.late_until);
+}
+
+bool PathChecker::is_measuring() const {
+  return std::ranges::any_of(examined_, [this](const Key& key) {
+    const std::optional<Examination>& examination = paths_.at(key).continuous;
+    return examination && examination->meter;
+  });
+}
+
+// Random loss could be taken for another fault, so a path that seems to have one need not wait.
+void PathChecker::start_meter(Path& path, Examination& examination, Instant now) {
+  if (examination.meter || !examination.needs_meter() || path.peer_token == 0) return;
+  const bool optional =
+      examination.purpose() != Purpose::kOnDemand && !examination.is_inconclusive();
+  if (optional && (is_late(path, now) || is_measuring())) return;
+  examination.meter.emplace(pace(path, examination.purpose()), now);
+  measure(path, examination, now);
+}
+
 void PathChecker::measure(Path& path, Examination& examination, Instant now) {
   if (!examination.meter) return;
   LossMeter& meter = *examination.meter;
@@ -122,6 +147,7 @@ void PathChecker::tick(Instant now) {
   next_step_ = Instant::max();
   const bool round = now >= next_round_;
   if (round) {
+    if (now - next_round_ >= kLateRound) late_until_ = now + kLateMemory;
     for (auto& [key, path] : paths_) notice_losses(path, now);
   }
   for (auto key = examined_.begin(); key != examined_.end();) {
@@ -149,8 +175,8 @@ void PathChecker::notice_losses(Path& path, Instant now) {
     return;
   }
   for (Routine& routine : path.routine) {
-    if (!routine.awaited) continue;
-    routine.awaited.reset();
+    if (!routine.awaited || (is_late(path, now) && now - routine.sent < kLatePatience)) continue;
+    routine.missed = std::exchange(routine.awaited, std::nullopt);
     ++totals_.probes_lost;
     path.suspected = true;
   }
@@ -171,18 +197,24 @@ void PathChecker::start_examinations(Instant now) {
     if (path.continuous->purpose() == Purpose::kIntroduction) ++introductions;
   }
   std::vector<Path*> unknown;
+  Path* to_measure = nullptr;  // the lossy path that has waited longest
   for (auto& [key, path] : paths_) {
     if (path.continuous) continue;
     const bool lossy = path.verdict.state == PathState::kLossy;
-    if (lossy && now < path.measure_at) continue;
-    if (is_faulty(path.verdict.state) && !lossy && !path.disputed) {
+    if (lossy) {
+      if (now < path.measure_at || is_late(path, now)) continue;
+      if (to_measure == nullptr || path.measure_at < to_measure->measure_at) to_measure = &path;
+    } else if (is_faulty(path.verdict.state) && !path.disputed) {
       start(path, Purpose::kRecheck, now);
-    } else if (path.suspected || path.disputed || lossy) {
+    } else if (path.suspected || path.disputed) {
       if (suspicions++ < kMaxSuspicions) start(path, Purpose::kSuspicion, now);
     } else if (path.verdict.state == PathState::kUnknown) {
       const bool untried = path.backoff == Duration::zero() && path.evidence == PathEvidence::kNone;
       if (now >= path.retry_at || (untried && looks_blocked(path))) unknown.push_back(&path);
     }
+  }
+  if (to_measure != nullptr && suspicions < kMaxSuspicions && !is_measuring()) {
+    start(*to_measure, Purpose::kSuspicion, now);
   }
   // Awaited paths go first. Peers that have introduced themselves go before those that may never
   // answer.
@@ -259,6 +291,7 @@ void PathChecker::send_routine(ProbeKind kind, size_t max_probes, Instant now) {
   for (auto& [key, path] : paths_) {
     if (path.verdict.state != PathState::kHealthy || path.continuous || path.suspected) continue;
     const Routine& routine = path.routine.of(kind);
+    if (routine.awaited) continue;
     const Instant at =
         routine.last + interval(path, kind) + (routine.own_turn ? Duration::zero() : kYield);
     if (at <= now) due.emplace_back(at, &path);
@@ -267,7 +300,7 @@ void PathChecker::send_routine(ProbeKind kind, size_t max_probes, Instant now) {
   due.resize(std::min(due.size(), max_probes));
   for (const auto& [at, path] : due) {
     path->newest_sent = now;
-    path->routine.of(kind) = {now, false, ++path->newest};
+    path->routine.of(kind) = {now, false, ++path->newest, now};
     send(*path, ProbeFrame::Role::kProbe, kind, path->newest);
   }
 }
