@@ -153,7 +153,16 @@ void Assembly::housekeeping() {
   gossip_keys_.tick();
   report_withdrawals();
   if (dispatcher_.core().queued_sessions() != 0) orchestrator_.sessions_queued();
-  inviter_.tick(ports_.clock.now());
+  const Instant now = ports_.clock.now();
+  const bool behind = dispatcher_.core().load().is_behind(now);
+  if (std::exchange(was_behind_, behind) != behind) {
+    log::info("manager", "the leader {} with its sessions", behind ? "is behind" : "has caught up");
+  }
+  if (behind) {
+    orchestrator_.pause_stops(
+        [this, now](const Task& task) { return dispatcher_.core().delays_stop(task, now); });
+  }
+  inviter_.tick(now);
   housekeeping_timer_->wake_at(
       ports_.clock.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
       lifetime_.guard([this] { housekeeping(); }));
@@ -163,7 +172,11 @@ void Assembly::report_withdrawals() {
   const Withdrawals* const all =
       ports_.life_signs != nullptr ? ports_.life_signs->withdrawals() : nullptr;
   if (all == nullptr || withdrawal_proposals_ != 0 || !dispatcher_.core().leading()) return;
-  for (ReportTasks& reports : report_withdrawn_tasks(store(), *all, summarize_container, wall())) {
+  const auto is_excused = [this, now = ports_.clock.now()](const NodeId& node) {
+    return dispatcher_.core().is_excused(node, now);
+  };
+  for (ReportTasks& reports :
+       report_withdrawn_tasks(store(), *all, summarize_container, wall(), is_excused)) {
     ++withdrawal_proposals_;
     propose({wall(), rng().next(), std::move(reports)},
             lifetime_.guard([this](const Result<Answer>&) { --withdrawal_proposals_; }));

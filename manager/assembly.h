@@ -120,6 +120,7 @@ class Assembly final : public Replica, private raft::Observer {
   const Hooks hooks_;
   raft::RaftId raft_id_ = 0;
   bool was_member_ = false;
+  bool was_behind_ = false;
   bool stopped_ = false;
   size_t withdrawal_proposals_ = 0;  // These are not answered yet.
   // Each part is destroyed before those that it uses. The driver holds callbacks of the proposer.

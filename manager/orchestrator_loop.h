@@ -23,6 +23,10 @@ class OrchestratorLoop {
   void store_replaced();
   // Some nodes still wait for their assignments.
   void sessions_queued() { core_.gaps().sessions_queued(replica_.wall()); }
+  // See StopClocks::pause().
+  void pause_stops(const std::function<bool(const Task&)>& is_queued) {
+    core_.stops().pause(is_queued, replica_.wall());
+  }
   void stop();
 
  private:

@@ -6,33 +6,6 @@
 #include "model/nat.h"
 
 namespace shoal::manager {
-namespace {
-
-// Backends share a part if their IDs begin alike, so that one change leaves the other parts as they
-// are. Random IDs have 16 first characters, and about 540 first pairs.
-constexpr size_t kMaxBackendPrefix = 2;
-size_t backend_prefix_length(size_t backends) {
-  if (backends <= 128) return 0;
-  return backends <= 4096 ? 1 : kMaxBackendPrefix;
-}
-
-// This character sorts after all characters of an ID.
-constexpr char kAfterIds = '~';
-
-std::string part_key(const NodeId& id) { return "node/" + id.str().substr(0, 1); }
-std::string part_key(const NetworkId& id) { return "network/" + id.str(); }
-std::string part_key(const ServiceId& id) { return "service/" + id.str(); }
-std::string part_key(const ServiceId& id, const std::string& prefix) {
-  return part_key(id) + '/' + prefix;
-}
-
-// The binding stops compiling when the view gets another member.
-ServiceView without_backends(const ServiceView& view) {
-  const auto& [id, name, ports, networks, backends, affinity, rules, stack, floating, local] = view;
-  return {id, name, ports, networks, {}, affinity, rules, stack, floating, local};
-}
-
-}  // namespace
 
 Node peer_view(const Node& node) {
   Node out;
@@ -60,6 +33,20 @@ void add_own_parts(Assignments own, EncodePart encode, PartList& out) {
   add_each(&Assignments::files);
   add_each(&Assignments::endpoints);
   add_each(&Assignments::tasks);
+  add_each(&Assignments::backend_edits);
+}
+
+PartList node_parts(const std::vector<const Node*>& nodes, EncodePart encode) {
+  PartList out;
+  Assignments part;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    // The version also counts changes that no worker is sent.
+    part.nodes.emplace_back(peer_view(*nodes[i])).version = 0;
+    const std::string_view first = nodes[i]->id.view().substr(0, 1);
+    if (i + 1 < nodes.size() && nodes[i + 1]->id.view().starts_with(first)) continue;
+    out.push_back(encode(std::exchange(part, {})));
+  }
+  return out;
 }
 
 PartDifference compare_parts(const PartList& current, const PartOffer& offer,
@@ -71,6 +58,7 @@ PartDifference compare_parts(const PartList& current, const PartOffer& offer,
   std::vector<bool> valid(offer.size());
   PartDifference out;
   out.messages.emplace_back();
+  out.compared = current.size();
   size_t bytes = 0;
   for (const PartPtr& part : current) {
     const auto found = std::ranges::lower_bound(sorted, std::pair(part->digest, uint32_t{0}));
@@ -91,79 +79,46 @@ PartDifference compare_parts(const PartList& current, const PartOffer& offer,
   return out;
 }
 
-void SharedParts::forget(const std::string& key) {
-  current_ = false;
-  cache_.erase(key);
-}
-
-void SharedParts::node_changed(const NodeId& id) { forget(part_key(id)); }
-
-void SharedParts::network_changed(const NetworkId& id) { forget(part_key(id)); }
-
-void SharedParts::service_changed(const ServiceId& id) {
-  current_ = false;
-  cache_.erase(cache_.lower_bound(part_key(id)), cache_.lower_bound(part_key(id) + kAfterIds));
-}
-
-void SharedParts::backend_changed(const ServiceId& service, const TaskId& task) {
-  current_ = false;
-  for (size_t length = 0; length <= kMaxBackendPrefix && !cache_.empty(); ++length) {
-    forget(part_key(service, task.str().substr(0, length)));
+void SharedParts::renew(const PartGroups::Key& key) {
+  if (const auto* network = std::get_if<NetworkId>(&key.owner)) {
+    return groups_.set_network(*network, source_.network(*network));
   }
+  const auto& service = std::get<ServiceId>(key.owner);
+  const ServiceView* const view = source_.view(service);
+  if (!key.task.empty()) {
+    const bool exists = view != nullptr && view->backends.contains(key.task);
+    const auto* const backend = exists ? &*view->backends.find(key.task) : nullptr;
+    return groups_.set_backend(service, key.task, backend);
+  }
+  groups_.set_view(service, view);
+  for (const TaskId& task : groups_.backends_of(service)) backend_changed(service, task);
+  if (view == nullptr) return;
+  for (const ServiceView::Backend& each : view->backends) backend_changed(service, each.task);
 }
 
-void SharedParts::list(const std::string& key, const std::function<void(Assignments&)>& fill) {
-  auto cached = cache_.find(key);
-  if (cached == cache_.end()) {
-    if (budget_ == 0) {
-      current_ = false;
-      return;
+void SharedParts::refresh(size_t budget) {
+  if (encode_ == nullptr) return outdated_.clear();
+  for (budget += budget / 16 * unfinished_calls_; budget > 0 && !outdated_.empty(); --budget) {
+    renew(outdated_.extract(outdated_.begin()).value());
+  }
+  unfinished_calls_ = is_current() ? 0 : unfinished_calls_ + 1;
+}
+
+PartList SharedParts::parts(PartOffer offer) {
+  if (nodes_.empty()) nodes_ = node_parts(source_.nodes(), encode_);
+  PartList out = nodes_;
+  std::ranges::sort(offer);
+  for (size_t index = 0; index < groups_.groups().size(); ++index) {
+    const PartGroups::Group& group = groups_.groups()[index];
+    if (group.members.empty()) continue;
+    if (std::ranges::binary_search(offer, group.digest)) {
+      out.push_back(
+          std::make_shared<const AssignmentPart>(AssignmentPart{group.digest, {}, index}));
+      continue;
     }
-    Assignments part;
-    fill(part);
-    budget_ -= std::min(budget_, 1 + part.nodes.size() + part.backend_edits.size());
-    cached = cache_.emplace(key, encode_(part)).first;
+    for (const auto& [key, member] : group.members) out.push_back(member.part);
   }
-  parts_.push_back(cached->second);
-}
-
-void SharedParts::list_service(const ServiceView& view) {
-  list(part_key(view.id),
-       [&](Assignments& part) { part.services.push_back(without_backends(view)); });
-  const size_t length = backend_prefix_length(view.backends.size());
-  for (auto first = view.backends.begin(); current_ && first != view.backends.end();) {
-    const std::string prefix = first->task.str().substr(0, length);
-    const auto end = view.backends.lower_bound(TaskId(prefix + kAfterIds));
-    list(part_key(view.id, prefix), [&](Assignments& part) {
-      for (auto each = first; each != end; ++each) {
-        part.backend_edits.push_back({view.id, each->task, *each});
-      }
-    });
-    first = end;
-  }
-}
-
-void SharedParts::refresh(const Objects& objects, size_t budget) {
-  budget_ = budget + budget / 16 * unfinished_calls_;
-  current_ = true;
-  parts_.clear();
-  for (auto first = objects.nodes.begin(); first != objects.nodes.end();) {
-    const NodeId& id = (*first)->id;
-    const auto end = std::find_if(first, objects.nodes.end(), [&id](const Node* node) {
-      return !node->id.view().starts_with(id.view().substr(0, 1));
-    });
-    list(part_key(id), [&](Assignments& part) {
-      // The version also counts changes that no worker is sent.
-      for (auto each = first; each != end; ++each)
-        part.nodes.emplace_back(peer_view(**each)).version = 0;
-    });
-    first = end;
-  }
-  for (const Network* network : objects.networks) {
-    list(part_key(network->id), [&](Assignments& part) { part.networks.push_back(*network); });
-  }
-  for (const ServiceView* view : objects.services) list_service(*view);
-  unfinished_calls_ = current_ ? 0 : unfinished_calls_ + 1;
+  return out;
 }
 
 PartPtr SharedParts::part_of(const SharedNews& message) {

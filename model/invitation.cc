@@ -7,6 +7,7 @@ namespace {
 
 // The first byte tells the kinds of gossip notes apart.
 constexpr uint8_t kInvitationNote = 0x49;
+constexpr uint8_t kBusyFlag = 1;
 
 }  // namespace
 
@@ -20,6 +21,7 @@ Bytes encode_invitation(const Invitation& invitation) {
     out.ip(invitation.managers[i].ip);
     out.u16(invitation.managers[i].port);
   }
+  if (invitation.busy) out.u8(kBusyFlag);
   return out.take();
 }
 
@@ -35,6 +37,7 @@ std::optional<Invitation> decode_invitation(ByteView note) {
     out.managers.push_back({ip, in.u16()});
   }
   if (!in.ok()) return std::nullopt;
+  out.busy = !in.done() && (in.u8() & kBusyFlag) != 0;
   return out;
 }
 

@@ -11,12 +11,17 @@
 
 namespace shoal::manager {
 
+// An older node takes every invitation for a sign that its session is lost.
+inline constexpr uint32_t kBusyInvitationVersion = 13;
+
 struct Invitation {
   // This many IPv6 addresses fit into a note. The encoder leaves out the rest.
   static constexpr size_t kMaxManagers = 9;
 
   uint64_t generation = 0;         // of the cluster
   std::vector<HostPort> managers;  // The first is the leader.
+  // The leader's queue is long. The node should keep the stream that it has opened.
+  bool busy = false;
 
   friend bool operator==(const Invitation&, const Invitation&) = default;
 };

@@ -23,5 +23,14 @@ TEST(Invitation, OtherNotesAndEmptyListsAreIgnored) {
   EXPECT_FALSE(decode_invitation(note));
 }
 
+TEST(Invitation, TheBusyFlagFollowsTheReleasedBytes) {
+  Invitation sent{1, {HostPort::parse("192.0.2.1:2377").value()}};
+  Bytes expected = encode_invitation(sent);
+  expected.push_back(1);
+  sent.busy = true;
+  EXPECT_EQ(encode_invitation(sent), expected);
+  EXPECT_EQ(decode_invitation(expected), sent);
+}
+
 }  // namespace
 }  // namespace shoal::manager

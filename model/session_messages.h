@@ -161,6 +161,11 @@ struct Assignments {
   // Only in a worker's cache: removed services whose tasks have not stopped yet.
   std::vector<ServiceView> departed_services{};
   std::vector<BackendEdit> backend_edits{};  // The worker applies them after `services`.
+  // Only a worker sets this: the leader has confirmed these groups of its offer (part_groups.h).
+  std::vector<size_t> kept_groups{};
+
+  // Complete assignments that keep a group list the networks, services and backends as a change.
+  bool lists_all_shared() const { return complete && kept_groups.empty(); }
 };
 
 struct HeartbeatAck {};

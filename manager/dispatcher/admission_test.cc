@@ -26,9 +26,10 @@ class Admissions : public ServicesTest {
   }
   // The dispatcher has yet to handle the tasks' start.
   void start_many(size_t tasks) {
-    ServiceSpec spec = spec_of("web");
-    spec.task.networks.clear();
-    const ServiceId web = create(spec);
+    const NetworkSpec wide{.name = "wide", .subnets = {{Prefix::parse("10.200.0.0/16").value()}}};
+    network_ =
+        std::get<Network>(*apply(control::create_network(store_, wide, {}, draw())).answer).id;
+    const ServiceId web = create(spec_of("web"));
     for (size_t started = 0; started < tasks; started += kMaxReported) {
       run(ReportTasks{node_id('a'), place_many(web, kMaxReported)});
     }

@@ -11,8 +11,8 @@
 namespace shoal::manager {
 namespace {
 
-// While many sessions wait for admission, backends change only this often. Each change makes the
-// leader encode a part again before it can admit another node.
+// While many sessions wait for admission, backends change only this often. Each change outdates a
+// group of every waiting node's offer.
 constexpr Duration kSpacingWhileAdmitting = std::chrono::milliseconds(250);
 
 // About what they take in a message.
@@ -150,7 +150,7 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     public_[node.id] = public_part(node);
   }
   common_stale_ = true;
-  shared_parts_.node_changed(node.id);
+  shared_parts_.nodes_changed();
   (removed ? changed_.nodes : held_nodes_).insert(node.id);
 }
 
@@ -213,8 +213,7 @@ void Dispatcher::begin_round(Instant now) {
   held_nodes_.clear();
   broadcasts_.sent(by_node_.size(), now);
   const bool admitting = admissions_.waiting() > AdmissionQueue::kMaxInFlight;
-  views_.hold_until(
-      std::max(broadcasts_.next(), admitting ? now + kSpacingWhileAdmitting : Instant()));
+  admitting_until_ = admitting ? now + kSpacingWhileAdmitting : Instant();
   everything_.clear();
   for (const NetworkId& id : changed_.networks) shared_parts_.network_changed(id);
   for (const ServiceId& id : changed_.services) shared_parts_.service_changed(id);
@@ -233,9 +232,15 @@ void Dispatcher::begin_round(Instant now) {
   for (auto& [stream, session] : sessions_) {
     if (!session.registered || session.greet) continue;
     if (!session.missed) session.missed = round;
+    unwritten_.insert(stream);
     session.services_due = session.services_due || round->changed.has_services();
     if (!session.writing) dirty_.insert(stream);
   }
+}
+
+void Dispatcher::pace_broadcasts(Instant now) {
+  broadcasts_.set_unwritten(unwritten_.size(), now);
+  views_.hold_until(std::max(broadcasts_.next(), admitting_until_));
 }
 
 std::vector<Told> Dispatcher::announce(Session& session) {
@@ -253,6 +258,7 @@ Dispatcher::Send Dispatcher::batch(StreamId stream, Instant now) {
   Send send{stream, announce(session)};
   std::vector<Told>& out = send.messages;
   if (!session.tasks.empty()) liveness_.expect_answer(session.node, now);
+  session.writes_tasks = session.greet || !session.tasks.empty();
   if (session.greet || session.cluster_dirty) {
     ClusterInfo info = info_for(session.node);
     session.warnings = info.warnings;
@@ -290,13 +296,14 @@ Dispatcher::Send Dispatcher::batch(StreamId stream, Instant now) {
   session.missed = {};
   session.endpoints.clear();
   session.tasks.clear();
+  session.backends.clear();
   session.reads.clear();
   return send;
 }
 
 std::vector<Told> Dispatcher::answer_offer(Session& session, const PartOffer& offer,
                                            PartDifference& difference) {
-  PartList current = shared_parts_.parts();
+  PartList current = shared_parts_.parts(offer);
   const IdentityFeed::Batch identities = identities_.take(session.node, true);
   for (const SharedNews& each : identities.parts) current.push_back(shared_parts_.part_of(each));
   for (Assignments& own : own_lists(session)) add_own_parts(std::move(own), encode_part_, current);
@@ -426,6 +433,7 @@ std::vector<Assignments> Dispatcher::own_lists(Session& session) const {
     const size_t size = size_of(told);
     parts.next(size).tasks.push_back(std::move(told));
   };
+  for (BackendEdit& edit : unshared_backends(session)) parts.add(std::move(edit));
   if (session.greet) {
     // The shared list can predate the held changes, which follow with the next broadcast.
     const Node* self = held_nodes_.contains(session.node) ? store_.node(session.node) : nullptr;

@@ -139,6 +139,21 @@ TEST_F(BackendEdits, HoldTheTaskUntilEveryNodeHasAppliedThem) {
 }
 
 // The cluster has `size` more nodes and services, and one service has `size` tasks.
+TEST_F(BackendEdits, OfATaskWithoutANetworkGoOnlyToItsOwnNode) {
+  upgrade('b');
+  ServiceSpec spec = spec_of("batch");
+  spec.task.networks.clear();
+  const ServiceId batch = create(spec);
+  clear();
+  const TaskId task = place(batch, 'b');
+  become(task, TaskState::kRunning);
+  ASSERT_EQ(last('b').backend_edits.size(), 1U);
+  EXPECT_TRUE(last('b').backend_edits.front().backend.has_value());
+  stop(task);
+  EXPECT_EQ(may_stop(task), true) << "it waits for no round";
+  EXPECT_TRUE(told<Assignments>('a').empty());
+}
+
 class GrowingCluster : public BackendEdits {
  public:
   struct Cost {

@@ -135,5 +135,17 @@ TEST(BroadcastPaceTest, UrgentBroadcastsDoNotPostponeTheOthers) {
   EXPECT_EQ(pace.next(), next);
 }
 
+TEST(BroadcastPaceTest, ASlowLeaderRestsTwiceAsLongAsItHasWritten) {
+  BroadcastPace pace;
+  const Instant start = Instant{} + seconds(100);
+  pace.sent(100, start);
+  pace.set_unwritten(11, start + seconds(2));
+  EXPECT_EQ(pace.next(), start + BroadcastPace::kMaxWait);
+  pace.set_unwritten(10, start + seconds(3));
+  EXPECT_EQ(pace.next(), start + seconds(9));
+  pace.set_unwritten(0, start + seconds(8));
+  EXPECT_EQ(pace.next(), start + seconds(9)) << "the last tenth delays nobody";
+}
+
 }  // namespace
 }  // namespace shoal::manager

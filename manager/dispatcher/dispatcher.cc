@@ -43,6 +43,9 @@ void Dispatcher::step_down(const Error& reason) {
   changed_ = {};
   held_nodes_.clear();
   broadcasts_ = {};
+  unwritten_.clear();
+  admitting_until_ = {};
+  load_ = {};
   backlogs_.clear();
   admissions_ = {};
   unloaded_.clear();
@@ -83,6 +86,8 @@ void Dispatcher::store_replaced(Instant now) {
   }
   refresh_common();
   begin_services(now);
+  for (const Network* network : store_.networks()) shared_parts_.network_changed(network->id);
+  for (const ServiceView* view : views_.views()) shared_parts_.service_changed(view->id);
   recovery_waits_.load();
   recovery_reports_.review();
   identities_.begin();
@@ -94,6 +99,7 @@ void Dispatcher::queue_greeting(StreamId stream, bool urgent) {
   Session& session = sessions_.at(stream);
   session.greet = true;
   session.missed.reset();
+  unwritten_.erase(stream);
   gate_.await(session.node);
   start_gate_.left(session.node);
   if (session.holdings == HoldingsStage::kNotAsked || session.holdings == HoldingsStage::kStored) {
@@ -133,7 +139,9 @@ void Dispatcher::opened(StreamId stream, const NodeId& node, Instant now) {
   }
   Session& session = sessions_[stream];
   session.node = node;
+  session.opened = now;
   session.register_by = now + kRegisterWithin;
+  load_.opened(node, now);
   unregistered_.insert({session.register_by, stream});
 }
 
@@ -208,14 +216,19 @@ void Dispatcher::written(StreamId stream, Instant now) {
   if (it == sessions_.end()) return;
   it->second.writing = false;
   admissions_.written(stream);
-  writing_.erase({it->second.write_started, stream});
+  writing_.erase({it->second.write_by, stream});
+  if (!it->second.missed) unwritten_.erase(stream);
   if (it->second.due()) dirty_.insert(stream);
 }
 
-void Dispatcher::closed(StreamId stream, Instant /*now*/, std::optional<Instant> last_arrival,
+void Dispatcher::closed(StreamId stream, Instant now, std::optional<Instant> last_arrival,
                         const LifeSigns* signs) {
   const NodeId* node = node_of(stream);
   const std::optional<NodeId> lost = node == nullptr ? std::nullopt : std::optional(*node);
+  if (const auto it = sessions_.find(stream); it != sessions_.end()) {
+    // The node has given up while its stream was in the transport's queue.
+    if (now - it->second.opened < LeaderLoad::kLate) load_.late(it->second.node, now);
+  }
   if (last_arrival) heard(stream, *last_arrival);
   if (lost && signs != nullptr) {
     if (const auto when = signs->heard(*lost)) gossiped(*lost, *when);
@@ -243,7 +256,8 @@ void Dispatcher::forget_stream(StreamId stream) {
     if (!it->second.takes_edits) --sessions_without_edits_;
   }
   unregistered_.erase({it->second.register_by, stream});
-  writing_.erase({it->second.write_started, stream});
+  writing_.erase({it->second.write_by, stream});
+  unwritten_.erase(stream);
   sessions_.erase(it);
   claims_.erase(stream);
   admissions_.remove(stream);
@@ -254,20 +268,14 @@ void Dispatcher::tick(Instant now) {
   if (!leading_) return;
   if (now >= everything_until_ && admissions_.waiting() == 0) {
     everything_.clear();
-    shared_parts_.clear();
+    shared_parts_.drop_messages();
   }
+  check_load(now);
   check_liveness(now);
   judge_claims(now);
   board_.tick(now);
   for (AddressCheck& check : nat_.tick(now)) address_checks_.push_back(std::move(check));
-  while (!unregistered_.empty() && unregistered_.begin()->first <= now) {
-    close(unregistered_.begin()->second,
-          deadline_exceeded("timed out waiting for the session's Register message"));
-  }
-  while (!writing_.empty() && writing_.begin()->first + period() * kSlowStreamPeriods <= now) {
-    close(writing_.begin()->second,
-          resource_exhausted("the worker has stopped reading from its session"), true);
-  }
+  close_slow_streams(now);
 }
 
 Instant Dispatcher::next_liveness_check() const {
@@ -279,9 +287,7 @@ Instant Dispatcher::next_deadline() const {
   if (!leading_) return Instant::max();
   Instant next = std::min(next_liveness_check(), liveness_.next_deadline());
   if (!unregistered_.empty()) next = std::min(next, unregistered_.begin()->first);
-  if (!writing_.empty()) {
-    next = std::min(next, writing_.begin()->first + period() * kSlowStreamPeriods);
-  }
+  if (!writing_.empty()) next = std::min(next, writing_.begin()->first);
   for (const NodeId& id : wishes_) {
     const Registration& registration = registrations_.at(id);
     next = std::min(next, registration.proposed ? registration.propose_after : Instant{});
@@ -352,37 +358,40 @@ void Dispatcher::follow_nat() {
 
 void Dispatcher::start_write(Send send, std::vector<Send>& out, Instant now) {
   dirty_.erase(send.stream);
-  if (send.messages.empty()) return;
+  if (send.messages.empty()) {
+    unwritten_.erase(send.stream);
+    return;
+  }
   Session& session = sessions_.at(send.stream);
-  writing_.erase({session.write_started, send.stream});
+  writing_.erase({session.write_by, send.stream});
   session.writing = true;
   session.write_started = now;
-  writing_.insert({now, send.stream});
+  session.write_by = now + period() * kSlowStreamPeriods;
+  writing_.insert({session.write_by, send.stream});
   out.push_back(std::move(send));
 }
 
 bool Dispatcher::send_greetings(std::vector<Send>& out, Instant now) {
   constexpr size_t kComparedPerObject = 16;  // Comparing a digest is much cheaper than encoding.
   if (!unloaded_.empty()) return false;
+  shared_parts_.refresh(kDispatchSlice);
   const auto is_idle = [this](StreamId stream) { return !sessions_.at(stream).writing; };
   size_t work = 0;
   while (const std::optional<StreamId> stream = admissions_.next(is_idle, now)) {
     if (work >= kDispatchSlice) return false;
     const Session& session = sessions_.at(*stream);
-    if (session.offer && !shared_parts_.is_current()) {
-      shared_parts_.refresh({store_.nodes(), store_.networks(), views_.views()}, kDispatchSlice);
-      if (!shared_parts_.is_current()) return false;
-    }
+    if (session.offer && !shared_parts_.is_current()) return false;
     everything_until_ = now + kKeepComplete;
-    work += store_.tasks_of_node(session.node).size() +
-            store_.endpoints_of_node(session.node).size() +
-            shared_parts_.parts().size() / kComparedPerObject;
+    work +=
+        store_.tasks_of_node(session.node).size() + store_.endpoints_of_node(session.node).size();
     admissions_.serve(*stream, now);
     gate_.joined(session.node, now);
     start_gate_.joined(session.node, now);
-    start_write(batch(*stream, now), out, now);
+    Send send = batch(*stream, now);
+    work += (registrations_.size() + send.parts.compared) / kComparedPerObject;
+    start_write(std::move(send), out, now);
   }
-  return true;
+  return shared_parts_.is_current();
 }
 
 // The sessions take turns, so that steady changes starve none of them.
@@ -441,10 +450,12 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   // Otherwise each queued message would run a slice of its own, ahead of Raft's heartbeats.
   if (leading_ && !yielded_) {
     load_nodes(now);
+    pace_broadcasts(now);
     renew_services(now);
     begin_round(now);
     const bool greeted = send_greetings(effects.send, now);
     const bool sent = send_changes(effects.send, now);
+    pace_broadcasts(now);
     effects.yield = yielded_ = !greeted || !sent || views_.next_deadline() <= now;
   }
   effects.close = std::exchange(closes_, {});

@@ -14,6 +14,8 @@
 // and proposes the status that results. It probes a stream with a HeartbeatAck that answers
 // nothing, and the server sends the gossip pings (life_signs.h).
 //
+// While the leader is behind (leader_load.h), it ends no stream for being slow.
+//
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
 // The leader then decides whether the node is behind NAT (nat_watch.h).
 //
@@ -56,6 +58,7 @@
 #include "manager/dispatcher/admission_queue.h"
 #include "manager/dispatcher/broadcast_pace.h"
 #include "manager/dispatcher/health_board.h"
+#include "manager/dispatcher/leader_load.h"
 #include "manager/dispatcher/life_signs.h"
 #include "manager/dispatcher/nat_watch.h"
 #include "manager/dispatcher/recovery_reports.h"
@@ -143,7 +146,9 @@ class Dispatcher {
         self_(std::move(self)),
         liveness_(store, self_),
         encode_part_(encode_part),
-        shared_parts_(encode_part),
+        shared_parts_(encode_part, {std::bind_front(&Store::nodes, &store),
+                                    [&store](const NetworkId& id) { return store.network(id); },
+                                    std::bind_front(&ServiceViews::view, &views_)}),
         views_(store, disables_ipv6),
         identities_(store, views_),
         start_gate_(identities_),
@@ -238,6 +243,10 @@ class Dispatcher {
   size_t session_count() const { return by_node_.size(); }
   // Returns how many of them wait for their complete assignments.
   size_t queued_sessions() const { return admissions_.waiting(); }
+  const LeaderLoad& load() const { return load_; }
+  bool is_excused(const NodeId& node, Instant now) const { return liveness_.is_excused(node, now); }
+  // Returns true if the leader is behind, and has yet to tell the task's node to stop it.
+  bool delays_stop(const Task& task, Instant now) const;
 
  private:
   // Objects that all sessions are told of.
@@ -265,12 +274,15 @@ class Dispatcher {
   struct Session {
     NodeId node;
     bool registered = false;
+    Instant opened;
     Instant register_by;
     std::string host_id;
     Instant probation_until;              // The original host may take the session until then.
     std::vector<HealthWarning> warnings;  // These were sent in the last ClusterInfo.
     bool writing = false;
     Instant write_started;
+    Instant write_by;
+    bool writes_tasks = false;
     bool announced = false;  // Registered has been sent.
     bool greet = false;      // It waits in admissions_ for its complete assignments.
     std::optional<PartOffer> offer;
@@ -286,6 +298,7 @@ class Dispatcher {
     uint64_t sequence = 0;
     std::set<EndpointId> endpoints;
     std::set<TaskId> tasks;
+    BackendIds backends;         // See ServiceViews::unshared().
     std::set<TaskFileId> files;  // that the node has
     std::vector<ReadLogs> reads;
     std::shared_ptr<Backlog> missed;
@@ -293,7 +306,7 @@ class Dispatcher {
     bool identities_due = false;
     bool due() const {
       return greet || cluster_dirty || ack_due || missed != nullptr || !endpoints.empty() ||
-             !tasks.empty() || !reads.empty() || identities_due;
+             !tasks.empty() || !backends.empty() || !reads.empty() || identities_due;
     }
   };
   // What a node has told this leader about itself, and whether that is on its way into the store.
@@ -339,6 +352,7 @@ class Dispatcher {
   // Compares the node with the store again, and proposes a difference without delay.
   void reconsider(const NodeId& node);
   void begin_round(Instant now);
+  void pace_broadcasts(Instant now);
   void queue_greeting(StreamId stream, bool urgent);
   // These two return false if the slice ended before the work did.
   bool send_greetings(std::vector<Send>& out, Instant now);
@@ -368,6 +382,8 @@ class Dispatcher {
 
   // liveness.cc
   void send_ack(StreamId stream);
+  void check_load(Instant now);
+  void close_slow_streams(Instant now);
   void check_liveness(Instant now);
   void share_health(Instant now);
 
@@ -381,6 +397,7 @@ class Dispatcher {
   void load_nodes(Instant now);
   void renew_services(Instant now);
   void tell_node_of(const Task& task);
+  std::vector<BackendEdit> unshared_backends(const Session& session) const;
   void follow_recovery(const std::vector<Change>& changes);
   void resend_credentials(const Service& service);
   AssignedTask assigned(const Task& task) const;
@@ -396,7 +413,7 @@ class Dispatcher {
   std::map<NodeId, Registration> registrations_;    // It has every node of the store.
   std::set<NodeId> wishes_;                         // nodes to compare with the store
   std::set<StreamId> dirty_;                        // sessions with something due and not writing
-  std::set<std::pair<Instant, StreamId>> writing_;  // by when the write started
+  std::set<std::pair<Instant, StreamId>> writing_;  // by Session::write_by
   std::set<std::pair<Instant, StreamId>> unregistered_;  // by when they have to
   std::map<NodeId, PublicNode> public_;
   ClusterInfo common_;  // without `node`
@@ -404,6 +421,9 @@ class Dispatcher {
   Common changed_;               // since the last round
   std::set<NodeId> held_nodes_;  // They have changed too, but they do not force a round.
   BroadcastPace broadcasts_;
+  std::set<StreamId> unwritten_;  // These sessions have yet to write a broadcast.
+  Instant admitting_until_;       // Backends wait until then for the sake of the admissions.
+  LeaderLoad load_;
   std::vector<std::weak_ptr<Backlog>> backlogs_;
   AdmissionQueue admissions_;
   std::vector<NodeId> unloaded_;  // A new leader has yet to read their tasks and endpoints.

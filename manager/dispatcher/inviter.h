@@ -1,5 +1,6 @@
 // Inviter tells the nodes without a session, by gossip, where the managers are. Such a node may
-// still wait on a deposed leader's stream, or know only managers that it cannot reach. Pure.
+// still wait on a deposed leader's stream, or know only managers that it cannot reach. A busy
+// leader says so, also to the nodes that have a session. Pure.
 #pragma once
 
 #include "manager/dispatcher/dispatcher.h"

@@ -44,6 +44,44 @@ void Dispatcher::send_ack(StreamId stream) {
   if (!session.writing) dirty_.insert(stream);
 }
 
+void Dispatcher::check_load(Instant now) {
+  if (load_.is_due(now)) {
+    for (const auto& [by, stream] : writing_) {
+      const Session& session = sessions_.at(stream);
+      if (now - session.write_started >= LeaderLoad::kLate) load_.late(session.node, now);
+    }
+    for (const auto& [by, stream] : unregistered_) {
+      const Session& session = sessions_.at(stream);
+      if (now - session.opened >= LeaderLoad::kLate) load_.late(session.node, now);
+    }
+    load_.count(registrations_.size(), now);
+  }
+  liveness_.set_behind(load_.is_behind(now));
+}
+
+// A node would answer the end of its stream with another registration in the same queue.
+void Dispatcher::close_slow_streams(Instant now) {
+  const auto postpone = [&](auto& deadlines, Instant Session::*since, Instant Session::*by) {
+    const StreamId stream = deadlines.begin()->second;
+    Session& session = sessions_.at(stream);
+    if (!load_.is_behind(now) || now - session.*since >= kMaxExcuse) return false;
+    deadlines.erase(deadlines.begin());
+    session.*by = now + period();
+    deadlines.emplace(session.*by, stream);
+    return true;
+  };
+  while (!unregistered_.empty() && unregistered_.begin()->first <= now) {
+    if (postpone(unregistered_, &Session::opened, &Session::register_by)) continue;
+    close(unregistered_.begin()->second,
+          deadline_exceeded("timed out waiting for the session's Register message"));
+  }
+  while (!writing_.empty() && writing_.begin()->first <= now) {
+    if (postpone(writing_, &Session::write_started, &Session::write_by)) continue;
+    close(writing_.begin()->second,
+          resource_exhausted("the worker has stopped reading from its session"), true);
+  }
+}
+
 void Dispatcher::check_liveness(Instant now) {
   const Liveness::Effects effects = liveness_.tick(now);
   for (const NodeId& node : effects.probe) send_ack(by_node_.at(node));

@@ -102,12 +102,14 @@ void ServiceViews::load(const Task& task) {
 void ServiceViews::clear() {
   told_.clear();
   changed_.clear();
+  changed_unshared_.clear();
   held_until_ = {};
 }
 
 void ServiceViews::note_task(const Task& task, bool removed) {
   if (is_unstoppable(store_, task) || (!removed && is_backend(store_, task)) != leads_to(task)) {
-    changed_[task.service_id].tasks.insert(task.id);
+    (is_shared(task) ? changed_[task.service_id].tasks : changed_unshared_[task.service_id])
+        .insert(task.id);
   }
   const auto told = told_.find(task.service_id);
   if (told == told_.end()) return;
@@ -145,6 +147,17 @@ void ServiceViews::note(const Change& change) {
   }
 }
 
+void ServiceViews::renew_unshared(size_t max_tasks, News& news) {
+  for (; max_tasks > 0 && !changed_unshared_.empty(); --max_tasks) {
+    auto& [id, tasks] = *changed_unshared_.begin();
+    const TaskId task = tasks.extract(tasks.begin()).value();
+    const auto told = told_.find(id);
+    const bool exists = told != told_.end() && store_.service(id) != nullptr;
+    if (exists && renew_backend(task, told->second, news)) news.backends[id].insert(task);
+    if (tasks.empty()) changed_unshared_.erase(changed_unshared_.begin());
+  }
+}
+
 ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
   News news;
   if (spaced_) max_tasks = SIZE_MAX;  // Each slice would send whole views.
@@ -165,6 +178,7 @@ ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
     changed.overdue = true;
     it = changed.tasks.empty() ? changed_.erase(it) : std::next(it);
   }
+  renew_unshared(max_tasks, news);
   return news;
 }
 
@@ -174,18 +188,19 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
   if (service == nullptr) {
     if (before == told_.end()) return;  // made and removed since
     for (const auto& backend : before->second.view.backends) news.left.push_back(backend.task);
+    for (const auto& backend : before->second.unshared) news.tasks.push_back(backend.task);
     told_.erase(before);
     news.services.insert(id);
     return;
   }
   const bool fresh = before == told_.end();
   Told& told = fresh ? told_[id] : before->second;
-  const bool was_of_project = told.of_project;
+  const std::pair was(told.of_project, told.shares_all);
   if ((fresh || changed.service) && (renew_service(*service, told, news) || fresh)) {
     news.services.insert(id);
   }
   std::set<TaskId> tasks = changed.tasks;
-  if (fresh || was_of_project != told.of_project) {
+  if (fresh || was != std::pair(told.of_project, told.shares_all)) {
     for (const Task* task : store_.tasks_of(id)) tasks.insert(task->id);
   }
   tasks = renew_backends(std::move(tasks), told, news);
@@ -196,6 +211,7 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
   told.spec_version = service.spec_version;
   told.of_project = is_of_project(service.spec.labels);
+  told.shares_all = told.of_project || parse_slot_labels(service.spec).stable;
   std::vector<ServicePort> host_ports = ports_of(service, PublishMode::kHost);
   if (service.spec.labels != told.labels || host_ports != told.host_ports) {
     for (const Task* task : store_.tasks_of(service.id)) {
@@ -247,26 +263,32 @@ std::set<TaskId> ServiceViews::renew_backends(std::set<TaskId> ids, Told& told, 
 }
 
 bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const {
-  ServiceView::Backends& backends = told.view.backends;
-  const auto place = backends.find(id);
-  const bool was = place != backends.end();
   const Task* task = store_.task(id);
   if (task != nullptr && is_unstoppable(store_, *task)) told.unstoppable.emplace(task->slot, id);
   const bool is_needed = told.healthy.empty() && told.starting.contains(id);
-  if (task == nullptr || (!is_needed && !is_backend(store_, *task))) {
-    if (!was) return false;
-    news.left.push_back(id);
-    backends.erase(place);
-    return true;
+  std::optional<ServiceView::Backend> after;
+  if (task != nullptr && (is_needed || is_backend(store_, *task))) {
+    after = {id, task->node_id, {}, weight_on(store_.node(task->node_id))};
+    const TaskSpec* const spec = store_.service(told.view.id)->task_of(task->revision);
+    for (const Endpoint* endpoint : store_.endpoints_of_task(id)) {
+      after->addresses[endpoint->network_id] = usable_ips(*endpoint, spec);
+    }
   }
-  ServiceView::Backend after{id, task->node_id, {}, weight_on(store_.node(task->node_id))};
-  const TaskSpec* const spec = store_.service(told.view.id)->task_of(task->revision);
-  for (const Endpoint* endpoint : store_.endpoints_of_task(id)) {
-    after.addresses[endpoint->network_id] = usable_ips(*endpoint, spec);
+  const bool shared = after && (told.shares_all || !after->addresses.empty());
+  if (const auto own = told.unshared.find(id); own != told.unshared.end() && (shared || !after)) {
+    news.unshared.push_back({told.view.id, id, own->node});
+    news.tasks.push_back(id);
+    told.unshared.erase(own);
+  } else if (after && !shared && told.unshared.insert(*after).second) {
+    news.unshared.push_back({told.view.id, id, after->node});
   }
-  if (was && *place == after) return false;
+  ServiceView::Backends& backends = told.view.backends;
+  const auto place = backends.find(id);
+  const bool was = place != backends.end();
+  if (was ? shared && *place == *after : !shared) return false;
   if (was) backends.erase(place);
-  backends.insert(std::move(after));
+  if (shared) backends.insert(*std::move(after));
+  if (!after) news.left.push_back(id);
   return true;
 }
 
@@ -296,7 +318,7 @@ Instant ServiceViews::due(const ServiceId& id) const {
 }
 
 Instant ServiceViews::next_deadline() const {
-  Instant next = Instant::max();
+  Instant next = changed_unshared_.empty() ? Instant::max() : Instant();
   for (const auto& [id, changed] : changed_) {
     next = std::min(next, changed.overdue ? Instant() : due(id));
   }
@@ -316,7 +338,22 @@ std::vector<const ServiceView*> ServiceViews::views() const {
 
 bool ServiceViews::leads_to(const Task& task) const {
   const ServiceView* of = view(task.service_id);
-  return of != nullptr && of->backends.contains(task.id);
+  return of != nullptr &&
+         (of->backends.contains(task.id) || unshared(task.service_id, task.id) != nullptr);
+}
+
+bool ServiceViews::is_shared(const Task& task) const {
+  const auto told = told_.find(task.service_id);
+  return told == told_.end() || told->second.shares_all ||
+         told->second.view.backends.contains(task.id) || !store_.endpoints_of_task(task.id).empty();
+}
+
+const ServiceView::Backend* ServiceViews::unshared(const ServiceId& service,
+                                                   const TaskId& task) const {
+  const auto told = told_.find(service);
+  if (told == told_.end()) return nullptr;
+  const auto found = told->second.unshared.find(task);
+  return found == told->second.unshared.end() ? nullptr : &*found;
 }
 
 }  // namespace shoal::manager

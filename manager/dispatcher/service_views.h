@@ -10,6 +10,10 @@
 // While a service of `shoal deploy` has no healthy task, its starting tasks are backends, as in
 // Compose. Its clients would otherwise be refused, so this loses no request.
 //
+// Nothing sends connections to a backend without addresses, so only its own node is told of it.
+// The exceptions are the services of a project and those with stable slots: to prevent a second
+// writer, other nodes must know whether these run.
+//
 // Pure, as the Dispatcher that it is a part of.
 #pragma once
 
@@ -47,12 +51,18 @@ class ServiceViews {
   // After the store applied it.
   void note(const Change& change);
 
+  struct Unshared {
+    ServiceId service;
+    TaskId task;
+    NodeId node;
+  };
   struct News {
-    std::set<ServiceId> services;  // These are new, gone, or changed in more than their backends.
-    BackendIds backends;           // These were added, removed or changed.
-    std::vector<TaskId> left;      // were backends before
-    std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
-    std::set<ServiceId> policies;  // These services have another policy.
+    std::set<ServiceId> services;    // These are new, gone, or changed in more than their backends.
+    BackendIds backends;             // These were added, removed or changed.
+    std::vector<TaskId> left;        // were backends before
+    std::vector<TaskId> tasks;       // whose nodes are told other labels or ports of their service
+    std::set<ServiceId> policies;    // These services have another policy.
+    std::vector<Unshared> unshared;  // These were added or removed, and concern one node each.
   };
   // Reviews about `max_tasks` tasks, and the others stay due. The rest of a view never waits.
   News renew(Instant now, size_t max_tasks);
@@ -68,6 +78,10 @@ class ServiceViews {
   std::vector<const ServiceView*> views() const;
   // Whether nodes send connections to it, as far as they were told.
   bool leads_to(const Task& task) const;
+  // Returns true if all nodes are told of the task while it is a backend.
+  bool is_shared(const Task& task) const;
+  // Returns a backend that is in no view because it is not shared, or null.
+  const ServiceView::Backend* unshared(const ServiceId& service, const TaskId& task) const;
 
  private:
   struct Told {
@@ -80,6 +94,8 @@ class ServiceViews {
     // The slots and IDs of the tasks that their nodes cannot stop. They follow their successors.
     std::set<std::pair<uint32_t, TaskId>> unstoppable;
     bool of_project = false;
+    bool shares_all = false;
+    ServiceView::Backends unshared;
     // These two are kept only for a project's service.
     std::set<TaskId> healthy;
     std::set<TaskId> starting;
@@ -93,6 +109,7 @@ class ServiceViews {
   };
 
   void note_task(const Task& task, bool removed);
+  void renew_unshared(size_t max_tasks, News& news);
   void renew(const ServiceId& id, const Changed& changed, Instant now, News& news);
   // Whether this changed the view.
   bool renew_service(const Service& service, Told& told, News& news) const;
@@ -107,6 +124,7 @@ class ServiceViews {
   DisablesIpv6 disables_ipv6_;
   std::map<ServiceId, Told> told_;
   std::map<ServiceId, Changed> changed_;
+  BackendIds changed_unshared_;  // They cause no broadcast, so they never wait.
   Instant held_until_;
   bool spaced_ = false;
 };

@@ -83,7 +83,9 @@ void Dispatcher::load_nodes(Instant now) {
       ++work;
       views_.load(*task);
       const bool running = task->status.state == TaskState::kRunning;
-      if (running && is_leaving(store_, *task)) gate_.hold(task->id, now);
+      if (running && is_leaving(store_, *task) && views_.is_shared(*task)) {
+        gate_.hold(task->id, now);
+      }
     }
     work += load_identities(node);
   }
@@ -102,6 +104,12 @@ void Dispatcher::renew_services(Instant now) {
     const Task* task = store_.task(id);
     if (task != nullptr && !task->is_over()) gate_.hold(id, now);
   }
+  for (const auto& [service, task, node] : news.unshared) {
+    const std::optional<StreamId> stream = stream_of(node);
+    if (!stream || !sessions_.at(*stream).takes_edits) continue;
+    sessions_.at(*stream).backends[service].insert(task);
+    if (!sessions_.at(*stream).writing) dirty_.insert(*stream);
+  }
   for (const auto& ids : {news.tasks, gate_.take_free(now)}) {
     for (const TaskId& id : ids) {
       if (const Task* task = store_.task(id)) tell_node_of(*task);
@@ -115,6 +123,40 @@ void Dispatcher::tell_node_of(const Task& task) {
   Session& session = sessions_.at(owner->second);
   session.tasks.insert(task.id);
   if (!session.writing) dirty_.insert(owner->second);
+}
+
+// A whole view replaces the service's backends on the node, so the node's own ones follow it.
+std::vector<BackendEdit> Dispatcher::unshared_backends(const Session& session) const {
+  if (!session.takes_edits) return {};
+  BackendIds ids = session.greet ? BackendIds() : session.backends;
+  if (session.greet || (session.missed && !session.missed->changed.services.empty())) {
+    for (const Task* task : store_.tasks_of_node(session.node)) {
+      const bool replaced =
+          session.greet || session.missed->changed.services.contains(task->service_id);
+      if (replaced && views_.unshared(task->service_id, task->id) != nullptr) {
+        ids[task->service_id].insert(task->id);
+      }
+    }
+  }
+  std::vector<BackendEdit> out;
+  for (const auto& [service, tasks] : ids) {
+    const ServiceView* const view = views_.view(service);
+    for (const TaskId& task : tasks) {
+      if (view == nullptr || view->backends.contains(task)) continue;
+      BackendEdit& edit = out.emplace_back(BackendEdit{service, task});
+      if (const auto* backend = views_.unshared(service, task)) edit.backend = *backend;
+    }
+  }
+  return out;
+}
+
+bool Dispatcher::delays_stop(const Task& task, Instant now) const {
+  if (!load_.is_behind(now)) return false;
+  const std::optional<StreamId> stream = stream_of(task.node_id);
+  if (!stream || gate_.holds(task.id) || views_.leads_to(task)) return true;
+  const Session& session = sessions_.at(*stream);
+  return session.greet || session.tasks.contains(task.id) ||
+         (session.writing && session.writes_tasks);
 }
 
 void Dispatcher::follow_recovery(const std::vector<Change>& changes) {

@@ -35,13 +35,15 @@ TaskStatus withdrawn_end(const Task& task, const Withdrawal& withdrawal) {
 
 }  // namespace
 
-std::vector<ReportTasks> report_withdrawn_tasks(const Store& store, const Withdrawals& withdrawals,
-                                                const SummarizeContainer& summarize, WallTime now) {
+std::vector<ReportTasks> report_withdrawn_tasks(
+    const Store& store, const Withdrawals& withdrawals, const SummarizeContainer& summarize,
+    WallTime now, const std::function<bool(const NodeId&)>& is_excused) {
   TaskReports reports(store);
   for (const auto& [key, withdrawal] : withdrawals) {
     const Node* const node = store.node(key.first);
-    const bool down = node != nullptr && node->status.state == NodeState::kDown;
-    if (!down && withdrawal.kind != Withdrawal::Kind::kLost) continue;
+    const bool silent = node != nullptr && (node->status.state == NodeState::kDown ||
+                                            (is_excused && is_excused(node->id)));
+    if (!silent && withdrawal.kind != Withdrawal::Kind::kLost) continue;
     const Task* const task = store.task(key.second);
     if (task == nullptr || task->status.state != TaskState::kRunning) continue;
     const Service* const service = store.service(task->service_id);
@@ -49,7 +51,7 @@ std::vector<ReportTasks> report_withdrawn_tasks(const Store& store, const Withdr
     TaskStatus status = task->status;
     if (proves_end(withdrawal, *service) && !has_lasting_storage(*service, summarize)) {
       status = withdrawn_end(*task, withdrawal);
-    } else if (down && is_serving(status)) {
+    } else if (silent && is_serving(status)) {
       status.reason = TaskReason::kUnseen;
       status.message =
           "the task no longer serves, and its node has no session: see `shoal node ls`";

@@ -38,6 +38,17 @@ TEST_F(WithdrawnTasksTest, OnlyAnEndOnItsOwnNodeWithoutASessionCounts) {
   EXPECT_EQ(running(), (Nodes{{"h1", 1}}));
 }
 
+TEST_F(WithdrawnTasksTest, AnEndCountsOnANodeThatTheLeaderExcuses) {
+  start({"h3"});
+  const TaskId id = tasks().front()->id;
+  const Withdrawals all{{{id_of<NodeId>("h3"), id}, {Said::kFailed, 1, true}}};
+  const auto excused = [](const NodeId&) { return true; };
+  for (const ReportTasks& each : report_withdrawn_tasks(store_, all, summarize, now_, excused)) {
+    apply(each);
+  }
+  EXPECT_EQ(store_.task(id)->status.state, TaskState::kFailed);
+}
+
 TEST_F(WithdrawnTasksTest, ALostTaskEndsIfItsExitCodeDoesNotMatter) {
   start({"h3"});
   EXPECT_EQ(hear(Said::kLost), TaskState::kFailed);

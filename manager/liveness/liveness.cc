@@ -34,6 +34,7 @@ void Liveness::watch(const Node& node, Instant now) {
   record.down = node.status.state == NodeState::kDown;
   if (is_held(node)) return resume_hold(node, now);
   const Duration waited = memory_.waited_for(node.id);
+  record.excusable_until = now + (kMaxExcuse - waited);
   if (node.status.state == NodeState::kReady || is_cut_off(node)) {
     unheard_.insert(node.id);
     if (waited >= period() || memory_.failed_for(node.id)) probe_early();
@@ -77,6 +78,7 @@ void Liveness::clear() {
   brake_.clear();
   stranding_.clear();
   sessions_ = 0;
+  behind_ = false;
   to_ping_.clear();
   last_round_ = kNever;
   inquiry_ = {};
@@ -120,6 +122,7 @@ void Liveness::session_opened(const NodeId& node, Instant now) {
   if (!std::exchange(record->has_session, true)) ++sessions_;
   record->had_session = true;
   record->last_message = now;
+  record->excusable_until = now + kMaxExcuse;
   record->down = false;
   record->cut_off = false;
   brake_.returned(node, now);
@@ -139,6 +142,7 @@ void Liveness::message_received(const NodeId& node, Instant when) {
   Record* record = find(node);
   if (record == nullptr || !record->has_session) return;
   record->last_message = std::max(record->last_message, when);
+  record->excusable_until = record->last_message + kMaxExcuse;
   if (record->answer_owed_since <= when) record->answer_owed_since.reset();
   extend_deadline(node, *record, when);
 }
@@ -181,11 +185,28 @@ Liveness::Effects Liveness::tick(Instant now) {
   if (!unheard_.empty() && now >= next_review_) review_unheard(now, effects);
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     auto& [node, record] = *nodes_.find(deadlines_.begin()->second);
-    mark_down(node, record, now, effects);
+    if (may_excuse(node, record, now)) {
+      set_deadline(node, record, now + review_interval());
+    } else {
+      mark_down(node, record, now, effects);
+    }
   }
   consider_hold(now, effects);
   for (const NodeId& node : brake_.release(now)) effects.changed.push_back(node);
   return effects;
+}
+
+// A dead host was last heard kMissedHeartbeats periods before its deadline, so it is not excused.
+bool Liveness::may_excuse(const NodeId& node, const Record& record, Instant now) const {
+  const bool gossips = node == self_ || now - record.last_gossip < period() * kMissedHeartbeats;
+  return behind_ && gossips && !record.down && now < record.excusable_until;
+}
+
+bool Liveness::is_excused(const NodeId& node, Instant now) const {
+  const auto found = nodes_.find(node);
+  if (found == nodes_.end()) return false;
+  const Record& record = found->second;
+  return (!record.has_session || record.answer_owed_since) && may_excuse(node, record, now);
 }
 
 bool Liveness::has_unanswered_inquiry(const Record& record) {
@@ -332,6 +353,11 @@ void Liveness::forgive_silence(const NodeId& node, Record& record, Duration late
 void Liveness::check_stream(const NodeId& node, Record& record, Instant now, Effects& effects) {
   std::optional<Instant>& owed = record.answer_owed_since;
   const Duration timeout = std::max(period() * kMissedHeartbeats, kMinAnswerTime);
+  // A probe would only wait in the same queue. The stream has one period less once this ends.
+  if (may_excuse(node, record, now)) {
+    if (owed) owed = now;
+    return;
+  }
   if (owed && now - *owed >= timeout) return mark_down(node, record, now, effects);
   if (!owed && now - record.last_message > period() * kQuietStreamPeriods) owed = now;
   // If the node answered the previous round's ping, its deadline is about two periods away.

@@ -21,6 +21,9 @@
 // (term_memory.h). A node that gossip has marked as failed gets no more time than under a steady
 // leader, provided that this leader's own inquiry about it has failed too.
 //
+// A leader that is behind with its sessions (dispatcher/leader_load.h) excuses each node that it
+// hears by gossip, until kMaxExcuse after that node's last message.
+//
 // This is a pure core with one owner. Evidence about a node that is not watched is ignored.
 #pragma once
 
@@ -45,6 +48,7 @@ inline constexpr int kReviewsPerPeriod = 5;
 inline constexpr int kQuietStreamPeriods = 6;
 // A stream always has this long to answer, however short the heartbeat period is.
 inline constexpr Duration kMinAnswerTime = std::chrono::seconds(3);
+inline constexpr Duration kMaxExcuse = std::chrono::minutes(5);
 // Pings are sent in batches, because the answers to one batch have to fit into a socket's buffer.
 inline constexpr size_t kMaxPingBatch = 500;
 inline constexpr Duration kPingBatchInterval = std::chrono::milliseconds(20);
@@ -77,6 +81,9 @@ class Liveness {
     stranding_.set_clock(now, wall);
   }
 
+  // Call it before tick().
+  void set_behind(bool behind) { behind_ = behind; }
+
   // Evidence. Pass in all of it before a tick() at or after next_check(). `when` may be in the
   // past.
   void session_opened(const NodeId& node, Instant now);
@@ -104,6 +111,8 @@ class Liveness {
   NodeState state_of(const Node& node) const;
   // A node that is not watched counts as down.
   bool is_down(const NodeId& node) const;
+  // Returns true if the node owes a session or an answer, and the leader may be the reason.
+  bool is_excused(const NodeId& node, Instant now) const;
   // The next four require a watched node. This one returns the status that the store should have,
   // if that differs from the stored one.
   std::optional<NodeStatus> status_update(const Node& node) const;
@@ -130,6 +139,7 @@ class Liveness {
 
     // The verdict.
     Instant deadline;
+    Instant excusable_until;
     bool down = false;
     bool cut_off = false;  // The node is down, but its host is known to be alive.
     Instant cut_off_until;
@@ -146,6 +156,7 @@ class Liveness {
   Record* find(const NodeId& node);
   void set_deadline(const NodeId& node, Record& record, Instant deadline);
   void extend_deadline(const NodeId& node, Record& record, Instant sign_of_life);
+  bool may_excuse(const NodeId& node, const Record& record, Instant now) const;
   void run_round(Instant now, Effects& effects);
   void forgive_silence(const NodeId& node, Record& record, Duration late);
   void check_stream(const NodeId& node, Record& record, Instant now, Effects& effects);
@@ -176,6 +187,7 @@ class Liveness {
   Instant next_ping_;
   Instant last_round_ = kNever;
   Inquiry inquiry_;
+  bool behind_ = false;
   bool upgraded_ = false;  // All managers had kConditionsVersion in the last round.
 };
 

@@ -54,6 +54,19 @@ TEST_F(LeaderGapsTest, TheQueueForAdmissionPausesItToo) {
   expect_successor_after(73);
 }
 
+TEST_F(LeaderGapsTest, TheLeadersOwnQueuePausesItAndAnEarlierElectionStillCounts) {
+  begin_endless_stop();
+  pass(10);
+  elect_after(seconds(100));
+  pass(5);
+  orchestrator_.stops().pause([](const Task&) { return false; }, now_);
+  for (int i = 0; i < 100; ++i) {
+    pass(2);
+    orchestrator_.stops().pause([](const Task&) { return true; }, now_);
+  }
+  expect_successor_after(60);
+}
+
 TEST_F(LeaderGapsTest, AWaitThatHasEndedStaysEnded) {
   begin_endless_stop();
   pass(70);

@@ -73,6 +73,7 @@ class Orchestrator {
   // the first calls of take_proposals() only read the remaining tasks.
   void become_leader();
   void step_down();
+  StopClocks& stops() { return stops_; }
   // Followers call these two as well.
   LeaderGaps& gaps() { return gaps_; }
   void store_replaced() { absences_.store_replaced(); }

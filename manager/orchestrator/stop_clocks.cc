@@ -1,5 +1,7 @@
 #include "manager/orchestrator/stop_clocks.h"
 
+#include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "model/node_conditions.h"
@@ -15,6 +17,7 @@ void StopClocks::applied(const std::vector<Change>& changes, WallTime now) {
   const auto follow = [now](const Node* node, Times& times) {
     const bool answers = node != nullptr && node->status.state != NodeState::kDown;
     times.sent = answers ? std::optional(times.sent.value_or(now)) : std::nullopt;
+    if (!answers) times.paused = {};
   };
   for (const Change& change : changes) {
     if (const auto* task = std::get_if<Task>(&change.object)) {
@@ -40,12 +43,27 @@ void StopClocks::become_leader() {
   std::erase_if(tasks_, [this](const auto& item) { return !has_to_end(store_.task(item.first)); });
 }
 
+void StopClocks::pause(const std::function<bool(const Task&)>& is_queued, WallTime now) {
+  // After a longer time, the leader has not been behind throughout, or has not run.
+  constexpr Duration kMaxStep = std::chrono::seconds(10);
+  const WallTime from = std::max(std::exchange(paused_at_, now), now + -kMaxStep);
+  // A gap pauses every wait already.
+  if (from >= now || gaps_.end_of_wait(from, now - from, now) > now) return;
+  for (auto& [id, times] : tasks_) {
+    const Task* const task = times.sent && !times.overdue ? store_.task(id) : nullptr;
+    if (task == nullptr || !is_queued(*task)) continue;
+    times.paused += now - from;
+  }
+}
+
 WallTime StopClocks::deadline(const Task& task, Duration wait, WallTime now) {
   Times& times = tasks_.try_emplace(task.id, Times{now, std::nullopt}).first->second;
   if (!times.sent) times.sent = now;
   const Node* node = store_.node(task.node_id);
   if (node != nullptr && cannot_stop_tasks(*node)) return times.decided + wait;
-  return gaps_.end_of_wait(*times.sent, wait, now);
+  const WallTime end = gaps_.end_of_wait(*times.sent, wait + times.paused, now);
+  times.overdue = end <= now;
+  return end;
 }
 
 }  // namespace shoal::manager

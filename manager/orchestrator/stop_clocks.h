@@ -5,6 +5,7 @@
 // with one owner.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <unordered_map>
 #include <vector>
@@ -20,6 +21,9 @@ class StopClocks {
 
   void applied(const std::vector<Change>& changes, WallTime now);
   void become_leader();
+  // A leader that is behind calls it every few seconds. The wait for each stop that is still in its
+  // own queue pauses since the previous call, unless that wait has ended.
+  void pause(const std::function<bool(const Task&)>& is_queued, WallTime now);
   static bool has_to_end(const Task* task);
   // Returns when a task that has to end will have been stopping for `wait`.
   // Gaps do not count unless its node has reported that it cannot stop tasks.
@@ -29,11 +33,14 @@ class StopClocks {
   struct Times {
     WallTime decided;
     std::optional<WallTime> sent;  // It starts again after the node was down.
+    Duration paused{};
+    bool overdue = false;
   };
 
   const Store& store_;
   const LeaderGaps& gaps_;
   std::unordered_map<TaskId, Times> tasks_;
+  WallTime paused_at_;
 };
 
 }  // namespace shoal::manager

@@ -69,6 +69,20 @@ void ServiceIndex::add(const ServiceId& id, std::string_view name, std::string_v
   if (!stack.empty()) stacks_[std::string(stack)].emplace(folded(name_in_stack(name, stack)), id);
 }
 
+void ServiceIndex::remove(const ServiceId& id) {
+  const auto known = services_.extract(id);
+  if (known.empty()) return;
+  const auto erase = [&id](Names& names, std::string_view name) {
+    const auto [first, last] = names.equal_range(folded(name));
+    names.erase(std::find_if(first, last, [&id](const auto& each) { return each.second == id; }));
+  };
+  const auto& [name, stack] = known.mapped();
+  erase(full_names_, name);
+  if (stack.empty()) return;
+  erase(stacks_.at(stack), name_in_stack(name, stack));
+  if (stacks_.at(stack).empty()) stacks_.erase(stack);
+}
+
 std::vector<ServiceId> ServiceIndex::match(const PeerRule& rule, const ServiceId& owner) const {
   if (rule.kind == PeerKind::kSelf && !owner.empty()) return {owner};
   if (rule.kind != PeerKind::kService) return {};

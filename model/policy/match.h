@@ -26,6 +26,7 @@ class ServiceIndex {
  public:
   // `name` is the full name, such as "shop_api".
   void add(const manager::ServiceId& id, std::string_view name, std::string_view stack);
+  void remove(const manager::ServiceId& id);
 
   // Returns the services that `rule` matches in the policy of the service `owner`, which is empty
   // for a standalone container. In a stack, a name or pattern is first compared with the names that

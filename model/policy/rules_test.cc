@@ -102,6 +102,12 @@ class PolicyMatchTest : public testing::Test {
   ServiceIndex index_;
 };
 
+TEST_F(PolicyMatchTest, ARemovedServiceNoLongerMatchesOrHidesAnother) {
+  for (const char* name : {"shop_api", "mon_agent", "unknown"}) index_.remove(id(name));
+  EXPECT_THAT(match("api", "shop_db"), ElementsAre("api"));
+  EXPECT_THAT(match("mon_*", "shop_db"), IsEmpty());
+}
+
 TEST_F(PolicyMatchTest, AStacksOwnServicesComeFirst) {
   EXPECT_THAT(match("api", "shop_db"), ElementsAre("shop_api"));
   EXPECT_THAT(match("shop_api", "shop_db"), ElementsAre("shop_api"));

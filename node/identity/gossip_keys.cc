@@ -3,6 +3,7 @@
 #include "base/codec/text.h"
 #include "base/runtime/files.h"
 #include "node/identity/identity.h"
+#include "worker/assignments/cache_log.h"
 #include "worker/session/wire.h"
 
 namespace shoal::node {
@@ -17,7 +18,12 @@ Result<std::string> list_gossip_keys(const std::string& state_dir) {
         " has not received gossip keys yet: start shoald and let it connect to a manager");
   }
   if (!file) return file.error();
-  const worker::CachedCluster cached = SHOAL_TRY(worker::decode_cache(as_bytes(*file), path));
+  worker::CachedCluster cached = SHOAL_TRY(worker::decode_cache(as_bytes(*file), path));
+  const std::string log_path = state_dir + "/" + std::string(worker::kCacheLogFile);
+  if (const auto log = read_file(log_path, worker::kMaxCacheFile)) {
+    worker::apply_cache_changes(worker::decode_cache_log(as_bytes(*log), as_bytes(*file)),
+                                cached.cluster, cached.assignments);
+  }
   std::string out = "# cluster " + identity.cluster.str() + "\n";
   for (const manager::GossipKey& key : cached.cluster.gossip_keys.keys) {
     out += std::to_string(key.id) + " " + to_hex(as_bytes(key.key)) + "\n";

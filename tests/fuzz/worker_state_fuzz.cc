@@ -44,10 +44,11 @@ void as_files(ByteView bytes) {
     ByteWriter log;
     log.raw(begin_cache_log({}));
     framed ? log.bytes(encode_frame(kCacheLogKind, bytes)) : log.raw(bytes);
-    const std::vector<Assignments> changes = decode_cache_log(log.view(), {});
-    Assignments cache = changes.empty() ? Assignments() : changes.front();
-    apply_cache_changes(changes, cache);
-    SHOAL_CHECK(changes.size() <= bytes.size() + 1, "each change has bytes of its own");
+    const CacheChanges changes = decode_cache_log(log.view(), {});
+    Assignments cache = changes.lists.empty() ? Assignments() : changes.lists.front();
+    ClusterInfo cluster;
+    apply_cache_changes(changes, cluster, cache);
+    SHOAL_CHECK(changes.lists.size() <= bytes.size() + 1, "each change has bytes of its own");
   }
 }
 

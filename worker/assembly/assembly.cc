@@ -82,6 +82,7 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
   } else {
     worker_->start(std::move(config.records), std::nullopt, {});
   }
+  offered_ = std::make_unique<OfferedParts>(worker_->catalogue());
   follow_policies();
   if (ports_->path_probes) {
     paths_ = std::make_unique<PathMonitor>(config.self, std::move(ports_->path_probes), *worker_,
@@ -116,6 +117,7 @@ void Assembly::stop() {
   worker_->stop();
   ports_->follow_policies(nullptr, nullptr);
   withdrawals_.reset();
+  offered_.reset();
   worker_.reset();
   session_.reset();
   ports_.reset();
@@ -212,6 +214,7 @@ void Assembly::start_beacons(const AssemblyConfig& config) {
     gossip::Relays* const relays = gossip::relays_of(worker_->membership().running());
     if (relays != nullptr) relays->beacon_received(node, until);
   };
+  options.on_daemon_runs = [this](const NodeId& node) { worker_->peers().on_daemon_runs(node); };
   beacons_ = std::make_unique<dataplane::BeaconExchange>(
       std::move(options), worker_->catalogue().nodes(), ports_->connect_presence, strand_, clock_);
   beacons_->review(true);
@@ -262,6 +265,7 @@ void Assembly::start_tasks(const AssemblyConfig& config) {
   tasks_->watch(config.origin.kind == StateOrigin::Kind::kEarlierBoot,
                 std::bind_front(&WithdrawalExchange::withdraw, withdrawals_.get()));
   for (const TaskId& id : detached_backends(*worker_, config.self)) tasks_->on_namespace_gone(id);
+  for (const TaskId& id : worker_->catalogue().former_backends()) tasks_->on_ended_earlier(id);
   shutdown_ = std::make_unique<ShutdownWatch>(ports_->shutdown, *tasks_, strand_, clock_);
   if (ports_->task_logs == nullptr) return;
   logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_,
@@ -272,6 +276,9 @@ void Assembly::subscribe_to_assignments() {
   using Change = AssignmentChange;
   using Stage = AssignmentStage;
   AssignmentFeed& feed = worker_->assignments();
+  feed.subscribe(Stage::kCache, "offer", [this](const Change& change) {
+    if (!change.from_gossip) offered_->follow(change.update, change);
+  });
   feed.subscribe(Stage::kLocalPolicies, "local-policies", [this](const Change& change) {
     if (!change.services.empty() || change.nodes) follow_policies();
   });
@@ -414,7 +421,11 @@ void Assembly::on_cluster(ClusterInfo cluster) {
 }
 
 void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
-  worker_->on_assignments(assignments, opened);
+  if (assignments.kept_groups.empty()) {
+    worker_->on_assignments(assignments, opened);
+  } else {
+    worker_->on_assignments(offered_->with_removals(assignments), opened);
+  }
   if (!tasks_ || !assignments.complete) return;
   tasks_->on_session_assigned(opened, session_->heartbeat_period());
   tasks_->watch_unknown_tasks(std::bind_front(&SessionClient::tell_unknown_tasks, session_.get()));
@@ -423,9 +434,9 @@ void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
 dispatch::Holdings Assembly::holdings() const { return holdings_of(*worker_); }
 
 manager::PartList Assembly::assignment_parts() const {
-  Catalogue::Content content = worker_->catalogue().content();
+  Catalogue::Content content;
   worker_->policies().add_to(content);
-  return offerable_parts(worker_->catalogue(), content);
+  return offered_->offer(content.identities);
 }
 
 void Assembly::on_read_logs(ReadLogs read) {

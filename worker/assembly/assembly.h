@@ -21,6 +21,7 @@
 namespace shoal::worker {
 
 class ManagerSearch;
+class OfferedParts;
 class PathMonitor;
 class TaskLogs;
 class TaskRunner;
@@ -104,6 +105,7 @@ class Assembly final : private SessionObserver {
   RoutingMesh mesh_;
   std::unique_ptr<SessionClient> session_;
   std::unique_ptr<Worker> worker_;
+  std::unique_ptr<OfferedParts> offered_;
   std::unique_ptr<WithdrawalExchange> withdrawals_;
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<dataplane::FloatingIpClient> floating_ips_;

@@ -1,8 +1,8 @@
 // AssignmentCache writes the catalogue to disk, so that the next process can start without a
 // manager.
 //
-// What a task's start or end changes is appended to a log (cache_log.h). The cache is written whole
-// after any other change, and when the log has more entries than the cache has objects.
+// Each change is appended to a log (cache_log.h). The cache is written whole when the leader has
+// sent all objects again, and when the log has more entries than the cache has objects.
 //
 // It acknowledges a round of services only after the write. Otherwise the next process could send
 // traffic to a task that the leader stopped because of this acknowledgement. The strand owns it.
@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "worker/assignments/cache_log.h"
 #include "worker/overlay/worker_context.h"
 
 namespace shoal::worker {
@@ -23,7 +24,7 @@ class AssignmentCache {
  public:
   // A write follows a change after this delay, so that a burst of changes costs one write.
   static constexpr Duration kDelay = std::chrono::milliseconds(500);
-  // The delay grows by kDelay for each this many objects.
+  // The delay of a whole write grows by kDelay for each this many objects.
   static constexpr size_t kObjectsPerDelay = 100;
   // The log may have this many entries more than the cache has objects.
   static constexpr size_t kSpareLogEntries = 256;
@@ -32,20 +33,25 @@ class AssignmentCache {
   AssignmentCache(WorkerContext& context, const PolicyResolver& policies,
                   std::function<std::vector<HostPort>()> seeds);
 
-  // These write the whole cache.
-  void save_soon();
+  // Writes the whole cache.
   void save_now();
+  // The cluster's settings or the gossip seeds may have changed.
+  void save_cluster_soon();
   // Starts a whole write if the cache file alone is out of date. Older releases read no log.
   void flush();
   void retry_if_failed();
 
   // Records that the catalogue has a version of the network that is not on disk.
-  void mark_unsaved(const NetworkId& network) { unsaved_networks_.insert(network); }
+  void mark_unsaved(const NetworkId& network);
   void save_if_unsaved(const NetworkId& network);
 
  private:
   void on_change(const AssignmentChange& change, const AssignmentFeed::Acknowledge& acknowledge);
-  void log(const AssignmentChange& change);
+  Assignments entry_of(const AssignmentChange& change) const;
+  ClusterInfo cluster() const;
+  void log(Assignments entry);
+  void count_entries(size_t entries);
+  void save_soon();
   void write_soon();
   void write();
   // Returns the callback of a write that starts now.
@@ -57,7 +63,8 @@ class AssignmentCache {
   const std::unique_ptr<Timer> timer_;
   std::set<NetworkId> unsaved_networks_;
   std::vector<AssignmentFeed::Acknowledge> awaiting_;  // These wait for the next write.
-  std::vector<Assignments> unlogged_;
+  CacheChanges unlogged_;
+  ClusterInfo cluster_;     // as it is on disk, or in unlogged_
   size_t log_entries_ = 0;  // since the last whole write, including those of unlogged_
   size_t writes_in_flight_ = 0;
   bool whole_due_ = false;

@@ -25,6 +25,8 @@ struct AssignmentChange : ServiceDelta {
   bool task_endpoints = false;
   // Nodes have withdrawn or restored these backends, and `update` is empty.
   bool from_gossip = false;
+  // Gossip has brought the end of these backends. They may have been withdrawn already.
+  Catalogue::BackendKeys ended{};
 };
 
 AssignmentChange apply_update(Catalogue& catalogue, const Assignments& update, Instant opened);

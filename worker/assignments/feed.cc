@@ -4,8 +4,9 @@
 
 namespace shoal::worker {
 
-AssignmentFeed::AssignmentFeed(const Report& report)
-    : rounds_{RoundTracker(std::bind_front(report, RoundKind::kServices)),
+AssignmentFeed::AssignmentFeed(const Report& report, const NodeId& self)
+    : catalogue_(self),
+      rounds_{RoundTracker(std::bind_front(report, RoundKind::kServices)),
               RoundTracker(std::bind_front(report, RoundKind::kIdentities))} {}
 
 void AssignmentFeed::subscribe(AssignmentStage stage, const std::string& name, Handler handler) {
@@ -36,6 +37,11 @@ std::optional<RoundTracker::Ticket> AssignmentFeed::begin_round(RoundKind kind, 
   return rounds_[static_cast<size_t>(kind)].begin(round, std::move(names));
 }
 
+void AssignmentFeed::preload(const Assignments& objects) {
+  catalogue_.apply(objects);
+  for (const TaskId& task : objects.removed_tasks) catalogue_.add_former_backend(task);
+}
+
 void AssignmentFeed::publish(const Assignments& update, Instant opened) {
   const AssignmentChange change = apply_update(catalogue_, update, opened);
   const std::array tickets{begin_round(RoundKind::kServices, update.services_round),
@@ -59,8 +65,14 @@ void AssignmentFeed::publish_withdrawals(
   const Assignments nothing;
   AssignmentChange change{{}, nothing, Instant()};
   change.from_gossip = true;
-  for (const auto& [key, each] : withdrawals) catalogue_.set_withdrawal(key, each, change);
-  if (change.backends.empty()) return;
+  for (const auto& [key, each] : withdrawals) {
+    catalogue_.set_withdrawal(key, each, change);
+    for (const auto& [service, task] : catalogue_.backends_on(key.first)) {
+      if (task != key.second || !catalogue_.has_ended(*catalogue_.backend(service, task))) continue;
+      change.ended.emplace(service, task);
+    }
+  }
+  if (change.backends.empty() && change.ended.empty()) return;
   for (const auto& [key, subscriber] : subscribers_) subscriber.handler(change, {});
 }
 

@@ -54,7 +54,7 @@ class AssignmentFeed {
   // The second argument is empty if the change carries no round of the subscribed kind.
   using AcknowledgingHandler = std::function<void(const AssignmentChange&, const Acknowledge&)>;
 
-  explicit AssignmentFeed(const Report& report);
+  explicit AssignmentFeed(const Report& report, const NodeId& self = {});
 
   // `name` must be unique in this feed.
   void subscribe(AssignmentStage stage, const std::string& name, Handler handler);
@@ -63,10 +63,10 @@ class AssignmentFeed {
                  AcknowledgingHandler handler);
 
   void publish(const Assignments& update, Instant opened);
-  // See WithdrawnBackends::set(). The subscribers are called only if a backend changes.
+  // See WithdrawnBackends::set(). The subscribers are called only if a backend changes or ends.
   void publish_withdrawals(const std::map<WithdrawalKey, std::optional<Withdrawal>>& withdrawals);
   // Applies objects that come from the cache or from a lease. No subscriber is called.
-  void preload(const Assignments& objects) { catalogue_.apply(objects); }
+  void preload(const Assignments& objects);
   const Catalogue& catalogue() const { return catalogue_; }
 
   // This replaces Acknowledge for a subscriber that reconciles from the catalogue and knows only

@@ -138,7 +138,7 @@ Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory
     out.cluster = std::move(*decoded);
     if (const auto changes = read_file(cache_log_file(directory), kMaxCacheFile)) {
       apply_cache_changes(decode_cache_log(as_bytes(*changes), as_bytes(*cluster)),
-                          out.cluster->assignments);
+                          out.cluster->cluster, out.cluster->assignments);
     }
     return out;
   }
@@ -181,8 +181,7 @@ void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content conten
   write_cache(std::move(write), std::move(done));
 }
 
-void StateDirectory::log_cluster_changes(std::vector<Assignments> changes,
-                                         std::function<void(Status)> done) {
+void StateDirectory::log_cluster_changes(CacheChanges changes, std::function<void(Status)> done) {
   auto write = [this, changes = std::move(changes)]() -> Status {
     const std::string path = cache_log_file(directory_);
     if (!log_is_whole_) return conflict("cannot continue " + path + " after a failed write");

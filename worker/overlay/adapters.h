@@ -103,8 +103,7 @@ class StateDirectory final : public Disk {
   void save_epoch(uint64_t epoch, std::function<void(Status)> done) override;
   void save_cluster(ClusterInfo cluster, Catalogue::Content content,
                     std::function<void(Status)> done) override;
-  void log_cluster_changes(std::vector<Assignments> changes,
-                           std::function<void(Status)> done) override;
+  void log_cluster_changes(CacheChanges changes, std::function<void(Status)> done) override;
 
  private:
   void write_cache(std::function<Status()> write, std::function<void(Status)> done);

@@ -7,23 +7,50 @@
 #include "worker/policy/policy_resolver.h"
 
 namespace shoal::worker {
+namespace {
+
+SharedList<Ip> vips_on(const Catalogue& catalogue, const NetworkId& network) {
+  SharedList<Ip> out;
+  for (const ServiceId& id : catalogue.services_on(network)) {
+    for (const ServiceView::Network& joined : catalogue.service(id)->networks) {
+      if (joined.id != network) continue;
+      for (const Ip& vip : joined.vips) out.push_back(vip);
+    }
+  }
+  return out;
+}
+
+}  // namespace
 
 DesiredState::DesiredState(WorkerContext& context, KernelSync& kernel, const Sources& sources)
     : context_(context), sources_(sources) {
   // The endpoints of this node reach the data plane through their attach, and not through this.
   const auto on_change = [this, &kernel](const AssignmentChange& change) {
-    const Assignments& update = change.update;
-    const bool networks = !update.networks.empty() || !update.removed_networks.empty();
+    const bool networks = concerns_networks(change);
     if (networks) invalidate_networks();
-    if (change.service_names) vips_stale_ = true;
     if (change.nodes) hosts_stale_ = true;
     // Only the answer to a new state reports that a failed removal has succeeded since.
     const bool removing =
         std::ranges::any_of(context_.ports.sandboxes.removals(Scope::kOverlay),
                             [](const auto& item) { return item.second.in_kernel; });
-    if (networks || change.service_names || change.nodes || removing) kernel.mark_dirty();
+    if (networks || change.nodes || removing) kernel.mark_dirty();
   };
   context.assignments.subscribe(AssignmentStage::kKernel, "desired-state", on_change);
+}
+
+// Drops the VIPs that may have changed.
+bool DesiredState::concerns_networks(const AssignmentChange& change) {
+  const Assignments& update = change.update;
+  const auto is_used = [this](const NetworkId& id) {
+    return endpoints_on_.contains(id) || !context_.ports.sandboxes.table().on_network(id).empty();
+  };
+  // A relay keeps its tunnel for the other nodes' encrypted networks.
+  const bool encrypted = context_.catalogue().has_encrypted_network();
+  const bool others = std::exchange(has_encrypted_network_, encrypted) != encrypted;
+  const bool vips = change.service_names && !endpoints_on_.empty();
+  if (vips) vips_.clear();
+  return others || vips || std::ranges::any_of(update.removed_networks, is_used) ||
+         std::ranges::any_of(update.networks, is_used, &manager::Network::id);
 }
 
 void DesiredState::update_endpoints() {
@@ -53,6 +80,7 @@ void DesiredState::update_endpoints() {
     if (known) {
       if (--endpoints_on_[held->network] == 0) {
         endpoints_on_.erase(held->network);
+        vips_.erase(held->network);
         networks_stale_ = true;
       }
       kept_.local.erase(held);
@@ -60,17 +88,6 @@ void DesiredState::update_endpoints() {
     if (!wanted) continue;
     kept_.local.insert(kept_.local.lower_bound(id, &LocalEndpoint::id), std::move(*wanted));
   }
-}
-
-void DesiredState::update_vips() {
-  if (!std::exchange(vips_stale_, false)) return;
-  vips_.clear();
-  for (const auto& [id, service] : context_.catalogue().services()) {
-    for (const auto& joined : service->networks) {
-      for (const Ip& vip : joined.vips) vips_[joined.id].push_back(vip);
-    }
-  }
-  networks_stale_ = true;
 }
 
 void DesiredState::update_networks() {
@@ -81,13 +98,14 @@ void DesiredState::update_networks() {
     const manager::Network* const known = context_.network(id);
     if (known == nullptr) continue;
     networks.push_back(overlay_of(*known));
-    if (const auto vips = vips_.find(id); vips != vips_.end()) networks.back().vips = vips->second;
+    const auto [vips, is_new] = vips_.try_emplace(id);
+    if (is_new) vips->second = vips_on(context_.catalogue(), id);
+    networks.back().vips = vips->second;
   }
 }
 
 WorkerState DesiredState::build() {
   update_endpoints();
-  update_vips();
   update_networks();
   const uint64_t version = sources_.sites.addresses_version();
   if (std::exchange(addresses_version_, version) != version) hosts_stale_ = true;

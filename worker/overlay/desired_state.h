@@ -35,7 +35,7 @@ class DesiredState {
 
  private:
   void update_endpoints();
-  void update_vips();
+  bool concerns_networks(const AssignmentChange& change);
   void update_networks();
 
   WorkerContext& context_;
@@ -43,9 +43,9 @@ class DesiredState {
   WorkerState kept_;  // It has only the local endpoints, their networks and the tunnel hosts.
   std::map<NetworkId, size_t> endpoints_on_;
   std::map<EndpointId, DepartedEndpoint> suspended_;
-  std::map<NetworkId, SharedList<Ip>> vips_;
+  std::map<NetworkId, SharedList<Ip>> vips_;  // of the networks in endpoints_on_
   bool networks_stale_ = true;
-  bool vips_stale_ = true;
+  bool has_encrypted_network_ = false;
   bool hosts_stale_ = true;
   uint64_t addresses_version_ = 0;
 };

@@ -262,6 +262,7 @@ void OverlayDriver::update(const NamespaceRef& space) {
     ports_.ways_out.lead(space, priority.has_value(), subnets, priority.value_or(0));
   }
   networks_known_ = networks_known_ && known;
+  context_.notify_change();  // The path checks must know a network before its backends are chosen.
   parts_.services.lead(space, std::move(named));
 }
 

@@ -102,6 +102,15 @@ void PeerTracker::on_beacons(const NodeId& node, std::optional<WallTime> until) 
   if (effects.missing.has_value()) context_.notify_change();
 }
 
+void PeerTracker::on_daemon_runs(const NodeId& node) {
+  const PeerEffects effects = liveness_.on_daemon_runs(node);
+  if (!effects.missing.has_value()) return;
+  log::info("worker", "leaving out the tasks of a node that runs but does not answer node={}",
+            node.str());
+  apply(node, effects);
+  context_.notify_change();
+}
+
 void PeerTracker::on_removed(const NodeId& node) {
   apply(node, liveness_.on_removed(node));
   lan_.drop_node(node);

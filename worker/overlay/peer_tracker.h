@@ -29,8 +29,9 @@ class PeerTracker final : public gossip::Observer {
 
   // Begins the grace period. `membership` outlives this object.
   void start(const GossipMembership& membership);
-  // See PeerLiveness::on_beacons().
+  // See PeerLiveness for these three.
   void on_beacons(const NodeId& node, std::optional<WallTime> until);
+  void on_daemon_runs(const NodeId& node);
   void on_removed(const NodeId& node);
 
   // Whether the grace period is over, so that an endpoint that is not in Peers does not exist.

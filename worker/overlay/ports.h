@@ -102,6 +102,8 @@ class Balance {
   virtual void reset_flows(LostBackends lost) = 0;
 };
 
+struct CacheChanges;
+
 // The state directory.
 class Disk : public EndpointStore {
  public:
@@ -113,8 +115,7 @@ class Disk : public EndpointStore {
                             std::function<void(Status)> done) = 0;
   // Adds to what save_cluster() wrote (worker/assignments/cache_log.h), in the same order. After an
   // error of either method, it fails until save_cluster() has succeeded.
-  virtual void log_cluster_changes(std::vector<Assignments> changes,
-                                   std::function<void(Status)> done) = 0;
+  virtual void log_cluster_changes(CacheChanges changes, std::function<void(Status)> done) = 0;
 };
 
 struct Ports {

@@ -9,12 +9,15 @@ namespace shoal::worker {
 
 Worker::Worker(const WorkerConfig& config, Ports ports)
     : context_{config.self, std::move(ports),
-               AssignmentFeed([this](RoundKind kind, uint64_t round) {
-                 if (context_.lifetime.ended()) return;
-                 ManagerCalls& managers = context_.ports.managers;
-                 if (kind == RoundKind::kServices) return managers.tell_services_in_place(round);
-                 managers.tell_identities_in_place(round);
-               })},
+               AssignmentFeed(
+                   [this](RoundKind kind, uint64_t round) {
+                     if (context_.lifetime.ended()) return;
+                     ManagerCalls& managers = context_.ports.managers;
+                     if (kind == RoundKind::kServices)
+                       return managers.tell_services_in_place(round);
+                     managers.tell_identities_in_place(round);
+                   },
+                   config.self)},
       resolver_(std::make_unique<PolicyResolver>(context_.catalogue())),
       liveness_(config.self),
       peers_(context_.ports.sandboxes.names(), config.data_path, liveness_),
@@ -36,7 +39,7 @@ Worker::Worker(const WorkerConfig& config, Ports ports)
                        },
                    .stopping = [this] { lan_.set_gossip(nullptr); },
                    .allowed_changed = [this] { kernel_.mark_dirty(); },
-                   .seeds_changed = [this] { cache_.save_soon(); }}),
+                   .seeds_changed = [this] { cache_.save_cluster_soon(); }}),
       sites_(context_, config.data_path, config.local.value_or(config.data_path), peers_,
              membership_, kernel_, [this] { driver_.advertise_all(); }),
       desired_(context_, kernel_, {*resolver_, peers_, lan_, tracker_, membership_, sites_}),
@@ -79,7 +82,7 @@ void Worker::on_cluster(ClusterInfo cluster) {
   if (current.data_path_port != port_before) kernel_.mark_dirty();
   // A node that has just joined must find the others again after a crash.
   if (first) return cache_.save_now();
-  cache_.save_soon();
+  cache_.save_cluster_soon();
 }
 
 void Worker::on_endpoint_gone(const EndpointId& id, const std::string& reason) {

@@ -51,6 +51,7 @@ class Worker final {
 
   AssignmentFeed& assignments() { return context_.assignments; }
   GossipMembership& membership() { return membership_; }
+  PeerTracker& peers() { return tracker_; }
   NatSites& sites() { return sites_; }
   LanChannel& lan() { return lan_; }
   KernelSync& kernel() { return kernel_; }

@@ -338,8 +338,7 @@ class FakeDisk final : public Disk {
     for (const auto& service : content.services) assignments.services.push_back(*service);
   }
 
-  void log_cluster_changes(std::vector<Assignments> changes,
-                           std::function<void(Status)> done) override {
+  void log_cluster_changes(CacheChanges changes, std::function<void(Status)> done) override {
     if (hold_cluster) {
       held.push_back([=, this] { log_cluster_changes(changes, done); });
       return;
@@ -347,7 +346,8 @@ class FakeDisk final : public Disk {
     loop_.post(
         [done, status = cluster_error ? Status(*cluster_error) : ok_status()] { done(status); });
     ++log_writes;
-    if (!cluster_error && applies_log) apply_cache_changes(changes, assignments);
+    if (!cluster_error && applies_log && cluster)
+      apply_cache_changes(changes, *cluster, assignments);
   }
 
   OverlayRecords saved;

@@ -98,7 +98,7 @@ void PolicyResolver::edit_rules(const EndpointIdentity& identity, bool added) {
 bool PolicyResolver::follow_services(const Assignments& update) {
   const auto& current = catalogue_.services();
   std::vector<ServiceId> removed = update.removed_services;
-  if (update.complete) {
+  if (update.lists_all_shared()) {
     for (const auto& [id, service] : services_) removed.push_back(id);
   }
   for (const ServiceId& id : removed) {
@@ -107,7 +107,7 @@ bool PolicyResolver::follow_services(const Assignments& update) {
     if (known->second.view->policy.empty() && !has_identities(id)) {
       services_.erase(known);
       departed_.erase(id);
-      names_changed();
+      name_changed(id);
     } else if (departed_.insert(id).second) {
       ServiceView view = *known->second.view;
       view.backends.clear();
@@ -119,7 +119,7 @@ bool PolicyResolver::follow_services(const Assignments& update) {
     departed_.erase(view.id);
     changed = put_service(current.at(view.id)) || changed;
   }
-  if (changed || (!unknown_.empty() && !update.services.empty())) {
+  if (changed || (!unknown_.empty() && (update.complete || !update.services.empty()))) {
     for (const auto& [id, local] : locals_) bind_task(id, local);
   }
   return changed;
@@ -131,7 +131,7 @@ bool PolicyResolver::put_service(ServicePtr view) {
   const ServicePtr before = std::exchange(service.view, std::move(view));
   const ServiceView& after = *service.view;
   const bool renamed = !before || before->name != after.name || before->stack != after.stack;
-  if (renamed) names_changed();
+  if (renamed) name_changed(after.id);
   if (after.policy.empty() && (!before || before->policy.empty())) return false;
   if (!renamed && before->policy == after.policy && before->ports == after.ports) return false;
   service.policy = nullptr;
@@ -150,7 +150,7 @@ bool PolicyResolver::drop_departed() {
     had_policy = had_policy || !view_of(id)->policy.empty();
     services_.erase(id);
     departed_.erase(id);
-    names_changed();
+    name_changed(id);
   }
   return had_policy;
 }
@@ -161,9 +161,11 @@ bool PolicyResolver::has_identities(const ServiceId& service) const {
 }
 
 // Any name can change what a rule in a stack means.
-void PolicyResolver::names_changed() {
+void PolicyResolver::name_changed(const ServiceId& service) {
   if (!index_) return;
-  index_.reset();
+  index_->remove(service);
+  if (const ServiceView* const view = view_of(service))
+    index_->add(service, view->name, view->stack);
   for (const auto& [key, resolved] : resolved_) mark_stale(key.second);
 }
 

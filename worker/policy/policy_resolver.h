@@ -62,6 +62,8 @@ class PolicyResolver {
   bool confirmed() const { return confirmed_; }
   // Whether of_service() is reliable. It is for the service of every task that may still start.
   bool knows(const ServiceId& service) const { return services_.contains(service); }
+  // Returns null unless knows().
+  const ServiceView* view_of(const ServiceId& service) const;
   // Returns null if the service has no policy, or is unknown.
   WorkloadPolicyPtr of_service(const ServiceId& service);
   const std::map<EndpointId, Guarded>& guarded() const { return guarded_; }
@@ -101,12 +103,11 @@ class PolicyResolver {
   bool put_service(ServicePtr view);
   bool drop_departed();
   bool has_identities(const ServiceId& service) const;
-  void names_changed();
+  void name_changed(const ServiceId& service);
   void bind(const manager::Endpoint& endpoint);
   void bind_task(const EndpointId& id, const Local& local);
   void set_policy(const EndpointId& id, const NetworkId& network, WorkloadPolicyPtr policy);
   void mark_stale(const NetworkId& network);
-  const ServiceView* view_of(const ServiceId& service) const;
   std::optional<NamedPeer> with_names(const NamedPeer* peer) const;
   bool is_ingress(const NetworkId& network) const;
   InboundRules resolve(const Guarded& endpoint);

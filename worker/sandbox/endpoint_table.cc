@@ -53,6 +53,13 @@ void EndpointTable::touch(const SandboxEndpoint& endpoint) {
   if (endpoint.scope == Scope::kOverlay) changed_overlays_.insert(endpoint.record.endpoint.id);
 }
 
+std::vector<NetworkId> EndpointTable::networks() const {
+  std::vector<NetworkId> out;
+  out.reserve(by_network_.size());
+  for (const auto& [id, endpoints] : by_network_) out.push_back(id);
+  return out;
+}
+
 uint64_t EndpointTable::revision(const NetworkId& network) const {
   const auto found = by_network_.find(network);
   return found == by_network_.end() ? 0 : found->second.revision;

@@ -66,6 +66,8 @@ class EndpointTable {
   List named(const std::string& name) const;
   // The endpoints of a network in any phase, by ID.
   const ById& on_network(const NetworkId& network) const;
+  // The networks that have such endpoints.
+  std::vector<NetworkId> networks() const;
   // The plumbed endpoints of a namespace, oldest first.
   List in_namespace(const std::string& key, std::optional<Scope> scope = {}) const;
   // Describes the other plumbed endpoints of its namespace on its network.

@@ -24,6 +24,7 @@ PeerEffects PeerLiveness::on_member(const gossip::MemberInfo& member,
                                     const std::vector<manager::Node>& managers) {
   const NodeId& node = member.id;
   const std::optional<HostPort> control = control_address_of(node, managers);
+  if (member.state != gossip::MemberState::kFailed) unreached_.erase(node);
   switch (member.state) {
     case gossip::MemberState::kAlive:
       failed_.erase(node);
@@ -36,7 +37,8 @@ PeerEffects PeerLiveness::on_member(const gossip::MemberInfo& member,
       return {.doubt_manager = control};
     case gossip::MemberState::kFailed:
       failed_.insert(node);
-      return {.doubt_manager = control, .missing = set_missing(node, !kept_.contains(node))};
+      return {.doubt_manager = control,
+              .missing = set_missing(node, !kept_.contains(node) || unreached_.contains(node))};
     case gossip::MemberState::kLeft:
       failed_.erase(node);
       return {.missing = set_missing(node, true), .drop_endpoints = true};
@@ -51,10 +53,16 @@ PeerEffects PeerLiveness::on_beacons(const NodeId& node, std::optional<WallTime>
     kept_.erase(node);
   }
   if (!daemon_failed(node)) return {};
-  return {.missing = set_missing(node, !until)};
+  return {.missing = set_missing(node, !until || unreached_.contains(node))};
+}
+
+PeerEffects PeerLiveness::on_daemon_runs(const NodeId& node) {
+  if (!daemon_failed(node) || !unreached_.insert(node).second) return {};
+  return {.missing = set_missing(node, true)};
 }
 
 PeerEffects PeerLiveness::on_removed(const NodeId& node) {
+  unreached_.erase(node);
   failed_.erase(node);
   return {.missing = set_missing(node, false), .drop_endpoints = true};
 }

@@ -19,7 +19,7 @@ namespace shoal::worker {
 enum class PeerState : uint8_t {
   kAlive,   // There is no evidence of a failure. A suspect node is still alive.
   kKept,    // Gossip has marked the daemon failed, but the node's data plane sends beacons.
-  kFailed,  // Gossip has marked the node failed, and there are no beacons.
+  kFailed,  // Gossip has marked the node failed, and no beacons explain that.
   kAbsent,  // The node has left, or gossip has not found it since this process started.
 };
 
@@ -48,6 +48,9 @@ class PeerLiveness {
                         const std::vector<manager::Node>& managers);
   // The node's data plane holds its tables until `until`. Without a time, its beacons have ended.
   PeerEffects on_beacons(const NodeId& node, std::optional<WallTime> until);
+  // A beacon says that the node's daemon runs. If gossip still has the node as failed, this node's
+  // packets do not reach it. Its beacons then count no more, until gossip finds it alive.
+  PeerEffects on_daemon_runs(const NodeId& node);
   // The leader has removed the node from the cluster.
   PeerEffects on_removed(const NodeId& node);
   // Gossip reports failures only of nodes that it has known. This call marks the nodes as missing
@@ -68,6 +71,7 @@ class PeerLiveness {
 
   NodeId self_;
   std::set<NodeId> failed_;
+  std::set<NodeId> unreached_;  // These are among failed_. See on_daemon_runs().
   std::set<NodeId> missing_;
   std::map<NodeId, WallTime> kept_;
 };

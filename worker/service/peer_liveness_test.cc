@@ -109,5 +109,17 @@ TEST_F(PeerLivenessTest, BackendsOnMissingNodesAreLeftOutUnlessAllAreMissing) {
   EXPECT_FALSE(has_reachable_backend(service, liveness_.missing()));
 }
 
+TEST_F(PeerLivenessTest, BeaconsDoNotKeepANodeWhoseRunningDaemonStaysUnheard) {
+  liveness_.on_beacons(node('a'), until_);
+  EXPECT_EQ(liveness_.on_daemon_runs(node('a')), PeerEffects());
+  gossip('a', Member::kFailed);
+  EXPECT_EQ(liveness_.on_daemon_runs(node('a')), PeerEffects{.missing = true});
+  liveness_.on_beacons(node('a'), until_);
+  EXPECT_EQ(liveness_.missing(), std::set{node('a')});
+  gossip('a', Member::kAlive);
+  gossip('a', Member::kFailed);
+  EXPECT_TRUE(liveness_.missing().empty()) << "the next stall is kept again";
+}
+
 }  // namespace
 }  // namespace shoal::worker

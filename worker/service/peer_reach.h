@@ -25,7 +25,7 @@ struct PeerReach {
   using Path = std::pair<PathKey, Reachability>;
 
   NodeId self{};
-  std::map<NetworkId, PathTransport> overlays{};  // Other networks have no path checks.
+  std::map<NetworkId, PathTransport> overlays{};  // These are the node's own.
   SharedList<Path> paths{};                       // It is sorted. Other paths are unproven.
 
   Reachability of(const NodeId& node, const NetworkId& network) const;

@@ -58,13 +58,16 @@ const Set& members_of(const std::map<Key, Set>& index, const Key& key) {
 ServiceDelta Catalogue::apply(const Assignments& assignments) {
   ServiceDelta delta;
   if (assignments.complete) {
-    networks_.clear();
-    encrypted_networks_.clear();
-    networks_by_name_.clear();
     endpoints_.clear();
     nodes_.clear();
     tasks_.clear();
     files_.clear();
+  }
+  if (assignments.lists_all_shared()) {
+    networks_.clear();
+    encrypted_networks_.clear();
+    ingress_networks_.clear();
+    networks_by_name_.clear();
     std::set<ServiceId> unlisted;
     for (const auto& [id, view] : services_) unlisted.insert(unlisted.end(), id);
     for (const ServiceView& view : assignments.services) unlisted.erase(view.id);
@@ -101,6 +104,37 @@ void Catalogue::index_network(const NetworkId& id, bool present) {
   set_member(networks_by_name_, spec.name, id, present);
   encrypted_networks_.erase(id);
   if (present && manager::is_encrypted(spec)) encrypted_networks_.insert(id);
+  ingress_networks_.erase(id);
+  if (present && spec.ingress) ingress_networks_.insert(id);
+}
+
+NetworkPtr Catalogue::ingress_network() const {
+  return ingress_networks_.empty() ? nullptr : networks_.at(*ingress_networks_.begin());
+}
+
+bool Catalogue::has_ended(const ServiceView::Backend& backend) const {
+  const auto withdrawal = withdrawn_.all().find({backend.node, backend.task});
+  return backend.node != self_ && withdrawal != withdrawn_.all().end() &&
+         withdrawal->second.confirmed && withdrawal->second.has_ended();
+}
+
+void Catalogue::add_former_backend(const TaskId& task) {
+  std::erase(former_backends_, task);
+  if (former_backends_.size() == kMaxFormerBackends)
+    former_backends_.erase(former_backends_.begin());
+  former_backends_.push_back(task);
+}
+
+void Catalogue::index_backend(const ServiceId& service, const ServiceView::Backend& backend,
+                              bool present) {
+  set_member(backends_by_node_, backend.node, {service, backend.task}, present);
+  present ? ++backend_count_ : --backend_count_;
+  for (const auto& [network, addresses] : backend.addresses) {
+    std::map<NodeId, size_t>& nodes = backend_nodes_[network];
+    size_t& count = nodes[backend.node];
+    if ((present ? ++count : --count) == 0) nodes.erase(backend.node);
+    if (nodes.empty()) backend_nodes_.erase(network);
+  }
 }
 
 void Catalogue::set_withdrawal(const WithdrawalKey& key,
@@ -154,19 +188,22 @@ void Catalogue::set_backend(ServiceView& view, const TaskId& task,
   const bool was = known != view.backends.end();
   const auto masked = backend != nullptr ? withdrawn_.mask(*backend) : std::nullopt;
   if (masked) backend = &*masked;
-  if (was && backend == nullptr) withdrawn_.unlist(*known);
+  if (was && backend == nullptr) {
+    if (known->node == self_ && !withdrawn_.listed(*known).addresses.empty()) {
+      add_former_backend(task);
+    }
+    withdrawn_.unlist(*known);
+  }
   if (was ? backend != nullptr && *backend == *known : backend == nullptr) return;
   BackendChange& change = delta.backends.emplace_back();
   change.service = view.id;
   if (was) {
     change.before = std::move(view.backends.extract(known).value());
-    set_member(backends_by_node_, change.before->node, {view.id, task}, false);
-    --backend_count_;
+    index_backend(view.id, *change.before, false);
   }
   if (backend == nullptr) return;
   change.after = *view.backends.insert(*backend).first;
-  set_member(backends_by_node_, backend->node, {view.id, task}, true);
-  ++backend_count_;
+  index_backend(view.id, *backend, true);
 }
 
 void Catalogue::set_backends(ServiceView& view, const ServiceView::Backends& backends,
@@ -192,6 +229,10 @@ const ServiceView::Backend* Catalogue::backend(const ServiceId& id, const TaskId
 
 const Catalogue::BackendKeys& Catalogue::backends_on(const NodeId& node) const {
   return members_of(backends_by_node_, node);
+}
+
+const std::map<NodeId, size_t>& Catalogue::backend_nodes_on(const NetworkId& network) const {
+  return members_of(backend_nodes_, network);
 }
 
 const std::set<ServiceId>& Catalogue::services_on(const NetworkId& network) const {
@@ -225,13 +266,13 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
 }
 
 Catalogue::Content Catalogue::content() const {
-  Content out{values(networks_), {}, values(nodes_), {}};
+  Content out{values(networks_), {}, values(nodes_), {}, former_backends_};
   for (const auto& [id, view] : services_) {
     const auto copy = std::make_shared<ServiceView>(*view);
     for (const ServiceView::Backend& each : view->backends) {
       if (!each.withdrawn) continue;
       copy->backends.erase(each);
-      copy->backends.insert(withdrawn_.listed(each));
+      if (!has_ended(each)) copy->backends.insert(withdrawn_.listed(each));
     }
     out.services.push_back(copy);
   }

@@ -50,7 +50,10 @@ class Catalogue {
  public:
   using BackendKeys = std::set<std::pair<ServiceId, TaskId>>;
 
-  Catalogue() = default;
+  static constexpr size_t kMaxFormerBackends = 32;
+
+  // `self` is this node.
+  explicit Catalogue(const NodeId& self = {}) : self_(self) {}
   // A copy would share the views that the original edits.
   Catalogue(Catalogue&&) = default;
   Catalogue& operator=(Catalogue&&) = default;
@@ -61,9 +64,17 @@ class Catalogue {
   void set_withdrawal(const WithdrawalKey& key, const std::optional<Withdrawal>& withdrawal,
                       ServiceDelta& delta);
   const WithdrawnBackends& withdrawn() const { return withdrawn_; }
+  // Returns true if the backend is another node's, and that node has confirmed its end.
+  bool has_ended(const ServiceView::Backend& backend) const;
+  // These were the last backends with addresses to leave this node, the oldest first. A node
+  // without a session may still use them.
+  const std::vector<TaskId>& former_backends() const { return former_backends_; }
+  void add_former_backend(const TaskId& task);
 
   const std::map<NetworkId, NetworkPtr>& networks() const { return networks_; }
   bool has_encrypted_network() const { return !encrypted_networks_.empty(); }
+  // Returns null if there is none.
+  NetworkPtr ingress_network() const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   const std::map<NodeId, manager::Node>& nodes() const { return nodes_; }
   const std::map<TaskId, AssignedTask>& tasks() const { return tasks_; }
@@ -73,6 +84,8 @@ class Catalogue {
   const ServiceView::Backend* backend(const ServiceId& service, const TaskId& task) const;
   // Indexes of services().
   const BackendKeys& backends_on(const NodeId& node) const;
+  // Returns the nodes that have backends with an address there, with their numbers.
+  const std::map<NodeId, size_t>& backend_nodes_on(const NetworkId& network) const;
   size_t backend_count() const { return backend_count_; }
   const std::set<ServiceId>& services_on(const NetworkId& network) const;
   const std::set<ServiceId>& floating_services() const { return floating_services_; }
@@ -92,7 +105,8 @@ class Catalogue {
     // Only those of tasks. Every other endpoint of this node is restored from its own record.
     std::vector<manager::Endpoint> endpoints;
     std::vector<manager::Node> nodes;
-    std::vector<ServicePtr> services;
+    std::vector<ServicePtr> services;  // They omit the backends that have ended.
+    std::vector<TaskId> former_backends{};
     // PolicyResolver::add_to() fills in these two.
     std::vector<IdentityPtr> identities{};
     std::vector<ServicePtr> departed_services{};
@@ -105,12 +119,15 @@ class Catalogue {
   void put_service(const ServiceView& view, ServiceDelta& delta);
   void remove_service(const ServiceId& id, ServiceDelta& delta);
   void index_service(const ServiceView& view, bool present);
+  void index_backend(const ServiceId& service, const ServiceView::Backend& backend, bool present);
   // `backend` may be null.
   void set_backend(ServiceView& view, const TaskId& task, const ServiceView::Backend* backend,
                    ServiceDelta& delta);
   void set_backends(ServiceView& view, const ServiceView::Backends& backends, ServiceDelta& delta);
 
+  NodeId self_;
   std::map<NetworkId, NetworkPtr> networks_;
+  std::set<NetworkId> ingress_networks_;
   std::set<NetworkId> encrypted_networks_;
   std::map<std::string, std::set<NetworkId>> networks_by_name_;
   std::map<EndpointId, manager::Endpoint> endpoints_;
@@ -118,7 +135,9 @@ class Catalogue {
   std::map<TaskId, AssignedTask> tasks_;
   std::map<ServiceId, ServicePtr> services_;
   std::map<NodeId, BackendKeys> backends_by_node_;
+  std::map<NetworkId, std::map<NodeId, size_t>> backend_nodes_;
   size_t backend_count_ = 0;
+  std::vector<TaskId> former_backends_;
   WithdrawnBackends withdrawn_;
   std::map<NetworkId, std::set<ServiceId>> services_by_network_;
   std::set<ServiceId> floating_services_;

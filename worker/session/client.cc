@@ -130,7 +130,12 @@ void SessionClient::Impl::invite(const manager::Invitation& invitation) {
     return;
   }
   const auto leader = session_.forwarded_to() ? session_.forwarded_to() : advertised_leader();
-  session_.invite(invitation.managers, leader == invitation.managers.front(), clock_.now());
+  const bool from_own_leader = leader == invitation.managers.front();
+  if (invitation.busy) session_.leader_is_busy(invitation.managers.front(), clock_.now());
+  // A busy leader also writes to the nodes whose sessions it has.
+  if (!invitation.busy || !from_own_leader) {
+    session_.invite(invitation.managers, from_own_leader, clock_.now());
+  }
   turn_soon();
 }
 

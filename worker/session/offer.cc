@@ -32,19 +32,87 @@ void add_identity_parts(const std::vector<IdentityPtr>& identities, manager::Par
 
 }  // namespace
 
-manager::PartList offerable_parts(const Catalogue& catalogue, const Catalogue::Content& content) {
-  manager::SharedParts::Objects objects;
-  for (const manager::Node& node : content.nodes) objects.nodes.push_back(&node);
-  for (const NetworkPtr& network : content.networks) objects.networks.push_back(network.get());
-  for (const ServicePtr& view : content.services) objects.services.push_back(view.get());
-  manager::SharedParts shared(encode_offered);
-  shared.refresh(objects, SIZE_MAX);
-  manager::PartList out = shared.parts();
-  add_identity_parts(content.identities, out);
+OfferedParts::OfferedParts(const Catalogue& catalogue)
+    : catalogue_(catalogue), groups_(encode_offered, false) {
+  load();
+}
+
+void OfferedParts::load() {
+  groups_ = {encode_offered, false};
+  for (const auto& [id, network] : catalogue_.networks()) groups_.set_network(id, network.get());
+  for (const auto& [id, view] : catalogue_.services()) {
+    groups_.set_view(id, view.get());
+    for (const ServiceView::Backend& backend : view->backends) renew_backend(id, backend.task);
+  }
+}
+
+// A lease can bring its network before the assignments do.
+void OfferedParts::load_if_outdated() {
+  if (groups_.network_count() != catalogue_.networks().size()) load();
+}
+
+void OfferedParts::renew_backend(const ServiceId& service, const TaskId& task) {
+  const ServiceView::Backend* const known = catalogue_.backend(service, task);
+  if (known == nullptr) return groups_.set_backend(service, task, nullptr);
+  const ServiceView::Backend listed = catalogue_.withdrawn().listed(*known);
+  groups_.set_backend(service, task, &listed);
+}
+
+void OfferedParts::follow(const Assignments& update, const ServiceDelta& delta) {
+  if (update.lists_all_shared()) return load();
+  for (const NetworkId& id : update.removed_networks) groups_.set_network(id, nullptr);
+  for (const manager::Network& each : update.networks) groups_.set_network(each.id, &each);
+  for (const ServiceId& id : delta.services) groups_.set_view(id, catalogue_.service(id));
+  for (const BackendChange& each : delta.backends) renew_backend(each.service, each.either().task);
+}
+
+Assignments OfferedParts::with_removals(Assignments complete) {
+  using Key = manager::PartGroups::Key;
+  load_if_outdated();
+  std::set<Key> listed;
+  for (const manager::Network& network : complete.networks) listed.insert({network.id});
+  for (const BackendEdit& edit : complete.backend_edits) listed.insert({edit.service, edit.task});
+  for (ServiceView& view : complete.services) {
+    listed.insert({view.id});
+    // A view replaces the service's backends, and only the edits may change those.
+    const ServiceView* const known = catalogue_.service(view.id);
+    if (known == nullptr) continue;
+    for (const auto& each : known->backends)
+      view.backends.insert(catalogue_.withdrawn().listed(each));
+  }
+  const std::set<size_t> kept(complete.kept_groups.begin(), complete.kept_groups.end());
+  for (size_t index = 0; index < groups_.groups().size(); ++index) {
+    if (kept.contains(index)) continue;
+    for (const auto& [key, member] : groups_.groups()[index].members) {
+      if (listed.contains(key)) continue;
+      if (const auto* network = std::get_if<NetworkId>(&key.owner)) {
+        complete.removed_networks.push_back(*network);
+      } else if (key.task.empty()) {
+        complete.removed_services.push_back(std::get<ServiceId>(key.owner));
+      } else {
+        complete.backend_edits.push_back({std::get<ServiceId>(key.owner), key.task});
+      }
+    }
+  }
+  return complete;
+}
+
+manager::PartList OfferedParts::offer(const std::vector<IdentityPtr>& identities) {
+  load_if_outdated();
+  std::vector<const manager::Node*> nodes;
+  for (const auto& [id, node] : catalogue_.nodes()) nodes.push_back(&node);
+  manager::PartList out = manager::node_parts(nodes, encode_offered);
+  for (size_t index = 0; index < manager::PartGroups::kWithoutAddresses; ++index) {
+    const manager::PartGroups::Group& group = groups_.groups()[index];
+    if (group.members.empty()) continue;
+    out.push_back(std::make_shared<const manager::AssignmentPart>(
+        manager::AssignmentPart{group.digest, {}, index}));
+  }
+  add_identity_parts(identities, out);
   Assignments own;
-  for (const auto& [id, file] : catalogue.files()) own.files.push_back(*file);
-  for (const auto& [id, endpoint] : catalogue.endpoints()) own.endpoints.push_back(endpoint);
-  for (const auto& [id, task] : catalogue.tasks()) own.tasks.push_back(task);
+  for (const auto& [id, file] : catalogue_.files()) own.files.push_back(*file);
+  for (const auto& [id, endpoint] : catalogue_.endpoints()) own.endpoints.push_back(endpoint);
+  for (const auto& [id, task] : catalogue_.tasks()) own.tasks.push_back(task);
   manager::add_own_parts(std::move(own), encode_offered, out);
   if (out.size() > manager::kMaxOfferedParts) out.resize(manager::kMaxOfferedParts);
   return out;
@@ -56,15 +124,21 @@ std::string digests_of(const manager::PartList& offer) {
   return out;
 }
 
-Status add_confirmed_parts(const manager::PartList& offer, dispatch::ManagerMessage& message) {
-  if (!message.assignments().uses_offer()) return ok_status();
+Result<std::vector<size_t>> add_confirmed_parts(const manager::PartList& offer,
+                                                dispatch::ManagerMessage& message) {
+  std::vector<size_t> groups;
+  if (!message.assignments().uses_offer()) return groups;
   const auto& positions = message.assignments().outdated_parts();
   const std::set<size_t> outdated(positions.begin(), positions.end());
   for (size_t i = 0; i < offer.size(); ++i) {
-    if (outdated.contains(i) || message.MergeFromString(offer[i]->bytes)) continue;
-    return invalid_argument("the confirmed part " + std::to_string(i) + " is malformed");
+    if (outdated.contains(i)) continue;
+    if (const std::optional<size_t>& group = offer[i]->group) {
+      groups.push_back(*group);
+    } else if (!message.MergeFromString(offer[i]->bytes)) {
+      return invalid_argument("the confirmed part " + std::to_string(i) + " is malformed");
+    }
   }
-  return ok_status();
+  return groups;
 }
 
 }  // namespace shoal::worker

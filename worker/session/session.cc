@@ -150,6 +150,21 @@ void Session::invite(const std::vector<HostPort>& managers, bool from_own_leader
   if (!from_own_leader || now - active_since_ >= kSlowOpenTimeout) doubt(current_, now);
 }
 
+void Session::leader_is_busy(const HostPort& leader, Instant now) {
+  busy_leader_ = leader;
+  busy_until_ = now + kBusyNoteLife;
+}
+
+// Returns the time before which the current stream is not given up.
+Instant Session::patient_until() const {
+  const bool active = state_ == State::kActive;
+  const bool forwarded =
+      active ? forwarded_to_ == busy_leader_
+             : redirect_ && redirect_->unreachable && redirect_->leader == busy_leader_;
+  if (current_ != busy_leader_ && !forwarded) return kNever;
+  return std::min(busy_until_, (active ? heard_ : opened_at_) + kMaxPatience);
+}
+
 void Session::leader_answered(const HostPort& leader, Instant now) {
   if (forwarded_to_ != leader) return;
   probe_interval_ = std::min(probe_interval_ * 2, kProbeMax);
@@ -182,6 +197,7 @@ void Session::open(Instant now) {
   }
   ++stream_;
   state_ = State::kOpening;
+  opened_at_ = now;
   deadline_ = now + open_timeout_;
   OpenStream effect{stream_, current_};
   if (redirect_ && redirect_->unreachable) effect.unreachable = redirect_->leader;
@@ -236,10 +252,11 @@ void Session::lost(Error error, Instant now, bool redirected) {
 Instant Session::silent_at() const {
   const Instant host = std::max(heard_, overheard_) + heartbeat_period_ * kSilentPeriods;
   const Instant stream = heard_ + heartbeat_period_ * (kStreamPeriods + kSilentPeriods);
-  return std::min({host, stream, doubted_});
+  return std::max(std::min({host, stream, doubted_}), patient_until());
 }
 
 bool Session::needs_heartbeat(Instant now) const {
+  if (asked_ && now < patient_until()) return false;
   return doubted_ != Instant::max() || now - overheard_ >= heartbeat_period_ * 3 / 2 ||
          now - heard_ >= heartbeat_period_ * kStreamPeriods;
 }
@@ -307,7 +324,7 @@ void Session::on(Assignments assignments, Instant now) {
     append(partial_, assignments);
   }
   if (more) return;
-  if (partial_.complete) fold_backend_edits(partial_);
+  if (partial_.lists_all_shared()) fold_backend_edits(partial_);
   partial_.more = false;
   partial_.sequence = sequence_;
   effects_.push_back(DeliverAssignments{std::exchange(partial_, {})});
@@ -361,6 +378,8 @@ void Session::tick(Instant now) {
   if (state_ == State::kWaiting && now >= deadline_) {
     open(now);
   } else if (state_ == State::kOpening && now >= deadline_) {
+    deadline_ = patient_until();
+    if (now < deadline_) return;
     open_timeout_ = std::clamp(open_timeout_ * 2, kSlowOpenTimeout, max_open_timeout(nodes_));
     close_and_lose(deadline_exceeded("the manager at " + current_.str() + " did not respond"), now);
     got_no_answer(now);
@@ -370,7 +389,7 @@ void Session::tick(Instant now) {
       got_no_answer(now);
     } else if (now >= next_heartbeat_) {
       next_heartbeat_ = now + heartbeat_period_;
-      if (forwarded_to_ && now >= next_probe_) {
+      if (forwarded_to_ && now >= next_probe_ && now >= patient_until()) {
         next_probe_ = now + jittered(probe_interval_);
         effects_.push_back(ProbeLeader{*forwarded_to_});
       }

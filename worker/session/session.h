@@ -18,6 +18,8 @@
 //     to be forwarded to it. A forwarded session probes the leader, and moves there when it
 //     answers.
 //   - invite() says that a leader has no session with this node, and where the managers are.
+//   - leader_is_busy() makes a stream to that leader wait for up to kMaxPatience, because another
+//     stream would only join the same queue.
 //   - hurry() ends a long wait: something says that managers can be reached again.
 //   - Active: a heartbeat each period; a stream whose leader has not spoken for kSilentPeriods
 //     periods, or whose assignments skip a sequence number, is closed and opened anew.
@@ -63,6 +65,9 @@ class Session {
   static constexpr int kSilentPeriods = 3;
   static constexpr int kStreamPeriods = 6;
   static constexpr Duration kDoubtPatience = std::chrono::seconds(2);
+  // A busy leader says so every four seconds, and one such note may be lost.
+  static constexpr Duration kBusyNoteLife = std::chrono::seconds(10);
+  static constexpr Duration kMaxPatience = std::chrono::seconds(60);
   // A forwarded session probes the leader within this time. It doubles with each move to the
   // leader, because a path may carry a probe and still break a session.
   static constexpr Duration kProbeMin = std::chrono::seconds(20);
@@ -160,6 +165,7 @@ class Session {
   // An active session is doubted, unless it has just begun with the same leader. The managers that
   // are new get every second try until the leader sends its list, and are not remembered.
   void invite(const std::vector<HostPort>& managers, bool from_own_leader, Instant now);
+  void leader_is_busy(const HostPort& leader, Instant now);
   void leader_answered(const HostPort& leader, Instant now);
   // Returns the leader's address while the session goes through a follower.
   const std::optional<HostPort>& forwarded_to() const { return forwarded_to_; }
@@ -188,6 +194,7 @@ class Session {
   void lost(Error error, Instant now, bool redirected = false);
   Duration retry_delay(Why why, Instant now);
   void close_and_lose(Error error, Instant now);
+  Instant patient_until() const;
   Instant silent_at() const;
   bool needs_heartbeat(Instant now) const;
   void learn_managers(const ClusterInfo& cluster);
@@ -219,6 +226,9 @@ class Session {
   int redirects_ = 0;                  // followed since the last active session
   Instant deadline_ = Instant::max();  // of waiting or opening
   Duration open_timeout_ = kOpenTimeout;
+  Instant opened_at_;
+  HostPort busy_leader_;
+  Instant busy_until_ = kNever;
   Instant active_since_;
   int brief_sessions_ = 0;  // in a row
   Duration brief_backoff_ = kBackoffMin;

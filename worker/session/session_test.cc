@@ -432,5 +432,32 @@ TEST(Session, StopClosesAndStaysStopped) {
   EXPECT_EQ(h.session.next_deadline(), Instant::max());
 }
 
+// Returns how long the current stream lasts, while a busy leader's notes arrive for `notes`.
+Duration patience(Harness& h, const HostPort& leader, Duration notes) {
+  const Instant start = h.now;
+  for (const int closed = h.closed; h.closed == closed; h.settle()) {
+    if (h.now - start < notes) h.session.leader_is_busy(leader, h.now);
+    h.now = h.now + seconds(1);
+  }
+  return h.now - start;
+}
+
+TEST(Session, WaitsForABusyLeaderButNotForEver) {
+  for (const bool active : {false, true}) {
+    Harness h(1);
+    if (active) h.activate();
+    EXPECT_EQ(patience(h, h.manager, seconds(600)), Session::kMaxPatience);
+    EXPECT_EQ(h.opened, 1);
+    EXPECT_LE(h.heartbeats, 2);
+  }
+}
+
+TEST(Session, StopsWaitingWhenTheNotesEndOrComeFromAnotherLeader) {
+  Harness h(1);
+  EXPECT_EQ(patience(h, h.manager, seconds(1)), Session::kBusyNoteLife);
+  Harness other(1);
+  EXPECT_EQ(patience(other, manager_at(9), seconds(600)), Session::kOpenTimeout);
+}
+
 }  // namespace
 }  // namespace shoal::worker

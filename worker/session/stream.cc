@@ -153,10 +153,11 @@ void Stream::on_read(bool ok) {
     return;
   }
   const auto decode = [this]() -> Result<std::optional<Session::Input>> {
-    if (in_.assignments().complete()) {
-      SHOAL_TRY(add_confirmed_parts(std::exchange(offer_, {}), in_));
-    }
-    return from_wire(in_);
+    if (!in_.assignments().complete()) return from_wire(in_);
+    std::vector<size_t> kept = SHOAL_TRY(add_confirmed_parts(std::exchange(offer_, {}), in_));
+    Assignments complete = SHOAL_TRY(from_wire(in_.assignments()));
+    complete.kept_groups = std::move(kept);
+    return std::optional<Session::Input>(std::move(complete));
   };
   Result<std::optional<Session::Input>> input = decode();
   if (!input) {

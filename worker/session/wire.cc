@@ -178,6 +178,8 @@ Bytes encode_cache(const ClusterInfo& cluster, const Catalogue::Content& content
     *one.add_departed_services() = manager::wire::to_wire(*service);
     add();
   }
+  for (const TaskId& task : content.former_backends) one.add_removed_tasks(task.str());
+  add();
   ByteWriter out;
   out.text(to_wire(cluster).SerializeAsString());
   out.text(complete);

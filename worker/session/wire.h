@@ -29,7 +29,7 @@ inline constexpr std::string_view kCacheFile = "cluster.cache";
 inline constexpr size_t kMaxCacheFile = 512U << 20;
 struct CachedCluster {
   ClusterInfo cluster;
-  Assignments assignments;
+  Assignments assignments;  // Its removed tasks are Catalogue::former_backends().
 };
 // `between` is called after each object: of many, the whole takes a while.
 Bytes encode_cache(const ClusterInfo& cluster, const Catalogue::Content& content,

@@ -30,13 +30,18 @@ TEST_F(WithdrawnBackendsTest, OnlyItsOwnNodeWithdrawsATask) {
   EXPECT_TRUE(is_used());
 }
 
-TEST_F(WithdrawnBackendsTest, TheLeaderDoesNotUndoItAndTheCacheDoesNotStoreIt) {
+TEST_F(WithdrawnBackendsTest, TheLeaderDoesNotUndoItAndTheCacheStoresOnlyAConfirmedEnd) {
   say(kEnd);
   list();
   const ServiceDelta again = list();
   EXPECT_TRUE(again.services.empty() && again.backends.empty());
   view.name = "renamed";
   list();
+  EXPECT_FALSE(is_used());
+  EXPECT_TRUE(catalogue.content().services.at(0)->backends.empty());
+  view.backends = {backend = {TaskId("second"), backend.node, backend.addresses}};
+  list();
+  say(Withdrawal{Withdrawal::Kind::kDoubtful});
   EXPECT_FALSE(is_used());
   EXPECT_TRUE(*catalogue.content().services.at(0) == view);
 }

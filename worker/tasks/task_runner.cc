@@ -73,6 +73,11 @@ void TaskRunner::on_namespace_gone(const TaskId& task) {
   turn_soon();
 }
 
+void TaskRunner::on_ended_earlier(const TaskId& task) {
+  withdrawals_.reported_ended(task, clock_.now());
+  turn_soon();
+}
+
 void TaskRunner::publish_withdrawals() {
   if (clock_.now() >= watch_again_at_) look();
   withdrawals_.tick(clock_.now(), [this] { return listed_tasks(catalogue_, place_.node); });

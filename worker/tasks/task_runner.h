@@ -41,6 +41,8 @@ class TaskRunner {
   // the assignment cache. `rebooted` means that no task has started since the host's boot.
   void watch(bool rebooted, std::function<void(const OwnWithdrawals::Changes&)> withdraw);
   void on_namespace_gone(const TaskId& task);
+  // An earlier daemon saw the leader drop this backend. Call it after watch().
+  void on_ended_earlier(const TaskId& task);
   // After the catalogue has them. `distance` is the round-trip time of the farthest peer.
   void on_assignments(const Assignments& news, Duration distance = {});
   // Follows the complete assignments of a session whose stream was opened at `opened`.

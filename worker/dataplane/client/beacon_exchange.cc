@@ -78,6 +78,7 @@ void BeaconExchange::receive(ByteView datagram) {
   if (keys == nullptr || !is_authentic_beacon(datagram, keys->receive)) return;
   if (const auto until = kept_.receive(*beacon, clock_.now(), clock_.wall())) {
     options_.on_beacon(beacon->sender, *until);
+    if (beacon->daemon_runs) options_.on_daemon_runs(beacon->sender);
   }
   report_changes();
 }

@@ -43,6 +43,8 @@ class BeaconExchange {
     std::function<void(const KeptNodes::Change&)> on_kept;
     // It is called for each authentic beacon, with the end of the hold time.
     std::function<void(const NodeId&, WallTime)> on_beacon;
+    // It is called for each authentic beacon that says that the sender's daemon runs.
+    std::function<void(const NodeId&)> on_daemon_runs;
   };
 
   // `nodes` are the members of the cluster, and outlive this object.

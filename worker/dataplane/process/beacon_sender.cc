@@ -9,8 +9,12 @@ void BeaconSender::handle(PresenceRequest request, Instant now) {
   const Duration silence = now - std::exchange(last_request_, now);
   if (std::exchange(released_, false)) {
     all_until_ = now + kAfterRestart;
+    answered_at_ = all_until_ + kAnswerTime;
   } else if (!idle()) {
-    if (silence >= kStall) early_until_ = now + kAfterStall;
+    if (silence >= kStall) {
+      early_until_ = now + kAfterStall;
+      answered_at_ = now + kAnswerTime * (silence >= kLongStall ? 2 : 1);
+    }
     if (silence >= kLongStall) all_until_ = now + kAfterLongStall;
   }
   until_ = hold_until_;
@@ -42,8 +46,10 @@ std::vector<BeaconSender::Datagram> BeaconSender::tick(Instant now, WallTime wal
   if (now >= next_send_) {
     next_send_ = now + kBeaconInterval;
     stamp_ = std::max(stamp_ + 1, static_cast<uint64_t>(wall.nanoseconds / 1'000'000));
+    // Every second beacon keeps the form that older nodes read.
+    said_runs_ = !said_runs_ && !released_ && silence < kStall && last_request_ >= answered_at_;
     const Beacon beacon{beacons_.self, stamp_,
-                        std::chrono::duration_cast<std::chrono::seconds>(until_ - now)};
+                        std::chrono::duration_cast<std::chrono::seconds>(until_ - now), said_runs_};
     // The start differs, so that a full socket buffer does not always hit the same nodes.
     const std::vector<BeaconTarget>& targets = beacons_.targets;
     const size_t first = rng_.below(targets.size());

@@ -27,6 +27,8 @@ class BeaconSender {
   static constexpr Duration kAfterLongStall = std::chrono::seconds(20);
   // The beacons continue for this long under a new daemon, whose gossip has yet to reach all nodes.
   static constexpr Duration kAfterRestart = std::chrono::seconds(3);
+  // A daemon that has run for this long has answered gossip. A long stall doubles the time.
+  static constexpr Duration kAnswerTime = std::chrono::seconds(2);
 
   struct Datagram {
     HostPort to;
@@ -56,6 +58,8 @@ class BeaconSender {
   Instant until_;        // The hold time ends then, counted from the last sign of the strand.
   Instant early_until_;  // The early targets get beacons until then, even if the daemon runs.
   Instant all_until_;    // The same holds for all targets.
+  Instant answered_at_;  // A request from then on shows that the daemon has answered gossip.
+  bool said_runs_ = false;
   Instant next_send_;
   Instant next_deadline_ = Instant::max();
   uint64_t stamp_ = 0;

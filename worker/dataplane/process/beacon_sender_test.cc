@@ -26,6 +26,9 @@ class BeaconSenderTest : public testing::Test {
   void tick() {
     for (const auto& datagram : sender_.tick(now_, WallTime() + (now_ - Instant()))) {
       (datagram.to.port == kEarly ? early_ : late_).push_back(now_);
+      if (datagram.to.port == kEarly && parse_beacon(datagram.bytes).value().daemon_runs) {
+        said_runs_.push_back(now_);
+      }
     }
   }
   void stall(Duration time) {
@@ -60,6 +63,7 @@ class BeaconSenderTest : public testing::Test {
   Instant now_ = start_;
   std::vector<Instant> early_;
   std::vector<Instant> late_;
+  std::vector<Instant> said_runs_;
 };
 
 TEST_F(BeaconSenderTest, ARunningDaemonCausesNoBeaconAndNoWakeUp) {
@@ -76,6 +80,15 @@ TEST_F(BeaconSenderTest, AStallReachesTheEarlyTargetsFirstAndIsOutlasted) {
   run(60);
   expect_beacons(early_, start_ + Milliseconds(1500), start_ + Seconds(60));
   expect_beacons(late_, start_ + Seconds(15), start_ + Seconds(60));
+}
+
+TEST_F(BeaconSenderTest, EverySecondBeaconAfterAStallSaysThatTheDaemonRuns) {
+  stall(Seconds(5));
+  const Instant recovered = now_;
+  run(30);
+  ASSERT_GE(said_runs_.size(), 2U);
+  EXPECT_GE(said_runs_.front(), recovered + BeaconSender::kAnswerTime);
+  EXPECT_EQ(said_runs_[1] - said_runs_[0], 2 * kBeaconInterval);
 }
 
 TEST_F(BeaconSenderTest, ADaemonThatRunsInBurstsLeavesNoGap) {

@@ -3,7 +3,8 @@
 //
 //   | port probe marker 8 | "beac" | sender's node ID 25 | stamp 8 | seconds left 4 | tag 16 |
 //
-// The marker makes a 0.2.0 node ignore it.
+// The marker makes a 0.2.0 node ignore it. With "runs" in place of "beac", it says that the daemon
+// runs again after a stall. Nodes up to 0.5.0 ignore that form.
 //
 // Pure.
 #pragma once
@@ -27,6 +28,7 @@ struct Beacon {
   NodeId sender;
   uint64_t stamp = 0;           // Milliseconds of the sender's wall clock; they increase.
   std::chrono::seconds left{};  // of the sender's hold time
+  bool daemon_runs = false;     // It has had the time to answer gossip's accusations.
 
   friend bool operator==(const Beacon&, const Beacon&) = default;
 };

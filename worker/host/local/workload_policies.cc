@@ -28,8 +28,9 @@ std::vector<Ip> addresses_of_cluster(const Catalogue& catalogue) {
       if (address) out.insert(*address);
     }
   }
-  for (const auto& [id, service] : catalogue.services()) {
-    out.insert(service->floating.begin(), service->floating.end());
+  for (const ServiceId& id : catalogue.floating_services()) {
+    const std::vector<Ip>& floating = catalogue.service(id)->floating;
+    out.insert(floating.begin(), floating.end());
   }
   return {out.begin(), out.end()};
 }

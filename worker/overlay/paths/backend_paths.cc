@@ -26,12 +26,19 @@ std::vector<PathKey> BackendPaths::add(const ServiceView::Backend& backend,
                                        const Catalogue& catalogue) {
   std::vector<PathKey> added;
   for (const auto& [network, addresses] : backend.addresses) {
-    if (!joined.contains(network) || !peers[network].insert(backend.node).second) continue;
-    const PathKey& path = added.emplace_back(backend.node, overlays.at(network));
-    needed.insert(path);
-    if (site && is_cut_by_nat(path, *site, catalogue.nodes())) cut_by_nat.insert(path);
+    if (overlays.contains(network) && add(network, backend.node, catalogue)) {
+      added.emplace_back(backend.node, overlays.at(network));
+    }
   }
   return added;
+}
+
+bool BackendPaths::add(const NetworkId& network, const NodeId& node, const Catalogue& catalogue) {
+  if (!peers[network].insert(node).second) return false;
+  const PathKey path(node, overlays.at(network));
+  needed.insert(path);
+  if (site && is_cut_by_nat(path, *site, catalogue.nodes())) cut_by_nat.insert(path);
+  return true;
 }
 
 bool BackendPaths::serves(const PathKey& path, const std::set<NetworkId>& networks) const {
@@ -42,22 +49,27 @@ bool BackendPaths::serves(const PathKey& path, const std::set<NetworkId>& networ
   });
 }
 
-BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,
-                                const std::function<bool(const NetworkId&)>& has_endpoint) {
-  BackendPaths out;
-  std::set<NetworkId>& joined = out.joined;
-  for (const auto& [id, network] : catalogue.networks()) {
-    if (network->spec.driver != "overlay") continue;
-    out.overlays.emplace_hint(out.overlays.end(), id, transport_of_spec(network->spec));
-    if (has_endpoint(id)) joined.insert(joined.end(), id);
+std::map<NetworkId, PathTransport> overlays_among(const std::vector<NetworkId>& joined,
+                                                  const Catalogue& catalogue) {
+  std::map<NetworkId, PathTransport> out;
+  for (const NetworkId& id : joined) {
+    const auto known = catalogue.networks().find(id);
+    if (known == catalogue.networks().end() || known->second->spec.driver != "overlay") continue;
+    out.emplace(id, transport_of_spec(known->second->spec));
   }
+  return out;
+}
+
+BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,
+                                const std::vector<NetworkId>& joined) {
+  BackendPaths out{overlays_among(joined, catalogue)};
   const NodesById& nodes = catalogue.nodes();
   if (const auto own = nodes.find(self); own != nodes.end() && uses_virtual_addresses(nodes)) {
     out.site = site_of(own->second, true);
   }
-  for (const auto& [id, service] : catalogue.services()) {
-    for (const ServiceView::Backend& backend : service->backends) {
-      if (backend.node != self) out.add(backend, catalogue);
+  for (const auto& [network, transport] : out.overlays) {
+    for (const auto& [node, backends] : catalogue.backend_nodes_on(network)) {
+      if (node != self) out.add(network, node, catalogue);
     }
   }
   return out;

@@ -1,7 +1,6 @@
 // Finds the paths over which this node's load balancers reach backends. Pure.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -14,8 +13,7 @@
 namespace shoal::worker {
 
 struct BackendPaths {
-  std::map<NetworkId, PathTransport> overlays;  // All overlays of the cluster are here.
-  std::set<NetworkId> joined;                   // This node has an endpoint on these.
+  std::map<NetworkId, PathTransport> overlays;  // This node has an endpoint on these.
   // The other nodes that have backends, for each overlay on which this node has an endpoint.
   std::map<NetworkId, std::set<NodeId>> peers;
   std::set<PathKey> needed;      // These paths lead to `peers`.
@@ -24,11 +22,16 @@ struct BackendPaths {
 
   // Adds the paths to a remote backend. Returns those that are new for one of its overlays.
   std::vector<PathKey> add(const ServiceView::Backend& backend, const Catalogue& catalogue);
+  // Returns false if the node was a peer on that overlay already.
+  bool add(const NetworkId& network, const NodeId& node, const Catalogue& catalogue);
   // Whether the path leads to a backend on one of these overlays.
   bool serves(const PathKey& path, const std::set<NetworkId>& networks) const;
 };
 
+// `joined` are the networks on which this node has an endpoint.
+std::map<NetworkId, PathTransport> overlays_among(const std::vector<NetworkId>& joined,
+                                                  const Catalogue& catalogue);
 BackendPaths find_backend_paths(const NodeId& self, const Catalogue& catalogue,
-                                const std::function<bool(const NetworkId&)>& has_endpoint);
+                                const std::vector<NetworkId>& joined);
 
 }  // namespace shoal::worker

@@ -25,12 +25,8 @@ ReachTracker::ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& t
 }
 
 void ReachTracker::on_change(const AssignmentChange& change) {
-  if (!change.update.networks.empty()) {
-    // The backends on an overlay that PeerReach does not know would be used without proof.
-    scan();
-    return publish();
-  }
-  if (change.shared_objects) return scan_by(next_scan_);
+  if (!change.update.networks.empty() || !change.update.removed_networks.empty()) review();
+  if (change.nodes) return scan_by(next_scan_);
   for (const BackendChange& backend : change.backends) {
     if (backend.either().node == self_) continue;
     if (backend.after) add_backend(*backend.after);
@@ -39,13 +35,12 @@ void ReachTracker::on_change(const AssignmentChange& change) {
 }
 
 void ReachTracker::review() {
-  for (const auto& [network, transport] : paths_.overlays) {
-    if (has_endpoint(network) != paths_.joined.contains(network)) return scan_by(next_scan_);
-  }
-}
-
-bool ReachTracker::has_endpoint(const NetworkId& network) const {
-  return !worker_.endpoint_table().on_network(network).empty();
+  const auto overlays = overlays_among(worker_.endpoint_table().networks(), worker_.catalogue());
+  if (overlays == paths_.overlays) return;
+  if (std::ranges::includes(paths_.overlays, overlays)) return scan_by(next_scan_);
+  // The backends on an overlay that PeerReach does not know would be used without proof.
+  scan();
+  publish();
 }
 
 void ReachTracker::scan_by(Instant when) {
@@ -78,8 +73,7 @@ void ReachTracker::update_attention() {
 void ReachTracker::scan() {
   scan_at_ = Instant::max();
   next_scan_ = clock_.now() + kScanInterval;
-  paths_ = find_backend_paths(self_, worker_.catalogue(),
-                              std::bind_front(&ReachTracker::has_endpoint, this));
+  paths_ = find_backend_paths(self_, worker_.catalogue(), worker_.endpoint_table().networks());
   detector_.set_needed(paths_.needed, clock_.now());
   watch_traffic();
   wake_by(clock_.now());

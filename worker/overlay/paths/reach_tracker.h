@@ -24,8 +24,8 @@ class ReachTracker {
  public:
   using OnAttention = std::function<void(const PathChecker::AttentionChanges&)>;
 
-  // A scan reads every backend of the cluster, so scans are at least this far apart. A new backend
-  // needs none.
+  // A scan reads the peers on all of this node's overlays, so scans are at least this far apart. A
+  // new backend needs none.
   static constexpr Duration kScanInterval = std::chrono::milliseconds(500);
   // A path stays needed for up to this long after its last backend has left, because that backend
   // is usually being replaced.
@@ -42,7 +42,6 @@ class ReachTracker {
 
  private:
   void on_change(const AssignmentChange& change);
-  bool has_endpoint(const NetworkId& network) const;
   void scan_by(Instant when);
   void scan();
   void add_backend(const ServiceView::Backend& backend);

@@ -32,12 +32,7 @@ Ingress::Ingress(NodeId self, IngressPorts& ports, Clock& clock, std::unique_ptr
 
 Ingress::~Ingress() { timer_->cancel(); }
 
-NetworkPtr Ingress::network() const {
-  for (const auto& [id, network] : ports_.catalogue().networks()) {
-    if (network->spec.ingress) return network;
-  }
-  return nullptr;
-}
+NetworkPtr Ingress::network() const { return ports_.catalogue().ingress_network(); }
 
 void Ingress::follow(const ServiceDelta& delta) {
   departed_.follow(delta.backends);

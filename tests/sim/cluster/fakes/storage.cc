@@ -103,7 +103,8 @@ std::optional<worker::CachedCluster> WorkerFiles::load_cache() const {
   if (cache.empty()) return std::nullopt;
   Result<worker::CachedCluster> loaded = worker::decode_cache(cache, "the cache");
   SHOAL_CHECK(loaded.ok(), "the assignment cache does not load");
-  worker::apply_cache_changes(worker::decode_cache_log(cache_log, cache), loaded->assignments);
+  worker::apply_cache_changes(worker::decode_cache_log(cache_log, cache), loaded->cluster,
+                              loaded->assignments);
   return std::move(*loaded);
 }
 
@@ -185,13 +186,14 @@ void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Co
   write_cache(
       false,
       [this, cache = worker::encode_cache(cluster, content, [] {})] {
+        files_.whole_cache_bytes += cache.size();
         files_.cache = cache;
         files_.cache_log = worker::begin_cache_log(cache);
       },
       std::move(done));
 }
 
-void WorkerDisk::log_cluster_changes(std::vector<worker::Assignments> changes, Done done) {
+void WorkerDisk::log_cluster_changes(worker::CacheChanges changes, Done done) {
   const Bytes records = worker::encode_cache_changes(changes);
   Process::charge(Work::kByte, records.size());
   write_cache(

@@ -13,6 +13,7 @@
 #include "tests/sim/cluster/fakes/device.h"
 #include "tests/sim/cluster/fakes/page_cache.h"
 #include "tests/sim/cluster/fakes/state_files.h"
+#include "worker/assignments/cache_log.h"
 #include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
 #include "worker/session/wire.h"
@@ -40,6 +41,7 @@ struct WorkerFiles {
   PageCache unsynced;  // for the two above
   // These are encoded as on a real disk, which also keeps a large cluster small.
   Bytes cache;
+  uint64_t whole_cache_bytes = 0;  // written so far
   Bytes cache_log;
 };
 
@@ -114,7 +116,7 @@ class WorkerDisk final : public worker::Disk {
   void save_epoch(uint64_t epoch, Done done) override;
   void save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Content content,
                     Done done) override;
-  void log_cluster_changes(std::vector<worker::Assignments> changes, Done done) override;
+  void log_cluster_changes(worker::CacheChanges changes, Done done) override;
   Status save_generation(const worker::GenerationFence::Record& record);
   // The writes that are under way are lost.
   void stop() { lifetime_.end(); }
