@@ -136,11 +136,7 @@ bool check_coverage(const std::map<std::string, uint64_t>& seen) {
 
 bool run_seeds(const Options& options, const Scenario* scenario) {
   std::ifstream file(options.expect);
-  std::set<std::string> expected = read_kinds(file);
-  if (scenario != nullptr && !scenario->expected_kind.empty()) {
-    expected.emplace(scenario->expected_kind);
-  }
-  Tally tally(std::move(expected));
+  Tally tally(read_kinds(file));
   for (uint64_t seed = options.seed; seed < options.seed + options.seeds; ++seed) {
     RunResult result = run_seed(options, seed, scenario);
     const bool repeats = options.coverage && seed % 10 == 1;

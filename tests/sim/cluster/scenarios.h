@@ -17,8 +17,6 @@ struct Scenario {
   // A scenario that works with any number of hosts has this function instead.
   Report (*run_on)(World& world, size_t hosts) = nullptr;
   uint64_t first_seed = 1;  // It applies without --seed.
-  // The product is known to show this kind of failure here, so only other kinds fail the scenario.
-  std::string_view expected_kind{};
 };
 
 std::span<const Scenario> scenarios();

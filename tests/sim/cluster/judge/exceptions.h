@@ -9,6 +9,7 @@ namespace shoal::cluster_sim {
 // The order is that of kExceptions.
 enum class Exception : uint8_t {
   kUnobservedExit,
+  kLostExitCode,
   kFrozenPeer,
   kUncheckedPath,
   kListOfAllTasks,
@@ -41,8 +42,11 @@ struct ExceptionRow {
 inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"unobserved-exit",
      "A task or container has ended on a live host whose daemon does not work, or cannot ask "
-     "containerd.",
+     "containerd. The client's node has not learned of the end.",
      "Nothing can tell that task from one that still serves."},
+    {"lost-exit-code",
+     "A job's task has completed, and its host has lost power before the managers learned that.",
+     "Nothing records that the task had succeeded."},
     {"frozen-peer",
      "A task runs, but a route or key for it is missing, and its host cannot change its tables.",
      "Only a working daemon can announce an endpoint, or add the return path to a new client."},
@@ -61,7 +65,9 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "No node can run it. A start-first update to a missing image is not excused."},
     {"heavy-loss", "The network loses more than a tenth of all packets.",
      "No failure detector is both quick and right on such a network."},
-    {"slot-on-lost-node", "A slot that is not stable also runs on a node that was down or removed.",
+    {"slot-on-lost-node",
+     "A slot that is not stable also runs, or has completed, on a node that was down or "
+     "removed when the successor was told to start.",
      "The managers cannot stop that task, and waiting for it would keep the service down."},
     {"slot-on-stuck-node",
      "A slot without lasting storage also runs on an unhealthy host, which has failed for a minute "

@@ -116,6 +116,7 @@ void History::note(const manager::Task& task, bool removed) {
   if (is_new) facts.created = now;
   facts.stored = task;
   facts.deleted = removed;
+  if (task.status.state == TaskState::kComplete) facts.completed = std::min(facts.completed, now);
   facts.slot = {task.service_id, task.slot, task.slot == 0 ? task.node_id : NodeId()};
   ServiceFacts& service = services_[task.service_id];
   if (world_.tracing() && !removed) {

@@ -38,8 +38,9 @@ struct TaskFacts {
   Instant created;
   Instant told_to_start = Instant::max();
   Instant told_to_stop = Instant::max();
-  bool reported = false;  // The managers knew that it ran when they told it to stop.
-  bool extra = false;     // It was told to start beside a wanted task on a down node.
+  Instant completed = Instant::max();  // The managers stored its success then.
+  bool reported = false;               // The managers knew that it ran when they told it to stop.
+  bool extra = false;                  // It was told to start beside a wanted task on a down node.
   bool deleted = false;
   bool rewound = false;  // A recovered state lacks it, or has an earlier decision about it.
   bool astray = false;   // Former managers started it after a recovery.

@@ -61,7 +61,9 @@ void NamesAreTrue::check_stale(const Answer& answer, const Claim& claim) {
     event = std::max(event, host.changed);
     if (!host.powered) continue;
     if (!truth_.reaches(own, owner->host)) return;
-    if (!host.ailment.empty()) exception = Exception::kUnobservedExit;
+    if (!host.programs || !host.containerd_works || !host.disk_works) {
+      exception = Exception::kUnobservedExit;
+    }
     if (truth_.are_strangers(own, owner->host)) exception = Exception::kOutdatedKeys;
   }
   if (truth_.disorder()) exception = truth_.disorder();

@@ -5,6 +5,17 @@
 #include "tests/sim/cluster/judge/specs.h"
 
 namespace shoal::cluster_sim::judge {
+namespace {
+
+// A decision may be committed this long after a change that its leader had not seen yet.
+constexpr Duration kCommitTime = 5s;
+
+// Returns true if the managers could not hear from `old` when they told `young` to start.
+bool was_lost_for(const Life& old, const Life& young) {
+  return old.node->removed() || old.node->down.ended >= young.task->told_to_start - kCommitTime;
+}
+
+}  // namespace
 
 void SoleOwners::applied(const std::vector<manager::Change>& changes) {
   for (const manager::Change& change : changes) {
@@ -40,6 +51,33 @@ void SoleOwners::starting(const Life& life) {
     if (rival->task->slot == life.task->slot && truth_.runs_now(*rival)) share_slot(*rival, life);
     if (rival->task->rewound && truth_.runs_now(*rival)) compare_namesakes(*rival, life);
   }
+  if (!truth_.history().service_of(*life.task).stored.is_job()) return;
+  std::vector<const Life*>& runs = job_runs_[life.task->slot];
+  for (const Life* earlier : runs) repeat_job(*earlier, life);
+  runs.push_back(&life);
+}
+
+void SoleOwners::repeat_job(const Life& old, const Life& young) {
+  const TaskFacts& task = *old.task;
+  if (old.completed_at > young.task->told_to_start ||
+      task.stored.revision != young.task->stored.revision) {
+    return;
+  }
+  if (task.astray || young.task->astray) return verdicts_.excuse(Exception::kSplitCluster);
+  if (task.rewound || truth_.history().last_recovery() >= old.started) {
+    return verdicts_.excuse(Exception::kNewerTask);
+  }
+  // An operator has removed the replica or drained the node while it ran.
+  const ServiceFacts& service = truth_.history().service_of(task);
+  if (service.shrunk >= task.created || old.node->drained.ended >= task.created) return;
+  if (task.completed > young.task->told_to_start) {
+    if (truth_.rebooted_since(old)) return verdicts_.excuse(Exception::kLostExitCode);
+    if (old.host != young.host && was_lost_for(old, young)) {
+      return verdicts_.excuse(Exception::kSlotOnLostNode);
+    }
+  }
+  verdicts_.violation("slot/job-runs-again",
+                      old.name + " has completed, and " + young.name + " repeats it");
 }
 
 // A service that is created again under its name takes over the stable slots and their data.
@@ -80,17 +118,13 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
   if (old.task->astray || young.task->astray) return verdicts_.excuse(Exception::kSplitCluster);
   if (has_stable_slots(service.stored.spec)) return verdicts_.violation("slot/stable", text);
   if (old.task->rewound || young.task->rewound) return verdicts_.excuse(Exception::kNewerTask);
-  const auto was_lost = [this](const Life& life) {
-    const NodeFacts& node = *life.node;
-    return node.removed() || node.down.ended >= life.task->created;
-  };
   if (old.host != young.host) {
-    if (was_lost(old)) return verdicts_.excuse(Exception::kSlotOnLostNode);
+    if (was_lost_for(old, young)) return verdicts_.excuse(Exception::kSlotOnLostNode);
     const HostTruth& late = truth_.host(young.host);
     // A daemon that was paused has to check its assignments first.
     const bool unaware = late.cut_off.ended >= young.task->told_to_stop &&
                          late.paused.ended < young.task->told_to_stop;
-    if (!young.task->wanted() && was_lost(young) && unaware)
+    if (!young.task->wanted() && was_lost_for(young, old) && unaware)
       return verdicts_.excuse(Exception::kLateStart);
   }
   if (truth_.history().moves_back(*old.task, *young.task)) {

@@ -1,5 +1,5 @@
 // An address has one owner, in the store and among the running containers. A slot of a stop-first
-// service never runs twice.
+// service never runs twice, and a job's slot that has completed does not run again.
 #pragma once
 
 #include <map>
@@ -22,11 +22,13 @@ class SoleOwners {
  private:
   void share_address(const Life& old, const Life& young);
   void compare_namesakes(const Life& old, const Life& young);
+  void repeat_job(const Life& old, const Life& young);
   void share_slot(const Life& old, const Life& young);
 
   Truth& truth_;
   Verdicts& verdicts_;
   std::map<std::pair<NetworkId, Ip>, EndpointId> owners_;
+  std::map<SlotId, std::vector<const Life*>> job_runs_;
 };
 
 }  // namespace shoal::cluster_sim::judge

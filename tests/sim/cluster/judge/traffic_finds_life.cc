@@ -19,6 +19,20 @@ bool has_ingress_lease(const Truth& truth, HostIndex host) {
 
 }  // namespace
 
+void TrafficFindsLife::note_known_ends(HostIndex host) {
+  for (const auto& [key, each] : truth_.cluster().catalogue(host)->withdrawn().all()) {
+    if (each.confirmed && each.has_ended()) ++known_ends_[{host, key.second}];
+  }
+}
+
+// Between two checks, a host has had the time to store what it knows.
+bool TrafficFindsLife::knows_end_of(HostIndex host, const Life& life) const {
+  const auto known = known_ends_.find({host, life.task->stored.id});
+  if (known != known_ends_.end() && known->second > 1) return true;
+  return life.task->stored.is_over() && truth_.now() - life.ended >= kTimeToLearn &&
+         truth_.host(host).managed.age(truth_.now()) >= kTimeToLearn;
+}
+
 bool TrafficFindsLife::knows_of(HostIndex host, const Life& life) const {
   const manager::Task& task = life.task->stored;
   if (truth_.cluster().catalogue(host)->backend(task.service_id, task.id) != nullptr) return true;
@@ -60,7 +74,9 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
     const bool checked = truth_.cluster().machine(own).checks_paths && host.programs;
     if (!checked) return Exception::kUncheckedPath;
   }
-  if (truth_.ended_unobserved(target)) return Exception::kUnobservedExit;
+  if (truth_.ended_unobserved(target) && !knows_end_of(own, target)) {
+    return Exception::kUnobservedExit;
+  }
   if (target.serves && !host.programs && delivery != Delivery::kNoAddress)
     return Exception::kFrozenPeer;
   return std::nullopt;
@@ -142,6 +158,7 @@ void TrafficFindsLife::check() {
   std::map<Way, uint64_t> sent;
   for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
     if (!truth_.host(host).healthy()) continue;
+    note_known_ends(host);
     std::vector<Client> clients = clients_inside(truth_.cluster(), host);
     clients.push_back(client_outside(truth_.cluster(), host));
     for (const auto& [id, tasks] : serving) {

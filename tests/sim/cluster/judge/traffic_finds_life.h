@@ -7,6 +7,7 @@
 // get, and each address has a clock of its own.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -32,6 +33,8 @@ class TrafficFindsLife {
     Way way;
   };
 
+  void note_known_ends(HostIndex host);
+  bool knows_end_of(HostIndex host, const Life& life) const;
   bool knows_of(HostIndex host, const Life& life) const;
   const Life* usable_task(HostIndex host, const std::vector<const Life*>& serving) const;
   void send(const Attempt& attempt);
@@ -44,6 +47,8 @@ class TrafficFindsLife {
   Verdicts& verdicts_;
   // The flag says whether the path works, because its break or repair is a new event.
   Clocks<std::tuple<HostIndex, manager::ServiceId, Way, Ip, bool>> clocks_;
+  // The checks in which a healthy host had the confirmed end of a task.
+  std::map<std::pair<HostIndex, manager::TaskId>, int> known_ends_;
 };
 
 }  // namespace shoal::cluster_sim::judge

@@ -349,6 +349,7 @@ void Truth::follow_tasks() {
     const manager::ServiceId& service = life->task->stored.service_id;
     deaths_[service] = now();
     const bool exited = !runs && container != nullptr && !rebooted_since(*life);
+    if (exited && container->process.exit_code == 0) life->completed_at = now();
     if (exited && container->record.container.status().exit_code() == 0 &&
         container->process.exit_code == 0)
       completed_.insert(service);

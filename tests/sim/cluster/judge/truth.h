@@ -67,6 +67,7 @@ struct Life {
   Instant started;
   Instant ended = Instant::max();
   Instant died_at = Instant::max();
+  Instant completed_at = Instant::max();  // It exited by itself, with code 0.
   bool serves = false;
   bool stopped = false;  // A daemon has asked containerd to stop it.
   bool died = false;     // It exited or stopped answering by itself, or with its host.

@@ -8,7 +8,6 @@
 namespace shoal::cluster_sim {
 namespace {
 
-constexpr char kBrokenPath[] = "traffic/broken-path";
 constexpr PlannedService kGlobalService{.mode = PlannedService::Mode::kGlobal, .restart_delay = 1s};
 
 RunPlan plan_with(uint32_t hosts, const PlannedService& service, uint32_t index) {
@@ -24,7 +23,7 @@ void add(RunPlan& plan, Step step) {
 }
 
 // In the next three, packets pass between one host and the others in only one direction, while a
-// daemon pauses. The other hosts' tasks then stay in use for too long.
+// daemon pauses. Its beacons still arrive, although its tasks cannot be reached.
 Report mute_manager_while_leaders_pause(World& world) {
   RunPlan plan = plan_with(4, {.replicas = 4, .parallelism = 3, .restart_delay = 1s}, 1);
   plan.encrypted = true;
@@ -111,6 +110,27 @@ Report deleted_task_stays_a_backend(World& world) {
   return miss_a_withdrawal(world, kGlobalService);
 }
 
+// A task ends without a quorum. Its host's daemon goes down, and then that of h4 restarts.
+Report restart_keeps_a_withdrawal(World& world) {
+  RunPlan plan = plan_with(5, kGlobalService, 0);
+  plan.managers = 1;
+  add(plan, {.action = Action::kDaemonCrash, .at = 15s, .lasts = 100s, .host = {.host = 0}});
+  add(plan, {.action = Action::kTaskExit, .at = 20s, .host = {.host = 4}, .amount = 1});
+  add(plan, {.action = Action::kDaemonCrash, .at = 35s, .lasts = 80s, .host = {.host = 4}});
+  add(plan, {.action = Action::kDaemonCrash, .at = 45s, .lasts = 2s, .host = {.host = 3}});
+  return run_plan(world, plan);
+}
+
+// A job that only one node can run completes while that node is cut off.
+Report job_completes_on_a_cut_off_node(World& world) {
+  RunPlan plan =
+      plan_with(4, {.mode = PlannedService::Mode::kJob, .replicas = 1, .restart_delay = 1s}, 0);
+  plan.services.front().nodes = PlannedService::Nodes::kLastHost;
+  add(plan, {.action = Action::kCutOutbound, .at = 8s, .lasts = 50s, .host = {.host = 3}});
+  add(plan, {.action = Action::kCutInbound, .at = 8s, .lasts = 50s, .host = {.host = 3}});
+  return run_plan(world, plan);
+}
+
 // Gossip tells h5 of the successor while its own container is being attached.
 Report loser_boots_without_a_manager(World& world) {
   RunPlan plan{.hosts = 8, .managers = 3, .encrypted = true, .loses_unsynced_files = true};
@@ -132,16 +152,15 @@ Report loser_boots_without_a_manager(World& world) {
 
 std::vector<Scenario> saved_plans_scenarios() {
   return {
-      {"mute-manager-while-leaders-pause", mute_manager_while_leaders_pause, nullptr, 101014,
-       kBrokenPath},
-      {"mute-worker-while-leaders-pause", mute_worker_while_leaders_pause, nullptr, 103243,
-       kBrokenPath},
-      {"deaf-worker-pauses", deaf_worker_pauses, nullptr, 770183, kBrokenPath},
+      {"mute-manager-while-leaders-pause", mute_manager_while_leaders_pause, nullptr, 101014},
+      {"mute-worker-while-leaders-pause", mute_worker_while_leaders_pause, nullptr, 103243},
+      {"deaf-worker-pauses", deaf_worker_pauses, nullptr, 770183},
       {"restarted-daemon-drops-a-name", restarted_daemon_drops_a_name},
       {"kept-name-loses-its-address", kept_name_loses_its_address},
       {"withdrawal-outlives-two-reboots", withdrawal_outlives_two_reboots},
-      {"deleted-task-stays-a-backend", deleted_task_stays_a_backend, nullptr, 1,
-       "traffic/ended-task/forgotten-by-its-host"},
+      {"deleted-task-stays-a-backend", deleted_task_stays_a_backend},
+      {"restart-keeps-a-withdrawal", restart_keeps_a_withdrawal},
+      {"job-completes-on-a-cut-off-node", job_completes_on_a_cut_off_node},
       {"loser-boots-without-a-manager", loser_boots_without_a_manager, nullptr, 1377},
   };
 }

@@ -123,8 +123,6 @@ uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
   world.run_for(10s);
   const worker::Catalogue& catalogue = *run.cluster.catalogue(host);
   const size_t backends = catalogue.backend_count();
-  // Complete assignments replace this object.
-  const worker::NetworkPtr marker = catalogue.networks().begin()->second;
   uint64_t before = network.host(host).session_bytes;
   const HostIndex former = run.cluster.leader()->process().host();
   run.cluster.kill_daemon(former);
@@ -136,7 +134,8 @@ uint64_t bytes_after_election(Run& run, HostIndex host, bool forwarded) {
   }
   const worker::SessionClient& session = run.cluster.worker(host)->assembly().session();
   const auto resumed = [&] {
-    return catalogue.networks().begin()->second != marker &&
+    return run.cluster.has_session(host) &&
+           run.cluster.leader()->assembly().dispatcher().core().queued_sessions() == 0 &&
            session.forwarded_to().has_value() == forwarded;
   };
   require(world.run_until(30s, resumed), "the worker gets no assignments");
