@@ -35,13 +35,23 @@ foreach(group IN LISTS groups)
   string(REGEX MATCHALL "{\"[a-z0-9-]+" names "${text}")
   list(TRANSFORM names REPLACE "[{\"]" "")
   set(seeds 10)
-  if(group MATCHES "(bounds|scale).cc$")
+  if(group MATCHES "(bounds|growth|scale).cc$")
     set(seeds 1)  # A busy leader is as expensive to simulate as to run.
   endif()
   foreach(scenario IN LISTS names)
     cluster_sim_test(cluster_sim.${scenario} unit --scenario ${scenario} --seeds ${seeds})
   endforeach()
 endforeach()
+
+# Under callgrind, the scenario also counts instructions (work_meter.h).
+set(run_growth "")
+if(NOT SHOAL_SANITIZE)
+  set(run_growth valgrind --quiet --tool=callgrind --instr-atstart=no --compress-strings=no
+                 --callgrind-out-file=growth.%p)
+  add_test(NAME cluster_sim_instructions
+    COMMAND ${run_growth} $<TARGET_FILE:cluster_sim> --scenario growth)
+  set_tests_properties(cluster_sim_instructions PROPERTIES LABELS unit TIMEOUT 900)
+endif()
 
 # The simulator is built once more for each bug in mutants/. The patched copy of a source comes
 # first on the linker's command line, so its definitions win over those in the libraries.
@@ -68,7 +78,8 @@ foreach(patch IN LISTS patches)
   file(STRINGS ${patch} scenario REGEX "^Scenario: " LIMIT_COUNT 1)
   if(scenario)
     string(REPLACE "Scenario: " "" scenario "${scenario}")
-    add_test(NAME ${program} COMMAND ${program} --scenario ${scenario})
+    add_test(NAME ${program}
+      COMMAND ${run_${scenario}} $<TARGET_FILE:${program}> --scenario ${scenario})
     set_tests_properties(${program} PROPERTIES PASS_REGULAR_EXPRESSION "${expected}")
   else()
     add_test(NAME ${program} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/catch-mutant

@@ -13,6 +13,7 @@ std::span<const Scenario> scenarios() {
              bounds_scenarios(),
              elections_scenarios(),
              eviction_scenarios(),
+             growth_scenarios(),
              handover_scenarios(),
              host_faults_scenarios(),
              paths_scenarios(),

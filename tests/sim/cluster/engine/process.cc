@@ -90,6 +90,7 @@ void Process::charge(Work work, uint64_t count) {
   Process* const process = running();
   if (process == nullptr) return;
   process->cpu_.work.at(static_cast<size_t>(work)) += count;
+  if (work == Work::kByte) count *= process->cpu_.byte_price;
   process->spend(price_of(work) * static_cast<int64_t>(count));
 }
 
@@ -153,7 +154,7 @@ void Process::run_next(Thread thread) {
   {
     const Job job = std::move(queue.jobs.front());
     queue.jobs.pop_front();
-    job();
+    cpu_.run_job != nullptr ? cpu_.run_job(job) : job();
   }
   registry().running = nullptr;
   queue.free_at = world_.now();

@@ -36,8 +36,11 @@ class Quota {
 // The CPU of one host's daemon. It outlives the daemon's processes.
 struct Cpu {
   int slowdown = 1;
+  int byte_price = 1;  // A byte costs this many times its price.
   std::shared_ptr<Quota> quota;
   bool paused = false;
+  // If it is set, it runs each job, so that a profile can tell the hosts apart.
+  void (*run_job)(const Job&) = nullptr;
   WorkCounts work{};
   Duration used{};
 };

@@ -213,11 +213,15 @@ class BusyManagers {
   static constexpr size_t kTasksPerHost = 25;
   static constexpr size_t kMaxTasks = 5000;
   static constexpr raft::Term kMaxFurtherElections = 3;
+  // A manager needs this much of each 100 ms in a cluster of any size.
+  static constexpr Duration kIdleCost = 800us;
 
-  BusyManagers(World& world, size_t hosts)
-      : run_(world, {.hosts = hosts, .managers = kManagers, .join_batch = 100}) {
+  // With a `scale` above 1, each host stands for so many, and the managers are slower to match.
+  BusyManagers(World& world, size_t hosts, int scale)
+      : run_(world, {.hosts = hosts, .managers = kManagers, .join_batch = 100}),
+        budget_(kFifthOfACore / scale + kIdleCost * (scale - 1) / scale) {
     steps_.end_step("join");
-    const auto tasks = static_cast<uint32_t>(std::min(hosts * kTasksPerHost, kMaxTasks));
+    const auto tasks = static_cast<uint32_t>(std::min(hosts * kTasksPerHost, kMaxTasks / scale));
     run_.user.must(run_.user.create_network("wide", *Prefix::parse("10.201.0.0/16")));
     manager::ServiceSpec web = run_.user.web_service("web", kWebPort, tasks / 10);
     web.task.networks = {{(*run_.cluster.leader()->store().find_network("wide"))->id}};
@@ -231,7 +235,10 @@ class BusyManagers {
       outdated_[spec->name] = {};
     }
     await("start");
-    throttle_managers(run_, kFifthOfACore);
+    for (HostIndex host = 0; host < kManagers; ++host) {
+      run_.cluster.machine(host).cpu.byte_price = scale;
+    }
+    throttle_managers(run_, budget_);
   }
 
   // Each term counts as an election, even if no manager wins it.
@@ -244,6 +251,7 @@ class BusyManagers {
       return count_lost(run_, "batch", old) < old.size() / 4 ? "few tasks have stopped" : "";
     });
     const HostIndex leader = run_.cluster.leader()->process().host();
+    killed_ = leader;
     run_.cluster.kill_daemon(leader);
     run_.world.run_for(10s);
     run_.cluster.start_daemon(leader);
@@ -258,7 +266,7 @@ class BusyManagers {
     begin_updates();
     throttle_managers(run_, kFifthOfACore / 40);
     run_.world.run_for(1min);
-    throttle_managers(run_, kFifthOfACore);
+    throttle_managers(run_, budget_);
     await("recover from overload");
   }
 
@@ -277,6 +285,20 @@ class BusyManagers {
     steps_.await(step, 600s, [this] { return unsettled(); });
   }
 
+  // It ends the run at the first harm, because an overload that feeds itself is slow to simulate.
+  void check_harm() {
+    const Report& report = run_.checker.report();
+    for (const char* exception : {"slot-on-lost-node", "slot-on-stuck-node"}) {
+      require(!report.exceptions.contains(exception), "a slot runs twice");
+    }
+    const ManagerDaemon* const leader = run_.cluster.leader();
+    for (HostIndex host = 0; leader != nullptr && host < run_.cluster.size(); ++host) {
+      const manager::Node& node = *leader->store().node(run_.cluster.machine(host).node.id);
+      require(host == killed_ || node.status.state != manager::NodeState::kDown,
+              "a healthy node is declared down: " + host_name(host));
+    }
+  }
+
   void begin_updates() {
     const std::string image = "web:" + std::to_string(++release_);
     std::vector<Operator::Outcome> outcomes;
@@ -292,6 +314,7 @@ class BusyManagers {
   // Returns an empty string if all nodes are ready, exactly the new tasks run, and every host
   // balances the port over all tasks of "web".
   std::string unsettled() {
+    check_harm();
     if (!run_.cluster.all_ready()) return "there is no leader, or a node is not ready";
     for (const auto& [name, old] : outdated_) {
       const manager::Service& service = **run_.cluster.leader()->store().find_service(name);
@@ -312,15 +335,24 @@ class BusyManagers {
   }
 
   Run run_;
+  const Duration budget_;  // of each manager
+  std::optional<HostIndex> killed_;
   Steps steps_{run_};
   std::map<std::string, Tasks> outdated_;  // by service: the tasks from before its last update
   int release_ = 1;
 };
 
 Report busy_managers(World& world, size_t hosts) {
-  BusyManagers cluster(world, hosts);
+  BusyManagers cluster(world, hosts, 1);
   cluster.update_and_lose_the_leader();
   cluster.overload();
+  return cluster.finish();
+}
+
+// 100 hosts stand for 1,000, and each manager has 2.7 % of a core.
+Report busy_managers_model(World& world) {
+  BusyManagers cluster(world, 100, 10);
+  cluster.update_and_lose_the_leader();
   return cluster.finish();
 }
 
@@ -330,6 +362,7 @@ std::vector<Scenario> scale_scenarios() {
   return {
       {"large-cluster", nullptr, large_cluster},
       {"busy-managers", nullptr, busy_managers},
+      {"busy-managers-model", busy_managers_model},
   };
 }
 

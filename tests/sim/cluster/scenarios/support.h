@@ -38,6 +38,7 @@ Report report_of(const Run& run);
 std::vector<Scenario> bounds_scenarios();
 std::vector<Scenario> elections_scenarios();
 std::vector<Scenario> eviction_scenarios();
+std::vector<Scenario> growth_scenarios();
 std::vector<Scenario> handover_scenarios();
 std::vector<Scenario> host_faults_scenarios();
 std::vector<Scenario> paths_scenarios();
