@@ -82,6 +82,10 @@ class Examination {
   bool looks_broken() const;
   // Requests may be failing, so the first step already sends a query.
   void hurry() { urgent_ = true; }
+  // The peer has said that it is not ready, and only after a query on every route.
+  bool was_put_off_indirectly() const { return peer_unready_ && every_route_; }
+  // Skips the steps in which such a peer is tried directly.
+  void begin_on_every_route() { urgent_ = every_route_ = introduced_ = true; }
   KindSet wanted() const;
   // Most introductions need no measurement, and a recheck must stay cheap. Without a user's
   // request, a peer that may merely be late gets none.

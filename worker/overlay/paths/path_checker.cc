@@ -250,6 +250,7 @@ void PathChecker::start(Path& path, Purpose purpose, Instant now) {
   Examination& examination = slot.emplace(purpose, path.newest);
   examined_.insert(key_of(path));
   if (purpose == Purpose::kSuspicion && busy_.contains(key_of(path))) examination.hurry();
+  if (purpose == Purpose::kIntroduction && path.indirect) examination.begin_on_every_route();
   begin_step(path, examination, now);
 }
 
@@ -305,6 +306,7 @@ void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now
   const std::optional<Examination> ended = std::exchange(path.continuous, std::nullopt);
   path.suspected = path.disputed = false;
   path.lost_heartbeats = 0;
+  path.indirect = ended && ended->was_put_off_indirectly();
   if (ended) count_losses(*ended);
   if (ended && ended->meter) {
     const bool lossy = path.verdict.state == PathState::kLossy;
@@ -322,8 +324,9 @@ void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now
   }
   if (verdict.state == PathState::kUnknown) {
     const Duration longest = interval(path, ProbeKind::kTcp) * kLongestRetry;
-    path.backoff =
-        path.peer_token == 0 ? longest : std::clamp(path.backoff * 2, kFirstRetry, longest);
+    // The first try may fail because this node has just returned, and the peer drops its queries.
+    const bool may_be_old = path.peer_token == 0 && path.backoff != Duration::zero();
+    path.backoff = may_be_old ? longest : std::clamp(path.backoff * 2, kFirstRetry, longest);
     path.retry_at = now + std::max(path.backoff, first_check_delay(path));
     if (path.peer_token == 0) set_evidence(path, PathEvidence::kSilent);
   } else if (verdict.state == PathState::kHealthy && path.verdict.state != verdict.state) {

@@ -132,7 +132,8 @@ class PathChecker {
     int lost_heartbeats = 0;  // They were sent since the last reply.
     bool suspected = false;
     bool disputed = false;  // A recheck saw another fault than the known one.
-    Instant retry_at;       // of a path whose state is unknown
+    bool indirect = false;  // See Examination::was_put_off_indirectly().
+    Instant retry_at;       // of a path whose state is unknown, or that waits for a measurement
     Instant measure_at;     // of a lossy path
     Duration backoff{};
     std::optional<Examination> continuous;

@@ -363,5 +363,18 @@ TEST_F(PathCheckerTest, StallsCauseAtMostTwiceTheProbes) {
   EXPECT_EQ(changes(), 0U);
 }
 
+TEST_F(PathCheckerTest, APeerThatHasJustReturnedIsAskedAgainSoon) {
+  mesh(2);
+  plant(PathState::kBroken, true);
+  hosts_[0].down = hosts_[1].down = true;
+  run(10s);
+  hosts_[1].down = false;
+  hosts_[1].old = true;
+  run(4s);
+  hosts_[1].old = false;
+  run(12s);
+  EXPECT_EQ(seen(0, 1).first, PathState::kBroken);
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -172,6 +172,7 @@ void PathChecker::notice_losses(Path& path, Instant now) {
     abandon(path, "the peer is down", now);
     set_evidence(path, PathEvidence::kSilent);
     path.retry_at = now + kRound;
+    path.backoff = {};
     return;
   }
   for (Routine& routine : path.routine) {
@@ -197,13 +198,21 @@ void PathChecker::start_examinations(Instant now) {
     if (path.continuous->purpose() == Purpose::kIntroduction) ++introductions;
   }
   std::vector<Path*> unknown;
+  const bool measuring = is_measuring();
   Path* to_measure = nullptr;  // the lossy path that has waited longest
   for (auto& [key, path] : paths_) {
     if (path.continuous) continue;
     const bool lossy = path.verdict.state == PathState::kLossy;
     if (lossy) {
       if (now < path.measure_at || is_late(path, now)) continue;
-      if (to_measure == nullptr || path.measure_at < to_measure->measure_at) to_measure = &path;
+      if (measuring && now >= path.retry_at && suspicions < kMaxSuspicions) {
+        // Until its turn, a few probes notice if the path breaks.
+        ++suspicions;
+        path.retry_at = now + interval(path, ProbeKind::kTcp);
+        start(path, Purpose::kSuspicion, now);
+      } else if (to_measure == nullptr || path.measure_at < to_measure->measure_at) {
+        to_measure = &path;
+      }
     } else if (is_faulty(path.verdict.state) && !path.disputed) {
       start(path, Purpose::kRecheck, now);
     } else if (path.suspected || path.disputed) {
@@ -213,7 +222,7 @@ void PathChecker::start_examinations(Instant now) {
       if (now >= path.retry_at || (untried && looks_blocked(path))) unknown.push_back(&path);
     }
   }
-  if (to_measure != nullptr && suspicions < kMaxSuspicions && !is_measuring()) {
+  if (to_measure != nullptr && suspicions < kMaxSuspicions && !measuring) {
     start(*to_measure, Purpose::kSuspicion, now);
   }
   // Awaited paths go first. Peers that have introduced themselves go before those that may never
