@@ -98,6 +98,7 @@ Checker::Checker(Cluster& cluster, Ledger& ledger)
     };
     observer.exited = [&parts](const Container& container, int code) {
       if (container.is_standalone()) parts.containers.exited(container.record.container.id(), code);
+      if (!container.is_standalone() && code == 0) parts.truth.completed(container);
     };
   }
   cluster.world().every(judge::Truth::kInterval, [&parts] { parts.refresh(); });

@@ -56,7 +56,8 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"list-of-all-tasks", "tasks.SERVICE names a task on a live host behind a broken path.",
      "Programs find their peers by this name, so it must be the same on all nodes."},
     {"outdated-keys",
-     "A node reaches no quorum, and has missed its peer's join or any node's removal.",
+     "A node reaches no quorum, and has missed its peer's join or any node's removal. Or it has "
+     "other keys than its peer within 75 s of a recovery.",
      "Only the managers can vouch for a new node, or hand out the keys that follow a removal."},
     {"no-lease",
      "A node has no address on the ingress network in the store, and reaches no quorum.",

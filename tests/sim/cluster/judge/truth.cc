@@ -301,7 +301,14 @@ bool Truth::are_strangers(HostIndex a, HostIndex b) const {
     return known != nullptr && !host(own).managed.holds() &&
            !known->nodes().contains(host(other).node->stored.id);
   };
-  return lacks(a, b) || lacks(b, a) || missed_removal(a) != missed_removal(b);
+  const auto keys_of = [this](HostIndex index) {
+    WorkerDaemon* const daemon = cluster_.worker(index);
+    if (daemon == nullptr) return manager::GossipKeyRing();
+    return daemon->assembly().worker().cluster().value_or(worker::ClusterInfo()).gossip_keys;
+  };
+  // A backup has earlier keys, and a node gets those only when it has found the new managers.
+  const bool rewound = history_.last_recovery() >= now() - kTimeToLearn && keys_of(a) != keys_of(b);
+  return lacks(a, b) || lacks(b, a) || rewound || missed_removal(a) != missed_removal(b);
 }
 
 const Life& Truth::starting(HostIndex host, const Container& container) {
@@ -324,6 +331,11 @@ const Life& Truth::stopping(const Container& container) {
   Life& life = *by_task_.at(container.task);
   life.stopped = true;
   return life;
+}
+
+void Truth::completed(const Container& container) {
+  Life& life = *by_task_.at(container.task);
+  if (!life.stopped) life.completed_at = now();
 }
 
 const Container* Truth::container_of(const Life& life) const {
@@ -349,7 +361,6 @@ void Truth::follow_tasks() {
     const manager::ServiceId& service = life->task->stored.service_id;
     deaths_[service] = now();
     const bool exited = !runs && container != nullptr && !rebooted_since(*life);
-    if (exited && container->process.exit_code == 0) life->completed_at = now();
     if (exited && container->record.container.status().exit_code() == 0 &&
         container->process.exit_code == 0)
       completed_.insert(service);

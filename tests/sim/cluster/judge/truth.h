@@ -85,6 +85,7 @@ class Truth {
   void refresh();
   const Life& starting(HostIndex host, const Container& container);
   const Life& stopping(const Container& container);
+  void completed(const Container& container);
 
   Cluster& cluster() const { return cluster_; }
   const History& history() const { return history_; }
