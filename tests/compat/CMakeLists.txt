@@ -30,6 +30,7 @@ shoal_compat_test(supply_upgrade upgrade 8100)
 shoal_compat_test(failures_upgrade upgrade 8100)
 shoal_compat_test(serving_upgrade upgrade 8100)
 shoal_compat_test(lease_upgrade upgrade 8100)
+shoal_compat_test(resume_upgrade upgrade 8100)
 shoal_compat_test(autolock_upgrade upgrade 8100)
 shoal_compat_test(log_upgrade upgrade 8100)
 shoal_compat_test(network_upgrade upgrade 8100)
@@ -41,4 +42,4 @@ set_tests_properties(compat_upgrade compat_docker_upgrade compat_pinning_upgrade
   compat_deploy_upgrade compat_slots_upgrade compat_failures_upgrade compat_task_access_upgrade
   compat_network_upgrade compat_policy_upgrade compat_task_features_upgrade compat_side_fixtures
   compat_serving_upgrade compat_sites_upgrade compat_supply_upgrade compat_fixture_slow
-  compat_lease_upgrade compat_autolock_upgrade PROPERTIES RESOURCE_LOCK released_build)
+  compat_lease_upgrade compat_autolock_upgrade compat_resume_upgrade PROPERTIES RESOURCE_LOCK released_build)
