@@ -246,6 +246,7 @@ class BusyManagers {
     const raft::Term before = term();
     begin_updates();
     steps_.await("begin the update", 300s, [this]() -> std::string {
+      check_harm();
       const Tasks& old = outdated_.at("batch");
       if (run_.cluster.leader() == nullptr) return "there is no leader";
       return count_lost(run_, "batch", old) < old.size() / 4 ? "few tasks have stopped" : "";
