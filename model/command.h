@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/releases.h"
 #include "model/services.h"
 #include "model/slot_record.h"
 
@@ -90,6 +91,7 @@ struct CreateService {
   bool ingress_vip = false;
   std::vector<SlotRecord> slots{};  // They replace the stored records, whatever their versions.
   bool scheduled = false;           // The job waits for its times. It needs kSchedulesVersion.
+  bool stopped = false;             // It needs kReleasesVersion.
 };
 // What an update does to a job's ScheduleState. All but kNone need kSchedulesVersion.
 enum class ScheduleStep : uint8_t {
@@ -105,6 +107,7 @@ enum class RunState : uint8_t {
   kStop,  // This and the next one leave the spec as it is.
   kStart,
   kStartAndUpdate,
+  kStopAndUpdate,  // It needs kReleasesVersion.
 };
 struct UpdateService {
   ServiceId id;
@@ -129,11 +132,16 @@ struct UpdateService {
   // These two need kEarlierSpecVersion.
   bool keeps_earlier = false;  // The service begins to keep Service::earlier.
   bool to_earlier = false;     // The rollback returns to that spec.
+  // The rollback goes to `spec`, which is its target with the present data. It needs
+  // kReleasesVersion.
+  bool adapted = false;
 };
 inline constexpr uint32_t kEarlierSpecVersion = 12;
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
   ServiceId id;
+  // Otherwise a project's releases go with its last service. It needs kReleasesVersion.
+  bool keeps_releases = false;
 };
 
 // The version of commands that keep the addresses of a stable slot (the label shoal.stable).
@@ -288,13 +296,40 @@ struct RecoverNode {
   std::vector<Quarantined> quarantined{};
 };
 
+// Each step makes the release its project's target, and is idempotent.
+struct RecordRelease {
+  // The numbers are stored.
+  enum class Kind : uint8_t {
+    kAdd = 0,
+    kReturn = 1,  // A rollback begins. Only the release's number counts.
+    kEnd = 2,     // An outcome other than kUnfinished is stored with the files, unless it was good.
+  };
+  std::string project;
+  Kind kind = Kind::kAdd;
+  Release release{};
+};
+
+struct ServiceRelocation {
+  ServiceId id;
+  uint64_t version = 0;  // The command is refused if the service has another.
+  Labels labels{};
+  std::vector<std::string> constraints{};
+  bool stopped = false;
+};
+// Changes services that share data in one step, so that they never run on different copies. It is
+// no update that a rollback could undo.
+struct RelocateServices {
+  std::vector<ServiceRelocation> services;
+  std::vector<SlotRecord> slots{};  // as in CreateService
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
-                 SetFileData, RecordSlots, RecoverNode>;
+                 SetFileData, RecordSlots, RecoverNode, RecordRelease, RelocateServices>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.
@@ -322,7 +357,7 @@ struct Command {
 };
 
 using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,
-                            HandledRequest, Service, Task, TaskFile, SlotRecord>;
+                            HandledRequest, Service, Task, TaskFile, SlotRecord, ProjectHistory>;
 
 // One record written or removed. For a removal `object` is the record as it was.
 struct Change {

@@ -25,6 +25,8 @@ struct ContainerSummary {
   // A tmpfs and an anonymous volume do not count, because no other task can share them.
   bool has_writable_mount = false;
   bool has_anonymous_volume = false;  // The managers do not know those of the image.
+  bool has_device = false;
+  std::set<std::string> read_only_paths;  // of binds; see is_data_path()
   Duration stop_grace_period = std::chrono::seconds(10);
   // Expands the templates in one of `local_volumes`. It may be null if no name has any.
   std::string (*expand_volume)(const std::string& volume, const Service& service, uint32_t slot,

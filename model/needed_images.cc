@@ -59,6 +59,10 @@ void NeededImages::add(const Service& service, const TaskSpec& task) {
     by_id_prefix_[std::string(digits)] = need;
 }
 
+void NeededImages::keep(const std::string& key, const std::string& service) {
+  if (!key.empty()) by_key_.try_emplace(key, Need{service});
+}
+
 const NeededImages::Need* NeededImages::find(const std::string& key) const {
   if (const auto exact = by_key_.find(key); exact != by_key_.end()) return &exact->second;
   if (!is_image_id(key)) return nullptr;

@@ -1,5 +1,5 @@
-// The images that services need: those of their tasks, of earlier revisions that still run, and of
-// their rollbacks. Pure.
+// The images that services need: those of their tasks, of earlier revisions that still run, of
+// their rollbacks, and of their projects' releases. Pure.
 //
 // Nodes compare images by key. A key is an image ID, REPOSITORY@DIGEST or REPOSITORY:TAG, where the
 // repository includes its registry.
@@ -35,6 +35,8 @@ class NeededImages {
   };
 
   void add(const Service& service);
+  // Adds the image of a release, unless a service needs it too.
+  void keep(const std::string& key, const std::string& service);
   // Returns null if no service needs the image. An ID also matches a service's abbreviation of it.
   const Need* find(const std::string& key) const;
   const std::map<std::string, Need>& by_key() const { return by_key_; }

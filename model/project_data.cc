@@ -44,4 +44,11 @@ bool keeps_identity(const ServiceSpec& spec, const ContainerSummary& container) 
   return container.writes_data && is_project_server(spec);
 }
 
+bool may_recover(const Service& service, const SummarizeContainer& summarize) {
+  const UpdateState state = service.update.state;
+  return service.spec.replicas == 1 && is_project_server(service.spec) &&
+         state != UpdateState::kUpdating && state != UpdateState::kRollingBack &&
+         has_lasting_storage(service.spec, summarize(service.spec.task));
+}
+
 }  // namespace shoal::manager

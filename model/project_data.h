@@ -28,4 +28,8 @@ bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container)
 // Returns true if the slots of such a service keep their hostnames.
 bool keeps_identity(const ServiceSpec& spec, const ContainerSummary& container);
 
+// Returns true if a task of the service is not stopped for failing its health check before it has
+// been healthy once. Stopping a database in its recovery only makes it begin again.
+bool may_recover(const Service& service, const SummarizeContainer& summarize);
+
 }  // namespace shoal::manager

@@ -60,6 +60,8 @@ struct AssignedTask {
   // every release apply them; see with_slot_settings().
   std::string hostname;
   std::vector<std::string> existing_paths;
+  // The task is not stopped for failing its health check before it has been healthy once.
+  bool may_recover = false;
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

@@ -24,6 +24,7 @@ enum class TaskReason : uint32_t {
   // The task's node reports these.
   kGivenUp = 20,       // The disk or containerd hung before the task had started.
   kStorageInUse = 21,  // The task starts when another container has closed its storage.
+  kRecovering = 22,    // The task has never been healthy, and runs on although it is unhealthy.
   kUnseen = 30,        // The task was running, but its node cannot confirm that it still is.
 };
 

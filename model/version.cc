@@ -110,6 +110,16 @@ bool stops_or_starts(const Operation& operation) {
   return update != nullptr && update->run_state != RunState::kKeep;
 }
 
+bool concerns_releases(const Operation& operation) {
+  if (const auto* create = std::get_if<CreateService>(&operation)) return create->stopped;
+  if (const auto* remove = std::get_if<RemoveService>(&operation)) return remove->keeps_releases;
+  if (const auto* update = std::get_if<UpdateService>(&operation)) {
+    return update->adapted || update->run_state == RunState::kStopAndUpdate;
+  }
+  return std::holds_alternative<RecordRelease>(operation) ||
+         std::holds_alternative<RelocateServices>(operation);
+}
+
 bool marks_stand_ins(const Operation& operation) {
   const auto* change = std::get_if<ChangeTasks>(&operation);
   const auto is_marked = [](const PlacedTask& task) { return !task.stands_in_for.empty(); };
@@ -161,7 +171,9 @@ bool says_more_than_sentences(const Operation& operation) {
 // It also brought the earlier specs of services.
 // Version 13 brought the record of a forced release, which an older manager would not store.
 // It also brought the reports of nodes to a restored or forced cluster.
+// It also brought the releases of projects, and the moves of services with their data.
 uint32_t version_of(const Operation& operation) {
+  if (concerns_releases(operation)) return kReleasesVersion;
   if (std::holds_alternative<RecoverNode>(operation)) return kRecoveryVersion;
   if (const auto* op = std::get_if<UpdateService>(&operation)) {
     if (op->keeps_earlier || op->to_earlier) return kEarlierSpecVersion;

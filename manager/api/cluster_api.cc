@@ -6,6 +6,7 @@
 #include "base/types/error_reason.h"
 #include "manager/api/ca_rotation.h"
 #include "manager/api/file_calls.h"
+#include "manager/api/project_calls.h"
 #include "manager/api/raft_status.h"
 #include "manager/api/rebalance_call.h"
 #include "manager/control/down_nodes.h"
@@ -161,6 +162,10 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return remove_service(call, now, std::move(done));
     case ClusterMethod::kRebalanceServices:
       return rebalance_services(replica_, call, std::move(done));
+    case ClusterMethod::kMoveService:
+      return serve_move_phase(replica_, call, std::move(done));
+    case ClusterMethod::kRecordRelease:
+      return serve_release_step(replica_, call, std::move(done));
     case ClusterMethod::kCreateFile:
       return create_file(call, now, std::move(done));
     case ClusterMethod::kUpdateFile:
@@ -461,6 +466,8 @@ Status ClusterApi::answer_read(const ClusterCall& call) {
       }
       break;
     }
+    case ClusterMethod::kGetReleases:
+      return answer_releases(store, call);
     case ClusterMethod::kListEndpoints: {
       const auto& request = request_of<shoal::control::ListEndpointsRequest>(call);
       const auto endpoints = SHOAL_TRY(control::list_endpoints(store, request.network()));

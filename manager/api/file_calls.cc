@@ -25,6 +25,24 @@ Status answer_file_update(const Store& store, const ClusterCall& call, FileKind 
   return ok_status();
 }
 
+Result<const TaskFile*> earlier_version(const Store& store, FileKind kind, const std::string& file,
+                                        uint64_t version) {
+  const TaskFile& newest = *SHOAL_TRY(store.find_file(kind, file));
+  if (const TaskFile* earlier = store.file(newest.id, version)) return earlier;
+  return not_found(std::string("the managers no longer have version ") + std::to_string(version) +
+                   " of " + noun_of(kind) + " \"" + newest.name + "\"");
+}
+
+Result<TaskFile> wanted_file(const Store& store, const shoal::control::UpdateFileRequest& asked) {
+  TaskFile wanted = SHOAL_TRY(wire::from_wire(asked.wanted()));
+  if (asked.restore_version() == 0) return wanted;
+  const TaskFile& earlier =
+      *SHOAL_TRY(earlier_version(store, wanted.kind, asked.file(), asked.restore_version()));
+  wanted.data = earlier.data;
+  wanted.template_driver = earlier.template_driver;
+  return wanted;
+}
+
 }  // namespace
 
 bool is_premature_file_update(const Store& store, const ClusterCall& call) {
@@ -82,7 +100,7 @@ void ClusterApi::update_file(const CallPtr& call, StatusDone done) {
   replica_.read([this, call, done = std::move(done)](const Status& status) {
     if (!status) return done(status);
     const auto& asked = request_of<shoal::control::UpdateFileRequest>(*call);
-    const Result<TaskFile> wanted = wire::from_wire(asked.wanted());
+    const Result<TaskFile> wanted = wanted_file(replica_.store(), asked);
     if (!wanted) return done(wanted.error());
     auto planned =
         control::update_file(replica_.store(), asked.file(), *wanted, draw(), asked.replace_data());
@@ -112,10 +130,13 @@ Status ClusterApi::answer_file_read(const ClusterCall& call) {
   auto& response = response_of<shoal::control::InspectFileResponse>(call);
   *response.mutable_file() =
       wire::to_wire(SHOAL_TRY(control::inspect_file(store, kind, asked.file())));
-  if (asked.compare_with().empty()) return ok_status();
+  const uint64_t version = asked.compare_with_version();
+  if (asked.compare_with().empty() && version == 0) return ok_status();
   const TaskFile* const stored = SHOAL_TRY(store.find_file(kind, asked.file()));
-  response.set_same_data(
-      crypto::constant_time_equal(as_bytes(asked.compare_with()), as_bytes(stored->data)));
+  const TaskFile* const earlier =
+      version == 0 ? nullptr : SHOAL_TRY(earlier_version(store, kind, asked.file(), version));
+  const std::string& other = earlier == nullptr ? asked.compare_with() : earlier->data;
+  response.set_same_data(crypto::constant_time_equal(as_bytes(other), as_bytes(stored->data)));
   for (const Service* service : users_of_other_data(store, *stored)) {
     response.add_outdated_services(service->spec.name);
   }

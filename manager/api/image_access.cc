@@ -23,6 +23,11 @@ NeededImages needed_images(const Store& store) {
     }
     needed.add(live);
   }
+  for (const auto& [project, history] : store.histories()) {
+    for (const Release& release : history.releases) {
+      for (const auto& [name, service] : release.services) needed.keep(service.code.image, name);
+    }
+  }
   return needed;
 }
 

@@ -5,6 +5,7 @@
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
+#include "manager/control/kept_data.h"
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "manager/control/slot_volumes.h"
@@ -187,8 +188,9 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
     const auto& asked = request_of<shoal::control::CreateServiceRequest>(*call);
     ServiceSpec spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     auto credentials = SHOAL_TRY(wire::credentials_in(asked));
-    Command command = SHOAL_TRY(control::create_service_once(
-        replica_.store(), request, std::move(spec), draw(), std::move(credentials)));
+    Command command =
+        SHOAL_TRY(control::create_service_once(replica_.store(), request, std::move(spec), draw(),
+                                               std::move(credentials), asked.stopped()));
     // A retry of a request that was already applied has a spec without a generated name.
     const ServiceSpec& proposed = std::get<CreateService>(command.operation).spec;
     if (proposed.name.empty()) return command;
@@ -226,11 +228,24 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     wanted.credentials = SHOAL_TRY(wire::credentials_in(asked));
     wanted.run_job_again = asked.run_job_again();
     wanted.to_earlier = asked.to_earlier();
+    wanted.stopped = asked.stopped();
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
-    Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
     const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
     const std::optional<ServiceSpec>& back = stored->rollback_target(wanted.to_earlier);
+    if (wanted.spec) {
+      control::repin_released(store, *stored, summarize_container, *wanted.spec);
+    } else if (back) {
+      wanted.adapted_target =
+          control::rollback_with_data(store, *stored, *back, summarize_container, with_data_of);
+    }
+    Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
+    auto& response = response_of<shoal::control::UpdateServiceResponse>(*call);
+    response.clear_warnings();
+    if (wanted.adapted_target) {
+      response.add_warnings("service \"" + stored->spec.name +
+                            "\" keeps the node and the storage that have its data now");
+    }
     if (std::get<UpdateService>(command.operation).rollback && back) {
       SHOAL_TRY(control::check_network_labels(store, *back, stored, summarize_container));
     }
@@ -264,7 +279,8 @@ void ClusterApi::remove_service(const CallPtr& call, const LeaderCalls::Call& no
   const control::Request request{now.request_id, now.retried_since};
   const auto build = [this, call, request] {
     const auto& asked = request_of<shoal::control::RemoveServiceRequest>(*call);
-    return control::remove_service_once(replica_.store(), request, asked.service(), draw());
+    return control::remove_service_once(replica_.store(), request, asked.service(), draw(),
+                                        asked.keep_releases());
   };
   const auto propose = now.retried_since == 0 ? change : change_again;
   propose(replica_, build, [this, call, id = request.id, done](const Result<Answer>& answer) {

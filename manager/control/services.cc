@@ -239,7 +239,8 @@ Result<ServiceSpec> normalise(ServiceSpec spec) {
 }
 
 Result<Command> create_service_once(const Store& store, const Request& request, ServiceSpec spec,
-                                    Draw draw, std::optional<RegistryCredentials> credentials) {
+                                    Draw draw, std::optional<RegistryCredentials> credentials,
+                                    bool stopped) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
   CreateService op{ServiceId(request.id), std::move(spec), std::move(credentials)};
   SHOAL_TRY(bind_credentials(op.registry_credentials, op.spec.task.image));
@@ -254,6 +255,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
     SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
     op.ingress_vip = gets_ingress_vip(store, op.spec);
     op.scheduled = parse_schedule(op.spec).has_value();
+    op.stopped = stopped;
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
   command.request = request.id;
@@ -267,7 +269,10 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
   op.to_earlier = op.rollback && change.to_earlier;
   op.keeps_earlier = !op.rollback && found->previous && store.check_version(kEarlierSpecVersion);
-  const std::optional<ServiceSpec>& back = found->rollback_target(op.to_earlier);
+  op.adapted = op.rollback && change.adapted_target;
+  if (op.adapted) op.spec = *change.adapted_target;
+  const std::optional<ServiceSpec>& back =
+      op.adapted ? change.adapted_target : found->rollback_target(op.to_earlier);
   const std::optional<ServiceSpec>& target = change.spec ? change.spec : back;
   const ScheduleStep schedule =
       target ? schedule_step(store, *found, *target, op.rollback) : ScheduleStep::kNone;
@@ -298,6 +303,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     op = {found->id, 0, found->spec, false};
   }
   if (found->stopped) op.run_state = RunState::kStartAndUpdate;
+  if (change.stopped) op.run_state = RunState::kStopAndUpdate;
   op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && back ? *back : op.spec;
@@ -315,12 +321,14 @@ Result<Command> set_run_state(const Store& store, std::string_view service, RunS
 }
 
 Result<Command> remove_service_once(const Store& store, const Request& request,
-                                    std::string_view service, Draw draw) {
+                                    std::string_view service, Draw draw, bool keeps_releases) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
   Command command{draw.now, draw.rng.next(), RemoveService{}};
   if (!before) {
     const Service* found = SHOAL_TRY(store.find_service(service));
-    command = SHOAL_TRY(propose(store, RemoveService{found->id}, draw));
+    // Releases exist only where all managers know this field.
+    const bool keeps = keeps_releases && !store.histories().empty();
+    command = SHOAL_TRY(propose(store, RemoveService{found->id, keeps}, draw));
   }
   command.request = request.id;
   command.since = request.since;

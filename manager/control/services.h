@@ -21,7 +21,8 @@ Result<ServiceSpec> normalise(ServiceSpec spec);
 // Each takes effect once for a request. The service's id is the request's; an empty name becomes
 // the first 12 characters of it.
 Result<Command> create_service_once(const Store& store, const Request& request, ServiceSpec spec,
-                                    Draw draw, std::optional<RegistryCredentials> credentials = {});
+                                    Draw draw, std::optional<RegistryCredentials> credentials = {},
+                                    bool stopped = false);
 struct ServiceChange {
   std::string service;                             // name, id or unique prefix of an id
   uint64_t spec_version = 0;                       // that `spec` was made from; 0: any
@@ -29,13 +30,16 @@ struct ServiceChange {
   std::optional<RegistryCredentials> credentials;  // none: the stored ones stay
   bool run_job_again = false;                      // even if its task spec stays the same
   bool to_earlier = false;                         // without a spec: to Service::earlier
+  bool stopped = false;                            // The service has no tasks afterwards.
+  std::optional<ServiceSpec> adapted_target{};     // A rollback goes here instead (kept_data.h).
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);
 Result<Command> set_run_state(const Store& store, std::string_view service, RunState state,
                               Draw draw);
 Result<Command> remove_service_once(const Store& store, const Request& request,
-                                    std::string_view service, Draw draw);
+                                    std::string_view service, Draw draw,
+                                    bool keeps_releases = false);
 
 // Whether it publishes ports on all nodes, and there is no network for that.
 bool needs_ingress(const Store& store, const Command& command);

@@ -156,7 +156,8 @@ class Dispatcher {
         board_(store),
         nat_(store),
         recovery_reports_(store),
-        recovery_waits_(store, std::move(summarize)) {}
+        summarize_(std::move(summarize)),
+        recovery_waits_(store, summarize_) {}
 
   // The server calls it before become_leader() and before every tick().
   void set_clock(Instant now, WallTime wall) { liveness_.set_clock(now, wall); }
@@ -445,6 +446,7 @@ class Dispatcher {
   HealthBoard board_;
   NatWatch nat_;
   RecoveryReports recovery_reports_;
+  const SummarizeContainer summarize_;
   RecoveryWaits recovery_waits_;
   std::vector<AddressCheck> address_checks_;
   Instant next_share_;

@@ -6,7 +6,9 @@
 #include "manager/control/slot_volumes.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/store/revocable.h"
+#include "model/project_data.h"
 #include "model/registry.h"
+#include "model/released_sentences.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
 
@@ -231,6 +233,9 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   }
   out.host_ports = ports_of(*service, PublishMode::kHost);
   control::add_slot_settings(store_, *service, out);
+  // An older manager could not store the reason that such a task reports.
+  out.may_recover = task.status.state < TaskState::kRunning && summarize_ &&
+                    may_recover(*service, summarize_) && store_.check_version(kConditionsVersion);
   return out;
 }
 

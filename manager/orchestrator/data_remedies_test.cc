@@ -24,7 +24,8 @@ TEST_F(DataRemediesTest, TheFirstStepFitsTheStateOfTheNode) {
   db_.task.placement.constraints = {"node.labels.disk!=old"};
   start(true);
   set_availability("h3", Availability::kDrain);
-  expect_advice("to keep its data, run `shoal node activate h3`");
+  expect_advice(
+      "to keep its data, run `shoal service move web h1`, or run `shoal node activate h3`");
   set_state("h3", NodeState::kDown);
   expect_advice("to keep its data, bring the node back and run `shoal node activate h3`");
   set_availability("h3", Availability::kActive);
@@ -34,7 +35,8 @@ TEST_F(DataRemediesTest, TheFirstStepFitsTheStateOfTheNode) {
   relabel.spec->labels["disk"] = "old";
   apply(relabel);
   set_state("h3", NodeState::kReady);
-  expect_advice("to keep its data, change the service or the node");
+  expect_advice(
+      "to keep its data, run `shoal service move web h1`, or change the service or the node");
   apply(RemoveNode{id_of<NodeId>("h3"), true});
   expect_advice("to keep its data, join the host again");
 }
@@ -45,7 +47,8 @@ TEST_F(DataRemediesTest, AnAmbiguousHostnameGivesWayToTheId) {
   twin.id = id_of<NodeId>("twin");
   apply(CreateNode{twin});
   set_availability("h3", Availability::kDrain);
-  expect_advice("to keep its data, run `shoal node activate " + id_of<NodeId>("h3").str() + "`");
+  expect_advice("to keep its data, run `shoal service move web h1`, or run `shoal node activate " +
+                id_of<NodeId>("h3").str() + "`");
 }
 
 TEST_F(DataRemediesTest, ATaskThatHasMovedIsToldHowToGetItsDataBack) {

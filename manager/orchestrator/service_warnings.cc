@@ -6,10 +6,12 @@
 #include "base/codec/shell_word.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/scheduler/scheduler.h"
+#include "model/data_ties.h"
 #include "model/generic_resources.h"
 #include "model/health_report.h"
 #include "model/network_protections.h"
 #include "model/node_conditions.h"
+#include "model/project_data.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
 
@@ -54,6 +56,29 @@ std::string steps_to_reopen(const Store& store, const Node& node) {
          node_argument(store, node) + "`";
 }
 
+// Returns the command that moves the slot's service off `from` with its data, or "" if none can.
+std::string move_command(const Store& store, const SlotHomes& homes, const Node& from) {
+  const ServiceSpec& spec = homes.service().spec;
+  const std::vector<std::string>& constraints = spec.task.placement.constraints;
+  const auto can_copy = [](const Node& node) {
+    return node.status.state == NodeState::kReady &&
+           node.description.state_version >= kReleasesVersion;
+  };
+  if (!can_copy(from) || !homes.is_movable() || !store.check_version(kReleasesVersion)) return "";
+  const Node* chosen = nullptr;
+  TaskSpec task = spec.task;
+  for (const Node* node : store.nodes()) {
+    if (node == &from || !can_copy(*node)) continue;
+    task.placement.constraints = repinned(constraints, *node);
+    if (Scheduler::excludes(*node, task)) continue;
+    const bool is_allowed = task.placement.constraints == constraints;
+    if (chosen == nullptr || is_allowed) chosen = node;
+    if (is_allowed) break;
+  }
+  if (chosen == nullptr) return "";
+  return "`shoal service move " + spec.name + " " + node_argument(store, *chosen) + "`";
+}
+
 std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, const Home& home) {
   const std::string release = homes.release_command({&home, 1});
   const Node* namesake = homes.rejoined(home);
@@ -66,10 +91,12 @@ std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, cons
            release;
   }
   if (steps.empty()) steps = "change the service or the node";
+  const bool is_own = node != nullptr && namesake == nullptr;
+  const std::string move = is_own ? move_command(store, homes, *node) : "";
+  steps = move.empty() ? steps + ", or copy the data and set the label shoal.data-nodes"
+                       : "run " + move + ", or " + steps;
   return "to keep its data, " + steps +
-         ", or copy the data and set the label shoal.data-nodes; as a last "
-         "resort, let the slot move without its data with " +
-         release;
+         "; as a last resort, let the slot move without its data with " + release;
 }
 
 }  // namespace
@@ -154,6 +181,20 @@ HealthWarning unreserved_warning(const Service& service, const GenericResources&
   return {"setting-ignored", cause,
           "add them to node-generic-resources on a node and run `" + command + name +
               "`, or deploy the service without them"};
+}
+
+std::optional<HealthWarning> recovering_task_warning(const Store& store, const Service& service) {
+  if (service.spec.replicas != 1 || !is_project_server(service.spec)) return std::nullopt;
+  for (const Task* task : store.tasks_of(service.id)) {
+    if (task->is_over() || task->status.reason != TaskReason::kRecovering) continue;
+    const std::string& name = service.spec.name;
+    return HealthWarning{
+        "task-recovering",
+        "task " + name + ".1 on node " + store.node_name(task->node_id) +
+            " is unhealthy, and keeps running because it may be recovering its data",
+        "follow it with `shoal service logs -f " + name + "`"};
+  }
+  return std::nullopt;
 }
 
 const Node* node_without_stable_slots(const Store& store) {

@@ -50,4 +50,7 @@ const Node* node_without_stable_slots(const Store& store);
 // Returns the hostname if a command takes it literally and finds only this node, or else the ID.
 std::string node_argument(const Store& store, const Node& node);
 
+// Returns a warning if a task is unhealthy, and is left to recover (model/project_data.h).
+std::optional<HealthWarning> recovering_task_warning(const Store& store, const Service& service);
+
 }  // namespace shoal::manager

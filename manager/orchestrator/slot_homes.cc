@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
+#include "base/codec/shell_word.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/store/stable_addresses.h"
+#include "model/data_ties.h"
+#include "model/placement/constraint.h"
 #include "model/project_data.h"
 #include "model/rules/rules.h"
 
@@ -154,6 +157,12 @@ std::vector<Home> SlotHomes::left_behind(uint32_t slot) const {
   return out;
 }
 
+bool SlotHomes::is_movable() const {
+  const bool is_pinned = !pin_in(service_.spec.task.placement.constraints).empty();
+  const bool has_data = has_volumes() || !container_.data_paths.empty();
+  return !container_.has_device && (is_pinned || (has_data && service_.spec.replicas == 1));
+}
+
 bool SlotHomes::has_remote_home() const {
   return std::ranges::any_of(homes_, [this](const auto& item) {
     const auto& [slot, homes] = item;
@@ -210,7 +219,19 @@ std::string SlotHomes::release_command(std::span<const Home> homes) const {
     }
   }
   if (has_recovery_token(store_, service_)) ids += "," + recovery_token(store_);
-  return "`shoal service update --label-add " + std::string(kReleaseLabel) + "=" + ids + " " +
+  std::string command = "`shoal service update ";
+  for (const std::string& text : service_.spec.task.placement.constraints) {
+    // The managers themselves replace the pin of a deployment (control/kept_data.h).
+    const bool is_own_pin = text.starts_with(kPinPrefix) && is_project_server(service_.spec);
+    if (homes.size() != 1 || is_own_pin || !names_one_node(text)) continue;
+    Node old{.id = homes.front().node};
+    old.description.hostname = homes.front().hostname;
+    const Node* const namesake = rejoined(homes.front());
+    const Constraint constraint = *Constraint::parse(text);
+    if (!constraint.allows(old) || (namesake != nullptr && constraint.allows(*namesake))) continue;
+    command += "--constraint-rm " + as_shell_word(text) + " ";
+  }
+  return command + "--label-add " + std::string(kReleaseLabel) + "=" + ids + " " +
          service_.spec.name + "`";
 }
 

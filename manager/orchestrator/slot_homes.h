@@ -45,10 +45,13 @@ class SlotHomes {
   SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
             const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize);
 
+  const Service& service() const { return service_; }
   bool stable() const { return stable_; }
   // Returns true if a slot waits for its home, and does not start elsewhere without its data.
   bool waits() const { return stable_ || stays_; }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
+  // Returns true if `shoal service move` can take all slots to another node.
+  bool is_movable() const;
   // By slot, and newest first.
   const std::map<uint32_t, std::vector<Home>>& all() const { return homes_; }
   std::span<const Home> of(uint32_t slot) const;

@@ -81,6 +81,8 @@ void WarningBoard::update(const Service& service, const SlotHomes& homes,
       homes.has_remote_home() || (older_nodes_ != 0 && has_log_settings(container));
   if (fresh || follows_tasks) standing->second = find_standing(service, homes, container);
   passing.insert(passing.begin(), standing->second.begin(), standing->second.end());
+  if (auto warning = recovering_task_warning(store_, service))
+    passing.push_back(*std::move(warning));
   if (follows_tasks) standing_.erase(standing);
 
   std::vector<HealthWarning>& shown = shown_[service.id];

@@ -320,6 +320,10 @@ Status Store::check_loaded(const Object& object) const {
       if (!store.slot_records_.contains({record.service, record.slot})) return ok_status();
       return does_not_fit("a slot of service " + printable(record.service) + " is stored twice");
     }
+    Status operator()(const ProjectHistory& history) const {
+      if (!store.histories_.contains(history.project)) return ok_status();
+      return does_not_fit("project " + printable(history.project) + " is stored twice");
+    }
     Status operator()(const TaskFile& file) const {
       const bool fits = file.superseded
                             ? !store.superseded_files_.contains({file.id, file.data_version})

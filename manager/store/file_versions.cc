@@ -132,6 +132,11 @@ std::set<FileVersion> pinned_versions(const Store& store) {
   const auto is_known = [&out](const FileUse& use) {
     return out.contains({use.file, use.data_version});
   };
+  for (const auto& [project, history] : store.histories()) {
+    for (const Release& release : history.releases) {
+      out.insert(release.files.begin(), release.files.end());
+    }
+  }
   for (const Service* service : store.services()) {
     add(service->spec.task);
     if (service->previous) add(service->previous->task);
@@ -157,7 +162,8 @@ bool may_release_pin(const Store& store, const Change& change) {
     return former != service->former.end() && former->second.files != service->spec.task.files;
   }
   return std::holds_alternative<Service>(change.object) ||
-         std::holds_alternative<TaskFile>(change.object);
+         std::holds_alternative<TaskFile>(change.object) ||
+         std::holds_alternative<ProjectHistory>(change.object);
 }
 
 }  // namespace shoal::manager

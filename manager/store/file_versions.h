@@ -47,7 +47,8 @@ UpdateService file_update_of(const Service& service);
 // The services, including jobs, whose spec pins other data than the newest of `file`. By name.
 std::vector<const Service*> users_of_other_data(const Store& store, const TaskFile& file);
 
-// The versions of all current and previous specs, and of the revisions that tasks still run.
+// The versions of all current and previous specs, of the revisions that tasks still run, and of the
+// projects' releases.
 std::set<FileVersion> pinned_versions(const Store& store);
 // Whether this committed change can have shrunk pinned_versions(), which reads every service.
 bool may_release_pin(const Store& store, const Change& change);

@@ -6,6 +6,7 @@
 #include "manager/store/earlier_spec.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/name_holder.h"
+#include "manager/store/release_records.h"
 #include "manager/store/store.h"
 #include "model/bound_port.h"
 #include "model/registry.h"
@@ -82,7 +83,7 @@ Result<Service> with_run_step(const Store& store, const Service& before, const U
 
 // Like a run, a stop or a start leaves the spec's version and the previous spec alone.
 Service with_run_state(const Store& store, Service service, RunState state, WallTime now) {
-  service.stopped = state == RunState::kStop;
+  service.stopped = state == RunState::kStop || state == RunState::kStopAndUpdate;
   if (service.stopped) {
     if (service.schedule) service.schedule->running = false;
     return service;
@@ -276,6 +277,7 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   made.ports = SHOAL_TRY(publish(op.spec, nullptr));
   made.created_at = made.updated_at = context.now;
   if (op.scheduled) made.schedule = {.through = context.now};
+  made.stopped = op.stopped;
   made.version = made.spec_version = context.index;
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(made, ingress_) : made, context, result));
@@ -301,7 +303,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     switched = with_run_state(*this, *before, op.run_state, context.now);
     switched.version = context.index;
     same_spec = Plan{switched, {{switched, false}}};
-    if (op.run_state != RunState::kStartAndUpdate) return same_spec;
+    if (op.run_state < RunState::kStartAndUpdate) return same_spec;
     before = &switched;
   }
   const std::string name = "service \"" + before->spec.name + "\"";
@@ -312,7 +314,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
         .because(ErrorReason::kOutOfSequence);
   }
   if (op.rollback) SHOAL_TRY(check_rollback_target(*before, op.to_earlier));
-  ServiceSpec spec = op.rollback ? *before->rollback_target(op.to_earlier) : op.spec;
+  ServiceSpec spec = op.rollback && !op.adapted ? *before->rollback_target(op.to_earlier) : op.spec;
   if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
   if (spec == before->spec && !op.new_revision && !op.automatic) {
     const auto& given = op.registry_credentials;
@@ -354,9 +356,43 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(after, ingress_) : after, context, result));
   plan_slots(op.slots, context, result);
+  if (auto forgotten = forget_replaced_secrets(*this, before->spec, spec, context.index)) {
+    result.changes.push_back(*std::move(forgotten));
+  }
   result.changes.push_back({after, false});
   result.answer = std::move(after);
   return result;
+}
+
+Result<Store::Plan> Store::plan(const RelocateServices& op, const Context& context) const {
+  Plan result;
+  plan_slots(op.slots, context, result);
+  for (const ServiceRelocation& wanted : op.services) {
+    const Service* before = service(wanted.id);
+    if (before == nullptr) return not_found("no such service: " + printable(wanted.id.str()));
+    SHOAL_TRY(
+        check_sequence(wanted.version, before->version, "service \"" + before->spec.name + "\""));
+    Service after = *before;
+    if (wanted.stopped != after.stopped) {
+      const RunState state = wanted.stopped ? RunState::kStop : RunState::kStart;
+      after = with_run_state(*this, std::move(after), state, context.now);
+    }
+    TaskSpec task = after.spec.task;
+    task.placement.constraints = wanted.constraints;
+    set_task(after, task, false);
+    after.spec.task = std::move(task);
+    after.spec.labels = wanted.labels;
+    SHOAL_TRY(check_service_spec(after.spec));
+    after.spec_version_before_files = 0;
+    after.version = after.spec_version = context.index;
+    result.changes.push_back({std::move(after), false});
+  }
+  return result;
+}
+
+Result<Store::Plan> Store::plan(const RecordRelease& op, const Context& context) const {
+  std::vector<Change> changes = SHOAL_TRY(record_release(*this, op, context.now, context.index));
+  return Plan{{}, std::move(changes)};
 }
 
 Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context) const {
@@ -380,6 +416,9 @@ Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context)
     going.revocable = false;
     going.version = context.index;
     result.changes.push_back({std::move(going), false});
+  }
+  if (auto ended = op.keeps_releases ? std::nullopt : end_releases(*this, *found)) {
+    result.changes.push_back(*std::move(ended));
   }
   result.changes.push_back({*found, true});
   remember_removal(context.request, NetworkId(op.id.str()), context.index, result.changes);

@@ -100,7 +100,7 @@ class Store {
   size_t object_count() const {
     return services_.size() + tasks_.size() + endpoints_.size() + nodes_.size() + networks_.size() +
            resting_.size() + handled_.size() + files_.size() + superseded_files_.size() +
-           slot_records_.size() + 1;
+           slot_records_.size() + histories_.size() + 1;
   }
 
   const Service* service(const ServiceId& id) const;
@@ -124,6 +124,7 @@ class Store {
   const SlotRecords& slot_records() const { return slot_records_; }  // by service name and slot
   std::vector<const SlotRecord*> slot_records_of(const std::string& service) const;
   const Service* service_named(const std::string& name) const;
+  const std::map<std::string, ProjectHistory>& histories() const { return histories_; }
   // The network by which published ports lead to tasks; null: there is none.
   const Network* ingress() const { return network(ingress_); }
 
@@ -238,6 +239,8 @@ class Store {
   Result<Plan> plan(const CreateService& op, const Context& context) const;
   Result<Plan> plan(const UpdateService& op, const Context& context) const;
   Result<Plan> plan(const RemoveService& op, const Context& context) const;
+  Result<Plan> plan(const RelocateServices& op, const Context& context) const;
+  Result<Plan> plan(const RecordRelease& op, const Context& context) const;
   Status check_networks(const ServiceSpec& spec) const;
   Result<std::vector<ServicePort>> publish(const ServiceSpec& spec, const Service* before) const;
   Status plan_vips(const Service& service, const Context& context, Plan& plan) const;
@@ -306,6 +309,7 @@ class Store {
   void put(const Task& task);
   void put(const TaskFile& file);
   void put(const SlotRecord& record);
+  void put(const ProjectHistory& history) { histories_[history.project] = history; }
   // These take the object that the store holds, and are fastest if it sorts after all others.
   void index_owners(const Endpoint& endpoint);
   void index_owners(const Task& task);
@@ -322,6 +326,7 @@ class Store {
   void erase(const Task& task);
   void erase(const TaskFile& file);
   void erase(const SlotRecord& record);
+  void erase(const ProjectHistory& history) { histories_.erase(history.project); }
 
   Status check_port_free(const ServicePort& port, const ServiceId& self) const;
   static Error does_not_fit(const std::string& what);
@@ -340,6 +345,7 @@ class Store {
   std::map<NodeId, Node> former_nodes_;
   std::map<TaskId, Task> tasks_;
   SlotRecords slot_records_;
+  std::map<std::string, ProjectHistory> histories_;  // by project
   std::map<TaskFileId, TaskFile> files_;
   std::map<std::pair<TaskFileId, uint64_t>, TaskFile> superseded_files_;  // by ID and data version
   // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.

@@ -6,6 +6,7 @@
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
+#include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -146,6 +147,7 @@ Result<Operation> read(const store::CreateService& message) {
   op.spec = SHOAL_TRY(from_wire(message.spec()));
   op.ingress_vip = message.ingress_vip();
   op.scheduled = message.scheduled();
+  op.stopped = message.stopped();
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   return Operation(std::move(op));
 }
@@ -156,7 +158,8 @@ Result<Operation> read(const store::UpdateService& message) {
   op.spec_version = message.spec_version();
   op.rollback = message.rollback();
   op.registry_credentials = SHOAL_TRY(credentials_in(message));
-  if (!op.rollback) op.spec = SHOAL_TRY(from_wire(message.spec()));
+  op.adapted = message.adapted();
+  if (!op.rollback || op.adapted) op.spec = SHOAL_TRY(from_wire(message.spec()));
   op.ingress_vip = message.ingress_vip();
   op.new_revision = message.new_revision();
   op.automatic = message.automatic();
@@ -166,7 +169,7 @@ Result<Operation> read(const store::UpdateService& message) {
     return invalid_argument("unknown step of a schedule");
   }
   op.schedule = static_cast<ScheduleStep>(message.schedule());
-  if (message.run_state() > static_cast<uint32_t>(RunState::kStartAndUpdate)) {
+  if (message.run_state() > static_cast<uint32_t>(RunState::kStopAndUpdate)) {
     return invalid_argument("unknown run state of a service");
   }
   op.run_state = static_cast<RunState>(message.run_state());
@@ -175,6 +178,19 @@ Result<Operation> read(const store::UpdateService& message) {
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   op.rollback_message =
       SHOAL_TRY(text(message.rollback_message(), "the rollback's message", kMaxText));
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::RelocateServices& message) {
+  RelocateServices op;
+  for (const store::RelocateServices::Service& service : message.services()) {
+    ServiceRelocation out{SHOAL_TRY(ServiceId::parse(service.id())), service.version()};
+    out.labels.insert(service.labels().begin(), service.labels().end());
+    out.constraints.assign(service.constraints().begin(), service.constraints().end());
+    out.stopped = service.stopped();
+    op.services.push_back(std::move(out));
+  }
+  op.slots = SHOAL_TRY(from_wire(message.slots()));
   return Operation(std::move(op));
 }
 
@@ -296,7 +312,12 @@ Result<Operation> operation_from_wire(const store::Command& message) {
     case store::Command::kUpdateService:
       return read(message.update_service());
     case store::Command::kRemoveService:
-      return Operation(RemoveService{SHOAL_TRY(ServiceId::parse(message.remove_service().id()))});
+      return Operation(RemoveService{SHOAL_TRY(ServiceId::parse(message.remove_service().id())),
+                                     message.remove_service().keeps_releases()});
+    case store::Command::kRelocateServices:
+      return read(message.relocate_services());
+    case store::Command::kRecordRelease:
+      return Operation(SHOAL_TRY(from_wire(message.record_release())));
     case store::Command::kChangeTasks:
       return read(message.change_tasks());
     case store::Command::kRecordSlots:

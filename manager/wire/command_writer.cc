@@ -5,6 +5,7 @@
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
+#include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -97,6 +98,7 @@ void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_ingress_vip(op.ingress_vip);
   *out.mutable_create_service()->mutable_slots() = to_wire(op.slots);
   out.mutable_create_service()->set_scheduled(op.scheduled);
+  out.mutable_create_service()->set_stopped(op.stopped);
 }
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
@@ -104,7 +106,8 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_spec_version(op.spec_version);
   message->set_rollback(op.rollback);
   put_credentials(op.registry_credentials, *message);
-  if (!op.rollback) *message->mutable_spec() = to_wire(op.spec);
+  message->set_adapted(op.adapted);
+  if (!op.rollback || op.adapted) *message->mutable_spec() = to_wire(op.spec);
   message->set_ingress_vip(op.ingress_vip);
   message->set_new_revision(op.new_revision);
   message->set_automatic(op.automatic);
@@ -119,6 +122,22 @@ void put(store::Command& out, const UpdateService& op) {
 }
 void put(store::Command& out, const RemoveService& op) {
   out.mutable_remove_service()->set_id(op.id.str());
+  out.mutable_remove_service()->set_keeps_releases(op.keeps_releases);
+}
+void put(store::Command& out, const RelocateServices& op) {
+  auto* message = out.mutable_relocate_services();
+  for (const ServiceRelocation& service : op.services) {
+    auto* added = message->add_services();
+    added->set_id(service.id.str());
+    added->set_version(service.version);
+    added->mutable_labels()->insert(service.labels.begin(), service.labels.end());
+    added->mutable_constraints()->Assign(service.constraints.begin(), service.constraints.end());
+    added->set_stopped(service.stopped);
+  }
+  *message->mutable_slots() = to_wire(op.slots);
+}
+void put(store::Command& out, const RecordRelease& op) {
+  *out.mutable_record_release() = to_wire(op);
 }
 void put(store::Command& out, const ChangeTasks& op) {
   auto* message = out.mutable_change_tasks();

@@ -6,6 +6,7 @@
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
+#include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -209,6 +210,9 @@ store::Object to_wire(const Object& object) {
         if constexpr (std::is_same_v<T, Task>) *out.mutable_task() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, TaskFile>) *out.mutable_file() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, SlotRecord>) *out.mutable_slot_record() = to_wire(value);
+        if constexpr (std::is_same_v<T, ProjectHistory>) {
+          *out.mutable_project_history() = wire::to_wire(value);
+        }
       },
       object);
   return out;
@@ -238,6 +242,8 @@ Result<Object> from_wire(const store::Object& object) {
       return Object(SHOAL_TRY(wire::from_wire(object.file())));
     case store::Object::kSlotRecord:
       return Object(SHOAL_TRY(from_wire(object.slot_record())));
+    case store::Object::kProjectHistory:
+      return Object(SHOAL_TRY(wire::from_wire(object.project_history())));
     case store::Object::OBJECT_NOT_SET:
       break;
   }

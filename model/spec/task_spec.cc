@@ -4,9 +4,11 @@
 
 #include "base/template/characters.h"
 #include "base/template/template.h"
+#include "model/data_ties.h"
 #include "model/port.h"
 #include "model/project_data.h"
 #include "model/settings/ignored_settings.h"
+#include "model/settings/service_spec.h"
 #include "model/settings/setting.h"
 #include "model/spec/container_rules.h"
 #include "model/spec/log_config.h"
@@ -212,14 +214,16 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;
+    const std::string path = bound_host_path(mount);
+    if (mount.read_only() && manager::is_data_path(path)) out.read_only_paths.insert(path);
     if (mount.type() == "tmpfs" || mount.read_only()) continue;
     // The options of a volume without a name can still lead to shared data, as with NFS.
     const bool anonymous = mount.source().empty() && mount.volume_options().empty();
     (anonymous ? out.has_anonymous_volume : out.has_writable_mount) = true;
-    const std::string path = bound_host_path(mount);
     if (manager::is_data_path(path)) out.data_paths.insert(path);
     if (mount.type() == "volume" || !out.data_paths.empty()) out.writes_data = true;
   }
+  out.has_device = !spec.devices().empty();
   if (spec.privileged() || !spec.devices().empty()) {
     out.has_bind_mounts = true;
     out.has_writable_mount = true;
@@ -239,6 +243,24 @@ std::string with_slot_settings(const std::string& container, const std::string& 
     if (std::ranges::count(existing_paths, mount.source()) != 0) mount.set_make_source(false);
   }
   return spec.SerializeAsString();
+}
+
+std::string with_data_of(const std::string& earlier, const std::string& current) {
+  containers::ContainerSpec spec;
+  containers::ContainerSpec present;
+  if (!spec.ParseFromString(earlier) || !present.ParseFromString(current)) return earlier;
+  const auto describe = [](const containers::Mount& mount) {
+    const bool lasts =
+        mount.type() == "volume" ? !mount.source().empty() : manager::is_data_path(mount.source());
+    return manager::MountPlace{mount.source(), mount.target(), lasts && !mount.read_only()};
+  };
+  const std::string unchanged = settings::deterministic_bytes(spec);
+  const std::vector<containers::Mount> mounts = manager::with_data_mounts<containers::Mount>(
+      {spec.mounts().begin(), spec.mounts().end()},
+      {present.mounts().begin(), present.mounts().end()}, describe);
+  spec.mutable_mounts()->Assign(mounts.begin(), mounts.end());
+  const std::string adapted = settings::deterministic_bytes(spec);
+  return adapted == unchanged ? earlier : adapted;
 }
 
 Status check_tasks_can_run(const manager::ServiceSpec& spec) {

@@ -46,4 +46,8 @@ Status check_tasks_can_run(const manager::ServiceSpec& spec);
 std::string with_slot_settings(const std::string& container, const std::string& hostname,
                                const std::vector<std::string>& existing_paths);
 
+// Takes two serialized container specs. Returns the earlier one with the writable volumes and binds
+// of the current one, as model/data_ties.h describes.
+std::string with_data_of(const std::string& earlier, const std::string& current);
+
 }  // namespace shoal

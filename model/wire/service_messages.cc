@@ -71,6 +71,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   for (const ServicePort& port : task.host_ports) *out.add_host_ports() = to_wire(port);
   out.set_stop(task.stop);
   out.set_wait(task.wait);
+  out.set_may_recover(task.may_recover);
   put_credentials(task.registry_credentials, out);
   return out;
 }
@@ -84,6 +85,7 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.host_ports = SHOAL_TRY(ports(task.host_ports()));
   out.stop = task.stop();
   out.wait = task.wait();
+  out.may_recover = task.may_recover();
   out.registry_credentials = SHOAL_TRY(credentials_in(task));
   return out;
 }

@@ -43,6 +43,7 @@ class NeededImagesCache {
     const std::vector<const manager::Service*> services = store.services();
     uint64_t newest = 0;
     for (const manager::Service* service : services) newest = std::max(newest, service->version);
+    for (const auto& each : store.histories()) newest = std::max(newest, each.second.version);
     const State state{store.cluster()->id, services.size(), newest};
     // Other changes can only end a need, by ending a task, so they may be seen later.
     const bool outdated = store.applied_index() != index_ && now > read_at_ + kEndedTasksDelay;

@@ -152,6 +152,12 @@ struct CommandText {
   std::string operator()(const manager::RecordSlots& op) const {
     return "record the nodes of " + std::to_string(op.slots.size()) + " slots";
   }
+  std::string operator()(const manager::RecordRelease& op) const {
+    return "record release " + std::to_string(op.release.number) + " of project " + op.project;
+  }
+  std::string operator()(const manager::RelocateServices& op) const {
+    return "relocate " + std::to_string(op.services.size()) + " services";
+  }
   std::string operator()(const manager::RecoverNode& op) const {
     return "report of node " + op.id.str() + " after a recovery";
   }
@@ -233,6 +239,10 @@ struct ObjectName {
     return {"tasks", task.id.str() + " of service " + task.service_id.str() + ", " +
                          std::string(manager::name_of(task.status.state)) +
                          (task.node_id.empty() ? "" : " on node " + task.node_id.str())};
+  }
+  std::pair<std::string, std::string> operator()(const manager::ProjectHistory& history) const {
+    return {"projects",
+            history.project + ", " + std::to_string(history.releases.size()) + " releases"};
   }
   std::pair<std::string, std::string> operator()(const manager::SlotRecord& record) const {
     std::string text = record.service + "." + std::to_string(record.slot);

@@ -45,6 +45,9 @@
   SHOAL_CLUSTER_RPC(X, UpdateService, kWrite) \
   SHOAL_CLUSTER_RPC(X, RemoveService, kWrite) \
   SHOAL_CLUSTER_RPC(X, RebalanceServices, kWrite) \
+  SHOAL_CLUSTER_RPC(X, MoveService, kWrite) \
+  SHOAL_CLUSTER_RPC(X, GetReleases, kRead) \
+  SHOAL_CLUSTER_RPC(X, RecordRelease, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListServices, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectService, kRead) \
   SHOAL_CLUSTER_RPC(X, ListTasks, kRead) \

@@ -65,6 +65,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.disposal = task.task.desired == TaskState::kRemove ? Kind::kRemove : Kind::kKeepVolumes;
   held.wanted = task.task.desired <= TaskState::kRunning;
   held.held_back = task.task.desired == TaskState::kReady || task.wait;
+  held.may_recover = task.may_recover;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
   // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
@@ -400,7 +401,14 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     return;
   }
   if (held.may_stop || held.fault) return step(id, held, Kind::kStop);
-  if (held.container->health == Health::kUnhealthy) return stop_unhealthy(id, held, at);
+  if (held.container->health == Health::kUnhealthy) {
+    if (!held.may_recover || held.status.state >= TaskState::kRunning) {
+      return stop_unhealthy(id, held, at);
+    }
+    const std::string why = "unhealthy: health check has never passed" +
+                            held.container->failed_check + ": the task is left to recover";
+    return become(id, held, TaskState::kStarting, why, at, TaskReason::kRecovering);
+  }
   if (held.lost) return doubt(id, held, at);
   const bool starts = held.container->health == Health::kStarting;
   if (!starts) return become(id, held, TaskState::kRunning, "", at);

@@ -20,6 +20,7 @@
 //     session too. A state that is soon left is not told at all.
 //   - A task is reported as over only when its container has exited, because the managers then
 //     start its replacement. An unhealthy one is reported as stopping first (task_conditions.h).
+//   - A task that may recover is not stopped as unhealthy before it has been healthy once.
 //   - A task does not start while an outgoing container of its slot runs on this node, or one with
 //     mounts that the managers do not know, as after a restore.
 //   - A start that would open storage twice (writer_rules.h) is repeated, and the task says why.
@@ -168,6 +169,7 @@ class TaskCore {
     bool wanted = false;
     bool held_back = false;  // Its desired state is ready, so it must not start yet.
     bool may_stop = false;
+    bool may_recover = false;  // as in AssignedTask
     Instant stop_at{INT64_MIN};
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.

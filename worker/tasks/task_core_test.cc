@@ -287,6 +287,21 @@ TEST_F(TaskCoreTest, TheUnhealthyIsToldFirstAndStopped) {
   EXPECT_EQ(ended[0].status.at, failed_at);
 }
 
+TEST_F(TaskCoreTest, ATaskThatMayRecoverIsStoppedOnlyAfterItWasHealthy) {
+  AssignedTask server = task('a', TaskState::kStarting);
+  server.may_recover = true;
+  assign({server});
+  look({{id_of('a'), {"a", State::kRuns, Health::kUnhealthy}}});
+  EXPECT_THAT(core_.take_steps(), IsEmpty());
+  const auto reports = told();
+  ASSERT_EQ(reports.size(), 1U);
+  EXPECT_EQ(reports[0].status.reason, manager::TaskReason::kRecovering);
+  change('a', State::kRuns, Health::kHealthy);
+  EXPECT_EQ(state(), TaskState::kRunning);
+  change('a', State::kRuns, Health::kUnhealthy);
+  take(Kind::kStop);
+}
+
 TEST_F(TaskCoreTest, ARestartedDaemonGoesOnStoppingAnUnhealthyTask) {
   AssignedTask sick = task('a', TaskState::kRunning);
   sick.task.status.exit_code = manager::kStoppingExitCode;

@@ -131,6 +131,7 @@ Status create_service(Exchange& exchange) {
   control::CreateServiceRequest request;
   *request.mutable_spec() = spec_to_create(std::move(sent.translated));
   SHOAL_TRY(complete_request(exchange, sent, request));
+  request.set_stopped(exchange.query_bool("shoal-stopped"));
   const std::string name = request.spec().name();
   const auto created = exchange.call(rpc::kCreateService, std::move(request));
   if (!created && created.error().reason == ErrorReason::kNameInUse) {
@@ -154,6 +155,7 @@ Status update_service(Exchange& exchange) {
   request.set_spec_version(version);
   request.set_rollback(exchange.query("rollback") == "previous");
   request.set_run_job_again(true);
+  request.set_stopped(exchange.query_bool("shoal-stopped"));
   SentSpec sent;
   if (!request.rollback()) {
     sent = SHOAL_TRY(read_sent_spec(exchange, &stored.spec()));
@@ -178,6 +180,7 @@ Status update_service(Exchange& exchange) {
 Status remove_service(Exchange& exchange) {
   control::RemoveServiceRequest request;
   request.set_service(SHOAL_TRY(find_service(exchange)).service().service().id());
+  request.set_keep_releases(exchange.query_bool("shoal-keep-releases"));
   SHOAL_TRY(exchange.call(rpc::kRemoveService, std::move(request)));
   return exchange.respond(200);
 }
