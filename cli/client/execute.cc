@@ -14,6 +14,7 @@
 #include "base/types/time.h"
 #include "cli/client/cluster/backup_file.h"
 #include "cli/client/cluster/ca_command.h"
+#include "cli/client/cluster/cluster_update.h"
 #include "cli/client/cluster/node_commands.h"
 #include "cli/client/cluster/raft_view.h"
 #include "cli/client/containers/container_commands.h"
@@ -31,6 +32,7 @@
 #include "cli/client/terminal/columns.h"
 #include "cli/compose/command.h"
 #include "cli/deploy/command.h"
+#include "cli/deploy/project_command.h"
 #include "cli/diagnose/commands.h"
 #include "cli/migrate/command.h"
 #include "cli/render/render.h"
@@ -97,34 +99,9 @@ class Executor {
   }
 
   Status operator()(const UpdateCommand& command) {
-    if (command.heartbeat_ms != 0) {
-      control::UpdateClusterRequest heartbeat;
-      heartbeat.add_fields("dispatcher_heartbeat");
-      heartbeat.set_dispatcher_heartbeat_ms(command.heartbeat_ms);
-      SHOAL_TRY(client_.call(kUpdateCluster, heartbeat));
-    }
-    if (command.cert_grace_seconds) {
-      control::UpdateClusterRequest grace;
-      grace.add_fields("cert_grace");
-      grace.set_cert_grace_seconds(*command.cert_grace_seconds);
-      SHOAL_TRY(client_.call(kUpdateCluster, grace));
-    }
-    if (command.eviction_hold_seconds) {
-      control::UpdateClusterRequest hold;
-      hold.add_fields("eviction_hold");
-      hold.set_eviction_hold_seconds(*command.eviction_hold_seconds);
-      SHOAL_TRY(client_.call(kUpdateCluster, hold));
-    }
-    if (!command.autolock) {
-      out_ += "Cluster updated.\n";
-      return ok_status();
-    }
-    control::UpdateClusterRequest request;
-    request.add_fields("autolock");
-    request.set_autolock(*command.autolock);
-    const auto response = SHOAL_TRY(client_.call(kUpdateCluster, request));
+    const std::string unlock_key = SHOAL_TRY(update_cluster(client_, command));
     out_ += "Cluster updated.\n";
-    if (!response.unlock_key().empty()) out_ += unlock_help(response.unlock_key());
+    if (!unlock_key.empty()) out_ += unlock_help(unlock_key);
     return ok_status();
   }
 
@@ -405,6 +382,9 @@ class Executor {
         command);
   }
   Status operator()(const DeployCommand& command) { return deploy::execute(client_, command); }
+  Status operator()(const ProjectCommand& command) {
+    return deploy::execute(client_, output_, command, out_);
+  }
   Status operator()(const PortForwardCommand& command) { return forward_port(client_, command); }
   Status operator()(const MigrateCommand& command) {
     return migrate::execute_migration(client_, output_, command, out_, code_);

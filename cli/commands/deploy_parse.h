@@ -1,4 +1,4 @@
-// Declares `shoal deploy`.
+// Declares `shoal deploy` and `shoal project`.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,18 @@ struct DeployCommand {
   uint32_t wait_seconds = 0;  // 0: as long as each service's settings call for
 };
 
+struct ProjectCommand {
+  bool rolls_back = false;  // Otherwise it lists the releases.
+  std::string project;      // empty: that of the working directory
+  uint32_t release = 0;     // 0: the last good one before the live one
+  bool old_secrets = false;
+  // These three are as in DeployCommand.
+  bool dry_run = false;
+  bool yes = false;
+  uint32_t wait_seconds = 0;
+};
+
 void add_deploy_command(CLI::App& root, Invocation& invocation);
+void add_project_commands(CLI::App& root, Invocation& invocation);
 
 }  // namespace shoal::cli

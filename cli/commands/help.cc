@@ -12,7 +12,8 @@ using HelpRow = std::pair<std::string_view, std::string_view>;
 constexpr HelpRow kHelpGroups[] = {
     {"Common", "init join deploy status doctor why port-forward ui run ps logs exec"},
     {"Management",
-     "config container endpoint image network node secret service stack swarm system volume"},
+     "config container endpoint image network node project secret service stack swarm system "
+     "volume"},
     {"Cluster", "backup ca join-token leave migrate raft restore unlock unlock-key update"},
     {"Container",
      "attach commit compose cp create detach inspect kill pause port rename restart rm start stats "
@@ -41,6 +42,9 @@ constexpr HelpRow kHelpExamples[] = {
     {"network create", "-d overlay --opt encrypted backend"},
     {"node update", "--label-add disk=ssd h2"},
     {"secret create", "db_password password.txt"},
+    {"project history", "-p shop"},
+    {"project rollback", "-p shop 4"},
+    {"service move", "shop_db h2"},
     {"service create", "--name web --replicas 3 -p 8080:80 nginx"},
     {"service create", "--mode replicated-job -l shoal.schedule=@daily busybox date"},
     {"service update", "--image nginx:1.27 web"},

@@ -179,15 +179,17 @@ struct PortForwardCommand {
   uint16_t port = 0;
 };
 
-using Command = std::variant<
-    InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand, LeaveCommand,
-    JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand, NodeRoleCommand,
-    NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand, NetworkListCommand,
-    NetworkPruneCommand, NetworkConnectCommand, NetworkInspectCommand, NetworkRemoveCommand,
-    AttachCommand, DetachCommand, EndpointListCommand, EndpointInspectCommand, RaftStatusCommand,
-    RaftYieldCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
-    ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand, StorageCommand,
-    SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand, DeployCommand, PortForwardCommand>;
+using Command =
+    std::variant<InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand,
+                 LeaveCommand, JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand,
+                 NodeRoleCommand, NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand,
+                 NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
+                 NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
+                 EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
+                 BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
+                 ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand,
+                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand,
+                 DeployCommand, PortForwardCommand, ProjectCommand>;
 
 struct Invocation {
   std::string socket;

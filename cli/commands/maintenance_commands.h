@@ -19,8 +19,13 @@ struct ServiceRebalanceCommand {
   bool dry_run = false;
   bool detach = false;
 };
+struct ServiceMoveCommand {
+  std::string service;
+  std::string node;
+  bool dry_run = false;
+};
 
-using MaintenanceCommand =
-    std::variant<NodeDrainCommand, NodeActivateCommand, ServiceRebalanceCommand>;
+using MaintenanceCommand = std::variant<NodeDrainCommand, NodeActivateCommand,
+                                        ServiceRebalanceCommand, ServiceMoveCommand>;
 
 }  // namespace shoal::cli

@@ -25,6 +25,13 @@ void add_maintenance_commands(CLI::App& service, CLI::App& node, Output& output,
       ->add_option("NODE", activated->node, "Node ID, hostname or 'self'")
       ->required();
 
+  const auto moved = std::make_shared<ServiceMoveCommand>();
+  CLI::App* move = add(service, "move", "Move a service to another node with its data", moved);
+  move->add_option("SERVICE", moved->service, "Service name or ID")->required();
+  move->add_option("NODE", moved->node, "Node ID or hostname")->required();
+  move->add_flag("--dry-run", moved->dry_run, "Show what would move, and change nothing")
+      ->check(boolean_value());
+
   const auto balanced = std::make_shared<ServiceRebalanceCommand>();
   CLI::App* rebalance =
       add(service, "rebalance", "Move the fewest tasks to spread services evenly", balanced);

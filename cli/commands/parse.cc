@@ -125,6 +125,7 @@ class Parser : CommandBuilder {
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();
     add_deploy_command(app_, invocation_);
+    add_project_commands(app_, invocation_);
     add_port_forward_command(app_, invocation_);
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);

@@ -6,8 +6,11 @@
 
 #include "cli/client/services/service_exec.h"
 #include "cli/client/system/docker_client.h"
+#include "cli/compose/goal_wait.h"
 #include "cli/compose/project_files.h"
 #include "cli/compose/verbs.h"
+#include "cli/deploy/plan/release_report.h"
+#include "cli/deploy/release_log.h"
 #include "cli/render/render.h"
 #include "model/container/project.h"
 #include "model/settings/container_values.h"
@@ -52,7 +55,16 @@ Status list_replicas(const Context& context, const Names& keys, std::string& out
                                        {"SERVICE", "{{.Service}}"},    {"NODE", "{{.Node}}"},
                                        {"CREATED", "{{.RunningFor}}"}, {"STATUS", "{{.Status}}"},
                                        {"PORTS", "{{.Ports}}"}};
-  out += SHOAL_TRY(render_list(format, columns, rows));
+  const bool is_default = format.empty() && !arguments.is_on("no-trunc");
+  out += SHOAL_TRY(is_default ? render_with_notes(columns, rows, "Status")
+                              : render_list(format, columns, rows));
+  manager::ProjectCode running;
+  for (const auto& [key, seen] : context.deployment.services) {
+    const services::ServiceSpec& spec = seen.state.service().spec();
+    running[spec.name()] = deploy::code_of(spec);
+  }
+  const std::string mix = deploy::describe_mix(context.deployment.history, running);
+  if (format.empty() && !mix.empty()) out += "\n" + mix;
   return ok_status();
 }
 
@@ -84,9 +96,9 @@ Status exec_in_replica(const Context& context, int& code) {
   return ok_status();
 }
 
-class ProjectCommand {
+class DeployedCommand {
  public:
-  ProjectCommand(Client& client, const Arguments& own)
+  DeployedCommand(Client& client, const Arguments& own)
       : client_(client),
         own_(own),
         verb_(own.operands[0]),
@@ -122,6 +134,11 @@ class ProjectCommand {
     }
     if (!managers_ && verb_ != "run") return managers_.error().wrap(subject);
     if (managers_ && (verb_ == "ps" || verb_ == "run")) SHOAL_TRY(read_tasks());
+    if (managers_ && verb_ != "exec" && verb_ != "logs" && verb_ != "stop") {
+      deployment_.history =
+          SHOAL_TRY(deploy::read_history(client_, name)).value_or(manager::ProjectHistory());
+    }
+    if (managers_ && verb_ == "run") SHOAL_TRY(read_homes());
     const Context context{client_, *fleet_, *cluster_, deployment_, arguments_};
     if (verb_ == "run") return files_ ? run_one_off(context, own_, words_) : files_;
     if (verb_ == "exec") return exec_in_replica(context, code);
@@ -209,6 +226,18 @@ class ProjectCommand {
     return ok_status();
   }
 
+  Status read_homes() {
+    control::ListServicesRequest request;
+    request.set_locate_project(deployment_.project.name);
+    const auto records = SHOAL_TRY(client_.call(kListServices, request));
+    deployment_.homes.assign(records.homes().begin(), records.homes().end());
+    const auto nodes = SHOAL_TRY(client_.call(kListNodes, control::ListNodesRequest()));
+    for (const common::Node& node : nodes.nodes()) {
+      deployment_.hostnames[node.id()] = node.description().hostname();
+    }
+    return ok_status();
+  }
+
   Client& client_;
   const Arguments& own_;
   const std::string verb_;
@@ -228,7 +257,7 @@ Status execute(Client& client, const DockerCommand& command, std::string& out, i
   const Result<Arguments> own = parse_arguments("", command.arguments);
   if (own && !own->is_on("help") && !own->operands.empty() &&
       !belongs_to_compose(own->operands[0])) {
-    ProjectCommand deployed(client, *own);
+    DeployedCommand deployed(client, *own);
     if (SHOAL_TRY(deployed.find_deployment())) return deployed.run(out, code);
   }
   return run_docker_client(command, client.socket());

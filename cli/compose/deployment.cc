@@ -35,6 +35,10 @@ void describe_state(const ListedTask& task, bool replaced, bool checked, WallTim
   if (state == TaskState::kRunning) {
     return set("running", "Up " + age + (checked ? " (healthy)" : ""), checked ? "healthy" : "");
   }
+  if (state == TaskState::kStarting &&
+      manager::wire::reason_of(status) == manager::TaskReason::kRecovering) {
+    return set("running", "Up " + age + " (unhealthy)", "unhealthy");
+  }
   if (state == TaskState::kStarting && !waits_for_storage(task)) {
     return set("running", "Up " + age + " (health: starting)", "starting");
   }

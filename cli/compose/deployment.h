@@ -7,6 +7,7 @@
 #include "cli/compose/arguments.h"
 #include "cli/deploy/plan/facts.h"
 #include "model/project_services.h"
+#include "model/releases.h"
 #include "model/services.h"
 
 namespace shoal::cli::compose {
@@ -30,11 +31,14 @@ inline constexpr char kOneOffLabel[] = "com.docker.compose.oneoff";
 
 struct Deployment {
   deploy::Project project;  // Its model is null if Compose cannot read the files.
-  std::map<std::string, Observation> services;  // by their keys in the file
-  std::string self;                             // this node's ID
-  Names down_nodes;                             // IDs
-  Value::Array containers;                      // that `compose up` runs on this node
-  Value::Array task_containers;                 // on this node
+  std::map<std::string, Observation> services;     // by their keys in the file
+  std::string self;                                // this node's ID
+  Names down_nodes;                                // IDs
+  Value::Array containers;                         // that `compose up` runs on this node
+  Value::Array task_containers;                    // on this node
+  manager::ProjectHistory history{};               // It is empty if the managers keep none.
+  std::vector<services::SlotHome> homes{};         // Only `run` reads these two.
+  std::map<std::string, std::string> hostnames{};  // by node ID
 
   // No keys stand for all services.
   Result<Names> select(const Words& keys) const;

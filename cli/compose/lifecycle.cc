@@ -4,30 +4,19 @@
 
 #include "api/view/service_view.h"
 #include "cli/client/terminal/interruption.h"
-#include "cli/compose/progress.h"
+#include "cli/compose/goal_wait.h"
+#include "cli/compose/live_jobs.h"
 #include "cli/compose/verbs.h"
 
 namespace shoal::cli::compose {
 namespace {
 
-using namespace std::chrono_literals;
 using Goals = std::map<std::string, Goal>;
 
-constexpr uint32_t kDefaultGraceSeconds = 10;
-// Draining a task's connections takes up to a minute before its grace period begins.
-constexpr Duration kStopMargin = 2min;
-constexpr Duration kStartLimit = 10min;
-constexpr Duration kJobLimit = 1h;
-constexpr Duration kElectionLimit = 1min;
 constexpr char kInterrupted[] = "Some services may be left out or stopped: run the command again.";
 
 const services::Service& service_of(const Context& context, const std::string& key) {
   return context.deployment.services.at(key).state.service();
-}
-
-int64_t grace_seconds(const services::Service& service) {
-  const containers::ContainerSpec container = readable_container(service.spec().task());
-  return container.has_stop_timeout() ? int64_t{container.stop_timeout()} : kDefaultGraceSeconds;
 }
 
 // A task's grace period is fixed. It may be longer than the user has asked for, but not shorter.
@@ -59,28 +48,6 @@ Status request_state(Client& client, const services::Service& service, bool stop
       "the leader runs an older shoald: upgrade all managers, or use `shoal service scale`");
 }
 
-Status await_goal(const Context& context, const services::Service& service, Goal goal,
-                  Instant began) {
-  Duration limit = std::chrono::seconds(SHOAL_TRY(context.arguments.number("wait-timeout")));
-  if (limit == Duration()) limit = goal == Goal::kCompleted ? kJobLimit : kStartLimit;
-  if (goal == Goal::kStopped) limit = kStopMargin + std::chrono::seconds(grace_seconds(service));
-  deploy::Cluster& cluster = context.cluster;
-  for (Instant answered = cluster.now();; cluster.pause()) {
-    const Result<Observation> seen = cluster.observe(service.id());
-    const Result<Names> down = seen ? read_down_nodes(context.client) : Result<Names>(seen.error());
-    if (!down) {
-      if (down.error().code == ErrorClass::kNotFound || cluster.now() - answered > kElectionLimit)
-        return down.error();
-      continue;
-    }
-    answered = cluster.now();
-    if (SHOAL_TRY(has_reached(goal, *seen, *down, answered - began))) return ok_status();
-    if (answered - began <= limit) continue;
-    return deadline_exceeded(joined({"it is not done after ", std::to_string(limit / 1s),
-                                     " seconds: see `shoal compose ps` and `shoal doctor`"}));
-  }
-}
-
 // Changes the services concurrently, and adds those that fail to `failed`.
 void reach(const Context& context, const Goals& goals, std::map<std::string, Error>& failed) {
   const bool dry_run = context.arguments.is_on("dry-run");
@@ -93,9 +60,14 @@ void reach(const Context& context, const Goals& goals, std::map<std::string, Err
       results.emplace(key, request_state(context.client, service_of(context, key), stop));
   }
   const Instant began = context.cluster.now();
+  const Result<uint32_t> seconds = context.arguments.number("wait-timeout");
+  const Duration limit = std::chrono::seconds(seconds ? *seconds : 0);
   for (auto& [key, result] : results) {
     const bool stop = goals.at(key) == Goal::kStopped;
-    if (result) result = await_goal(context, service_of(context, key), goals.at(key), began);
+    if (result) {
+      result = await_goal(context.client, context.cluster, service_of(context, key).id(),
+                          goals.at(key), began, limit);
+    }
     if (result) {
       std::cerr << " Service " << key << (stop ? " Stopped\n" : " Started\n");
     } else {
@@ -133,6 +105,14 @@ Status start_in_order(const Context& context, const Names& keys, const Names& de
         std::cerr << " Service " << key << " Skipped, because a dependency has failed\n";
         continue;
       }
+      if (const std::string other = dependent_that_left(deployment, key); !other.empty()) {
+        const std::string why = joined({"it belongs to a release that ", other, " has left"});
+        std::cerr << " Service " << key << " Skipped, because " << why << "\n";
+        if (std::ranges::count(context.arguments.operands, key) == 0) continue;
+        failed.emplace(key, conflict(joined({"job ", key, " was not run, because ", why,
+                                             ": see `shoal compose ps`"})));
+        continue;
+      }
       ready.insert(key);
       goals[key] = std::max(least, goal_for(deployment, key, dependents));
     }
@@ -144,15 +124,6 @@ Status start_in_order(const Context& context, const Names& keys, const Names& de
 }
 
 }  // namespace
-
-Result<Names> read_down_nodes(Client& client) {
-  const auto list = SHOAL_TRY(client.call(kListNodes, control::ListNodesRequest()));
-  Names down;
-  for (const common::Node& node : list.nodes()) {
-    if (node.status().state() == common::NODE_STATE_DOWN) down.insert(node.id());
-  }
-  return down;
-}
 
 Status stop_services(const Context& context, const Names& keys) {
   SHOAL_TRY(check_timeout(context, keys));

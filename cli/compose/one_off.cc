@@ -1,6 +1,11 @@
 #include "cli/compose/one_off.h"
 
+#include <algorithm>
+
 #include "api/view/service_view.h"
+#include "model/data_ties.h"
+#include "model/registry.h"
+#include "model/settings/service_codecs.h"
 #include "model/settings/service_labels.h"
 #include "model/spec/mount_rules.h"
 
@@ -70,6 +75,22 @@ Status check_companions(const Deployment& deployment, const Arguments& run) {
   return ok_status();
 }
 
+// Returns the entry of Locations for a replica. A move takes the data away from its last task.
+std::string location_of(const Deployment& deployment, const services::ServiceSpec& spec,
+                        const control::ListedTask& last) {
+  const auto& constraints = spec.task().placement().constraints();
+  std::string node = manager::pin_in({constraints.begin(), constraints.end()});
+  const auto home = std::ranges::find_if(deployment.homes, [&](const services::SlotHome& each) {
+    return each.service() == spec.name() && each.slot() == last.task().slot();
+  });
+  if (home != deployment.homes.end()) node = home->node_id();
+  const auto name = deployment.hostnames.find(node);
+  if (has_process(last) || name == deployment.hostnames.end()) {
+    return last.task().node_id() == deployment.self ? "" : last.node();
+  }
+  return node == deployment.self ? "" : name->second;
+}
+
 }  // namespace
 
 Locations locations_of_tasks(const Deployment& deployment) {
@@ -85,8 +106,7 @@ Locations locations_of_tasks(const Deployment& deployment) {
         const bool has_data = mount.type() == "volume" || (!mount.read_only() && !shared_binds &&
                                                            manager::is_data_path(mount.source()));
         if (task == nullptr || !has_data || mount.source().empty()) continue;
-        locations[mount.source()].insert(task->task().node_id() == deployment.self ? ""
-                                                                                   : task->node());
+        locations[mount.source()].insert(location_of(deployment, spec, *task));
       }
     }
   }
@@ -108,6 +128,23 @@ Names storage_of_run(const deploy::Project& project, const Arguments& run) {
   }
   storage.erase("");
   return storage;
+}
+
+std::string live_image(const Deployment& deployment, const std::string& key) {
+  const auto image_of = [](const Observation& seen) {
+    const services::TaskSpec& task = seen.state.service().spec().task();
+    return manager::pinned_image(task.image(), task.image_digest());
+  };
+  const auto own = deployment.services.find(key);
+  if (own != deployment.services.end()) return image_of(own->second);
+  // A tool of a disabled profile often has the image of the application.
+  for (const auto& [other, seen] : deployment.services) {
+    const bool is_server = !settings::is_job(seen.state.service().spec());
+    if (is_server && deployment.project.image_of(other) == deployment.project.image_of(key)) {
+      return image_of(seen);
+    }
+  }
+  return "";
 }
 
 Result<Value> one_off_model(const Deployment& deployment, const Arguments& run,

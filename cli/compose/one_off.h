@@ -17,6 +17,10 @@ Locations locations_of_tasks(const Deployment& deployment);
 // Returns the local volumes and the paths that `compose run` would mount.
 Names storage_of_run(const deploy::Project& project, const Arguments& run);
 
+// Returns the pinned image of the deployed service, or of a deployed server whose image has the
+// same name in the files. It returns "" if there is none.
+std::string live_image(const Deployment& deployment, const std::string& key);
+
 // Refuses a run whose data is elsewhere. `networks` has the names of those that exist.
 Result<Value> one_off_model(const Deployment& deployment, const Arguments& run,
                             const Locations& locations, const Names& networks);

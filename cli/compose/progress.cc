@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "api/view/service_view.h"
+#include "model/task_conditions.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::cli::compose {
 namespace {
@@ -35,6 +37,10 @@ Result<bool> task_has_reached(Goal goal, const ListedTask& task, Duration waited
   if (state == TaskState::kComplete) return true;
   if (state == TaskState::kRunning) return goal != Goal::kCompleted;
   if (goal == Goal::kStarted && status.exit_code() > 0) return true;
+  const bool recovers = manager::wire::reason_of(status) == manager::TaskReason::kRecovering;
+  if (recovers && goal != Goal::kStarted) {
+    return conflict(joined({"task ", task_name(task), " is ", status.message()}));
+  }
   const bool blocked = state == TaskState::kPending || waits_for_storage(task);
   if (state > TaskState::kRunning || (blocked && waited > kPlacementTimeout)) {
     return conflict(joined({"task ", task_name(task), " is in the state ",

@@ -107,6 +107,41 @@ Result<Value> checked_model(const Context& context) {
   return one_off_model(context.deployment, run, locations, networks);
 }
 
+// Returns the image's ID on this node, or "".
+Result<std::string> local_image_id(const Context& context, const std::string& image) {
+  const auto found =
+      SHOAL_TRY(context.fleet.shoal().find("/images/" + migrate::url_text(image) + "/json"));
+  return found ? text_at(*found, "Id") : "";
+}
+
+// The files' image may be that of a release which was given up.
+Status use_live_image(const Context& context, const std::string& key, Value& model) {
+  const Deployment& deployment = context.deployment;
+  const std::string named = deployment.project.image_of(key);
+  const auto warn = [&](const std::string& why) {
+    std::cerr << "WARNING: " << key << " runs " << named
+              << " from the files, which may not be the live image, because " << why << "\n";
+    return ok_status();
+  };
+  if (deployment.services.empty()) return warn("only a manager knows the live one");
+  const std::string live = live_image(deployment, key);
+  if (live.empty()) return ok_status();
+  if (context.arguments.is_on("build")) return warn("--build is set");
+  if (context.arguments.last("pull") == "always") return warn("--pull is set");
+  const std::string id = SHOAL_TRY(local_image_id(context, live));
+  if (id.empty() && live.starts_with("sha256:")) return warn("this node lacks the live one");
+  if (id.empty() || id != SHOAL_TRY(local_image_id(context, named))) {
+    std::cerr << " Service " << key << " Using its live image instead of " << named << "\n";
+  }
+  Value service = *at(model, "services").find(key);
+  for (const char* member : {"build", "pull_policy", "pull_refresh_after"}) {
+    migrate::drop_entry(service, "", member);
+  }
+  put(service, "image", id.empty() ? live : id);
+  put_entry(model, "services", key, std::move(service));
+  return ok_status();
+}
+
 Status start_dependencies(const Context& context, const std::string& key) {
   const Names dependents = context.deployment.with_dependencies({key});
   Names idle = dependents;
@@ -124,8 +159,9 @@ Status start_dependencies(const Context& context, const std::string& key) {
 Status run_one_off(const Context& context, const Arguments& own, const Words& words) {
   if (context.arguments.operands.empty()) return invalid_argument("`compose run` needs a service");
   const std::string& key = context.arguments.operands[0];
-  const Result<Value> model = checked_model(context);
+  Result<Value> model = checked_model(context);
   if (!model) return model.error().wrap("cannot run " + key + " here");
+  SHOAL_TRY(use_live_image(context, key, *model));
   if (!context.arguments.is_on("no-deps")) SHOAL_TRY(start_dependencies(context, key));
 
   std::string text;  // Compose substitutes variables again.

@@ -21,7 +21,6 @@ Status stop_services(const Context& context, const Names& keys);
 Status restart_services(const Context& context, const Names& keys);
 // Each service must meet the conditions with which `dependents` depend on it.
 Status start_services(const Context& context, const Names& keys, const Names& dependents);
-Result<Names> read_down_nodes(Client& client);
 
 Status print_logs(const Context& context, const Names& keys);
 

@@ -9,6 +9,7 @@
 #include "cli/client/client.h"
 #include "cli/client/registries/registry_commands.h"
 #include "model/registry.h"
+#include "model/wire/service_wire.h"
 #include "proto/agent_ingress.pb.h"
 #include "proto/doctor.pb.h"
 
@@ -107,6 +108,20 @@ class LiveCluster final : public Cluster {
     if (login) *request.mutable_registry_credentials() = *login;
     if (start) request.set_run_state(control::RUN_STATE_START);
     SHOAL_TRY(client_.call(kUpdateService, request));
+    return ok_status();
+  }
+
+  Status restore_file(const FileKind& kind, const Value& stored, uint64_t version) override {
+    control::UpdateFileRequest request;
+    request.set_file(text_at(stored, "ID"));
+    request.set_restore_version(version);
+    services::File& wanted = *request.mutable_wanted();
+    wanted.set_kind(manager::wire::to_wire(kind.kind));
+    wanted.set_version(number_at(stored, "Version.Index"));
+    for (const auto& [key, value] : members_at(stored, "Spec.Labels")) {
+      (*wanted.mutable_labels())[key] = value.text();
+    }
+    SHOAL_TRY(client_.call(kUpdateFile, request));
     return ok_status();
   }
 

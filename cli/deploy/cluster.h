@@ -28,6 +28,8 @@ class Cluster {
   // Stores that login with the service. Unlike an update, this keeps the spec for a rollback.
   // With `start`, the managers also start the tasks that were stopped or have ended.
   virtual Status refresh(const Observation& seen, bool start) = 0;
+  // Makes an earlier version of a secret or config the newest. `stored` is its document.
+  virtual Status restore_file(const FileKind& kind, const Value& stored, uint64_t version) = 0;
   virtual Result<std::vector<std::string>> last_log_lines(const std::string& task) = 0;
   // Asks the nodes with these IDs whether they forward the ports.
   virtual NodeAnswers trace_ports(const std::vector<std::string>& nodes,

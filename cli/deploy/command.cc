@@ -1,51 +1,21 @@
 #include "cli/deploy/command.h"
 
-#include <sys/ioctl.h>
-
 #include <iostream>
 
-#include "api/view/service_view.h"
-#include "cli/client/filters.h"
 #include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/client/terminal/painter.h"
 #include "cli/deploy/images.h"
 #include "cli/deploy/plan/addresses.h"
 #include "cli/deploy/plan/data_facts.h"
+#include "cli/deploy/release_log.h"
 #include "cli/deploy/remote_binds.h"
-#include "cli/deploy/rollout.h"
+#include "cli/deploy/report.h"
 #include "cli/deploy/survey.h"
 #include "cli/deploy/takeover.h"
 
 namespace shoal::cli::deploy {
 namespace {
-
-void print(const std::string& text) {
-  std::fputs(escape_text(text).c_str(), stdout);
-  std::fflush(stdout);
-}
-
-// A line that wraps on a terminal could not be drawn again.
-std::vector<std::string> fitted(std::vector<std::string> lines) {
-  winsize size{};
-  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return lines;
-  for (std::string& line : lines) line = escape_line(line).substr(0, size.ws_col - 1U);
-  return lines;
-}
-
-Status confirm_plan(const Plan& plan) {
-  if (!plan.lost_policies.empty() && !confirmed("This deployment removes a network policy.")) {
-    return conflict("the network policy stays, and nothing was changed");
-  }
-  std::set<std::string> asked;
-  for (const DataRisk& risk : plan.risks) {
-    const std::string warning = joined({"This deployment ", risk.consequence, "."});
-    if (asked.insert(warning).second && !confirmed(warning.c_str())) {
-      return conflict("nothing was changed");
-    }
-  }
-  return ok_status();
-}
 
 class Deployment {
  public:
@@ -60,33 +30,40 @@ class Deployment {
   Status run(const std::string& self) {
     facts_.self = self;
     SHOAL_TRY(read_inputs(compose_, project_, facts_));
-    if (is_remote()) forget_system_files(project_, facts_);
+    if (is_remote()) {
+      forget_system_files(project_, facts_);
+      facts_.edit_times.clear();  // The nodes bind their own files.
+    }
     SHOAL_TRY(read_cluster());
     SHOAL_TRY(inspect_images(client_, project_, facts_));
     // The first plan finds the refusals before a build or a pull takes its time.
     Plan plan = SHOAL_TRY(checked_plan());
     if (command_.dry_run) {
-      print(plan_text(plan, true));
+      print_text(plan_text(plan, true));
       return ok_status();
     }
     SHOAL_TRY(prepare_images());
     plan = SHOAL_TRY(checked_plan());
-    print(plan_text(plan, false));
-    if (!command_.yes) SHOAL_TRY(confirm_plan(plan));
+    print_text(plan_text(plan, false));
+    if (!command_.yes) SHOAL_TRY(confirm_plan("deployment", plan));
     for (const VolumeCopy& copy : plan.copies) {
-      print(joined({"Copying volume ", copy.volume.name, "\n"}));
+      print_text(joined({"Copying volume ", copy.volume.name, "\n"}));
       SHOAL_TRY(takeover_.copy(copy));
     }
-    Painter painter;
-    const auto show = [&, first = true](const std::vector<std::string>& lines) mutable {
-      if (!lines.empty() && std::exchange(first, false)) print("\n");
-      painter.paint(fitted(lines));
-    };
-    const Duration timeout = std::chrono::seconds(command_.wait_seconds);
-    const Outcome outcome = SHOAL_TRY(roll_out(plan, facts_, *cluster_, timeout, show));
-    for (const std::string& warning : outcome.warnings) print("Warning: " + warning + "\n");
-    if (!outcome.failures.empty()) return report_failures(plan, outcome);
-    report_success(plan, outcome);
+    ReleaseLog releases(client_, project_.name);
+    const std::string unrecorded = SHOAL_TRY(releases.begin_deployment(plan, facts_));
+    if (!unrecorded.empty()) print_text("Warning: " + unrecorded + "\n");
+    const Result<Outcome> outcome =
+        roll_out_and_show(plan, facts_, *cluster_, command_.wait_seconds);
+    const bool succeeded = outcome && outcome->failures.empty();
+    if (const Status ended = releases.end_deployment(succeeded); !ended) {
+      print_text("Warning: cannot record the release's outcome: " + ended.error().message + "\n");
+    }
+    if (!outcome) return outcome.error();
+    if (!succeeded) {
+      return report_failures("deployment", plan, *outcome, releases.describe_after_failure());
+    }
+    report_success(plan, *outcome);
     return ok_status();
   }
 
@@ -143,16 +120,17 @@ class Deployment {
     }
     bool took_time = !built.empty();
     if (!built.empty()) {
-      print("Building " + listed(built) + "\n");
+      print_text("Building " + listed(built) + "\n");
       Painter painter;
       SHOAL_TRY(compose_.build(project_, built, [&painter](const std::string& line) {
         if (isatty(STDOUT_FILENO) == 0) return;
-        painter.paint(line.empty() ? std::vector<std::string>() : fitted({"  " + line}));
+        painter.paint(line.empty() ? std::vector<std::string>()
+                                   : fitted_to_terminal({"  " + line}));
       }));
       if (project_.has_buildkit) report_built_images(client_, project_, built);
     }
     SHOAL_TRY(pull_images(client_, project_, facts_, [&](const std::string& image) {
-      print("Pulling " + image + "\n");
+      print_text("Pulling " + image + "\n");
       took_time = true;
     }));
     return took_time ? read_cluster() : ok_status();
@@ -169,40 +147,12 @@ class Deployment {
         width = std::max(width, service.key.size());
       }
     }
-    print("\nDeployed " + project_.name + (rows.empty() ? ". It publishes no port.\n" : ":\n"));
+    print_text("\nDeployed " + project_.name +
+               (rows.empty() ? ". It publishes no port.\n" : ":\n"));
     for (auto& [key, address] : rows) {
       key.resize(width, ' ');
-      print(joined({"  ", key, "  ", address, "\n"}));
+      print_text(joined({"  ", key, "  ", address, "\n"}));
     }
-  }
-
-  static void report_task(const control::ListedTask& task, const TaskLog& log) {
-    const services::TaskStatus& status = task.task().status();
-    const std::string reason =
-        status.message().empty() ? "its state is " + state_name(status.state()) : status.message();
-    std::cerr << "  Task" << (task.node().empty() ? "" : " on " + task.node()) << ": " << reason
-              << "\n";
-    if (log.lines.empty() && !log.problem.empty())
-      std::cerr << "  Its log is not available: " << log.problem << "\n";
-    for (const std::string& line : log.lines) std::cerr << "  | " << line << "\n";
-  }
-
-  Status report_failures(const Plan& plan, const Outcome& outcome) {
-    std::vector<std::string> failed;
-    for (const Service& service : plan.stack.services) {
-      const auto found = outcome.failures.find(service.key);
-      if (found == outcome.failures.end()) continue;
-      failed.push_back(service.key);
-      std::cerr << "\n" << service.key << " " << found->second.text << ".\n";
-      const auto log = outcome.logs.find(service.key);
-      if (found->second.task)
-        report_task(*found->second.task, log == outcome.logs.end() ? TaskLog() : log->second);
-    }
-    std::cerr << "\n";
-    const std::string rest =
-        outcome.held_back.empty() ? "" : ", so it did not get to " + shortened(outcome.held_back);
-    return conflict("the deployment of " + project_.name + " failed at " + shortened(failed) +
-                    rest);
   }
 
   Client& client_;

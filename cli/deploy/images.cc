@@ -62,13 +62,9 @@ LastImage last_image(const Project& project, const Facts& facts, const std::stri
   const std::string service = project.name_of("services", key);
   if (const Deployed* const deployed = facts.service(service)) {
     const Value& spec = deployed->spec();
-    const auto has_data = [](const Value& mount) {
-      return !flag_at(mount, "ReadOnly") && (text_at(mount, "Type") == "volume" ||
-                                             manager::is_data_path(text_at(mount, "Source")));
-    };
     if (at(spec, "Mode.Replicated").is_null() ||
         entry_at(spec, "Labels", kImageLabel) != project.image_of(key) ||
-        std::ranges::none_of(items_at(spec, kMountsPath), has_data)) {
+        std::ranges::none_of(items_at(spec, kMountsPath), is_data_mount)) {
       return {};
     }
     return {text_at(spec, kImagePath), deployed->seen.state.service().updated_at()};

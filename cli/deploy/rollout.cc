@@ -72,6 +72,8 @@ class Writer {
       put(spec, "TaskTemplate.ForceUpdate",
           number_at(deployed, "Spec.TaskTemplate.ForceUpdate") + (step.force ? 1 : 0));
     }
+    if (step.stays_stopped)
+      path += step.action == Action::kUpdate ? "&shoal-stopped=1" : "?shoal-stopped=1";
     const Value answer =
         SHOAL_TRY(engine().post(path, spec, cluster_.registry_auth(text_at(spec, kImagePath))));
     for (const std::string& warning : texts_at(answer, "Warnings")) {
@@ -82,7 +84,7 @@ class Writer {
 
   // Returns when the service's tasks have stopped.
   Status remove_service(const std::string& id) {
-    SHOAL_TRY(engine().remove("/services/" + id));
+    SHOAL_TRY(engine().remove("/services/" + id + "?shoal-keep-releases=1"));
     for (const Instant end = cluster_.now() + kStopTimeout; cluster_.now() < end;
          cluster_.pause()) {
       const Value tasks = SHOAL_TRY(engine().get("/tasks"));
@@ -123,6 +125,8 @@ class Writer {
       if (action == Action::kCreate) {
         const Value created = SHOAL_TRY(engine().post(route + "create", spec));
         file_ids_[name] = text_at(created, "ID");
+      } else if (file.version != 0) {
+        SHOAL_TRY(cluster_.restore_file(*name.first, facts_.files.at(name), file.version));
       } else {
         const std::string version = at(facts_.files.at(name), "Version.Index").text();
         SHOAL_TRY(
@@ -246,7 +250,7 @@ class Rollout {
     const bool quiet =
         verdict.text.empty() || (action == Action::kKeep && verdict.state == State::kDone);
     if (!quiet || line_of_.contains(service.key)) set_line(service.key, verdict.text);
-    if (verdict.state == State::kDone) outcome_.deployed[service.key] = *seen;
+    if (verdict.state == State::kDone && progress.watch) outcome_.deployed[service.key] = *seen;
     if (verdict.state == State::kFailed) outcome_.failures[service.key] = std::move(verdict);
     return progress.state == State::kWaiting || progress.state == State::kReady;
   }
@@ -264,9 +268,17 @@ class Rollout {
   }
 
   Watch::Verdict begin(const Service& service, const Observation& before, Progress& progress) {
+    const ServiceStep& step = plan_.services.at(service.key);
+    // A rollback does not depend on the state of a service that it leaves alone.
+    const auto update = before.state.service().update().state();
+    if (plan_.returns && step.action == Action::kKeep &&
+        update != services::UpdateStatus::UPDATING &&
+        update != services::UpdateStatus::ROLLING_BACK) {
+      return {State::kDone, "", {}};
+    }
     // A new run would stop the earlier one, which may be in the middle of a migration.
-    const bool only_schedules = service.is_job() && !service.runs_at_deployment() &&
-                                plan_.services.at(service.key).action != Action::kRecreate;
+    const bool only_schedules =
+        service.is_job() && !service.runs_at_deployment() && step.action != Action::kRecreate;
     if (!only_schedules && settings::is_job(before.state.service().spec()) &&
         has_running_task(before)) {
       const Duration limit = timeout_ == Duration() ? kEarlierRunTimeout : timeout_;
@@ -274,11 +286,11 @@ class Rollout {
       if (late) return {State::kFailed, "has not ended its earlier run (see --wait-timeout)", {}};
       return {State::kWaiting, "waiting for its earlier run to end", {}};
     }
-    const ServiceStep& step = plan_.services.at(service.key);
     const Service labelled = order_.with_grace(service, facts_);
     if (const Status sent = writer_.send_service(labelled, step, before); !sent) {
       return {State::kFailed, "was not accepted: " + sent.error().message, {}};
     }
+    if (step.stays_stopped) return {State::kDone, service.is_job() ? "not run" : "stopped", {}};
     const Watch::Options options{
         .sent = step.action != Action::kKeep,
         .started = step.start,

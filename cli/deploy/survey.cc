@@ -27,6 +27,25 @@ Result<HostFile> read_host_file(const std::string& path) {
   return HostFile{std::move(data), status.st_uid, status.st_gid, status.st_mode & kPermissions};
 }
 
+// A database in a single file changes all the time, so only a file with text counts.
+void read_edit_times(const Project& project, Facts& facts) {
+  for (const auto& [key, service] : members_at(project.model, "services")) {
+    for (const Value& item : items_at(service, "volumes")) {
+      const std::string path = text_at(item, "source");
+      struct stat status {};
+      if (!manager::is_data_path(path) || manager::is_below(path, "/var/log") ||
+          path.ends_with(".log") || stat(path.c_str(), &status) != 0) {
+        continue;
+      }
+      const Result<HostFile> file = read_host_file(path);
+      if (!file || file->data.find('\0') != std::string::npos) continue;
+      const Duration time =
+          std::chrono::seconds(status.st_mtim.tv_sec) + Duration(status.st_mtim.tv_nsec);
+      facts.edit_times[path] = WallTime{time.count()};
+    }
+  }
+}
+
 // Returns the volumes and paths that the project uses, or has used.
 std::set<std::string> storage_of(const Project& project, const Facts& facts) {
   std::set<std::string> names;
@@ -174,6 +193,7 @@ Status read_inputs(const Compose& compose, const Project& project, Facts& facts)
   for (const std::string& path : files_to_read(project)) {
     facts.host_files.emplace(path, read_host_file(directory / path));
   }
+  read_edit_times(project, facts);
   facts.variables = SHOAL_TRY(compose.variables(variables_to_read(project)));
   return ok_status();
 }

@@ -7,12 +7,11 @@
 #include "cli/client/client.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/registry_commands.h"
-#include "proto/agent_migration.pb.h"
+#include "cli/migrate/remote_step.h"
 
 namespace shoal::cli::migrate {
 namespace {
 
-constexpr uint32_t kCallSeconds = 15;  // more than a relayed call may take
 // A node looks for new warnings every two seconds.
 constexpr std::chrono::seconds kWarningDelay(3);
 
@@ -28,30 +27,6 @@ std::vector<std::string> problems_of(const common::Node& node) {
                        node.description().hostname() + " for the remedy.");
   }
   return problems;
-}
-
-Result<agent::RunMigrationStepResponse> call_for_step(Client& client, const Host& host,
-                                                      const agent::RunMigrationStepRequest& step) {
-  control::CallNodeRequest request;
-  request.set_node_id(host.shoal_node);
-  request.set_method(kRunMigrationStep.name);
-  request.set_request(step.SerializeAsString());
-  const auto answer = SHOAL_TRY(client.call(kCallNode, request, kCallSeconds));
-  agent::RunMigrationStepResponse response;
-  if (!response.ParseFromString(answer.response())) return data_loss("its answer is malformed");
-  return response;
-}
-
-Result<Value> wait_for_step(Client& client, const Host& host, const std::string& id) {
-  agent::RunMigrationStepRequest request;
-  request.set_id(id);
-  agent::RunMigrationStepResponse response;
-  while (!response.done()) response = SHOAL_TRY(call_for_step(client, host, request));
-  Value output = SHOAL_TRY(parse_document(response.output()));
-  if (const std::string error = text_at(output, "Error"); !error.empty()) {
-    return internal_error(error);
-  }
-  return output;
 }
 
 class LiveFleet final : public Fleet {
@@ -80,15 +55,13 @@ class LiveFleet final : public Fleet {
   }
 
   StepResults try_steps(const Steps& steps) override {
-    std::map<const Host*, Result<agent::RunMigrationStepResponse>> begun;
+    std::map<const Host*, Result<RemoteStep>> begun;
     for (const auto& [host, step] : steps) {
-      agent::RunMigrationStepRequest request;
-      request.set_step(step.json());
-      begun.emplace(host, call_for_step(client_, *host, request));
+      begun.emplace(host, RemoteStep::start(client_, host->shoal_node, step));
     }
     StepResults results;
-    for (const auto& [host, call] : begun) {
-      Result<Value> output = call ? wait_for_step(client_, *host, call->id()) : call.error();
+    for (auto& [host, step] : begun) {
+      Result<Value> output = step ? step->finish() : step.error();
       results.emplace(host, output ? std::move(output) : output.error().wrap(host->name));
     }
     return results;

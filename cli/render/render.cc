@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/codec/unicode.h"
 #include "base/template/template.h"
 
 namespace shoal::cli {
@@ -135,6 +136,25 @@ Result<std::string> render_table(const std::vector<Column>& columns, const Value
       line.push_back(SHOAL_TRY(fill(cell, row, Controls::kEscape)));
   }
   return align(lines);
+}
+
+Result<std::string> render_with_notes(const std::vector<Column>& columns, Value::Array rows,
+                                      std::string_view field) {
+  constexpr size_t kMaxCellBytes = 60;
+  constexpr size_t kKeptBytes = 30;
+  std::map<std::string, size_t> numbers;
+  std::string notes;
+  for (Value& row : rows) {
+    for (auto& [key, cell] : *row.mutable_object()) {
+      const std::string text = key == field ? cell.text() : "";
+      if (text.size() <= kMaxCellBytes) continue;
+      const auto [known, is_new] = numbers.try_emplace(text, numbers.size() + 1);
+      const std::string mark = "[" + std::to_string(known->second) + "]";
+      if (is_new) notes += mark + " " + escape_line(text) + "\n";
+      cell = std::string(utf8_prefix(text, kKeptBytes)) + "... " + mark;
+    }
+  }
+  return SHOAL_TRY(render_table(columns, rows)) + (notes.empty() ? "" : "\n" + notes);
 }
 
 Result<std::string> render_list(std::string_view format, const std::vector<Column>& columns,

@@ -27,6 +27,10 @@ Value::Array sorted_by(std::string_view field, const Value::Array& rows);
 // One line per row, columns padded to the widest cell and three spaces, as Docker prints.
 Result<std::string> render_table(const std::vector<Column>& columns, const Value::Array& rows);
 
+// The same, but a long text in `field` is shortened, and printed once below the table.
+Result<std::string> render_with_notes(const std::vector<Column>& columns, Value::Array rows,
+                                      std::string_view field);
+
 // `format` applied to each row ("json", "table ..." or a template); "" gives the table of
 // `columns`.
 Result<std::string> render_list(std::string_view format, const std::vector<Column>& columns,

@@ -54,6 +54,14 @@ TEST(Render, Formats) {
             "NAME   ID\nshop   abc\n");
 }
 
+TEST(Render, ALongTextStandsOnceBelowTheTable) {
+  const std::string text(70, 'x');
+  const std::string cell = std::string(30, 'x') + "... [1]\n";
+  const Value::Array rows = {row("a", text.c_str()), row("b", text.c_str()), row("c", "short")};
+  EXPECT_EQ(render_with_notes(kColumns, rows, "Name").value(),
+            "ID   NAME\na    " + cell + "b    " + cell + "c    short\n\n[1] " + text + "\n");
+}
+
 TEST(Render, SaysWhatIsWrong) {
   EXPECT_NE(render_list("{{.Nmae}}", kColumns, kRows).error().message.find("ID, Name, Attachable"),
             std::string::npos);

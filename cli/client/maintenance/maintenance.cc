@@ -10,6 +10,7 @@
 #include "cli/client/maintenance/rebalance_progress.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/client/terminal/painter.h"
+#include "cli/move/command.h"
 #include "proto/agent_host.pb.h"
 
 namespace shoal::cli {
@@ -153,6 +154,8 @@ class MaintenanceExecutor {
             (safe ? " and can be switched off.\n" : ".\n");
     return ok_status();
   }
+
+  Status operator()(const ServiceMoveCommand& command) { return move::execute(client_, command); }
 
   Status operator()(const ServiceRebalanceCommand& command) {
     control::RebalanceServicesRequest request;

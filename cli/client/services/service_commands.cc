@@ -65,6 +65,7 @@ class Executor {
                         (service.has_previous() ? ": omit --earlier to undo its last change" : ""));
       }
       const auto changed = SHOAL_TRY(client_.call(kUpdateService, request));
+      print_warnings(changed.warnings());
       return follow(changed.service(), command.service, command.detach, true);
     }
     ServiceFlags flags = command.flags;
@@ -156,7 +157,10 @@ class Executor {
     };
     for (const std::string& service : command.services) SHOAL_TRY(add(service, ""));
     for (const std::string& node : command.nodes) SHOAL_TRY(add("", node));
-    return print_list(kTaskColumns, task_rows(std::move(tasks), wall_now(), full_ids()));
+    Value::Array rows = task_rows(std::move(tasks), wall_now(), full_ids());
+    if (full_ids() || !output_.format.empty()) return print_list(kTaskColumns, rows);
+    out_ += SHOAL_TRY(render_with_notes(kTaskColumns, std::move(rows), "Error"));
+    return ok_status();
   }
 
   Status operator()(const MaintenanceCommand& command) {

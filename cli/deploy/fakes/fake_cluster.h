@@ -43,6 +43,9 @@ class FakeCluster final : public Cluster, public migrate::Engine {
   Engine& engine() override { return *this; }
   std::string registry_auth(const std::string&) override { return ""; }
   Status refresh(const Observation&, bool) override { return ok_status(); }
+  Status restore_file(const FileKind&, const Value&, uint64_t) override {
+    return unimplemented("the fake keeps no earlier versions");
+  }
   Result<std::vector<std::string>> last_log_lines(const std::string& task) override {
     if (now_ >= logs_end) return not_found("no such task");
     return std::vector<std::string>{"log of " + task};

@@ -26,20 +26,22 @@ bool is_in_project(const Project& project, const std::string& service) {
 }
 
 std::string pinned_node(const Deployed* deployed) {
-  if (deployed == nullptr) return "";
-  for (const std::string& constraint : texts_at(deployed->spec(), kConstraintsPath)) {
-    if (constraint.starts_with(kPinPrefix)) return constraint.substr(kPinPrefix.size());
-  }
-  return "";
+  return deployed == nullptr ? "" : manager::pin_in(texts_at(deployed->spec(), kConstraintsPath));
 }
 
 std::string last_node(const Deployed& deployed) {
+  if (std::string pin = pinned_node(&deployed); !pin.empty()) return pin;
   const services::Task* last = nullptr;
   for (const control::ListedTask& each : deployed.seen.tasks) {
     const int64_t since = each.task().status().running_at();
     if (since > (last == nullptr ? 0 : last->status().running_at())) last = &each.task();
   }
-  return last == nullptr ? pinned_node(&deployed) : last->node_id();
+  return last == nullptr ? "" : last->node_id();
+}
+
+bool is_data_mount(const Value& mount) {
+  return !flag_at(mount, "ReadOnly") &&
+         (text_at(mount, "Type") == "volume" || manager::is_data_path(text_at(mount, "Source")));
 }
 
 bool has_mount(const Deployed* deployed, const std::string& source) {

@@ -7,18 +7,21 @@
 #include <vector>
 
 #include "cli/deploy/plan/draft.h"
+#include "model/data_ties.h"
 
 namespace shoal::cli::deploy {
 
-// The constraint with which a deployment ties a service to a node.
-inline constexpr std::string_view kPinPrefix = "node.id==";
+using manager::kPinPrefix;
 
 bool is_available(const manager::Node* node);
 bool is_in_project(const Project& project, const std::string& service);
 
 // Returns the node that an earlier deployment has chosen for the service, or "".
 std::string pinned_node(const Deployed* deployed);
+// Returns that node, to which a move may have taken the data, or else that of the last task.
 std::string last_node(const Deployed& deployed);
+// Returns true for a mount of a spec that writes to a volume, or to data of its host.
+bool is_data_mount(const Value& mount);
 bool has_mount(const Deployed* deployed, const std::string& source);
 bool has_storage(const services::SlotHome& home, const std::string& name);
 

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/codec/shell_word.h"
 #include "cli/deploy/plan/docker_sources.h"
+#include "model/releases.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -130,7 +132,31 @@ class DataSearch {
     return nodes;
   }
 
+  // Returns the advice to move the service with its data from `origin`, or "" if that cannot work.
+  std::string move_advice(const std::string& origin) const {
+    if (draft_.deployed == nullptr || !has_mount(draft_.deployed, storage_.source) ||
+        last_use().node != origin || !is_ready(origin) ||
+        facts_.node(origin)->description.state_version < manager::kReleasesVersion) {
+      return "";
+    }
+    for (const manager::Node& node : facts_.nodes) {
+      if (!is_available(&node) || !allows_(node.id.str())) continue;
+      const std::string& host = node.description.hostname;
+      const auto is_namesake = [&](const manager::Node& each) {
+        return each.description.hostname == host;
+      };
+      const bool is_unique = std::ranges::count_if(facts_.nodes, is_namesake) == 1;
+      return joined({"run `shoal service move ", draft_.service.name, " ",
+                     is_unique ? as_shell_word(host) : node.id.str(), "`"});
+    }
+    return "";
+  }
+
   std::string refuse_excluded(const std::vector<std::string>& holders) {
+    if (const std::string move = move_advice(holders.front()); !move.empty()) {
+      return refuse(joined({"is on ", hostnames_of(facts_, holders), ", where ", draft_.service.key,
+                            " may not run; ", move, ", or change the constraints"}));
+    }
     return refuse(joined({"is on ", hostnames_of(facts_, holders), ", where ", draft_.service.key,
                           " may not run; change the constraints, or stop the service and copy the ",
                           is_path_ ? "directory" : "volume"}));
@@ -146,7 +172,9 @@ class DataSearch {
     std::vector<std::string> copies = allowed(with_files());
     if (copies.empty()) return refuse_excluded({origin});
     const std::string host = facts_.hostname(origin);
+    const bool can_move = !move_advice(origin).empty();
     if (const std::string writer = writer_on(origin); !writer.empty()) {
+      if (can_move) return refuse_excluded({origin});
       return refuse(joined({"is still in use on ", host, "; change the constraints, or run ",
                             "`shoal service scale ", writer, "=0` and copy it again"}));
     }
@@ -154,6 +182,7 @@ class DataSearch {
       return is_outdated_copy(facts_, storage_.name, node, origin);
     });
     if (copies.empty()) {
+      if (can_move) return refuse_excluded({origin});
       return refuse("has newer files on " + host + "; change the constraints, or copy it again");
     }
     if (content(origin) == Content::kUnknown) {

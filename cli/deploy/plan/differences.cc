@@ -7,7 +7,9 @@
 
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/facts.h"
+#include "model/data_ties.h"
 #include "model/project_services.h"
+#include "model/releases.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::cli::deploy {
@@ -71,7 +73,7 @@ void compare_members(const Value& before, const Value& after, std::vector<std::s
       }
     } else if (key == "Labels") {
       for (const std::string& name : changed_keys(old_value, new_value)) {
-        if (name == manager::kUpdateGraceLabel) continue;  // It applied to one update only.
+        if (is_bookkeeping_label(name)) continue;
         if (name != manager::kPromptRestartLabel) {
           add(name == kImageLabel ? "image" : "label " + name);
         } else if (entry_at(before, key, name) == "true" || entry_at(after, key, name) == "true") {
@@ -107,6 +109,11 @@ Value normal_form(const Value& spec) {
 }
 
 }  // namespace
+
+bool is_bookkeeping_label(std::string_view key) {
+  return key == manager::kUpdateGraceLabel || key == manager::kChangedInLabel ||
+         key == manager::kMovingLabel;
+}
 
 std::vector<std::string> changed_keys(const Value& before, const Value& after) {
   std::set<std::string> keys;

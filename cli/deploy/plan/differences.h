@@ -12,6 +12,9 @@ namespace shoal::cli::deploy {
 // networks, secrets and configs in the same way.
 std::vector<std::string> differences(const Value& before, const Value& after);
 
+// Returns true for a label that only records a step of a deployment or a move. It is no difference.
+bool is_bookkeeping_label(std::string_view key);
+
 // Returns the keys whose values differ between two objects, in order.
 std::vector<std::string> changed_keys(const Value& before, const Value& after);
 

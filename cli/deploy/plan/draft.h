@@ -69,6 +69,9 @@ void place_services(std::vector<Draft>& drafts);
 void keep_identity(Draft& draft);
 void note_caveats(Draft& draft);
 
+// Adds the defaults of the settings that an update would keep as they are if the spec omitted them.
+void state_extensions(Value& spec);
+
 // Returns items of `volumes` for the secrets and configs whose files the managers cannot store.
 Value::Array files_to_bind(const Draft& draft);
 

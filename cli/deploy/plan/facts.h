@@ -119,6 +119,7 @@ struct Facts {
   std::map<std::string, Image> images;                 // by the service's key in the project
   std::map<std::string, ImageChange> image_changes;    // by the same key
   std::map<std::string, Result<HostFile>> host_files;  // by path; see files_to_read()
+  std::map<std::string, WallTime> edit_times;          // of the bound text files, by path
   std::map<std::string, std::string> variables;        // see variables_to_read()
   std::map<FileName, FileComparison> comparisons;      // Only the plan reads these.
 

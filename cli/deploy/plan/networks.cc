@@ -122,6 +122,7 @@ Status define_network(Draft& draft, const std::string& name, const Value& defini
         name + "`");
   }
   Value request = SHOAL_TRY(network_request(draft.stack, name, definition));
+  network.definition = request;
   if (of_cluster != nullptr) {
     return check_existing_network(draft.stack, definition, request, *of_cluster);
   }

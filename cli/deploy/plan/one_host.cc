@@ -19,14 +19,13 @@ std::vector<std::string> uses_of_host(const Draft& draft) {
   return uses;
 }
 
+// A plan mentions only the settings that the file has. The manual lists the other differences.
 void note_restarts(Draft& draft) {
   std::set<std::string>& caveats = draft.service.caveats;
-  caveats.insert("volumes: files outside of volumes and binds are lost at each restart");
-  if (at(draft.source, "restart").is_null() &&
-      members_at(draft.source, "deploy.restart_policy").empty()) {
-    caveats.insert("restart: a failed task is restarted, unless you set \"no\"");
+  if (!items_at(draft.source, "volumes").empty() || !texts_at(draft.source, "tmpfs").empty()) {
+    caveats.insert("volumes: files outside of volumes and binds are lost at each restart");
   }
-  if (draft.has_health_check()) {
+  if (draft.has_health_check() && !at(draft.source, "healthcheck").is_null()) {
     caveats.insert("healthcheck: an unhealthy task is stopped, so a slow start needs start_period");
   }
 }
@@ -50,10 +49,6 @@ void unset_variables(Draft& draft) {
 void note_caveats(Draft& draft) {
   std::set<std::string>& caveats = draft.service.caveats;
   if (!draft.service.is_job()) note_restarts(draft);
-  if (!members_at(draft.source, "networks").empty() &&
-      at(draft.source, "deploy.endpoint_mode").is_null()) {
-    caveats.insert("deploy.endpoint_mode: the name has one virtual IP, unless you set dnsrr");
-  }
   const bool is_here = draft.node == draft.facts.self && draft.replicas() <= 1;
   if (is_here || !draft.host_ties.empty() || draft.has_own_placement()) return;
   for (const std::string& use : uses_of_host(draft)) {

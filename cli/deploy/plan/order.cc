@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cli/deploy/plan/data_facts.h"
 #include "model/project_services.h"
 
 namespace shoal::cli::deploy {
@@ -26,11 +27,7 @@ Duration health_budget(const Value& spec) {
 }
 
 bool keeps_data(const Service& service) {
-  return std::ranges::any_of(items_at(service.spec, kMountsPath), [](const Value& mount) {
-    const std::string type = text_at(mount, "Type");
-    return !flag_at(mount, "ReadOnly") &&
-           (type == "volume" || manager::is_data_path(text_at(mount, "Source")));
-  });
+  return std::ranges::any_of(items_at(service.spec, kMountsPath), is_data_mount);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
 #include "cli/deploy/plan/differences.h"
+#include "cli/deploy/plan/missed_changes.h"
 #include "cli/deploy/plan/open_ports.h"
 #include "cli/deploy/plan/proxies.h"
 #include "cli/deploy/plan/second_servers.h"
@@ -49,15 +50,6 @@ std::string common_port(const Value& one, const Value& other, bool same_node) {
     }
   }
   return "";
-}
-
-// Returns whether `path` may be what the service's bind `source` was called before the project's
-// directory was renamed.
-bool may_be_former_path(const Value& spec, const std::string& source, const std::string& path) {
-  const std::string label = entry_at(spec, "Labels", kDirectoryLabel);
-  const std::string directory = label.substr(label.find(':') + 1) + "/";
-  return source.starts_with(directory) && !path.starts_with(directory) &&
-         path.ends_with(source.substr(directory.size() - 1));
 }
 
 // Returns a volume or a directory that both services write to, or "".
@@ -148,6 +140,9 @@ class Planner {
     if (!step.changes.empty() || service.runs_at_deployment()) step.action = Action::kUpdate;
     if (std::ranges::count(step.changes, "mode") != 0) step.action = Action::kRecreate;
     note_lost_policy(service, deployed->spec());
+    warn_of_left_storage(stack_, facts_, service);
+    const bool restarts = replaced_.contains(service.key) || step.start || step.force;
+    if (!restarts && !service.is_job()) warn_of_unread_files(stack_, facts_, service);
   }
 
   void find_orphans(const std::set<std::string>& disabled) {
@@ -198,12 +193,12 @@ class Planner {
       if (!dependency.restarts || !replaced_.contains(dependency.key) ||
           replaced_.contains(service.key))
         continue;
-      step.changes.push_back("restart after " + dependency.key);
+      step.changes.push_back(kRestartAfter + dependency.key);
       step.force = true;
     }
     if (step.changes.empty() &&
         (has_unfinished_update(seen) || (ended && !managers_can_start(facts_)))) {
-      step.changes.emplace_back("another attempt");
+      step.changes.emplace_back(kAnotherAttempt);
     }
     step.force = step.force || (ended && !step.changes.empty());
   }
@@ -276,10 +271,14 @@ bool add_service_lines(std::string& text, const Service& service, const ServiceS
                      : step.action == Action::kRecreate ? "replace"
                                                         : "update";
   if (step.action == Action::kKeep && step.start) verb = "start";
-  if (service.runs_at_deployment()) verb = "run";
+  if (step.relabels) verb = "keep";
+  if (service.runs_at_deployment() && !step.stays_stopped) verb = "run";
   add_line(text, verb,
            joined({service.is_job() ? "job " : "service ", service.key,
-                   step.changes.empty() ? "" : ": ", shortened(step.changes)}));
+                   step.changes.empty() ? "" : ": ", shortened(step.changes),
+                   !step.stays_stopped || step.relabels || step.action == Action::kKeep ? ""
+                   : service.is_job() ? " (without running it)"
+                                      : " (stays stopped)"}));
   // An everyday release need not repeat the decisions.
   const auto is_routine = [](const std::string& change) {
     static const std::set<std::string> kWords = {"image",  "variable", "command", "secret",

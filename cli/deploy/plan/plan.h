@@ -18,11 +18,18 @@ enum class Action {
   kRecreate,  // The mode of a service cannot change.
 };
 
+// These entries of ServiceStep::changes replace tasks without changing a setting.
+inline constexpr char kAnotherAttempt[] = "another attempt";
+inline constexpr char kRestartAfter[] = "restart after ";
+
 struct ServiceStep {
   Action action = Action::kKeep;
   std::vector<std::string> changes;
   bool force = false;  // The tasks are replaced although their settings may be the same.
   bool start = false;  // The service is stopped, or a task has ended and is not restarted.
+  // Only a rollback sets the next two members.
+  bool stays_stopped = false;  // The service gets its spec, and no task.
+  bool relabels = false;       // Only the label of its release changes.
 };
 
 // An object of the stack that the project no longer has.
@@ -54,6 +61,7 @@ struct Plan {
   std::map<FileName, Action> files;
   std::vector<Orphan> orphans;
   bool prunes = false;
+  bool returns = false;  // It is the plan of a rollback.
   // Each entry names a service, and the policy that it would lose.
   std::vector<std::string> lost_policies;
   std::vector<VolumeCopy> copies;

@@ -46,10 +46,9 @@ TEST_F(DeployPlan, TheFirstPlanShowsEachDecision) {
              opens port 8080 on every node
              updates are start-first, and roll back on failure
 These settings work differently on a cluster:
-  deploy.endpoint_mode: the name has one virtual IP, unless you set dnsrr (db, migrate, once, web)
   healthcheck: an unhealthy task is stopped, so a slow start needs start_period (db, web)
   secrets: they are read-only (web)
-  volumes: files outside of volumes and binds are lost at each restart (db, once, web)
+  volumes: files outside of volumes and binds are lost at each restart (db, web)
 These keys have no meaning on a cluster: expose
 )");
 }

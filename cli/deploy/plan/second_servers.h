@@ -6,11 +6,11 @@
 #include <string>
 
 #include "cli/deploy/plan/plan.h"
+#include "model/data_ties.h"
 
 namespace shoal::cli::deploy {
 
-// A service with writable storage keeps "IDENTITY:PATH" from its first deployment in this label.
-inline constexpr char kDirectoryLabel[] = "deployed-from";
+using manager::kDirectoryLabel;
 
 struct ProjectDirectory {
   std::string path;

@@ -422,18 +422,23 @@ void choose_update_policy(Draft& draft) {
 
 }  // namespace
 
+void state_extensions(Value& spec) {
+  const Value::Object defaults = {{"Devices", Value::array()},
+                                  {"SecurityOpt", Value::array()},
+                                  {"Privileged", false},
+                                  {"ShmSize", 0},
+                                  {"PidMode", ""},
+                                  {"IpcMode", ""},
+                                  {"Runtime", ""}};
+  for (const auto& [key, value] : defaults) {
+    if (at(at(spec, kContainerPath), key).is_null()) put_entry(spec, kContainerPath, key, value);
+  }
+}
+
 void translate_settings(Draft& draft) {
   Value& spec = draft.service.spec;
   put(spec, "Name", draft.service.name);
-  // An update that omits one of these settings keeps its old value.
-  put(spec, kContainerPath,
-      Value::object({{"Devices", Value::array()},
-                     {"SecurityOpt", Value::array()},
-                     {"Privileged", false},
-                     {"ShmSize", 0},
-                     {"PidMode", ""},
-                     {"IpcMode", ""},
-                     {"Runtime", ""}}));
+  state_extensions(spec);
   copy_settings(draft, kContainerSettings, "", joined({kContainerPath, "."}));
   copy_settings(draft, kTaskSettings, "", "TaskTemplate.");
   put(spec, "EndpointSpec.Mode", at(draft.source, "deploy.endpoint_mode"));

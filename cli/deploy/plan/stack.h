@@ -37,11 +37,13 @@ struct Service {
 struct Network {
   Value request;       // to create it; null if it exists
   std::string bridge;  // the ID of the bridge with this name that `compose up` has left
+  Value definition{};  // the request, also if it exists; null if it is external
 };
 
 struct File {
   Value spec;  // without the data; null if the file is external
   std::string data;
+  uint64_t version = 0;  // In a rollback, this stored version stands in for the data.
 };
 
 // A volume that only Docker Engine has. It must be copied before a service uses it.

@@ -40,6 +40,10 @@ TaskState state_of(const ListedTask& task) {
 
 bool has_ended(const ListedTask& task) { return state_of(task) > TaskState::kRunning; }
 
+bool is_recovering(const ListedTask& task) {
+  return manager::wire::reason_of(task.task().status()) == manager::TaskReason::kRecovering;
+}
+
 Duration run_time(const ListedTask& task) {
   const services::TaskStatus& status = task.task().status();
   return Duration(status.running_at() == 0 ? 0 : status.at() - status.running_at());
@@ -183,7 +187,8 @@ Watch::Watch(const Observation& before, Options options, Instant now)
     : options_(options),
       began_(now),
       was_rolled_back_(!options.sent && is_rollback(before.state.service().update().state())),
-      advanced_at_(now) {
+      advanced_at_(now),
+      recovering_since_(now) {
   for (const ListedTask& task : before.tasks) {
     const bool stops = static_cast<TaskState>(task.task().desired()) > TaskState::kRunning;
     if (has_ended(task) || (options.started && stops)) ended_before_.insert(task.task().id());
@@ -206,6 +211,7 @@ void Watch::note_tasks(const Observation& seen, Instant now) {
     if (failures_.insert_or_assign(id, task).second) complete_since_.reset();
   }
   pending_since_ = std::move(pending);
+  if (std::ranges::none_of(seen.tasks, is_recovering)) recovering_since_ = now;
 }
 
 // After a rollback, the failure to explain is that of the revision which is gone.
@@ -325,6 +331,11 @@ std::optional<Watch::Verdict> Watch::find_failure(const Observation& seen, bool 
   }
   const bool given = options_.timeout != Duration();
   for (const ListedTask& task : seen.tasks) {
+    // Such a task is never replaced, so it would not count as a failure.
+    const Duration patience = options_.expects_failures ? kExpectedFailingTime : kFailingTime;
+    if (is_recovering(task) && now - recovering_since_ > patience) {
+      return Verdict{State::kFailed, "is unhealthy", task};
+    }
     const auto since = pending_since_.find(task.task().id());
     if (given || since == pending_since_.end()) continue;
     if (now - since->second > kPendingTimeout + grace_period(spec)) {

@@ -75,6 +75,7 @@ class Watch {
   std::map<std::string, Instant> pending_since_;         // by task ID
   uint32_t most_good_ = 0;
   Instant advanced_at_;
+  Instant recovering_since_;
   std::optional<Instant> complete_since_;
   std::string detail_;
   Instant detail_since_;

@@ -12,6 +12,8 @@
 #include <thread>
 #include <vector>
 
+#include "base/runtime/files.h"
+
 namespace shoal::cli::migrate {
 namespace {
 
@@ -44,11 +46,10 @@ bool is_content(const std::string& path, const struct stat& file) {
 }
 
 // A directory's times are left out, so that a temporary file leaves no trace.
-uint64_t hash_of_entry(std::string text, const struct stat& file) {
+uint64_t hash_of_entry(std::string text, const struct stat& file, int64_t time) {
   const bool is_directory = S_ISDIR(file.st_mode);
   for (const int64_t number : {int64_t{file.st_mode}, int64_t{file.st_uid}, int64_t{file.st_gid},
-                               is_directory ? 0 : int64_t{file.st_size},
-                               is_directory ? 0 : in_nanoseconds(file.st_ctim)}) {
+                               is_directory ? 0 : int64_t{file.st_size}, is_directory ? 0 : time}) {
     text += " " + std::to_string(number);
   }
   // The hashes are stored, so this function (FNV-1a) must not change. The final mix keeps two
@@ -90,7 +91,10 @@ Result<FileTree> scan_tree(const std::string& path) {
       inodes += 1 / static_cast<double>(links);
       tree.bytes += static_cast<uint64_t>(file.st_blocks) * kBlockBytes / links;
       // A sum does not depend on the order of the entries.
-      tree.fingerprint += hash_of_entry(name.substr(path.size()), file);
+      const std::string relative = name.substr(path.size());
+      tree.fingerprint += hash_of_entry(relative, file, in_nanoseconds(file.st_ctim));
+      // No archive has sockets, and some file systems keep only whole seconds.
+      if (!S_ISSOCK(file.st_mode)) tree.listing += hash_of_entry(relative, file, file.st_mtime);
       tree.has_content = tree.has_content || is_content(name, file);
       tree.changed = std::max(tree.changed, in_nanoseconds(file.st_ctim));
       const int64_t modified = in_nanoseconds(file.st_mtim);
@@ -120,6 +124,12 @@ Result<FreeSpace> free_space(const std::string& path) {
   // Btrfs has no fixed number of inodes, and reports none.
   return FreeSpace{found.f_bavail * found.f_frsize,
                    found.f_files == 0 ? std::numeric_limits<uint32_t>::max() : found.f_favail};
+}
+
+Status rename_durably(const std::string& from, const std::string& to) {
+  if (rename(from.c_str(), to.c_str()) == 0) return sync_directory_of(to);
+  const std::string reason = std::strerror(errno);
+  return internal_error("cannot rename " + from + " to " + to + ": " + reason);
 }
 
 bool may_exist(const std::string& path) {

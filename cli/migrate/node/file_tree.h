@@ -14,6 +14,8 @@ struct FileTree {
   std::string identity;
   // This changes with any write, because it covers each file's ctime, which no program can set.
   uint64_t fingerprint = 0;
+  // This is equal for a faithful copy. It covers names, owners, modes, sizes and mtimes.
+  uint64_t listing = 0;
   uint64_t bytes = 0;
   uint64_t inodes = 0;       // 0 if the directory is empty
   bool has_content = false;  // A regular file is not empty, and is no PID file or lock file.
@@ -33,6 +35,8 @@ struct FreeSpace {
 };
 // The path need not exist yet.
 Result<FreeSpace> free_space(const std::string& path);
+
+Status rename_durably(const std::string& from, const std::string& to);
 
 // A path that cannot be examined may exist.
 bool may_exist(const std::string& path);

@@ -7,12 +7,6 @@ namespace {
 
 constexpr char kAllContainers[] = "/containers/json?all=1";
 
-bool has_stopped(const Value& container) {
-  const std::string state = text_at(container, "State");
-  // Docker reports "removing" only once the process has ended, also for a forced removal.
-  return state == "exited" || state == "dead" || state == "created" || state == "removing";
-}
-
 Value container_summary(const Value& container) {
   Value::Array volumes, anonymous, binds, networks;
   Value compose = Value::object({{"Project", compose_label(container, "project")},
@@ -51,6 +45,12 @@ Value::Array special_registries(const Value& info) {
 }
 
 }  // namespace
+
+bool has_stopped(const Value& container) {
+  const std::string state = text_at(container, "State");
+  // Docker reports "removing" only once the process has ended, also for a forced removal.
+  return state == "exited" || state == "dead" || state == "created" || state == "removing";
+}
 
 std::string container_name(const Value& container) {
   const std::vector<std::string> names = texts_at(container, "Names");

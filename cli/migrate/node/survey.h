@@ -23,7 +23,8 @@ inline constexpr char kServiceLabel[] = "com.docker.swarm.service.name";
 //                         the names of those volumes by target.
 Result<Value> survey_engine(Engine& engine);
 
-// Both take an item of the list of containers.
+// These three take an item of the list of containers.
+bool has_stopped(const Value& container);
 std::string container_name(const Value& container);
 // Returns the label com.docker.compose.KEY if `compose up` has created the container, or "".
 std::string compose_label(const Value& container, const std::string& key);

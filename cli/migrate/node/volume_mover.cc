@@ -28,12 +28,6 @@ constexpr char kImportLabel[] = "copied-from-docker";
 std::string files_of(const Value& volume) { return text_at(volume, "Mountpoint"); }
 std::string incoming_of(const Value& volume) { return files_of(volume) + ".shoal-migration"; }
 
-Status rename_durably(const std::string& from, const std::string& to) {
-  if (rename(from.c_str(), to.c_str()) == 0) return sync_directory_of(to);
-  const std::string reason = std::strerror(errno);
-  return internal_error("cannot rename " + from + " to " + to + ": " + reason);
-}
-
 Result<Value> create_like(Engine& engine, const Value& volume) {
   const Value request = Value::object({{"Name", text_at(volume, "Name")},
                                        {"Driver", text_at(volume, "Driver")},

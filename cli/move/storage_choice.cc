@@ -1,0 +1,92 @@
+#include "cli/move/storage_choice.h"
+
+#include <algorithm>
+
+#include "api/view/container_view.h"
+
+namespace shoal::cli::move {
+namespace {
+
+using migrate::flag_at;
+using migrate::items_at;
+using migrate::joined;
+using migrate::number_at;
+using migrate::text_at;
+
+Status check_no_writer(const control::MovePlan& plan, const Value& report, const std::string& what,
+                       const std::string& host, bool allows_members) {
+  for (const Value& user : items_at(report, "Users")) {
+    if (allows_members && std::ranges::count(plan.services(), text_at(user, "Service")) != 0) {
+      continue;
+    }
+    return conflict(joined({"container ", text_at(user, "Name"), " on ", host, " writes to ", what,
+                            ": stop that container"}));
+  }
+  return ok_status();
+}
+
+Status check_space(const Value& source, const Value& target, const std::string& what,
+                   const std::string& host) {
+  if (number_at(source, "Bytes") > number_at(target, "FreeBytes")) {
+    return resource_exhausted(
+        joined({what, " needs ", rough_size(number_at(source, "Bytes")), ", but ", host, " has ",
+                rough_size(number_at(target, "FreeBytes")), " free"}));
+  }
+  if (number_at(source, "Inodes") <= number_at(target, "FreeInodes")) return ok_status();
+  return resource_exhausted(joined({host, " has too few free inodes for ", what}));
+}
+
+}  // namespace
+
+std::string storage_text(const std::string& name) {
+  return name.starts_with('/') ? name : "volume " + name;
+}
+
+Result<StorageChoice> choose_for_storage(const control::MovePlan& plan,
+                                         const control::MovePlan::Storage& storage,
+                                         const Value& source, const Value& target, bool stopped) {
+  const std::string what = storage_text(storage.source());
+  const std::string& from = plan.from().hostname();
+  const std::string& to = plan.to().hostname();
+  const bool is_path = storage.source().starts_with('/');
+  const auto is_same = [&](const char* key) {
+    return text_at(source, key) == text_at(target, key);
+  };
+  if (is_path && flag_at(source, "Exists") && is_same("Identity") &&
+      (!stopped || is_same("Fingerprint"))) {
+    return StorageChoice{false, joined({from, " and ", to, " share ", what})};
+  }
+  if (storage.read_only() && flag_at(target, "HasFiles")) {
+    return StorageChoice{false, joined({to, " keeps its own files in ", what})};
+  }
+  if (storage.read_only() && !storage.of_project()) {
+    if (flag_at(target, "Exists") || !text_at(target, "Problem").empty()) return StorageChoice();
+    return conflict(joined({to, " has no ", what, ": create or mount it there"}));
+  }
+  for (const auto& [report, host] : {std::pair(&source, &from), std::pair(&target, &to)}) {
+    const std::string problem = text_at(*report, "Problem");
+    if (!problem.empty())
+      return conflict(joined({"cannot copy ", what, " on ", *host, ": ", problem}));
+    if (storage.read_only()) continue;
+    SHOAL_TRY(check_no_writer(plan, *report, what, *host, report == &source && !stopped));
+  }
+  if (flag_at(target, "HasFiles") && !flag_at(source, "HasFiles")) {
+    return conflict(joined({what, " is empty on ", from, " and has files on ", to,
+                            ": to use those, set the label shoal.data-nodes"}));
+  }
+  if (!flag_at(source, "Exists")) return StorageChoice();
+  if (flag_at(target, "IsMountPoint")) {
+    return conflict(joined({what, " is a mount point on ", to,
+                            ", so a copy cannot take its place: bind a directory below it"}));
+  }
+  // Outside the project's directory, the other node's files may belong to anything.
+  if (is_path && flag_at(target, "HasFiles") && !storage.in_directory() &&
+      !flag_at(target, "Known")) {
+    return conflict(joined(
+        {to, " has other files in ", what, ": rename that path there, or choose another node"}));
+  }
+  SHOAL_TRY(check_space(source, target, what, to));
+  return StorageChoice{true};
+}
+
+}  // namespace shoal::cli::move
