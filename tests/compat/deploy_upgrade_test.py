@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A Compose project that 0.4.0 has deployed, while the managers are upgraded."""
+"""A Compose project that an earlier release has deployed, while the managers are upgraded."""
 import json
 
 from releases import BIN, for_releases
 from lab import main, wait_until
-from projects import ProjectTest, server
+from projects import DEPLOY_SECONDS, ProjectTest, server
 from upgrade_test import ReleasedLab
 
 SERVICES = {"rows": server("rows:/data"), "files": server("files:/data"), "cache": server(":/data"),
@@ -77,6 +77,33 @@ class DeployUpgrade(ReleasedLab, ProjectTest):
         self.expect_no_change("h2")
         self.expect_same_servers_after_a_crash()
         self.expect_new_rules_with_the_next_change()
+
+
+@for_releases(since=(0, 5, 0), until=(0, 5, 0))
+class FirstRelease(ReleasedLab, ProjectTest):
+    HOSTS = 2
+
+    def test_what_runs_becomes_the_first_release(self):
+        def expect_no_change(output):
+            self.assertEqual(output.count("keep     service"), len(NAMES), output)
+            self.assertEqual([self.containers(name) for name in NAMES], first)
+        self.deploy("shop", **SERVICES)
+        self.inside("shop_rows", "echo row >/data/rows")
+        first = [self.containers(name) for name in NAMES]
+        self.program = BIN / "shoal"
+        for host in self.hosts:
+            self.upgrade_manager(host)
+            expect_no_change(self.deploy("shop", **SERVICES))
+        history = ("project", "history", "-p", "shop", "--format", "{{.Release}} {{.Outcome}}")
+        self.assertEqual(self.lab.on("h1", self.program, *history).stdout, "1 adopted\n")
+
+        changed = {**SERVICES, "rows": {**SERVICES["rows"], "environment": {"NEW": "1"}}}
+        for command in (("project", "rollback", "-p", "shop"),
+                        ("service", "rollback", "shop_rows")):
+            self.deploy("shop", **changed)
+            self.lab.on("h1", self.program, *command, timeout=DEPLOY_SECONDS)
+            self.assertEqual(self.inside("shop_rows", "echo $NEW; cat /data/rows"), "row")
+            self.assertEqual([self.containers(name) for name in NAMES[1:]], first[1:])
 
 
 if __name__ == "__main__":

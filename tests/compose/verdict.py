@@ -115,16 +115,27 @@ def keeps_its_owner(each: Difference) -> bool:
 REPORTS: list[tuple[Callable[[Difference], object], str]] = [
     (has_lost_its_layer, "volumes: files outside .*SERVICE"),
     (has_lost_its_tmpfs, "volumes: files outside .*SERVICE"),
-    (is_restarted_without_policy, "restart: a failed task is restarted.*SERVICE"),
     (is_stopped_as_unhealthy, "healthcheck: an unhealthy task is stopped.*SERVICE"),
     (is_replaced_for_a_file, r"update +service SERVICE: .*(secret|config|restart after)s?\b"),
     (has_own_mode, "(secrets|configs): uid, gid and mode apply.*SERVICE"),
     (keeps_its_owner, "(secrets|configs): uid and gid apply even if .*SERVICE"),
     (lambda each: each.fact.startswith("writable ") and file_of(each) and not each.shoal,
      "(secrets|configs): they are read-only.*SERVICE"),
-    (lambda each: each.fact.startswith("addresses ") and each.shoal == "1",
-     "endpoint_mode: the name has one virtual IP.*SERVICE"),
     (lambda each: each.fact == "host", "host-gateway is the node of each task.*SERVICE")]
+# A plan mentions only the keys that the file has. Each triple is a difference, the keys that the
+# service must lack, and the words with which the manual states that default.
+DEFAULTS: list[tuple[Callable[[Difference], object], tuple[str, ...], str]] = [
+    (has_lost_its_layer, ("volumes", "tmpfs"), "A restarted task keeps only the files in its"),
+    (is_restarted_without_policy, ("restart", "restart_policy"),
+     "| No `restart` | The task is restarted after a failure"),
+    (lambda each: each.fact.startswith("addresses ") and each.shoal == "1", ("endpoint_mode",),
+     "Aliases of one virtual IP")]
+
+
+def is_stated_default(difference: Difference) -> bool:
+    settings = difference.settings | difference.settings.get("deploy", {})
+    return any(applies(difference) and not any(settings.get(key) for key in keys)
+               for applies, keys, _ in DEFAULTS)
 
 
 def is_reported(difference: Difference, shoal: list[dict]) -> bool:
@@ -135,4 +146,5 @@ def is_reported(difference: Difference, shoal: list[dict]) -> bool:
 
 
 def unreported(project: Project, docker: list[dict], shoal: list[dict]) -> list[Difference]:
-    return [each for each in differences(project, docker, shoal) if not is_reported(each, shoal)]
+    return [each for each in differences(project, docker, shoal)
+            if not is_reported(each, shoal) and not is_stated_default(each)]

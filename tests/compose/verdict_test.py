@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Tests the generator and the comparison without a daemon."""
 import unittest
+from pathlib import Path
 
 from engines import Event
 from generator import Project, Step, generate
 from player import event_facts
-from verdict import unreported
+from verdict import DEFAULTS, unreported
 
 MODEL = {"services": {
-    "db": {"environment": {}},
-    "web": {"environment": {}, "depends_on": {"db": {"condition": "service_started"}}}}}
+    "db": {"environment": {}, "volumes": ["data:/data"]},
+    "web": {"environment": {}, "volumes": ["/mnt"], "restart": "no",
+            "depends_on": {"db": {"condition": "service_started"}}}}}
 LOST_FILES = "  volumes: files outside of volumes and binds are lost at each restart (db)\n"
 
 
@@ -54,12 +56,18 @@ class Comparison(unittest.TestCase):
         self.assertEqual(lost(["db"]), [2])
         self.assertEqual(lost(["web"]), [2, 3])
 
-    def test_a_reported_restart_does_not_cover_an_outage_or_an_ignored_stop(self):
-        plan = "restart: a failed task is restarted (db)"
+    def test_the_default_restart_covers_no_outage_no_ignored_stop_and_no_own_policy(self):
         down, up = {"db: running": 0}, {"db: running": 1}
-        self.assertFalse(found(down, up, plan))
-        self.assertTrue(found(up, down, plan))
-        self.assertTrue(found(down, up, plan, step("stop", "db")))
+        self.assertFalse(found(down, up))
+        self.assertTrue(found(up, down))
+        self.assertTrue(found(down, up, second=step("stop", "db")))
+        self.assertTrue(found({"web: running": 0}, {"web: running": 1},
+                              second=step("crash", "web", "3")))
+
+    def test_the_manual_states_each_default(self):
+        page = Path(__file__).parents[2] / "docs/reference/compose.md"
+        for *_, words in DEFAULTS:
+            self.assertIn(words, page.read_text(encoding="utf-8"))
 
     def test_services_start_in_order_and_stop_in_reverse(self):
         for action, event, wrong in (("up", "start", False), ("stop", "die", True)):

@@ -83,7 +83,7 @@ class Compose5(TranscriptTest):
         self.assertNotEqual(self.image(), first)
         # The first release has lost its tag, and only the rollback still needs it.
         self.lab.shoal("h1", "image", "prune", "--cluster", "--force")
-        self.read("Go back to the previous version")
+        self.read("Go back to an earlier release")
         self.assertEqual(self.image(), first)
         app = self.tasks("shop_app")
         self.read("When a release is broken")

@@ -65,25 +65,23 @@ class DatabaseGuide(ContainerdTest, TranscriptTest):
         self.assertNotIn("Add a node", remedy)
         return re.findall("`shoal (.*?)`", remedy)
 
-    def move(self, start):
-        """Moves the database from h3 to h2. `start` gets the steps that start a stack's server."""
-        stop, back_up, *_ = postgres.blocks_of_the_manual("Back up and restore a volume")
-        unpack, declare, check, clean = postgres.blocks_of_the_manual(
-            "Move a database to another node")
-        self.follow(stop + back_up + unpack)
-        start(declare)
-        self.follow(check + clean)
+    def move(self):
+        """Moves the database from h3 to h2, and then follows the first remedy for a drained h2."""
+        move, clean = postgres.blocks_of_the_manual("Move a database to another node")
+        self.follow(move + clean)
         self.assertNotRegex(self.shoal("status"), "slot-waiting|volume-left-behind")
-        self.shoal(self.drain("h2")[0])
-        self.assertEqual(self.rows(), 1000)
-        self.follow(check)
+        self.assertEqual(self.node(), "h2")
+        remedy = self.drain("h2")[0]
+        self.assertRegex(remedy, f"^service move {SERVICE} h[13]$")
+        self.shoal(remedy)
+        self.shoal("node activate h2")
+        self.assertEqual((self.node(), self.rows()), (remedy[-2:], 1000))
 
+    def node(self):
+        return self.shoal("service ps --filter desired-state=running --format {{.Node}} "
+                          + SERVICE).strip()
 
-class DatabaseStack(DatabaseGuide):
-    def deploy(self):
-        self.shoal("stack deploy --resolve-image never -c shop.yml -c override.yml shop")
-
-    def test_the_page(self):
+    def start_on_h3(self):
         for node in ("h1", "h2"):
             self.shoal(f"node drain {node}")
         self.deploy()
@@ -91,6 +89,13 @@ class DatabaseStack(DatabaseGuide):
         for node in ("h1", "h2"):
             self.shoal(f"node activate {node}")
 
+
+class DatabaseStack(DatabaseGuide):
+    def deploy(self):
+        self.shoal("stack deploy --resolve-image never -c shop.yml -c override.yml shop")
+
+    def test_the_page(self):
+        self.start_on_h3()
         (save, restore, count), = postgres.blocks_of_the_manual("Restore a dump")
         restore.command = re.sub(r"/srv/backups/\S+", "nightly.dump", restore.command)
         self.follow([save])
@@ -99,9 +104,10 @@ class DatabaseStack(DatabaseGuide):
         self.assertEqual(self.rows(), 100)
         self.follow([save, restore, count])
 
-        self.move(self.follow)
+        self.move()
         self.deploy()
-        release, = (command for command in self.drain("h2")[1:] if "shoal.release" in command)
+        release, = (command for command in self.drain(self.node())[1:]
+                    if "shoal.release" in command)
         self.shoal(release)
         self.assertEqual(self.rows(), 0)
         self.follow([save, restore, count])
@@ -109,17 +115,17 @@ class DatabaseStack(DatabaseGuide):
 
 @unittest.skipUnless(NEW_CLIENTS, "shoal deploy needs Compose 2 or later")
 class DatabaseProject(DatabaseGuide):
-    def deploy(self, node):
-        (self.files / "override.yml").write_text(
-            OVERRIDE + f"    deploy: {{placement: {{constraints: [node.hostname=={node}]}}}}\n")
+    def deploy(self):
         self.shoal("deploy -p shop -f shop.yml -f override.yml")
 
-    def test_a_constraint_sends_the_server_to_the_copy(self):
+    def test_a_deployment_leaves_the_moved_server_where_it_is(self):
         (self.files / "cli-plugins").mkdir()
         (self.files / "cli-plugins/docker-compose").symlink_to(Path(NEW_CLIENTS, "docker-compose"))
-        self.deploy("h3")
-        self.fill()
-        self.move(lambda _: self.deploy("h2"))
+        self.start_on_h3()
+        self.move()
+        node = self.node()
+        self.deploy()
+        self.assertEqual((self.node(), self.rows()), (node, 1000))
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ import re
 
 # Each pattern has at most one group, which is the remedy's argument.
 REMEDIES = {
-    "command": r"`((?:shoal|docker) (?!service (?:ps|logs)|deploy)[^`]+)`",
+    "command": r"`((?:shoal|docker) (?!service (?:ps|logs)|deploy|project)[^`]+)`",
     "project": r"`shoal deploy -p (\w+)`",
     "move": r"deploy from the node that has the data",
     "prune": r"deploy with --prune",

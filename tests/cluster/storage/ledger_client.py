@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from lab import wait_until
 from ledger_hosts import WAIT_SECONDS
+from ledger_project import MIGRATION
 from search import Violation
 
 
@@ -13,6 +14,7 @@ class Ledger:
     rows: list = field(default_factory=list)
     host: str = ""  # the host that has acknowledged the last row
     stacks: set = field(default_factory=set)  # the stacks whose tasks have served it
+    migrations: int = 0  # how many of its rows are from migrations
 
 
 class Client:
@@ -20,6 +22,7 @@ class Client:
         self.hosts, self.project = hosts, project
         self.ledgers = defaultdict(Ledger)
         self.numbers = itertools.count(1)
+        self.new_migrations = []  # of (project, release), until the judge of releases takes them
 
     def check(self):
         """Checks each server and adds a row to it. Returns the servers that have answered."""
@@ -33,6 +36,7 @@ class Client:
             if self.missing(server, rows) and self.is_empty_in_docker_too(server, services):
                 continue
             self.check_rows(server, rows, f"{server.name} on {server.host}")
+            self.note_migrations(server, rows)
             self.append(server)
             answered.append(server)
         self.check_writers()
@@ -60,6 +64,14 @@ class Client:
             if server.is_task:
                 ledger.stacks.add(server.project)
             self.hosts.note(f"{server.name} on {server.host} acknowledges row {row}")
+
+    def note_migrations(self, server, rows):
+        ledger = self.ledgers[server.ledger]
+        releases = [int(row.removeprefix(MIGRATION)) for row in rows if row.startswith(MIGRATION)]
+        for release in releases[ledger.migrations:]:
+            self.hosts.note(f"the migration of release {release} has run")
+            self.new_migrations.append((server.project, release))
+        ledger.migrations = len(releases)
 
     def missing(self, server, rows):
         return [row for row in self.ledgers[server.ledger].rows if row not in rows]

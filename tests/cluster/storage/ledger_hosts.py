@@ -66,6 +66,7 @@ class Hosts:
         image = write_image(tools)
         for host in MANAGERS:
             lab.shoal(host, "load", "-i", image)
+        self.keeps_releases = lab.shoal("h1", "project", "--help", check=False).returncode == 0
         self.save_project()
 
     def note(self, text):
@@ -87,23 +88,29 @@ class Hosts:
             (directory / "model.json").write_text(self.project.model())
             (directory / "all_profiles.json").write_text(self.project.model(all_profiles=True))
 
-    def type(self, host, command, interrupt_after=None, check=False):
+    def type(self, host, command, interrupt_after=None, interrupt=None, check=False):
         """Runs a command in the project's directory, and returns its exit code and its output.
 
-        `interrupt_after` counts the seconds from the first line of output to Ctrl-C.
+        `interrupt_after` counts the seconds from the first line of output to Ctrl-C, or to the call
+        of `interrupt`.
         """
         directory = self.project.directory if host in MANAGERS else "/"
+        line = len(self.transcript)
         self.transcript.append(f"{host}:{directory}$ {command}")
         with self.lab.start(host, "env", "-C", directory, "timeout", "-k", 30, COMMAND_SECONDS,
                             "sh", "-c", f"exec 2>&1; {command}") as process:
             output = process.stdout.readline()
             if interrupt_after is not None:
-                self.transcript[-1] += f"  # Ctrl-C, {interrupt_after} s after its first line"
+                self.transcript[line] += f"  # {interrupt_after} s after its first line:"
                 time.sleep(interrupt_after)
-                process.send_signal(signal.SIGINT)
+                if interrupt:
+                    interrupt()
+                else:
+                    self.transcript[line] += " Ctrl-C"
+                    process.send_signal(signal.SIGINT)
             output += process.stdout.read() + process.stderr.read()
         if process.returncode:
-            self.transcript[-1] += f"  # exit code {process.returncode}"
+            self.transcript[line] += f"  # exit code {process.returncode}"
         self.transcript.extend("    " + line for line in output.splitlines())
         if process.returncode == 124 or (check and process.returncode):  # 124 is from `timeout`.
             raise Refused(f"{command}: exit code {process.returncode}\n{output}")
@@ -114,6 +121,9 @@ class Hosts:
                         f"--containers-dir {self.root / host}/containers", check=True)
         for command in ("stop", "reset", "start"):
             self.control(command, host)
+        self.await_nodes()
+
+    def await_nodes(self):
         for manager in MANAGERS:
             wait_until(lambda: all(node["Status"]["State"] == "ready"
                                    for node in self.get("/nodes", manager)),

@@ -9,6 +9,7 @@ from containers import root_file_system, saved_image
 from lab import run
 
 IMAGE = "localhost/ledger:1"
+MIGRATION = "migration-"  # begins the row of a migration, and the release follows
 PROGRAMS = {
     # The kernel's lock reveals a second copy, however briefly it runs. Like a database, the server
     # keeps its data open for a while after it has stopped answering.
@@ -69,6 +70,8 @@ class Project:
     service: str = "db"
     constraint: str = ""
     release: int = 1
+    has_application: bool = False  # a migration, and two services that need it
+    is_broken: bool = False  # `web` exits at its start.
 
     @property
     def deployed_name(self):
@@ -88,15 +91,33 @@ class Project:
                 "labels": {"ledger": self.ledger}, "environment": {"RELEASE": str(self.release)},
                 "deploy": deploy}
 
+    def application(self):
+        """Each run of the migration adds a row that names its release."""
+        if not self.has_application:
+            return {}
+        common = {"image": IMAGE, "environment": {"RELEASE": str(self.release)}}
+        request = f"wget -Y off -T 3 -qO- http://{self.service}/?{MIGRATION}{self.release}"
+        migrate = f"for each in $$(seq 10); do {request} && exit; sleep 1; done; exit 1"
+        idle = "trap 'exit 0' TERM; sleep 86400 & wait"
+        quick = {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "200ms"}}
+        after = {"migrate": {"condition": "service_completed_successfully"}}
+        return {
+            "migrate": {**common, "command": ["sh", "-c", migrate], "depends_on": [self.service]},
+            "web": {**common, "command": ["sh", "-c", "exit 1" if self.is_broken else idle],
+                    "depends_on": after, "deploy": quick},
+            "worker": {**common, "command": ["sh", "-c", idle], "depends_on": after,
+                       "deploy": quick}}
+
     def compose_file(self):
         app = {"image": IMAGE, "command": ["true"], "profiles": ["tools"],
                "depends_on": [self.service]}
         name = {} if self.directory == f"/srv/{self.name}" else {"name": self.name}
-        return json.dumps({**name, "services": {self.service: self.server(), "app": app},
+        services = {self.service: self.server(), "app": app, **self.application()}
+        return json.dumps({**name, "services": services,
                            "volumes": {"data": {}} if self.storage == "named" else {}})
 
     def model(self, all_profiles=False):
-        """Returns what `compose config --format json` prints in Compose 2."""
+        """Returns what `compose config --format json` prints, without the application."""
         mount = {"named": {"type": "volume", "source": "data", "volume": {}},
                  "anonymous": {"type": "volume", "volume": {}},
                  "bind": {"type": "bind", "source": f"{self.directory}/data",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches for steps after which a database runs twice, or answers without its rows."""
+"""Searches for steps after which a database runs twice, loses rows, or is migrated wrongly."""
 import os
 import random
 import sys
@@ -8,7 +8,7 @@ import search_path  # noqa: F401
 import containers
 from docker_api import NEW_CLIENTS
 from lab import SKIPPED
-from ledger_world import World
+from ledger_release_steps import ReleaseWorld
 from search import option_parser, search
 
 STORAGE = ("anonymous", "bind", "named")
@@ -32,13 +32,26 @@ STEPS = {
     "reboot data|data|h2|h3": 2,
     "interrupt deploy|deploy|up|stack-rm h1|h2 0|0.1|0.5": 2,
     "doctor h1|h2": 1,
+    "rollback-project h1|h2 never|never|0.2|2": 3,
+    "move 1|2 h1|h2": 2,
+    # The server needs 3 seconds to stop, and the copy follows.
+    "abandon-move 1|2 h1|h2 0.1|2|3.3|3.6|4": 2,
+    "disturb-move 1|2 h1|h2 1|3.3|3.6 old|new": 2,
+}
+# A project with an application takes these steps in addition.
+APPLICATION_STEPS = {
+    "broken-release h1|h2": 7,
+    "rollback-web h1|h2": 5,
+    "rollback-project h2|h1 never|never|0.2|2": 4,
+    "start|restart h2|h1": 10,
 }
 
 
 def generate(seed, steps):
     rng = random.Random(seed)
-    setup = f"{STORAGE[seed % len(STORAGE)]} always|unless-stopped"
-    lines = [setup, FIRST_STEP, *rng.choices(list(STEPS), list(STEPS.values()), k=steps - 1)]
+    services, weights = (("application", STEPS | APPLICATION_STEPS), ("database", STEPS))[seed % 2]
+    setup = f"{STORAGE[seed % len(STORAGE)]} always|unless-stopped {services}"
+    lines = [setup, FIRST_STEP, *rng.choices(list(weights), list(weights.values()), k=steps - 1)]
     return [" ".join(rng.choice(word.split("|")) for word in line.split()) for line in lines]
 
 
@@ -47,4 +60,4 @@ if __name__ == "__main__":
     if os.geteuid() != 0 or not NEW_CLIENTS or containers.missing():
         print("SKIPPED: the search needs root, containerd and with-new-clients", file=sys.stderr)
         sys.exit(SKIPPED)
-    sys.exit(not search(options, World, generate))
+    sys.exit(not search(options, ReleaseWorld, generate))

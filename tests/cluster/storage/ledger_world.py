@@ -10,6 +10,7 @@ from ledger_advice import first_remedy
 from ledger_client import Client
 from ledger_hosts import HOSTS, MANAGERS, WAIT_SECONDS, Hosts
 from ledger_project import Project
+from ledger_releases import Releases
 from search import Violation
 
 MAX_REMEDIES = 6  # A deployment can have several obstacles, and each attempt removes one.
@@ -24,16 +25,18 @@ def is_blocked(status):
 class World:
     HOSTS = HOSTS
 
-    def __init__(self, lab, transcript, storage, restart):
-        self.project = Project(storage, restart)
+    def __init__(self, lab, transcript, storage, restart, services="database"):
+        self.project = Project(storage, restart, has_application=services == "application")
         self.hosts = Hosts(lab, transcript, self.project)
         self.client = Client(self.hosts, self.project)
+        self.releases = Releases(self.hosts, self.client)
         self.type = self.hosts.type
         self.suffixes = itertools.count(2)
 
     def take(self, name, *arguments):
         getattr(self, "do_" + name.replace("-", "_"))(*arguments)
-        self.settle()
+        if self.settle():
+            self.releases.check_migrations(may_repeat=name in ("start", "restart"))
 
     def finish(self):
         """Whatever has happened, a deployment must bring back every row."""
@@ -72,6 +75,12 @@ class World:
                     latest and is_blocked(latest[-1])):
                 return True
             update = (service.get("UpdateStatus") or {}).get("State")
+            states = [status["State"] for status in latest]
+            if name.endswith("_migrate"):
+                return all(state in ("complete", "failed", "shutdown") for state in states)
+            if name.endswith(("_web", "_worker")):
+                return update not in ("updating", "rollback_started") and any(
+                    task["Status"]["State"] in ("running", "failed") for task in tasks)
             return update not in ("updating", "rollback_started") and any(
                 server.is_task and server.deployed_name == name and not server.is_ending()
                 for server in self.hosts.servers())
@@ -84,9 +93,18 @@ class World:
                                and self.client.check_name(server) for server in self.settle()),
                    f"{self.project.deployed_name} answers", WAIT_SECONDS, pause=1)
 
+    def insist(self, host, command):
+        """If a move is refused with a command as its remedy, runs that, and moves again."""
+        code, output = self.type(host, command)
+        remedy = code and "service move" in command and first_remedy(output)
+        if remedy and remedy[0] == "command":
+            self.type(host, remedy[1])
+            code, output = self.type(host, command)
+        return code, output
+
     def follow(self, host, kind, argument, there):
         if kind == "command":
-            self.type(there or host, argument)
+            self.insist(there or host, argument)
         elif kind == "activate":
             self.do_activate()
         elif kind == "constrain":
@@ -100,6 +118,7 @@ class World:
     def do_deploy(self, host):
         """Follows the advice of each refusal, which must bring the service back."""
         host, flags = self.manager(host), []
+        self.releases.requested.add(self.project.release)
         for attempt in range(MAX_REMEDIES):
             drained = attempt == 0 and self.hosts.drained()
             seconds = DRAINED_WAIT_SECONDS if drained else DEPLOY_WAIT_SECONDS
@@ -145,6 +164,8 @@ class World:
         for server in self.hosts.servers(stopped=True):
             if not server.is_task and server.deployed_name != self.project.deployed_name:
                 self.type(server.host, f"shoal rm -f {server.name}", check=True)
+        if words.startswith("up") and not self.is_deployed():
+            self.releases.requested.add(self.project.release)
         self.type(host, f"shoal compose {words}", **options)
 
     def do_up(self, host):
@@ -206,6 +227,7 @@ class World:
         else:
             self.project.release += 1
             self.hosts.save_project()
+            self.releases.requested.add(self.project.release)
             self.type(self.manager(host), "shoal deploy --prune", **options)
 
     def do_rename_service(self):

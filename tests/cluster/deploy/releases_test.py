@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""A Compose project fails a release, goes back as a whole, and moves its data."""
+import json
+
+import search_path  # noqa: F401
+from containers import main
+from lab import slow, wait_until
+from projects import DEPLOY_SECONDS, ProjectTest, server
+
+DONE = {"migrate": {"condition": "service_completed_successfully"}}
+
+
+def shop(release, web=None):
+    """The migration of each release appends its number to /data/migrations."""
+    common = {"environment": {"RELEASE": str(release)}}
+    user = {**server(), **common, "depends_on": DONE}
+    failing = {"command": web, "deploy": {"update_config": {"monitor": "3s"}}} if web else {}
+    return {"db": server("rows:/data"), "worker": user, "web": {**user, **failing},
+            "migrate": {**server("rows:/data"), **common, "deploy": {},
+                        "command": ["sh", "-c", f"echo {release} >>/data/migrations"]}}
+
+
+class ReleaseTest(ProjectTest):
+    def command(self, *words, code=0, host="h1"):
+        """Runs `shoal` outside any project's directory, and returns all output."""
+        done = self.lab.on(host, "env", "-C", "/", "sh", "-c",
+                           'PATH=$0:$PATH DOCKER_CONFIG=$0 exec shoal "$@" 2>&1', self.files,
+                           *words, check=False, timeout=DEPLOY_SECONDS)
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def host_of(self, service):
+        (host, _), = wait_until(lambda: self.containers(service), f"{service} runs")
+        return host
+
+
+class Releases(ReleaseTest):
+    HOSTS = 2
+
+    def history(self, project):
+        rows = json.loads(self.command("project", "history", "-p", project, "--json"))
+        return [(row["Release"], row["Outcome"], row["Live"]) for row in rows]
+
+    def test_a_failed_release_is_named_and_its_migration_does_not_run_again(self):
+        self.deploy("shop", **shop(1))
+        output = self.deploy("shop", code=5, **shop(2, web=["false"]))
+        self.assertIn("release 2 (failed): migrate, worker\n  release 1: web\n", output)
+        self.assertIn("run `shoal project rollback -p shop 1`", output)
+        self.assertIn("Project shop is mixed", self.command("compose", "-p", "shop", "ps"))
+        self.assertIn("migrate Skipped", self.command("compose", "-p", "shop", "start"))
+        database = self.containers("shop_db")
+
+        self.command("project", "rollback", "-p", "shop", "1", host="h2")
+        self.assertEqual(self.inside("shop_worker", "echo $RELEASE"), "1")
+        self.assertEqual(self.inside("shop_db", "cat /data/migrations").split(), ["1", "2"])
+        self.assertEqual(self.containers("shop_db"), database)
+        self.assertEqual(self.history("shop"), [(1, "succeeded", "yes"), (2, "failed", "")])
+        self.assertIn("no good release", self.command("project", "rollback", "-p", "shop", code=3))
+
+    def test_only_a_change_is_a_release_and_they_go_with_the_project(self):
+        for release in (1, 1, 2):
+            self.deploy("blog", web={**server(), "environment": {"RELEASE": str(release)}})
+        self.assertEqual(self.history("blog"), [(1, "succeeded", ""), (2, "succeeded", "yes")])
+        self.remove("blog_web")
+        self.command("project", "history", "-p", "blog", code=3)
+
+    def test_a_changed_mount_is_named_and_no_rollback_leaves_the_new_data(self):
+        self.deploy("wiki", db=server("first:/data"))
+        output = self.deploy("wiki", db=server("second:/data"))
+        self.assertIn("which stays behind in volume wiki_first on h1", output)
+        self.inside("wiki_db", "echo newer >/data/rows")
+        self.command("project", "rollback", "-p", "wiki")
+        self.assertEqual(self.inside("wiki_db", "cat /data/rows"), "newer")
+
+    @slow
+    def test_a_secret_goes_back_only_on_request(self):
+        def deploy(text):
+            (self.srv("h1") / "token").write_text(text)
+            self.deploy("vault", web={**server(), "secrets": [{"source": "token"}],
+                                      "environment": {"RELEASE": text}},
+                        secrets={"token": {"file": "/srv/token"}})
+        deploy("old")
+        deploy("new")
+        read = "echo $RELEASE $(cat /run/secrets/token)"
+        self.command("project", "rollback", "-p", "vault", "1")
+        self.assertEqual(self.inside("vault_web", read), "old new")
+        self.command("project", "rollback", "-p", "vault", "1", "--old-secrets")
+        self.assertEqual(self.inside("vault_web", read), "old old")
+        deploy("newest")
+        self.shoal("service", "update", "--label-add", "rotated=1", "vault_web")
+        self.command("project", "rollback", "-p", "vault", "1", "--old-secrets", code=2)
+
+
+class Moves(ReleaseTest):
+    def test_a_bind_a_volume_and_a_loopback_port_move_and_stay(self):
+        port = {"target": 80, "published": "8099", "host_ip": "127.0.0.1", "protocol": "tcp"}
+        services = {"db": {**server("/srv/shop/data:/data", "rows:/rows"), "ports": [port]},
+                    "reader": server("rows:/rows")}
+        self.deploy("shop", **services)
+        read = "cat /data/a /rows/b; stat -c %u:%a /rows/b"
+        self.inside("shop_db", "echo a >/data/a; echo b >/rows/b; chown 7 /rows/b; "
+                               "chmod 600 /rows/b")
+        self.command("service", "move", "shop_db", "h3")
+        self.assertEqual([self.host_of("shop_db"), self.host_of("shop_reader")], ["h3", "h3"])
+        self.assertEqual(self.inside("shop_db", read).split(), ["a", "b", "7:600"])
+        moved = self.containers("shop_db")
+        self.deploy("shop", **services)
+        self.assertEqual(self.containers("shop_db"), moved)
+
+        self.inside("shop_db", "echo newer >/data/a")
+        self.command("service", "move", "shop_reader", "h1")
+        self.assertEqual(self.host_of("shop_db"), "h1")
+        self.assertEqual(self.inside("shop_db", "cat /data/a"), "newer")
+        self.assertEqual((self.srv("h1") / "shop/data.before-move/a").read_text(), "a\n")
+
+    def test_after_a_failed_copy_the_service_runs_on_its_old_node(self):
+        self.deploy("blog", db=server("/srv/blog/data:/data"))
+        self.inside("blog_db", "echo row >/data/rows")
+        (self.srv("h3") / "blog").mkdir()
+        self.lab.on("h3", "mount", "--bind", "-o", "ro", "/srv/blog", "/srv/blog")
+        self.addCleanup(self.lab.on, "h3", "umount", "/srv/blog")
+        done = self.lab.shoal("h1", "service", "move", "blog_db", "h3", check=False)
+        self.assertIn("the data of blog_db is on h1", done.stderr)
+        self.assertEqual(self.host_of("blog_db"), "h1")
+        self.assertEqual(self.inside("blog_db", "cat /data/rows"), "row")
+
+
+if __name__ == "__main__":
+    main()
