@@ -14,7 +14,9 @@ struct WatchedJob {
   WatchedJob(Run& owner, const char* schedule) : run(owner) {
     for (HostIndex host = 0; host < run.cluster.size(); ++host) {
       Containerd& containerd = run.cluster.machine(host).containerd;
-      containerd.observer.starting = [this, &containerd](const Container& container) {
+      auto& starting = containerd.observer.starting;
+      starting = [this, &containerd, check = starting](const Container& container) {
+        check(container);
         started(containerd, container.task);
       };
       containerd.observer.stopping = [this](const Container& container) {
