@@ -8,7 +8,7 @@
 #include "cli/migrate/fleet.h"
 #include "cli/move/data_copy.h"
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 namespace {
 
 using control::MoveServiceRequest;
@@ -125,4 +125,4 @@ Status execute(Client& client, const ServiceMoveCommand& command) {
   return ServiceMove(client, command).run();
 }
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

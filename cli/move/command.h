@@ -11,8 +11,8 @@ namespace shoal::cli {
 class Client;
 }
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 
 Status execute(Client& client, const ServiceMoveCommand& command);
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

@@ -6,7 +6,7 @@
 #include "cli/migrate/fleet.h"
 #include "cli/migrate/remote_step.h"
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 namespace {
 
 using migrate::at;
@@ -137,4 +137,4 @@ void DataCopy::discard() {
   (void)ask(plan_.to(), step_named("discard-storage", {{"Storage", names}}), stream_name());
 }
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

@@ -9,7 +9,7 @@
 #include "cli/client/client.h"
 #include "cli/move/storage_choice.h"
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 
 class DataCopy {
  public:
@@ -48,4 +48,4 @@ class DataCopy {
   const Say say_;
 };
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

@@ -4,7 +4,7 @@
 
 #include "api/view/container_view.h"
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 namespace {
 
 using migrate::flag_at;
@@ -89,4 +89,4 @@ Result<StorageChoice> choose_for_storage(const control::MovePlan& plan,
   return StorageChoice{true};
 }
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

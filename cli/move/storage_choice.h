@@ -7,7 +7,7 @@
 #include "cli/migrate/plan/documents.h"
 #include "proto/control_projects.pb.h"
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 
 using gotemplate::Value;
 
@@ -24,4 +24,4 @@ Result<StorageChoice> choose_for_storage(const control::MovePlan& plan,
                                          const control::MovePlan::Storage& storage,
                                          const Value& source, const Value& target, bool stopped);
 
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-namespace shoal::cli::move {
+namespace shoal::cli::moves {
 namespace {
 
 using testing::HasSubstr;
@@ -57,4 +57,4 @@ TEST_F(MovedStorageChoice, NoContainerMayWriteDuringTheCopy) {
 }
 
 }  // namespace
-}  // namespace shoal::cli::move
+}  // namespace shoal::cli::moves

@@ -155,7 +155,7 @@ class MaintenanceExecutor {
     return ok_status();
   }
 
-  Status operator()(const ServiceMoveCommand& command) { return move::execute(client_, command); }
+  Status operator()(const ServiceMoveCommand& command) { return moves::execute(client_, command); }
 
   Status operator()(const ServiceRebalanceCommand& command) {
     control::RebalanceServicesRequest request;
