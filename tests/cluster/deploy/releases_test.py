@@ -35,8 +35,6 @@ class ReleaseTest(ProjectTest):
 
 
 class Releases(ReleaseTest):
-    HOSTS = 2
-
     def history(self, project):
         rows = json.loads(self.command("project", "history", "-p", project, "--json"))
         return [(row["Release"], row["Outcome"], row["Live"]) for row in rows]
@@ -92,6 +90,8 @@ class Releases(ReleaseTest):
 
 
 class Moves(ReleaseTest):
+    HOSTS = 3
+
     def test_a_bind_a_volume_and_a_loopback_port_move_and_stay(self):
         port = {"target": 80, "published": "8099", "host_ip": "127.0.0.1", "protocol": "tcp"}
         services = {"db": {**server("/srv/shop/data:/data", "rows:/rows"), "ports": [port]},
@@ -114,10 +114,11 @@ class Moves(ReleaseTest):
         self.assertEqual((self.srv("h1") / "shop/data.before-move/a").read_text(), "a\n")
 
     def test_after_a_failed_copy_the_service_runs_on_its_old_node(self):
-        self.deploy("blog", db=server("/srv/blog/data:/data"))
+        grows = "trap 'head -c 2000000 /dev/urandom >/data/log; exit' TERM; sleep 9999 & wait"
+        self.deploy("blog", db={**server("/srv/blog/data:/data"), "command": ["sh", "-c", grows]})
         self.inside("blog_db", "echo row >/data/rows")
         (self.srv("h3") / "blog").mkdir()
-        self.lab.on("h3", "mount", "--bind", "-o", "ro", "/srv/blog", "/srv/blog")
+        self.lab.on("h3", "mount", "-t", "tmpfs", "-o", "size=1m", "small", "/srv/blog")
         self.addCleanup(self.lab.on, "h3", "umount", "/srv/blog")
         done = self.lab.shoal("h1", "service", "move", "blog_db", "h3", check=False)
         self.assertIn("the data of blog_db is on h1", done.stderr)

@@ -66,7 +66,7 @@ class Hosts:
         image = write_image(tools)
         for host in MANAGERS:
             lab.shoal(host, "load", "-i", image)
-        self.keeps_releases = lab.shoal("h1", "project", "--help", check=False).returncode == 0
+        self.keeps_releases = "shoal project" in lab.shoal("h1", "project", "--help").stdout
         self.save_project()
 
     def note(self, text):

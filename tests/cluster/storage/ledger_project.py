@@ -87,8 +87,10 @@ class Project:
         deploy = {"update_config": {"monitor": "200ms"}, "rollback_config": {"monitor": "200ms"}}
         if self.constraint:
             deploy["placement"] = {"constraints": [self.constraint]}
+        # Beside a changed database, a broken application would get a minute to recover.
+        release = self.release - 1 if self.is_broken else self.release
         return {"image": IMAGE, "restart": self.restart, "volumes": [source + "/data"],
-                "labels": {"ledger": self.ledger}, "environment": {"RELEASE": str(self.release)},
+                "labels": {"ledger": self.ledger}, "environment": {"RELEASE": str(release)},
                 "deploy": deploy}
 
     def application(self):
@@ -96,7 +98,7 @@ class Project:
         if not self.has_application:
             return {}
         common = {"image": IMAGE, "environment": {"RELEASE": str(self.release)}}
-        request = f"wget -Y off -T 3 -qO- http://{self.service}/?{MIGRATION}{self.release}"
+        request = f"timeout 3 wget -Y off -qO- http://{self.service}/?{MIGRATION}{self.release}"
         migrate = f"for each in $$(seq 10); do {request} && exit; sleep 1; done; exit 1"
         idle = "trap 'exit 0' TERM; sleep 86400 & wait"
         quick = {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "200ms"}}
