@@ -44,7 +44,7 @@ class ProjectData(ProjectTest):
         moved = server(bind, constraint="node.hostname==h2")
         self.assertIn("is on h1, where sql may not run", self.deploy("bound", code=2, sql=moved))
         shutil.copytree(self.srv("h1") / "bound/data", self.srv("h2") / "bound/data")
-        self.assertIn("`shoal service scale bound_sql=0`", self.deploy("bound", code=2, sql=moved))
+        self.assertIn("`shoal service move bound_sql h2`", self.deploy("bound", code=2, sql=moved))
         self.shoal("service", "scale", "bound_sql=0")
         self.deploy("bound", sql=moved)
         self.inside("bound_sql", COMPARE)

@@ -170,7 +170,7 @@ class RemoteDeploy(ssh_server.SshTest):
         of_three = len(self.cache_entries() - others)
         self.assertGreaterEqual(of_three, 9)
         buggy = self.release("shop", "buggy")
-        for hotfix in range(2):
+        for hotfix in range(4):  # `good` is then no longer among the last five releases.
             self.release("shop", hotfix, code=5)
         wait_until(lambda: len(self.cache_entries() - others) == of_three, "a bounded cache")
         self.assertLessEqual(others, self.cache_entries())
@@ -181,7 +181,7 @@ class RemoteDeploy(ssh_server.SshTest):
 
     def test_old_images_of_another_builder_go(self):
         variables = "BUILDX_BUILDER= DOCKER_BUILDKIT=0"
-        built = [self.release("other", number, variables=variables) for number in range(5)]
+        built = [self.release("other", number, variables=variables) for number in range(7)]
         self.assertEqual(self.images() & set(built), set(built[1:]))
 
 
