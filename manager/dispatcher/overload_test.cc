@@ -29,7 +29,7 @@ class OverloadTest : public ServicesTest {
   }
   void elapse(Duration time) {
     for (const Instant end = now_ + time; now_ < end; advance(seconds(1))) {
-      for (const StreamId stream : {'a', 'b'}) dispatcher_.heard(stream, now_);
+      for (const StreamId stream : {StreamId{'a'}, StreamId{'b'}}) dispatcher_.heard(stream, now_);
       for (size_t i = 0; i < kNodes; ++i) {
         if (nodes_[i] != dead_) dispatcher_.gossiped(nodes_[i], now_);
         if (!blocked_.contains(kFirstStream + i)) dispatcher_.heard(kFirstStream + i, now_);

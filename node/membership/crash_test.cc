@@ -116,7 +116,7 @@ Status reset_manager(Host& host) {
 }
 // The other managers replace the root CA while this one is locked.
 Status miss_rotation(Host& host) {
-  const Status started = host.restart();
+  Status started = host.restart();
   host.world.rotated = host.world.others && host.member().locked() && host.world.state &&
                        host.member().self().is_protected();
   return started;

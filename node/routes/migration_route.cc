@@ -121,8 +121,9 @@ class MigrationSteps {
                        agent::RunMigrationStepResponse& response) {
     if (request.transfer() == agent::RunMigrationStepRequest::READ) {
       std::optional<std::string> data = stream.read(kWaitTime);
-      if (data) response.set_data(*std::move(data));
-      return data.has_value();
+      if (!data) return false;
+      response.set_data(*std::move(data));
+      return true;
     }
     if (request.transfer() == agent::RunMigrationStepRequest::WRITE) {
       const std::optional<size_t> written = stream.write(request.data(), kWaitTime);

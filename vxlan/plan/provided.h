@@ -30,7 +30,7 @@ struct Provision {
   EndpointId endpoint{};
   Prefix prefix{};
 
-  friend auto operator<=>(const Provision&, const Provision&) = default;
+  friend auto operator<=>(const Provision&, const Provision&) = default;  // NOLINT
 };
 
 using Provisions = std::set<Provision>;
