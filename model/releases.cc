@@ -47,6 +47,8 @@ const Release* ProjectHistory::find(uint64_t number) const {
 }
 
 const Release* ProjectHistory::last_good_before(uint64_t number) const {
+  const Release* const later = find(number);
+  if (later != nullptr && find(later->replaced) != nullptr) return find(later->replaced);
   const Release* last = nullptr;
   for (const Release& release : releases) {
     if (release.number < number && release.is_good()) last = &release;

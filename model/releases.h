@@ -50,6 +50,8 @@ struct Release {
   std::map<std::string, ReleasedService> services{};  // by name
   std::map<TaskFileId, uint64_t> files{};             // The managers keep these data versions.
   std::string document{};                             // Only clients read it.
+  // The good release that the project had before. After a rollback, it is not the newest one.
+  uint64_t replaced = 0;
 
   bool is_good() const {
     return outcome == ReleaseOutcome::kSucceeded || outcome == ReleaseOutcome::kAdopted;

@@ -18,7 +18,8 @@ Status check_room_for(const Store& store, const Release& added) {
   return resource_exhausted("the releases of all projects exceed 64 MiB");
 }
 
-Status add_release(const Store& store, Release added, WallTime now, ProjectHistory& history) {
+Status add_release(const Store& store, Release added, const ProjectCode& running, WallTime now,
+                   ProjectHistory& history) {
   const Release* const known = history.find(added.number);
   if (known != nullptr && known->services == added.services && known->document == added.document) {
     return ok_status();
@@ -29,6 +30,9 @@ Status add_release(const Store& store, Release added, WallTime now, ProjectHisto
   }
   SHOAL_TRY(check_room_for(store, added));
   if (added.outcome != ReleaseOutcome::kAdopted) added.created_at = now;
+  const Release* before = history.live(running);
+  if (before != nullptr && !before->is_good()) before = history.last_good_before(before->number);
+  added.replaced = before == nullptr ? 0 : before->number;
   history.releases.push_back(std::move(added));
   return ok_status();
 }
@@ -53,15 +57,17 @@ Result<std::vector<Change>> record_release(const Store& store, const RecordRelea
   const auto stored = store.histories().find(op.project);
   ProjectHistory history =
       stored == store.histories().end() ? ProjectHistory{op.project} : stored->second;
-  if (op.kind == RecordRelease::Kind::kAdd) SHOAL_TRY(add_release(store, op.release, now, history));
+  ProjectCode running;
+  for (const Service* service : services_of_project(store, op.project)) {
+    running[service->spec.name] = code_of(service->spec);
+  }
+  if (op.kind == RecordRelease::Kind::kAdd) {
+    SHOAL_TRY(add_release(store, op.release, running, now, history));
+  }
   const auto release = std::ranges::find(history.releases, op.release.number, &Release::number);
   if (release == history.releases.end()) {
     return not_found("project " + printable(op.project) + " has no release " +
                      std::to_string(op.release.number));
-  }
-  ProjectCode running;
-  for (const Service* service : services_of_project(store, op.project)) {
-    running[service->spec.name] = code_of(service->spec);
   }
   if (op.kind == RecordRelease::Kind::kEnd) {
     // No removal of a service would ever end these releases.

@@ -45,6 +45,19 @@ TEST_F(ReleaseRecordsTest, AReleaseThatHasSucceededStaysGood) {
   EXPECT_TRUE(history().releases[0].is_good());
 }
 
+TEST_F(ReleaseRecordsTest, NoRollbackReturnsByItselfToAReleaseThatWasGivenUp) {
+  for (const uint64_t number : {1U, 2U}) {
+    add(number, "");
+    end(number, ReleaseOutcome::kSucceeded);
+  }
+  end(1, ReleaseOutcome::kUnfinished);  // A rollback ends like this.
+  for (const uint64_t number : {3U, 4U}) {
+    add(number, "");
+    end(number, ReleaseOutcome::kFailed);
+    EXPECT_EQ(history().last_good_before(number)->number, 1U);
+  }
+}
+
 TEST_F(ReleaseRecordsTest, TheReleasesGoWithTheLastService) {
   add(1, "");
   run(RemoveService{id_of<ServiceId>("db")});

@@ -19,6 +19,7 @@ services::Release write_release(const Release& release) {
   }
   for (const auto& [id, version] : release.files) (*out.mutable_files())[id.str()] = version;
   out.set_document(release.document);
+  out.set_replaced(release.replaced);
   return out;
 }
 
@@ -38,6 +39,7 @@ Result<Release> read_release(const services::Release& release) {
     out.files[id] = entry.second;
   }
   out.document = release.document();
+  out.replaced = release.replaced();
   if (out.bytes() <= kMaxReleaseBytes) return out;
   return resource_exhausted("the settings of the release's services exceed 1 MiB");
 }
