@@ -69,6 +69,9 @@ class EndpointPlanner {
     } else {
       pick_pair();
     }
+    if (!made_ && old_inside_->name == making_name(desired_.id) && old_inside_->alias.empty()) {
+      forget_earlier_interface();
+    }
     inside_.name = SHOAL_TRY(choose_name());
     if (made_) {
       make();
@@ -109,6 +112,14 @@ class EndpointPlanner {
   bool is_own(const Link& link) const {
     return link.kind == inside_.kind &&
            (link.alias == inside_.alias || link.name == making_name(desired_.id));
+  }
+
+  // Shoal has yet to finish this interface, so the record can only describe an earlier one.
+  void forget_earlier_interface() {
+    set_up_ = false;
+    std::erase_if(provided_.done, [this](const Provision& each) {
+      return each.endpoint == desired_.id && each.kind != Provision::Kind::kEndpoint;
+    });
   }
 
   bool is_peer(const Link& link) const {
@@ -351,7 +362,7 @@ class EndpointPlanner {
   const ObservedEndpoint& observed_;
   const uint32_t applied_mtu_;
   Provided& provided_;
-  const bool set_up_;  // An interface that still exists belongs to the workload.
+  bool set_up_;  // An interface that still exists belongs to the workload.
   std::vector<Prefix> addresses_ = desired_.addresses;  // those that the interface's MTU allows
   Link port_;
   Link inside_;
