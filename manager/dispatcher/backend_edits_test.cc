@@ -138,7 +138,6 @@ TEST_F(BackendEdits, HoldTheTaskUntilEveryNodeHasAppliedThem) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-// The cluster has `size` more nodes and services, and one service has `size` tasks.
 TEST_F(BackendEdits, OfATaskWithoutANetworkGoOnlyToItsOwnNode) {
   upgrade('b');
   ServiceSpec spec = spec_of("batch");
@@ -154,6 +153,7 @@ TEST_F(BackendEdits, OfATaskWithoutANetworkGoOnlyToItsOwnNode) {
   EXPECT_TRUE(told<Assignments>('a').empty());
 }
 
+// The cluster has `size` more nodes and services, and one service has `size` tasks.
 class GrowingCluster : public BackendEdits {
  public:
   struct Cost {

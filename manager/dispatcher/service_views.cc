@@ -211,7 +211,8 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
   told.spec_version = service.spec_version;
   told.of_project = is_of_project(service.spec.labels);
-  told.shares_all = told.of_project || parse_slot_labels(service.spec).stable;
+  told.shares_all =
+      service.spec.labels.contains(kStackLabel) || parse_slot_labels(service.spec).stable;
   std::vector<ServicePort> host_ports = ports_of(service, PublishMode::kHost);
   if (service.spec.labels != told.labels || host_ports != told.host_ports) {
     for (const Task* task : store_.tasks_of(service.id)) {

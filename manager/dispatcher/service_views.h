@@ -11,7 +11,7 @@
 // Compose. Its clients would otherwise be refused, so this loses no request.
 //
 // Nothing sends connections to a backend without addresses, so only its own node is told of it.
-// The exceptions are the services of a project and those with stable slots: to prevent a second
+// The exceptions are the services of a stack and those with stable slots: to prevent a second
 // writer, other nodes must know whether these run.
 //
 // Pure, as the Dispatcher that it is a part of.
