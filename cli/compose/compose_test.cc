@@ -61,6 +61,12 @@ TEST(ComposeDeployment, FollowsTheDependencies) {
   EXPECT_EQ(goal_for(all, "app", {"web"}), Goal::kStarted);
 }
 
+TEST(ComposeOneOff, TheImageIsThatOfTheLiveService) {
+  Deployment all = shop();
+  all.services["app"].state.mutable_service()->mutable_spec()->mutable_task()->set_image("app:1");
+  EXPECT_EQ(live_image(all, "app"), "app:1");
+}
+
 TEST(ComposeProgress, ATaskOnADownNodeIsNeitherStoppedNorRunning) {
   Deployment all = shop();
   Observation& db = all.services["db"];

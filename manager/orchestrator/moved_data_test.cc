@@ -96,6 +96,17 @@ TEST_F(MovedDataTest, ARollbackAfterAMoveKeepsTheNewNode) {
               testing::ElementsAre(pin("h2")));
 }
 
+TEST_F(MovedDataTest, TheReleaseOfASlotAlsoEndsThePinOfItsDeployment) {
+  start_project_server();
+  const std::string task = current().task.id.str();
+  set_availability("h3", Availability::kDrain);
+  pass(4);
+  db_.labels[kReleaseLabel] = task;
+  control::repin_released(store_, service(), summarize, db_);
+  change();
+  EXPECT_EQ(running(), (Placed{{"h1", 1}}));
+}
+
 TEST_F(MovedDataTest, OnlyAProjectsSoleReplicaOutsideAnUpdateMayRecover) {
   start_project_server();
   Service changed = service();

@@ -70,6 +70,15 @@ class Releases(ReleaseTest):
         self.command("project", "rollback", "-p", "wiki")
         self.assertEqual(self.inside("wiki_db", "cat /data/rows"), "newer")
 
+    def test_an_edited_file_that_no_task_will_read_is_named(self):
+        services = {"web": server("/srv/site.conf:/conf")}
+        (self.srv("h1") / "site.conf").write_text("first")
+        self.deploy("site", **services)
+        self.assertNotIn("site.conf has changed", self.deploy("site", **services))
+        (self.srv("h1") / "site.conf").write_text("second")
+        self.assertIn("/srv/site.conf has changed since web started",
+                      self.deploy("site", **services))
+
     @slow
     def test_a_secret_goes_back_only_on_request(self):
         def deploy(text):

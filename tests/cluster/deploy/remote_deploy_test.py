@@ -178,6 +178,8 @@ class RemoteDeploy(ssh_server.SshTest):
         remedy = self.remote("service rollback -q shop_app", 5).split("`")[1]
         self.remote(remedy.removeprefix("shoal "))
         self.assertIn("good", self.remote("service exec shop_app cat /run.sh"))
+        self.remote("project rollback -p shop 4")
+        self.assertIn("buggy", self.remote("service exec shop_app cat /run.sh"))
 
     def test_old_images_of_another_builder_go(self):
         variables = "BUILDX_BUILDER= DOCKER_BUILDKIT=0"
