@@ -19,7 +19,7 @@ include(ShoalProto)
 
 enable_testing()
 
-set(folders base proto model raft gossip vxlan manager worker api diagnose node cli cni)
+set(folders base proto model raft gossip vxlan manager containers worker api diagnose node cli cni)
 foreach(folder IN LISTS folders)
   add_subdirectory(${folder})
 endforeach()

@@ -9,15 +9,15 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/types/check.h"
+#include "containers/engine/leftovers.h"
 #include "diagnose/observe/live_swarm.h"
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
+#include "worker/assembly/worker.h"
 #include "worker/host/local/host_bridge_spec.h"
 #include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/predefined.h"
-#include "worker/overlay/worker.h"
-#include "worker/runtime/containerd/leftovers.h"
 #include "worker/sandbox/external/mount_watch.h"
 
 namespace shoal::node {

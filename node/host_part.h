@@ -11,12 +11,12 @@
 #include "node/config/config.h"
 #include "node/host/interim_beacons.h"
 #include "node/paths.h"
+#include "worker/assembly/adapters.h"
 #include "worker/assembly/inherited_names_expiry.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/host/local/adapters.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/plugin_shell.h"
-#include "worker/overlay/adapters.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::node {

@@ -3,7 +3,7 @@
 
 #include "gossip/driver/relays.h"
 #include "manager/dispatcher/life_signs.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::node {
 
@@ -13,7 +13,7 @@ class GossipSigns : public manager::LifeSigns {
   void set_worker(worker::Worker* worker) { worker_ = worker; }
 
   std::optional<Instant> heard(const NodeId& node) const override {
-    return worker_ != nullptr ? worker_->heard(node) : std::nullopt;
+    return worker_ != nullptr ? worker_->membership().heard(node) : std::nullopt;
   }
   std::vector<NodeId> failed() const override {
     const gossip::Gossip* const running =
@@ -29,17 +29,18 @@ class GossipSigns : public manager::LifeSigns {
     return out;
   }
   std::optional<WallTime> kept_until(const NodeId& node) const override {
-    return worker_ != nullptr ? worker_->kept_until(node) : std::nullopt;
+    return worker_ != nullptr ? worker_->peers().liveness().kept_until(node) : std::nullopt;
   }
   const manager::Withdrawals* withdrawals() const override {
     return worker_ != nullptr ? &worker_->catalogue().withdrawn().all() : nullptr;
   }
   void ask(const std::vector<NodeId>& nodes) override {
-    if (worker_ != nullptr) worker_->ping(nodes);
+    if (worker_ != nullptr) worker_->membership().ping(nodes);
   }
   void invite(const NodeId& node, const manager::Invitation& invitation,
               bool every_route) override {
-    if (worker_ != nullptr) worker_->send_note(node, encode_invitation(invitation), every_route);
+    if (worker_ != nullptr)
+      worker_->membership().send_note(node, encode_invitation(invitation), every_route);
   }
   void inquire(const manager::Inquiry& inquiry) override {
     if (gossip::Relays* const all = relays()) {
@@ -53,10 +54,10 @@ class GossipSigns : public manager::LifeSigns {
     return manager::WitnessReport{answer->asked, answer->kept_until};
   }
   void check_address(const NodeId& node, const HostPort& address) override {
-    if (worker_ != nullptr) worker_->check_address(node, address);
+    if (worker_ != nullptr) worker_->membership().check_address(node, address);
   }
   std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const override {
-    return worker_ != nullptr ? worker_->answered_at(node, address) : std::nullopt;
+    return worker_ != nullptr ? worker_->membership().answered_at(node, address) : std::nullopt;
   }
 
  private:

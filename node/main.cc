@@ -28,6 +28,7 @@
 #include "base/runtime/stall_meter.h"
 #include "base/runtime/system_ports.h"
 #include "base/version/version.h"
+#include "containers/builds/build_runtime.h"
 #include "diagnose/observe/live_swarm.h"
 #include "node/config/load.h"
 #include "node/host/cleanup.h"
@@ -45,8 +46,7 @@
 #include "worker/host/local/book.h"
 #include "worker/host/local/predefined.h"
 #include "worker/kernel/firewall_watch.h"
-#include "worker/overlay/attach/probe.h"
-#include "worker/runtime/builds/build_runtime.h"
+#include "worker/kernel/probe.h"
 
 namespace shoal::node {
 namespace {

@@ -8,6 +8,8 @@
 #include "api/backend/service_lookup.h"
 #include "base/runtime/allocation_cache.h"
 #include "base/runtime/events.h"
+#include "containers/engine/containers.h"
+#include "containers/host/runtimes.h"
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/dropped_frames.h"
 #include "diagnose/observe/host.h"
@@ -23,8 +25,7 @@
 #include "node/status/status.h"
 #include "proto/resources.pb.h"
 #include "worker/kernel/guard.h"
-#include "worker/runtime/containerd/runtimes.h"
-#include "worker/runtime/containers.h"
+#include "worker/sandbox/naming/container_name_files.h"
 
 namespace shoal::node {
 namespace {
@@ -152,7 +153,6 @@ void Node::start_containers() {
       .socket = c.paths.containerd,
       .directory = c.paths.containers_dir,
       .run_dir = c.paths.run_dir,
-      .resolv_conf = c.paths.resolv_conf,
       .logger = program.parent_path() / "shoal-log",
       .registries = {c.config.insecure_registries, c.config.registry_mirrors},
       .share_pipe = [this](const std::string& pipe) { return group_.share_pipe(pipe); },
@@ -162,11 +162,15 @@ void Node::start_containers() {
                    c.config.log_opts.value_or(std::map<std::string, std::string>())}};
   places.runtimes = c.config.runtimes;
   places.defaults.runtime = choose_default_runtime();
-  places.name_defaults = [&c] {
+  const auto name_defaults = [&c] {
     return c.strand.call(
         [&c] { return c.host ? c.host->name_defaults() : worker::NameDefaults(); });
   };
-  places.provide_gateway = [&c] {
+  const worker::ContainerNameFiles names{c.paths.resolv_conf, name_defaults};
+  worker::ContainerNetworks networks = c.attachments.for_containers();
+  networks.create_name_files = std::bind_front(&worker::ContainerNameFiles::create, names);
+  networks.renew_name_files = std::bind_front(&worker::ContainerNameFiles::renew, names);
+  networks.provide_gateway = [&c] {
     constexpr std::chrono::seconds kMaxWait{2};
     const auto kept = std::make_shared<std::promise<void>>();
     const std::future<void> done = kept->get_future();
@@ -176,7 +180,7 @@ void Node::start_containers() {
     done.wait_for(kMaxWait);
   };
   c.containers =
-      std::make_unique<worker::Containers>(std::move(places), c.attachments.for_containers(),
+      std::make_unique<worker::Containers>(std::move(places), std::move(networks),
                                            api::make_service_lookup(c.strand, c.parts, c.router));
   c.image_supply =
       std::make_unique<worker::ImageSupply>(c.containers->images(), make_supply_ports(c));

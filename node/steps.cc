@@ -12,6 +12,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/mirrored_file.h"
 #include "base/runtime/spare_threads.h"
+#include "containers/engine/containers.h"
 #include "diagnose/observe/host.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
@@ -23,7 +24,6 @@
 #include "node/identity/renewal.h"
 #include "node/images/supply_ports.h"
 #include "node/status/status.h"
-#include "worker/runtime/containers.h"
 #include "worker/tasks/service_volumes.h"
 #include "worker/tasks/task_runner.h"
 
@@ -193,9 +193,11 @@ class RealWorker final : public membership::WorkerSteps {
   size_t count_standalone_endpoints() override {
     const std::string ingress = manager::ingress_endpoint_name(context_.member.self().node);
     return context_.strand.call([&]() -> size_t {
-      return std::ranges::count_if(part().worker().endpoints(), [&](const manager::Endpoint& each) {
-        return each.task_id.empty() && each.spec.name != ingress;
-      });
+      return std::ranges::count_if(
+          part().worker().sandboxes().table().attached_endpoints(worker::Scope::kOverlay),
+          [&](const manager::Endpoint& each) {
+            return each.task_id.empty() && each.spec.name != ingress;
+          });
     });
   }
   void remove_tasks() override {
@@ -422,7 +424,8 @@ class RealDaemon final : public membership::DaemonSteps {
   Identity follow_addresses(const Identity& identity) override {
     Context& c = context_;
     if (c.worker) {
-      const uint64_t probes = c.strand.call([&] { return c.worker->worker().probes_received(); });
+      const uint64_t probes =
+          c.strand.call([&] { return c.worker->worker().membership().probes_received(); });
       c.host_watch->note_probes(identity, probes, c.clock.now());
     }
     return c.host_watch->follow(identity, c.clock.now());

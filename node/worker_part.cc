@@ -2,14 +2,14 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "containers/host/host_shutdown.h"
 #include "diagnose/observe/host.h"
 #include "gossip/driver/sockets.h"
 #include "node/identity/host_record.h"
 #include "node/identity/live_files.h"
 #include "node/identity/tunnel_key.h"
-#include "worker/overlay/paths/path_monitor.h"
+#include "worker/assembly/path_monitor.h"
 #include "worker/overlay/paths/probe_sockets.h"
-#include "worker/runtime/containerd/host_shutdown.h"
 
 namespace shoal::node {
 
@@ -83,9 +83,14 @@ auto WorkerPart::on_strand(Handler handler) {
   };
 }
 
+worker::KernelCallbacks WorkerPart::kernel_callbacks() {
+  return worker::kernel_callbacks(
+      assembly_, [this](std::function<void()> work) { env_.strand.post(std::move(work)); });
+}
+
 Status WorkerPart::start_overlays(const worker::AssemblyConfig& config,
                                   std::shared_ptr<worker::ProbeSockets> probe_sockets) {
-  worker::DataPlaneOptions options;
+  worker::DataPlaneOptions options = kernel_callbacks().overlays;
   options.tunnel_secret = config.tunnel_secret;
   options.cluster_id = config.cluster.str();
   options.process = &env_.host.process();
@@ -96,29 +101,6 @@ Status WorkerPart::start_overlays(const worker::AssemblyConfig& config,
   options.run_dir = env_.paths.run_dir;
   options.probe_sockets = std::move(probe_sockets);
   options.dns_needed_elsewhere = std::bind_front(&HostPart::dns_needed, &env_.host);
-  options.on_endpoint_gone = on_strand([this](const EndpointId& id, const std::string& reason) {
-    worker().on_endpoint_gone(id, reason);
-  });
-  options.on_problems = on_strand([this](std::vector<std::string> problems) {
-    worker().kernel().set_problems(std::move(problems));
-  });
-  options.on_drops = on_strand(
-      [this](std::map<std::string, uint64_t> drops) { worker().on_drops(std::move(drops)); });
-  options.on_groups = on_strand([this](const NetworkId& network, const worker::GroupSet& groups) {
-    worker().lan().on_groups(network, groups);
-  });
-  options.on_sightings = on_strand([this](const std::vector<worker::Sighting>& sightings) {
-    worker().lan().on_sightings(sightings);
-  });
-  options.on_tunnel_paths = on_strand([this](worker::TunnelPaths tunnel) {
-    session().report_tunnel(tunnel.paths);
-    worker().sites().set_tunnel_paths(std::move(tunnel));
-  });
-  options.on_probe_targets = on_strand(
-      [this](const worker::ProbeTargets& targets) { assembly_.paths()->set_targets(targets); });
-  options.on_repair = [](size_t repairs) {
-    log::warn("data_plane", "repaired kernel state changed by another process changes={}", repairs);
-  };
   auto data_plane = SHOAL_TRY(worker::DataPlane::start(std::move(options)));
   data_plane_ = data_plane.get();
   kernel_ = std::make_unique<worker::KernelAdapter>(std::move(data_plane), env_.strand);
@@ -126,22 +108,11 @@ Status WorkerPart::start_overlays(const worker::AssemblyConfig& config,
 }
 
 Status WorkerPart::start_load_balancers() {
-  worker::BalancerOptions vips;
-  vips.on_problems = on_strand([this](std::vector<std::string> problems) {
-    worker().on_balance_problems(std::move(problems));
-  });
+  worker::KernelCallbacks callbacks = kernel_callbacks();
   balance_ = std::make_unique<worker::BalanceAdapter>(
-      SHOAL_TRY(worker::Balancer::start(std::move(vips))), env_.strand);
-
-  worker::IngressPlaneOptions mesh;
-  mesh.run_dir = env_.paths.run_dir;
-  mesh.on_problems = on_strand([this](std::vector<std::string> problems) {
-    assembly_.mesh().on_problems(std::move(problems));
-  });
-  mesh.on_faults = [this](worker::MeshFaults faults) {
-    env_.strand.post([this, faults = std::move(faults)] { assembly_.mesh().on_faults(faults); });
-  };
-  ingress_ = SHOAL_TRY(worker::IngressPlane::start(std::move(mesh)));
+      SHOAL_TRY(worker::Balancer::start(std::move(callbacks.vips))), env_.strand);
+  callbacks.mesh.run_dir = env_.paths.run_dir;
+  ingress_ = SHOAL_TRY(worker::IngressPlane::start(std::move(callbacks.mesh)));
   return ok_status();
 }
 

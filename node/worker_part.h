@@ -14,17 +14,18 @@
 #include <string>
 #include <vector>
 
+#include "containers/engine/containers.h"
 #include "node/address/address_keeper.h"
 #include "node/host_part.h"
 #include "node/identity/identity.h"
 #include "node/paths.h"
 #include "node/worker_views.h"
+#include "worker/assembly/adapters.h"
 #include "worker/assembly/assembly.h"
-#include "worker/overlay/adapters.h"
+#include "worker/assembly/kernel_callbacks.h"
 #include "worker/overlay/attach/host_route_watch.h"
-#include "worker/overlay/paths/path_status.h"
-#include "worker/runtime/containers.h"
 #include "worker/service/ingress/ingress_plane.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::node {
 
@@ -74,6 +75,7 @@ class WorkerPart final : public diagnose::ObservedWorker {
   // Returns a callback for any thread. It calls `handler` on the strand if the worker runs then.
   template <typename Handler>
   auto on_strand(Handler handler);
+  worker::KernelCallbacks kernel_callbacks();
   Status start_overlays(const worker::AssemblyConfig& config,
                         std::shared_ptr<worker::ProbeSockets> probe_sockets);
   Status start_load_balancers();

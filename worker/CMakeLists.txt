@@ -17,10 +17,9 @@ shoal_library(worker_network_core PURE
           session/identity_guard.cc session/known_addresses.cc session/manager_addresses.cc
           session/record.cc session/session.cc session/withdrawn_backends.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile
-          sandbox/state
-  EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc
-         overlay/paths/path_monitor.cc overlay/paths/probe_sockets.cc overlay/paths/reach_tracker.cc
-  DEPS model vxlan_plan worker_dns)
+          sandbox/state types
+  EXCEPT overlay/lan/lan_channel.cc overlay/paths/probe_sockets.cc
+  DEPS containers_plugin_messages model vxlan_plan worker_dns)
 shoal_library(worker_floating_ip PURE SOURCES service/floating_ip/election.cc DEPS base_types)
 shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire
   DEPS vxlan_tunnel worker_dns worker_floating_ip)
@@ -37,40 +36,19 @@ if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
 endif()
 
 shoal_library(worker_network SHELL FOLDERS .
-  EXCEPT assembly dataplane/process dns runtime supply tasks
-  DEPS base_http gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
-       worker_dataplane_wire worker_dns_server worker_network_core)
+  EXCEPT assembly dataplane/process dns supply tasks
+  DEPS containers_plugins gossip_driver model_security model_spec proto_rpc proto_stubs vxlan_fastpath
+       vxlan_tunnel worker_dataplane_wire worker_dns_server worker_network_core)
 # At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
 target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)
 
 shoal_library(worker_runtime_core PURE
-  SOURCES runtime/builds/dockerfile.cc
-          runtime/container_names.cc runtime/containerd/accounts.cc runtime/containerd/oci_spec.cc
-          runtime/containerd/seccomp.cc runtime/containerd/seccomp_file.cc
-          runtime/containerd/systemd_slice.cc runtime/images/image_config.cc
-          runtime/images/image_limits.cc
-          runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
-          runtime/writers/mount_table.cc runtime/writers/writer_rules.cc
-          tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
+  SOURCES tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
           tasks/image_fetches.cc tasks/own_withdrawals.cc tasks/unknown_tasks.cc
           tasks/task_messages.cc supply/supply_rules.cc
-  FOLDERS runtime/lifecycle
-  DEPS base_crypto worker_network_core)
-shoal_library(worker_log_line PURE HOT SOURCES runtime/logs/log_line.cc runtime/logs/log_messages.cc
-  DEPS base_types)
-shoal_library(worker_log_files SHELL
-  SOURCES runtime/logs/log_clients.cc runtime/logs/log_files.cc runtime/logs/log_pipes.cc
-          runtime/logs/log_collector.cc runtime/logs/log_forwarder.cc
-  DEPS base_process worker_log_line Threads::Threads z)
-shoal_library(worker_runtime SHELL FOLDERS assembly runtime supply tasks
-  EXCEPT runtime/logs/log_main.cc
-  DEPS base_tar model_spec shoal_re2 worker_log_files worker_network worker_runtime_core)
-
-# What every container has beside it: small, and soon there.
-shoal_executable(shoal-log SOURCES runtime/logs/log_main.cc DEPS worker_log_files)
-if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal-log PRIVATE -static-pie -Wl,--gc-sections)
-endif()
+  DEPS containers_core worker_network_core)
+shoal_library(worker_runtime SHELL FOLDERS assembly supply tasks
+  DEPS containers_engine worker_network worker_runtime_core)
 
 if(NOT SHOAL_TESTS)
   return()

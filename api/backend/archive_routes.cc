@@ -6,8 +6,8 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
-#include "worker/runtime/containers.h"
-#include "worker/runtime/files/container_files.h"
+#include "containers/engine/containers.h"
+#include "containers/files/container_files.h"
 
 namespace shoal::api {
 namespace {

@@ -13,9 +13,9 @@
 #include "model/rules/rules.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "worker/assembly/worker.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
-#include "worker/overlay/worker.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::api {
@@ -165,15 +165,15 @@ worker::ContainerNetworks Attachments::for_containers() {
 
 void Attachments::add_lease_calls(worker::ContainerNetworks& networks) {
   networks.lease = std::bind_front(&Attachments::attach, this);
-  networks.with_leases = [this](std::function<void(worker::LeaseKeeper*)> work) {
+  const auto with_leases = [this](std::function<void(worker::LeaseKeeper*)> work) {
     strand_.post([this, work = std::move(work)] {
       const bool runs = parts_.require_running() && parts_.local != nullptr;
       work(runs ? &parts_.local->sandboxes().leases() : nullptr);
     });
   };
-  networks.report_lease = [this, with_leases = networks.with_leases](
-                              const manager::Endpoint& endpoint, bool hold,
-                              const Done<worker::LeaseReport>& done) {
+  networks.with_leases = with_leases;
+  networks.report_lease = [this, with_leases](const manager::Endpoint& endpoint, bool hold,
+                                              const Done<worker::LeaseReport>& done) {
     with_leases([=, this](worker::LeaseKeeper* keeper) {
       const bool overlay = worker::LeaseKeeper::scope_of(endpoint) == worker::Scope::kOverlay;
       if (keeper == nullptr || (overlay && parts_.in_cluster && parts_.worker == nullptr)) {
@@ -231,7 +231,7 @@ Result<common::Endpoint> Attachments::find_endpoint(const std::string& network,
   const manager::Network found = SHOAL_TRY(find_network(network));
   const bool local = parts_.local != nullptr && is_local(network);
   const worker::EndpointTable& table =
-      local ? parts_.local->sandboxes().table() : parts_.worker->endpoint_table();
+      local ? parts_.local->sandboxes().table() : parts_.worker->sandboxes().table();
   worker::EndpointTable::List meant = table.named(endpoint);
   if (const auto* const by_id = table.find(EndpointId(endpoint))) meant.push_back(by_id);
   for (const worker::SandboxEndpoint* each : meant) {
@@ -294,14 +294,15 @@ void Attachments::attach(control::AttachRequest request, std::optional<worker::L
     if (local) return parts_.local->attach(std::move(*out), answer);
     // A new network reaches this node a moment after it was created. If it has swarm scope, the
     // leader refuses to allocate, and a later attempt finds it here.
-    parts_.worker->attach(std::move(*out), [this, request, claim, deadline, done,
-                                            answer](const Result<worker::Attached>& attached) {
-      const bool early = !attached && attached.error().code == ErrorClass::kConflict &&
-                         attached.error().reason == ErrorReason::kNetworkNotOnHost &&
-                         patience_until(deadline) > Duration::zero();
-      if (early) return attach(request, claim, deadline, done);
-      answer(attached);
-    });
+    parts_.worker->sandboxes().attach(
+        worker::Scope::kOverlay, std::move(*out),
+        [this, request, claim, deadline, done, answer](const Result<worker::Attached>& attached) {
+          const bool early = !attached && attached.error().code == ErrorClass::kConflict &&
+                             attached.error().reason == ErrorReason::kNetworkNotOnHost &&
+                             patience_until(deadline) > Duration::zero();
+          if (early) return attach(request, claim, deadline, done);
+          answer(attached);
+        });
   });
 }
 
@@ -315,7 +316,7 @@ Status Attachments::resolve_endpoint(worker::AttachRequest& request) const {
   std::vector<worker::Attachment> all;
   if (parts_.local != nullptr) all = parts_.local->attachments();
   if (parts_.worker != nullptr) {
-    const auto overlays = parts_.worker->attachments();
+    const auto overlays = parts_.worker->sandboxes().table().attached(worker::Scope::kOverlay);
     all.insert(all.end(), overlays.begin(), overlays.end());
   }
   const std::string what = "\"" + std::string(reference.substr(0, kToldText)) + "\"";
@@ -405,7 +406,8 @@ void Attachments::detach(control::DetachRequest request, Done<control::DetachRes
              : is_local(request.network()));
     if (local) return parts_.local->detach(request.network(), request.endpoint(), answer);
     if (const Status possible = require_cluster(); !possible) return done(possible.error());
-    parts_.worker->detach(request.network(), request.endpoint(), request.force(), answer);
+    parts_.worker->sandboxes().detach(worker::Scope::kOverlay, request.network(),
+                                      request.endpoint(), request.force(), answer);
   };
   strand_.post([this, request = std::move(request), detach_here] {
     find_endpoint_name(strand_, parts_, request.network(), request.endpoint(), detach_here);

@@ -11,8 +11,8 @@
 #include "api/backend/lifecycle.h"
 #include "api/backend/parts.h"
 #include "base/runtime/strand.h"
+#include "containers/engine/containers.h"
 #include "proto/rpc/call.h"
-#include "worker/runtime/containers.h"
 #include "worker/sandbox/attach_request.h"
 
 namespace shoal::api {

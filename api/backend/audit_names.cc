@@ -5,11 +5,11 @@
 #include "api/backend/audit_rules.h"
 #include "api/backend/parts.h"
 #include "base/runtime/strand.h"
+#include "containers/engine/containers.h"
+#include "containers/table/container.h"
 #include "manager/store/store.h"
 #include "proto/agent_exec.pb.h"
 #include "worker/host/local/local_networks.h"
-#include "worker/runtime/container.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

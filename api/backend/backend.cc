@@ -7,9 +7,9 @@
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
 #include "api/backend/task_exec_routes.h"
+#include "containers/engine/containers.h"
 #include "manager/backup/backup.h"
 #include "proto/resources.pb.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 

@@ -7,11 +7,11 @@
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
 #include "base/runtime/until.h"
+#include "containers/builds/commit.h"
+#include "containers/builds/image_build.h"
+#include "containers/host/host_files.h"
 #include "model/container/image_name.h"
 #include "model/deploy_builds.h"
-#include "worker/runtime/builds/commit.h"
-#include "worker/runtime/builds/image_build.h"
-#include "worker/runtime/containerd/host_files.h"
 
 namespace shoal::api {
 namespace {

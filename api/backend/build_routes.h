@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "api/backend/routes.h"
-#include "worker/runtime/builds/buildah.h"
-#include "worker/runtime/builds/deploy_builds.h"
+#include "containers/builds/buildah.h"
+#include "containers/builds/deploy_builds.h"
 
 namespace shoal::api {
 

@@ -10,10 +10,18 @@
 #include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
+#include "worker/overlay/lan/floating_notes.h"
 
 namespace shoal::api {
 namespace {
+
+std::vector<std::string> floating_notes(const worker::Worker& worker,
+                                        const manager::Network& network) {
+  return worker::describe_floating_addresses(network, worker.lan().holders(network.id),
+                                             worker.catalogue(),
+                                             worker.peers().liveness().missing());
+}
 
 using manager::ClusterCall;
 using manager::ClusterMethod;
@@ -40,7 +48,8 @@ Status list_endpoints(const worker::Worker& worker, const ClusterCall& call) {
   if (!request.network().empty()) {
     only = SHOAL_TRY(worker.catalogue().find_network(request.network())).id;
   }
-  for (const manager::Endpoint& endpoint : worker.endpoints()) {
+  for (const manager::Endpoint& endpoint :
+       worker.sandboxes().table().attached_endpoints(worker::Scope::kOverlay)) {
     if (!only.empty() && endpoint.network_id != only) continue;
     *response_of<control::ListEndpointsResponse>(call).add_endpoints() = to_wire(endpoint);
   }
@@ -53,7 +62,8 @@ Status inspect_network(const worker::Worker& worker, const ClusterCall& call) {
   if (network.is_removed()) return not_found("no such network: " + network.id.str());
   auto& response = response_of<control::InspectNetworkResponse>(call);
   *response.mutable_network() = to_wire(network);
-  for (const manager::Endpoint& endpoint : worker.endpoints()) {
+  for (const manager::Endpoint& endpoint :
+       worker.sandboxes().table().attached_endpoints(worker::Scope::kOverlay)) {
     if (endpoint.network_id == network.id) *response.add_endpoints() = to_wire(endpoint);
   }
   std::vector<const manager::Node*> nodes;
@@ -61,13 +71,13 @@ Status inspect_network(const worker::Worker& worker, const ClusterCall& call) {
   for (const auto& note : manager::control::explain_encryption(network.spec, nodes)) {
     response.add_notes(note);
   }
-  for (const std::string& note : worker.floating_notes(network)) response.add_notes(note);
+  for (const std::string& note : floating_notes(worker, network)) response.add_notes(note);
   return ok_status();
 }
 
 // Returns a sentence, or "" if gossip knows no other node's endpoint with this name or alias.
 std::string place_in_gossip(const worker::Worker& worker, const std::string& name) {
-  const worker::Peers& peers = worker.remote_endpoints();
+  const worker::Peers& peers = worker.peers().endpoints();
   for (const auto& [network, unused] : worker.catalogue().networks()) {
     for (const worker::EndpointRecord* record : peers.view(network)) {
       if (record->name != name && std::ranges::count(record->aliases, name) == 0) continue;
@@ -89,7 +99,8 @@ Status inspect_endpoint(const worker::Worker& worker, ClusterCall& call) {
   if (!request.network().empty()) {
     only = SHOAL_TRY(worker.catalogue().find_network(request.network())).id;
   }
-  for (const manager::Endpoint& endpoint : worker.endpoints()) {
+  for (const manager::Endpoint& endpoint :
+       worker.sandboxes().table().attached_endpoints(worker::Scope::kOverlay)) {
     if (!only.empty() && endpoint.network_id != only) continue;
     if (endpoint.id.str() != request.endpoint() && endpoint.spec.name != request.endpoint()) {
       continue;
@@ -113,7 +124,7 @@ void add_own_details(const worker::Worker& worker, ClusterCall& call) {
   if (!list && !network && call.method != ClusterMethod::kInspectEndpoint) return;
   // The call ends on any thread: what is added is copied here.
   std::map<std::string, worker::Attachment> records;
-  for (const auto& [id, each] : worker.endpoint_table().all(worker::Scope::kOverlay)) {
+  for (const auto& [id, each] : worker.sandboxes().table().all(worker::Scope::kOverlay)) {
     const worker::Attachment& record = each.record;
     if (!each.attached() || (record.endpoint.ports.empty() && record.owner.empty())) continue;
     records.emplace(id.str(), record);
@@ -148,7 +159,7 @@ void add_floating_notes(const worker::Worker& worker, ClusterCall& call) {
   const auto network =
       worker.catalogue().find_network(request_of<control::InspectNetworkRequest>(call).network());
   if (!network) return;
-  call.done = [&call, id = network->id.str(), notes = worker.floating_notes(*network),
+  call.done = [&call, id = network->id.str(), notes = floating_notes(worker, *network),
                done = std::move(call.done)](const Status& status) {
     auto& response = response_of<control::InspectNetworkResponse>(call);
     if (status.ok() && response.network().id() == id) {

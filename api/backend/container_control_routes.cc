@@ -2,7 +2,7 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/backend/runtime_calls.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
 
 namespace shoal::api {
 

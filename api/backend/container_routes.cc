@@ -6,10 +6,10 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/backend/runtime_calls.h"
+#include "containers/engine/containers.h"
+#include "containers/host/host_files.h"
+#include "containers/spec/container_spec.h"
 #include "model/spec/limits.h"
-#include "worker/runtime/containerd/container_spec.h"
-#include "worker/runtime/containerd/host_files.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

@@ -10,8 +10,8 @@
 #include "api/backend/runtime_calls.h"
 #include "api/view/container_view.h"
 #include "base/runtime/events.h"
-#include "worker/runtime/containerd/host_files.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
+#include "containers/host/host_files.h"
 
 namespace shoal::api {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "containers/engine/containers.h"
 #include "proto/resources.pb.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

@@ -6,10 +6,10 @@
 #include "base/codec/unicode.h"
 #include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
+#include "containers/engine/containers.h"
+#include "containers/host/host_files.h"
+#include "containers/table/container_record.h"
 #include "proto/resources.pb.h"
-#include "worker/runtime/containerd/container_record.h"
-#include "worker/runtime/containerd/host_files.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

@@ -1,8 +1,8 @@
 // Serves Detach. With `force`, an endpoint that this host does not have may belong to a node that
 // is down, so the managers are asked to release it.
 #include "api/backend/routes.h"
+#include "containers/engine/containers.h"
 #include "proto/control.pb.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

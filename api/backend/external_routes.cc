@@ -7,9 +7,9 @@
 #include "model/quote.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "worker/assembly/worker.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/templates.h"
-#include "worker/overlay/worker.h"
 #include "worker/sandbox/external/external_endpoints.h"
 
 namespace shoal::api {
@@ -206,7 +206,7 @@ class ExternalService {
       return permission_denied("network \"" + network->spec.name +
                                "\" is not attachable: create it with --attachable");
     }
-    if (worker.reaches_managers()) return network;
+    if (worker.driver().reaches_managers()) return network;
     return unavailable("cannot allocate addresses on network " + quote_input(reference) +
                        " because no manager is reachable: see `shoal status`");
   }

@@ -3,7 +3,7 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "base/runtime/strand.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::api {
 namespace {

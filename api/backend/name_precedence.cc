@@ -3,8 +3,8 @@
 #include "base/runtime/system_ports.h"
 #include "model/quote.h"
 #include "proto/control.pb.h"
+#include "worker/assembly/worker.h"
 #include "worker/host/local/local_networks.h"
-#include "worker/overlay/worker.h"
 
 namespace shoal::api {
 namespace {

@@ -5,10 +5,10 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/backend/stream_senders.h"
+#include "containers/engine/containers.h"
+#include "containers/images/image_export.h"
+#include "containers/oci/image_platform.h"
 #include "model/container/image_name.h"
-#include "worker/runtime/containers.h"
-#include "worker/runtime/images/image_export.h"
-#include "worker/runtime/images/image_platform.h"
 
 namespace shoal::api {
 namespace {

@@ -1,10 +1,10 @@
 #include "api/backend/registry_routes.h"
 
 #include "api/backend/parts.h"
+#include "containers/engine/containers.h"
+#include "containers/images/registry_reader.h"
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
-#include "worker/runtime/containers.h"
-#include "worker/runtime/images/registry_reader.h"
 
 namespace shoal::api {
 namespace {

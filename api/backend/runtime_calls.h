@@ -5,7 +5,7 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
 
 namespace shoal::api {
 

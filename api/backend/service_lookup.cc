@@ -3,7 +3,7 @@
 #include "api/backend/caller.h"
 #include "api/backend/routes.h"
 #include "proto/control.pb.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::api {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "api/backend/parts.h"
 #include "base/runtime/strand.h"
-#include "worker/runtime/writers/service_lookup.h"
+#include "containers/writers/service_lookup.h"
 
 namespace shoal::api {
 

@@ -9,8 +9,8 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "base/runtime/log.h"
-#include "worker/runtime/containers.h"
-#include "worker/runtime/volumes/service_marker.h"
+#include "containers/engine/containers.h"
+#include "containers/volumes/service_marker.h"
 #include "worker/tasks/service_volumes.h"
 
 namespace shoal::api {

@@ -5,9 +5,9 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/backend/runtime_calls.h"
+#include "containers/engine/containers.h"
 #include "model/spec/limits.h"
 #include "proto/streams.pb.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 namespace {

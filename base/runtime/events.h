@@ -6,7 +6,7 @@
 //
 //   events::emit("image", "tag", image_id, {{"name", reference}});
 //
-// worker/runtime/emit_event.h has the helper for containers.
+// containers/table/emit_event.h has the helper for containers.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,8 @@
 set(ENV{LC_ALL} C)
 execute_process(WORKING_DIRECTORY ${SOURCE_DIR}
   COMMAND grep -rhoE [["([^"\]|\\.)*"]] --include=*.cc --include=*.h --exclude=*_test.cc
-          api base cli/client cli/diagnose diagnose gossip manager model node raft vxlan worker
+          api base cli/client cli/diagnose containers diagnose gossip manager model node raft vxlan
+          worker
   COMMAND sed [[s/\\./ /g]]
   COMMAND grep -oE "[A-Za-z][A-Za-z0-9_-]*"
   COMMAND tr A-Z a-z

@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "worker/assembly/worker.h"
 #include "worker/dns/server/dns_server.h"
 #include "worker/host/local/local_networks.h"
-#include "worker/overlay/paths/path_status.h"
-#include "worker/overlay/worker.h"
 #include "worker/sandbox/sandboxes.h"
 #include "worker/service/floating_ip/status.h"
 #include "worker/session/client.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 class PathMonitor;

@@ -36,7 +36,7 @@ std::vector<HostPort> AddressKeeper::resolve(const std::vector<std::string>& tex
 }
 
 void AddressKeeper::note_peers(std::map<NodeId, HostPort>& peers) const {
-  for (const worker::TunnelPath& path : worker_.tunnel_paths().paths) {
+  for (const worker::TunnelPath& path : worker_.sites().tunnel_paths().paths) {
     if (path.address) peers[path.peer] = *path.address;
   }
   const auto& nodes = worker_.catalogue().nodes();

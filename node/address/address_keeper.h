@@ -10,7 +10,7 @@
 
 #include "node/address/name_cache.h"
 #include "node/membership/identity.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 #include "worker/session/client.h"
 #include "worker/session/known_addresses.h"
 

@@ -13,12 +13,12 @@
 
 #include "base/types/ip.h"
 #include "base/types/zoned_ip.h"
+#include "containers/host/oci_runtime.h"
+#include "containers/spec/container_defaults.h"
 #include "model/objects.h"
 #include "node/config/document.h"
 #include "vxlan/filter/host_table.h"
 #include "worker/host/local/pools.h"
-#include "worker/runtime/container_defaults.h"
-#include "worker/runtime/oci_runtime.h"
 
 namespace shoal::node {
 

@@ -3,13 +3,13 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
 #include "base/runtime/standard_streams.h"
+#include "containers/host/runtimes.h"
+#include "containers/logs/log_settings.h"
 #include "model/rules/rules.h"
 #include "model/spec/log_config.h"
 #include "node/config/oci_runtimes.h"
 #include "node/config/syntax.h"
 #include "node/config/value_errors.h"
-#include "worker/runtime/containerd/runtimes.h"
-#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::node {
 namespace {

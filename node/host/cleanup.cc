@@ -14,6 +14,8 @@
 #include "api/libnetwork/plugin.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "containers/engine/container_shutdown.h"
+#include "containers/host/host_shutdown.h"
 #include "node/host/overlay_removal.h"
 #include "node/process/daemon_locks.h"
 #include "vxlan/filter/dns_table.h"
@@ -23,8 +25,6 @@
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
-#include "worker/runtime/containerd/container_shutdown.h"
-#include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/service/balance/engine.h"
 #include "worker/service/ingress/ingress_plane.h"
 

@@ -4,9 +4,9 @@
 #include <map>
 
 #include "node/identity/tunnel_key.h"
+#include "worker/assembly/adapters.h"
 #include "worker/dataplane/client/beacon_keys.h"
 #include "worker/dataplane/wire/codec.h"
-#include "worker/overlay/adapters.h"
 
 namespace shoal::node {
 

@@ -3,9 +3,9 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "worker/assembly/adapters.h"
 #include "worker/dataplane/client/beacon_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
-#include "worker/overlay/adapters.h"
 #include "worker/service/balance/engine.h"
 #include "worker/service/ingress/ingress_plane.h"
 

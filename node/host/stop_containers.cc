@@ -7,10 +7,10 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "containers/engine/container_shutdown.h"
+#include "containers/host/host_shutdown.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/dataplane/client/supervisor.h"
-#include "worker/runtime/containerd/container_shutdown.h"
-#include "worker/runtime/containerd/host_shutdown.h"
 
 namespace shoal::node {
 namespace {

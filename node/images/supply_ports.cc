@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <future>
 
+#include "containers/engine/containers.h"
 #include "manager/api/image_access.h"
 #include "manager/security/data_key.h"
 #include "node/context.h"
 #include "node/identity/live_files.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::node {
 namespace {

@@ -1,10 +1,10 @@
 // Collects the health warnings of this node; see status.h.
 #include "base/runtime/health.h"
 
+#include "containers/logs/collector_warnings.h"
 #include "manager/security/data_key.h"
 #include "model/network_protections.h"
 #include "node/status/status.h"
-#include "worker/runtime/logs/collector_warnings.h"
 
 namespace shoal::node {
 namespace {

@@ -73,7 +73,7 @@ shoal_fuzz(tunnel_messages_fuzz CORPUS tunnel_messages DEPS vxlan_records ROUNDS
 shoal_fuzz(tunnel_records_fuzz CORPUS tunnel_records DEPS vxlan_records)
 shoal_fuzz(tunnel_stream_fuzz CORPUS tunnel_stream DEPS vxlan_records ROUNDS 10000)
 shoal_fuzz(known_addresses_fuzz CORPUS known_addresses DEPS worker_network_core ROUNDS 10000)
-shoal_fuzz(build_plan_fuzz CORPUS build_plan DEPS worker_runtime ROUNDS 10000)
+shoal_fuzz(build_plan_fuzz CORPUS build_plan DEPS containers_engine ROUNDS 10000)
 shoal_fuzz(dataplane_wire_fuzz CORPUS dataplane_wire DEPS worker_dataplane_wire ROUNDS 30000)
 shoal_fuzz(template_fuzz CORPUS template DEPS base_template ROUNDS 30000)
 shoal_fuzz(docker_request_fuzz CORPUS docker_request DEPS api_docker ROUNDS 30000)

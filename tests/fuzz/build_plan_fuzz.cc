@@ -1,7 +1,7 @@
 // A client sends any Dockerfile and any ignore file.
 #include "base/codec/bytes.h"
 #include "base/types/check.h"
-#include "worker/runtime/builds/build_plan.h"
+#include "containers/builds/build_plan.h"
 
 extern "C" int build_plan_fuzz(const uint8_t* data, size_t size) {
   const std::string_view text = shoal::as_text({data, size});

@@ -8,7 +8,7 @@
 #include "tests/netns/intruder.h"
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
-#include "worker/overlay/attach/probe.h"
+#include "worker/kernel/probe.h"
 
 namespace shoal::testing {
 namespace {

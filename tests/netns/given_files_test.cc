@@ -1,6 +1,6 @@
 // Secrets in a namespace of mounts: read there, with the owner and mode that were asked for, and
 // nowhere else.
-#include "worker/runtime/files/given_files.h"
+#include "containers/files/given_files.h"
 
 #include <fcntl.h>
 #include <gmock/gmock.h>

@@ -11,8 +11,8 @@
 #include "tests/netns/probe.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/kernel/namespace_check.h"
+#include "worker/kernel/probe.h"
 #include "worker/overlay/attach/data_path_port.h"
-#include "worker/overlay/attach/probe.h"
 
 namespace shoal::testing {
 namespace {

@@ -16,6 +16,7 @@
 #include "base/runtime/program.h"
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
+#include "worker/sandbox/naming/container_name_files.h"
 #include "worker/supply/image_supply.h"
 #include "worker/tasks/task_runner.h"
 
@@ -110,10 +111,13 @@ class TasksTest : public ::testing::Test {
     none.lease = [](const auto&, const auto&, auto, const auto& done) { done(Attached()); };
     none.report_lease = [](const auto&, bool, const auto& done) { done(LeaseReport()); };
     none.with_leases = [](const auto& use) { use(nullptr); };
-    containers_ = std::make_unique<Containers>(
-        RuntimePlaces{containerd_->socket, directory_ + "/containers", directory_ + "/run",
-                      "/etc/resolv.conf", SHOAL_LOG_PROGRAM},
-        std::move(none));
+    const ContainerNameFiles names{"/etc/resolv.conf"};
+    none.create_name_files = std::bind_front(&ContainerNameFiles::create, names);
+    none.renew_name_files = std::bind_front(&ContainerNameFiles::renew, names);
+    containers_ =
+        std::make_unique<Containers>(RuntimePlaces{containerd_->socket, directory_ + "/containers",
+                                                   directory_ + "/run", SHOAL_LOG_PROGRAM},
+                                     std::move(none));
     containers_->start();
     supply_ = std::make_unique<ImageSupply>(containers_->images(),
                                             SupplyPorts{.managers = [] { return ImageSources(); }});

@@ -29,7 +29,7 @@ class Hardening(unittest.TestCase):
 
     def test_our_own_code_has_canaries_and_checked_calls(self):
         """The programs would pass with Debian's static libraries alone, so this reads ours."""
-        for folder in ("base", "vxlan", "worker"):
+        for folder in ("base", "containers", "vxlan", "worker"):
             imports = set(run("nm", "--undefined-only", *(BUILD / folder).glob("*.a")).split())
             with self.subTest(folder):
                 self.assertTrue("__stack_chk_fail" in imports)

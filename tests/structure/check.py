@@ -14,6 +14,7 @@ from pathlib import Path
 import child_processes
 import elapsed_time
 import error_text
+import folder_cycles
 import health_codes
 import layering
 import links
@@ -29,7 +30,7 @@ def violations(root, cache=None, formatting=True):
     tree = source_tree.load(root)
     ratchet_file = Path(root) / "tests/structure/ratchet.json"
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
-    return [*layering.check(tree), *text_rules.check(tree, ratchet),
+    return [*layering.check(tree), *folder_cycles.check(tree), *text_rules.check(tree, ratchet),
             *(text_rules.check_format(tree, cache) if formatting else ()),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
             *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree),

@@ -177,15 +177,30 @@ class Planted(unittest.TestCase):
         self.plant("worker/a.h", '#pragma once\n\n#include "manager/store/store.h"\n')
         self.expect("worker/a.h", "may not include")
 
+    def test_folders_point_one_way(self):
+        for root in ("worker", "containers"):
+            def include(path, target, root=root):
+                self.plant(f"{root}/{path}", f'#pragma once\n\n#include "{root}/{target}"\n')
+
+            self.plant(f"{root}/README.md", README)
+            include("a/deep/x.h", "b/x.h")
+            include("b/x.h", "c/x.h")
+            include("c/c_fakes.h", "a/deep/x.h")
+            self.assertEqual(check.violations(self.root), [])
+            include("c/x.h", "a/y.h")
+            (found,) = check.violations(self.root)
+            self.assertIn(f"{root}/c -> {root}/a", found.rule)
+            (self.root / root / "c/x.h").unlink()
+
     def test_layers(self):
         for path, include in (("worker/a.h", "manager/wire/store_wire.h"),
                               ("worker/a.h", "api/view/node_view.h"),
                               ("worker/overlay/a.h", "model/ipam/address_space.h"),
                               ("worker/kernel/a.h", "worker/host/drivers/driver.h"),
-                              ("worker/sandbox/a.h", "worker/overlay/worker.h"),
-                              ("worker/runtime/exec/a.h", "worker/runtime/containers.h"),
-                              ("worker/runtime/lifecycle/a.h", "worker/runtime/exec/execs.h"),
-                              ("api/grpc/a.h", "worker/runtime/containers.h"),
+                              ("worker/sandbox/a.h", "worker/assembly/worker.h"),
+                              ("containers/exec/a.h", "worker/sandbox/sandboxes.h"),
+                              ("containers/lifecycle/a.h", "containers/exec/execs.h"),
+                              ("api/grpc/a.h", "containers/engine/containers.h"),
                               ("proto/a.h", "model/objects.h"),
                               ("model/a.h", "manager/store/store.h"),
                               ("raft/a.h", "model/objects.h"),
@@ -200,7 +215,7 @@ class Planted(unittest.TestCase):
                               ("diagnose/verdict/a.h", "base/runtime/files.h"),
                               ("diagnose/verdict/a.h", "vxlan/netlink/socket.h"),
                               ("diagnose/why/a.h", "diagnose/observe/agent.h"),
-                              ("diagnose/doctor/a.h", "worker/overlay/worker.h"),
+                              ("diagnose/doctor/a.h", "worker/assembly/worker.h"),
                               ("diagnose/bugreport/a.h", "api/backend/backend.h"),
                               ("cli/a.h", "diagnose/observe/host.h"),
                               ("api/view/a.h", "api/backend/backend.h"),

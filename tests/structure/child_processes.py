@@ -13,11 +13,11 @@ EXEMPT = {
     "cli/client/remote/ssh_tunnel.cc": "only the descriptors of the user's shell are open, and "
                                        "`-f <(command)` needs them",
     "worker/dns/server/test_net.cc": "only tests link it",
-    "worker/runtime/logs/log_main.cc": "the parent exits, and the child takes its place",
+    "containers/logs/log_main.cc": "the parent exits, and the child takes its place",
 }
 FORKS = {
     "vxlan/filter/foreign_check.cc": "a crash in a library that parses rules must spare the daemon",
-    "worker/runtime/logs/log_forwarder.cc": "the child shares counters in memory with shoal-log",
+    "containers/logs/log_forwarder.cc": "the child shares counters in memory with shoal-log",
 }
 START = re.compile(r"(?<![\w.>])(posix_spawnp?|popen|system|v?fork|forkpty)\(")
 CLOSE = re.compile(r"\b(?:closefrom|close_range)\(")

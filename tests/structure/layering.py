@@ -8,38 +8,35 @@ GATHERERS = r"diagnose/(doctor/|why/|flows/|overview/|routes\.h)"
 VERDICT_INPUTS = (r"base/(types|codec)/|model/|diagnose/verdict/|proto/(findings|\w+\.pb)\.h"
                   r"|vxlan/(model/|plan/|filter/foreign_advice\.h)|worker/dns/codec/"
                   r"|api/view/flow_view\.h"
-                  r"|worker/overlay/paths/path_(checker|status|warnings)\.h")
+                  r"|worker/overlay/paths/path_(checker|warnings)\.h|worker/types/path_status\.h")
 
 # (files, what they may not include, why)
 FORBIDDEN = [
     (r"base/", r"(?!base/)",
      "base is below everything: what it included would become everyone's dependency"),
     (r"base/types/", r"base/(?!types/)", "types are the bottom: what all include stays free"),
-    (r"raft/", r"(gossip|vxlan|model|manager|worker|api|diagnose|node|cli)/",
+    (r"raft/", r"(gossip|vxlan|model|manager|containers|worker|api|diagnose|node|cli)/",
      "raft is a library of its own: it replicates bytes and knows nothing of networks"),
-    (r"gossip/", r"(raft|vxlan|model|manager|worker|api|diagnose|node|cli)/",
+    (r"gossip/", r"(raft|vxlan|model|manager|containers|worker|api|diagnose|node|cli)/",
      "gossip is a library of its own: it spreads entries and knows nothing of networks"),
-    (r"vxlan/", r"(raft|gossip|model|manager|worker|api|diagnose|node|cli)/",
+    (r"vxlan/", r"(raft|gossip|model|manager|containers|worker|api|diagnose|node|cli)/",
      "vxlan makes the kernel be what it is told: who tells it is not its business"),
     (r"manager/", r"vxlan/(netlink|filter)/",
      "a manager decides and never touches a kernel: it may run where no network is"),
     (r"model/", r"(?!(base|proto|model)/)",
      "the manager, the worker and the API share the model, so it depends on none of them"),
-    (r"manager/", r"(worker|api|diagnose|node|cli)/",
+    (r"manager/", r"(containers|worker|api|diagnose|node|cli)/",
      "manager and worker meet in the dispatch contract only"),
     (r"worker/", r"(raft|manager|api|diagnose|node|cli)/",
      "a worker runs without managers; what both need belongs in model/"),
     (r"worker/(?!host/)", r"model/ipam/",
      "managers allocate overlay addresses; only worker/host allocates local ones"),
-    (r"worker/runtime/(containerd|exec|logs|files|images|volumes)/",
-     r"worker/runtime/containers\.h",
-     "Containers owns these types and calls them; they share only the ContainerTable"),
-    (r"worker/runtime/lifecycle/", r"worker/runtime/(?!lifecycle/)",
+    (r"containers/lifecycle/", r"containers/(?!lifecycle/)",
      "the lifecycle is a pure core: it returns effects, and its shell calls the other types"),
-    (r"worker/kernel/", r"worker/(host|service|session|runtime|tasks|overlay/(?!reconcile/))",
-     "the drivers share worker/kernel, so it may not depend on one of them"),
-    (r"worker/sandbox/(?!.*_test\.cc$)", r"worker/(host|service|session|overlay/(?!reconcile/))",
-     "one attach state machine serves all drivers, so it knows them only as NetworkDriver"),
+    (r"worker/(kernel|sandbox)/(?!.*_test\.cc$)", r"worker/(host|service|session|tasks|overlay)/",
+     "the drivers share worker/kernel and worker/sandbox, so these may not depend on one of them"),
+    (r"containers/", r"(raft|gossip|manager|worker|api|diagnose|node|cli)/",
+     "the container engine reaches the networks only through containers/network"),
     (r"api/", r"(diagnose|node|cli)/",
      "a request moves downwards and never climbs back through node/ or diagnose/"),
     (r"api/view/", r"(?!(base|proto|model|api/view)/)",
@@ -67,7 +64,7 @@ FORBIDDEN = [
     (r"diagnose/bugreport/", r"(?!(base|proto|model|api/view|diagnose/bugreport)/)",
      "the command line links the bug report, so it may not depend on the daemon"),
     (r"proto/", r"(?!(base|proto)/)", "every part may use the contracts, so they depend on none"),
-    (r"cli/", r"(raft|gossip|vxlan|manager|worker|node|api(?!/(view|http|web)/))/"
+    (r"cli/", r"(raft|gossip|vxlan|manager|containers|worker|node|api(?!/(view|http|web)/))/"
      r"|diagnose/(?!bugreport/)",
      "the command line prints the daemon's answers, and serves them as a page"),
     (r"node/", r"cli/|diagnose/bugreport/", "the daemon never needs its command line"),

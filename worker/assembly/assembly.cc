@@ -11,9 +11,9 @@
 #include "vxlan/crypt/noise.h"
 #include "worker/assembly/holdings.h"
 #include "worker/assembly/manager_search.h"
+#include "worker/assembly/path_monitor.h"
 #include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
-#include "worker/overlay/paths/path_monitor.h"
 #include "worker/policy/policy_resolver.h"
 #include "worker/session/offer.h"
 #include "worker/tasks/task_logs.h"
@@ -36,7 +36,7 @@ std::set<TaskId> detached_backends(const Worker& worker, const NodeId& self) {
   for (const auto& [id, endpoint] : catalogue.endpoints()) {
     const auto network = catalogue.networks().find(endpoint.network_id);
     if (network == catalogue.networks().end() || network->second->spec.swarm_scope) continue;
-    attached[endpoint.task_id] |= worker.endpoint_table().find(id) != nullptr;
+    attached[endpoint.task_id] |= worker.sandboxes().table().find(id) != nullptr;
   }
   std::set<TaskId> out;
   for (const auto& [service, task] : catalogue.backends_on(self)) {
@@ -190,7 +190,7 @@ Ports Assembly::worker_ports(const AssemblyConfig& config) {
 
 void Assembly::start_floating_ips(const AssemblyConfig& config) {
   const auto describe = [this, self = config.self] {
-    const auto gates = worker_->endpoint_table().named(manager::ingress_endpoint_name(self));
+    const auto gates = worker_->sandboxes().table().named(manager::ingress_endpoint_name(self));
     return FloatingIpNode{.self = self,
                           .will = participation().floating_ip_will(),
                           .has_session = session_->reachable(),
@@ -200,8 +200,8 @@ void Assembly::start_floating_ips(const AssemblyConfig& config) {
   floating_ips_ = std::make_unique<dataplane::FloatingIpClient>(
       dataplane::FloatingIpClient::Options{config.cluster, config.self, describe,
                                            [this] { return mesh_.condition(); }},
-      worker_->catalogue(), worker_->liveness(), worker_->reach(), *ports_->floating_ips, strand_,
-      clock_);
+      worker_->catalogue(), worker_->peers().liveness(), worker_->services().reach(),
+      *ports_->floating_ips, strand_, clock_);
   floating_ips_->review();
 }
 
@@ -209,7 +209,9 @@ void Assembly::start_beacons(const AssemblyConfig& config) {
   dataplane::BeaconExchange::Options options{config.self, config.tunnel_secret};
   options.timeout = std::max(options.timeout, config.detection_time.value_or(Duration()));
   options.wants_keeping = [this] { return participation().wants_keeping(has_workloads()); };
-  options.on_kept = [this](const auto& change) { worker_->set_kept(change.node, change.until); };
+  options.on_kept = [this](const auto& change) {
+    worker_->peers().on_beacons(change.node, change.until);
+  };
   options.on_beacon = [this](const NodeId& node, WallTime until) {
     gossip::Relays* const relays = gossip::relays_of(worker_->membership().running());
     if (relays != nullptr) relays->beacon_received(node, until);
@@ -299,7 +301,7 @@ void Assembly::follow_policies() {
 }
 
 void Assembly::review_lease_trust() {
-  worker_->set_lease_trust(lease_trust(participation(), first_authority_, status_.removed()));
+  worker_->driver().set_trust(lease_trust(participation(), first_authority_, status_.removed()));
   worker_->sites().allow_tunnels(!may_be_clone(participation().standing, first_authority_));
 }
 
@@ -316,7 +318,7 @@ Participation Assembly::participation() const {
 bool Assembly::has_workloads() const {
   const auto is_workload = [](const auto& item) { return !item.second.record.is_gate(); };
   return !worker_->catalogue().tasks().empty() || !floating_ips().empty() ||
-         std::ranges::any_of(worker_->endpoint_table().all(Scope::kOverlay), is_workload);
+         std::ranges::any_of(worker_->sandboxes().table().all(Scope::kOverlay), is_workload);
 }
 
 std::vector<FloatingIpReport> Assembly::floating_ips() const {
@@ -333,7 +335,7 @@ std::vector<HealthWarning> Assembly::network_warnings() const {
     out.push_back({"routing-mesh", cause, kAutomaticRetry});
   }
   // With a session, a release is pending only for the moment that its call takes.
-  if (worker_->pending_releases() > 0 && !status_.error().message.empty()) {
+  if (worker_->driver().pending_releases() > 0 && !status_.error().message.empty()) {
     out.push_back(
         {"release-pending",
          "the addresses of detached endpoints will be released when a manager is reachable",
@@ -373,14 +375,14 @@ void Assembly::leave(std::function<void(Status)> done) {
   leaving_ = true;
   if (floating_ips_) floating_ips_->review();
   mesh_.stop();
-  worker_->leave(std::move(done));
+  worker_->driver().leave(std::move(done));
 }
 
 void Assembly::on_session(bool active, const HostPort& manager, const Error& error) {
   if (search_) search_->on_session(active);
   if (active) {
     status_.on_active();
-    worker_->on_session(true);
+    worker_->driver().on_session(true);
     review_lease_trust();
     return hooks_.on_registered();
   }
@@ -395,7 +397,7 @@ void Assembly::on_session(bool active, const HostPort& manager, const Error& err
                error.message);
   }
   if (tasks_) tasks_->watch_unknown_tasks(nullptr);
-  worker_->on_session(false);
+  worker_->driver().on_session(false);
   review_lease_trust();
 }
 
@@ -422,9 +424,9 @@ void Assembly::on_cluster(ClusterInfo cluster) {
 
 void Assembly::on_assignments(const Assignments& assignments, Instant opened) {
   if (assignments.kept_groups.empty()) {
-    worker_->on_assignments(assignments, opened);
+    worker_->assignments().publish(assignments, opened);
   } else {
-    worker_->on_assignments(offered_->with_removals(assignments), opened);
+    worker_->assignments().publish(offered_->with_removals(assignments), opened);
   }
   if (!tasks_ || !assignments.complete) return;
   tasks_->on_session_assigned(opened, session_->heartbeat_period());

@@ -15,7 +15,7 @@
 #include "worker/assembly/participation.h"
 #include "worker/assembly/ports.h"
 #include "worker/assembly/session_status.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 #include "worker/service/floating_ip/status.h"
 
 namespace shoal::worker {
@@ -87,7 +87,7 @@ class Assembly final : private SessionObserver {
   void on_assignments(const Assignments& assignments, Instant opened) override;
   void on_read_logs(ReadLogs read) override;
   std::optional<Instant> heard(const HostPort& manager) const override {
-    return worker_->heard(manager);
+    return worker_->membership().heard(manager);
   }
   manager::PartList assignment_parts() const override;
   dispatch::Holdings holdings() const override;

@@ -17,12 +17,12 @@ std::map<NetworkId, std::set<Ip>> heard_addresses(const Worker& worker) {
     for (const Prefix& address : endpoint.addresses) out[endpoint.network_id].insert(address.ip);
   };
   const Catalogue& catalogue = worker.catalogue();
-  for (const auto& [id, own] : worker.endpoint_table().all(Scope::kOverlay)) {
+  for (const auto& [id, own] : worker.sandboxes().table().all(Scope::kOverlay)) {
     add(own.record.endpoint);
   }
   for (const auto& [id, assigned] : catalogue.endpoints()) add(assigned);
   for (const auto& [id, network] : catalogue.networks()) {
-    for (const EndpointRecord* peer : worker.remote_endpoints().view(id)) {
+    for (const EndpointRecord* peer : worker.peers().endpoints().view(id)) {
       out[id].insert(peer->ips.begin(), peer->ips.end());
     }
   }
@@ -45,7 +45,7 @@ dispatch::Holdings holdings_of(const Worker& worker) {
   dispatch::Holdings out;
   size_t used = 0;
   const auto fits = [&used](size_t bytes) { return (used += bytes + 4) <= kMaxListBytes; };
-  for (const auto& [id, own] : worker.endpoint_table().all(Scope::kOverlay)) {
+  for (const auto& [id, own] : worker.sandboxes().table().all(Scope::kOverlay)) {
     if (!own.attached() || own.leaving || !own.record.endpoint.task_id.empty()) continue;
     // Another endpoint has taken the address of a suspended one.
     if (own.suspended) continue;

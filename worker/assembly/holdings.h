@@ -2,7 +2,7 @@
 #pragma once
 
 #include "proto/dispatch.pb.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::worker {
 

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "base/runtime/strand.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::worker {
 
@@ -36,7 +36,8 @@ class InheritedNamesExpiry {
     std::set<NodeId> nodes;
     if (worker == nullptr) return nodes;
     for (const auto& [id, node] : worker->catalogue().nodes()) {
-      if (worker->kept_until(id) && !worker->remote_endpoints().hides_endpoints_of(id))
+      if (worker->peers().liveness().kept_until(id) &&
+          !worker->peers().endpoints().hides_endpoints_of(id))
         nodes.insert(id);
     }
     return nodes;

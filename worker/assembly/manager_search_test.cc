@@ -5,8 +5,8 @@
 #include <set>
 
 #include "vxlan/crypt/noise.h"
-#include "worker/overlay/fake_loop.h"
 #include "worker/session/manager_query.h"
+#include "worker/types/fake_loop.h"
 
 namespace shoal::worker {
 namespace {

@@ -43,7 +43,7 @@ MeshCondition RoutingMesh::condition() const {
 }
 
 const Attachment* RoutingMesh::attachment(const std::string& name) const {
-  for (const SandboxEndpoint* each : worker_->endpoint_table().named(name)) {
+  for (const SandboxEndpoint* each : worker_->sandboxes().table().named(name)) {
     if (each->scope == Scope::kOverlay && each->attached()) return &each->record;
   }
   return nullptr;
@@ -51,7 +51,7 @@ const Attachment* RoutingMesh::attachment(const std::string& name) const {
 
 std::vector<const Attachment*> RoutingMesh::attachments(const NetworkId& network) const {
   std::vector<const Attachment*> out;
-  for (const auto& [id, each] : worker_->endpoint_table().on_network(network)) {
+  for (const auto& [id, each] : worker_->sandboxes().table().on_network(network)) {
     if (each->attached()) out.push_back(&each->record);
   }
   return out;

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 #include "worker/service/floating_ip/obstacles.h"
 #include "worker/service/ingress/ingress.h"
 #include "worker/service/ingress/mesh_faults.h"
@@ -48,20 +48,20 @@ class RoutingMesh final : private IngressPorts {
   const Attachment* attachment(const std::string& name) const override;
   std::vector<const Attachment*> attachments(const NetworkId& network) const override;
   Revision revision(const NetworkId& network) const override {
-    return {worker_->endpoint_table().revision(network),
-            worker_->remote_endpoints().revision(network), worker_->reach_revision()};
+    return {worker_->sandboxes().table().revision(network),
+            worker_->peers().endpoints().revision(network), worker_->services().reach_revision()};
   }
-  bool knows_peers() const override { return worker_->knows_peers(); }
-  const std::set<NodeId>& missing() const override { return worker_->missing(); }
-  const PeerReach& reach() const override { return worker_->reach(); }
+  bool knows_peers() const override { return worker_->peers().knows_peers(); }
+  const std::set<NodeId>& missing() const override { return worker_->peers().liveness().missing(); }
+  const PeerReach& reach() const override { return worker_->services().reach(); }
   const SharedList<RemoteEndpoint>& peers() const override {
-    return worker_->remote_endpoints().remotes();
+    return worker_->peers().endpoints().remotes();
   }
   void attach(AttachRequest request, std::function<void(Result<Attached>)> done) override {
-    worker_->attach(std::move(request), std::move(done));
+    worker_->sandboxes().attach(Scope::kOverlay, std::move(request), std::move(done));
   }
   void detach(const EndpointId& id, std::function<void(Status)> done) override {
-    worker_->detach("", id.str(), false, std::move(done));
+    worker_->sandboxes().detach(Scope::kOverlay, "", id.str(), false, std::move(done));
   }
 
   Strand& strand_;

@@ -1,5 +1,5 @@
 // ShutdownWatch is the daemon's part in a shutdown of the host
-// (worker/runtime/containerd/host_shutdown.h). It raises the warning from which the leader takes
+// (containers/host/host_shutdown.h). It raises the warning from which the leader takes
 // the node's tasks out of load balancing, and records when the leader has confirmed that.
 //
 // Thread rule: the strand owns it. The task runner outlives it.

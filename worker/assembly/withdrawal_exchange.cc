@@ -57,7 +57,7 @@ void WithdrawalExchange::send(const TaskId& task, std::optional<Withdrawal> with
 void WithdrawalExchange::receive(const NodeId& owner, const std::string& key, ByteView value) {
   if (!is_id(key)) return;
   const TaskId task(key);
-  if (value.empty() && worker_.liveness().daemon_failed(owner)) {
+  if (value.empty() && worker_.peers().liveness().daemon_failed(owner)) {
     hidden_[owner].insert(task);
     return;
   }
@@ -74,7 +74,7 @@ void WithdrawalExchange::review_soon() {
 void WithdrawalExchange::review() {
   due_ = false;
   std::erase_if(hidden_, [this](const auto& each) {
-    if (worker_.liveness().daemon_failed(each.first)) return false;
+    if (worker_.peers().liveness().daemon_failed(each.first)) return false;
     for (const TaskId& task : each.second) pending_[{each.first, task}].reset();
     return true;
   });

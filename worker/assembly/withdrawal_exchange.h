@@ -8,7 +8,7 @@
 #include <string>
 
 #include "worker/assembly/participation.h"
-#include "worker/overlay/worker.h"
+#include "worker/assembly/worker.h"
 #include "worker/tasks/own_withdrawals.h"
 
 namespace shoal::worker {

@@ -8,12 +8,14 @@
 
 namespace shoal::worker {
 
-AssignmentCache::AssignmentCache(WorkerContext& context, const PolicyResolver& policies,
+AssignmentCache::AssignmentCache(ClusterView& context, CacheStore& store,
+                                 const PolicyResolver& policies,
                                  std::function<std::vector<HostPort>()> seeds)
     : context_(context),
+      store_(store),
       policies_(policies),
       seeds_(std::move(seeds)),
-      timer_(context.ports.make_timer()) {
+      timer_(context.make_timer()) {
   context.assignments.subscribe(AssignmentStage::kCache, "cache", RoundKind::kServices,
                                 std::bind_front(&AssignmentCache::on_change, this));
 }
@@ -135,7 +137,7 @@ void AssignmentCache::write() {
   if (!context_.cluster) return;
   if (!unlogged_.lists.empty() || unlogged_.cluster) {
     unsaved_networks_.clear();
-    return context_.ports.disk.log_cluster_changes(std::exchange(unlogged_, {}), begin_write());
+    return store_.log_cluster_changes(std::exchange(unlogged_, {}), begin_write());
   }
   if (writes_in_flight_ != 0) return;
   for (const auto& acknowledge : std::exchange(awaiting_, {})) acknowledge();
@@ -151,7 +153,7 @@ void AssignmentCache::save_now() {
   log_entries_ = 0;
   Catalogue::Content content = context_.catalogue().content();
   policies_.add_to(content);
-  context_.ports.disk.save_cluster(cluster_, std::move(content), begin_write());
+  store_.save_cluster(cluster_, std::move(content), begin_write());
 }
 
 std::function<void(Status)> AssignmentCache::begin_write() {

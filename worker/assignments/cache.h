@@ -14,7 +14,8 @@
 #include <vector>
 
 #include "worker/assignments/cache_log.h"
-#include "worker/overlay/worker_context.h"
+#include "worker/assignments/cache_store.h"
+#include "worker/assignments/cluster_view.h"
 
 namespace shoal::worker {
 
@@ -30,7 +31,7 @@ class AssignmentCache {
   static constexpr size_t kSpareLogEntries = 256;
 
   // `seeds` returns the gossip seeds to store. It is called only while the cluster is known.
-  AssignmentCache(WorkerContext& context, const PolicyResolver& policies,
+  AssignmentCache(ClusterView& context, CacheStore& store, const PolicyResolver& policies,
                   std::function<std::vector<HostPort>()> seeds);
 
   // Writes the whole cache.
@@ -57,7 +58,8 @@ class AssignmentCache {
   // Returns the callback of a write that starts now.
   std::function<void(Status)> begin_write();
 
-  WorkerContext& context_;
+  ClusterView& context_;
+  CacheStore& store_;
   const PolicyResolver& policies_;
   const std::function<std::vector<HostPort>()> seeds_;
   const std::unique_ptr<Timer> timer_;

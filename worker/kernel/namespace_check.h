@@ -5,7 +5,7 @@
 
 #include "base/types/result.h"
 #include "vxlan/netlink/namespace.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "vxlan/plan/provided.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

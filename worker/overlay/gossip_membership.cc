@@ -196,4 +196,39 @@ void GossipMembership::add_counters(std::map<std::string, uint64_t>& out) const 
   }
 }
 
+std::optional<Instant> GossipMembership::heard(const NodeId& node) const {
+  if (node == context_.self) return context_.ports.clock.now();
+  return gossip_ ? gossip_->heard(node) : std::nullopt;
+}
+
+std::optional<Instant> GossipMembership::heard(const HostPort& control) const {
+  if (!context_.cluster) return std::nullopt;
+  for (const manager::Node& manager : context_.cluster->managers) {
+    if (manager.addresses.control == control) return heard(manager.id);
+  }
+  return std::nullopt;
+}
+
+void GossipMembership::send_note(const NodeId& to, Bytes body, bool every_route) {
+  if (to == context_.self) return observer_.on_note(to, body);
+  if (gossip_) gossip_->send_note(to, std::move(body), every_route);
+}
+
+void GossipMembership::ping(const std::vector<NodeId>& nodes) {
+  if (gossip_) gossip_->ping(nodes);
+}
+
+void GossipMembership::check_address(const NodeId& node, const HostPort& address) {
+  if (gossip_) gossip_->check_address(node, address);
+}
+
+std::optional<Instant> GossipMembership::answered_at(const NodeId& node,
+                                                     const HostPort& address) const {
+  return gossip_ ? gossip_->answered_at(node, address) : std::nullopt;
+}
+
+uint64_t GossipMembership::probes_received() const {
+  return gossip_ ? gossip_->probes_received() : 0;
+}
+
 }  // namespace shoal::worker

@@ -55,6 +55,17 @@ class GossipMembership {
   const std::string& error() const { return error_; }
   void add_counters(std::map<std::string, uint64_t>& out) const;
 
+  // These return when gossip last heard a node, or the manager whose cluster port is `control`.
+  std::optional<Instant> heard(const NodeId& node) const;
+  std::optional<Instant> heard(const HostPort& control) const;
+  // See gossip::Gossip for these four. They do nothing while gossip does not run.
+  void ping(const std::vector<NodeId>& nodes);
+  void check_address(const NodeId& node, const HostPort& address);
+  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const;
+  uint64_t probes_received() const;
+  // Unlike gossip, it also delivers a note to this node itself.
+  void send_note(const NodeId& to, Bytes body, bool every_route);
+
  private:
   void begin_epoch();
   void try_start();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,6 +28,9 @@ class KernelSync {
   // The problems come from the latest pass, which may be one of the data plane's periodic ones.
   void set_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
   const std::vector<std::string>& problems() const { return problems_; }
+  // Counts the packets that encrypted overlays dropped, by reason.
+  void set_drops(std::map<std::string, uint64_t> drops) { drops_ = std::move(drops); }
+  const std::map<std::string, uint64_t>& drops() const { return drops_; }
 
  private:
   void send();
@@ -38,6 +42,7 @@ class KernelSync {
   uint64_t states_sent_ = 0;
   std::vector<Passed> awaiting_;  // These wait for the next state.
   std::vector<std::string> problems_;
+  std::map<std::string, uint64_t> drops_;
 };
 
 }  // namespace shoal::worker

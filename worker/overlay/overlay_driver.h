@@ -43,6 +43,7 @@ class OverlayDriver final : private NetworkDriver {
   void set_trust(LeaseTrust trust) { reconciler_.set_trust(trust); }
   // Announces every plumbed endpoint again.
   void advertise_all();
+  bool reaches_managers() const { return context_.ports.managers.reachable(); }
   size_t pending_releases() const { return leases_.pending_releases(); }
   uint64_t orphans_released() const { return reconciler_.orphans_released(); }
 

@@ -34,6 +34,8 @@ class PeerTracker final : public gossip::Observer {
   void on_daemon_runs(const NodeId& node);
   void on_removed(const NodeId& node);
 
+  const PeerLiveness& liveness() const { return liveness_; }
+  const Peers& endpoints() const { return peers_; }
   // Whether the grace period is over, so that an endpoint that is not in Peers does not exist.
   bool knows_peers() const { return adopted_; }
   // Whether an endpoint on the network has the address. It returns true until knows_peers().

@@ -25,9 +25,9 @@
 #include "model/objects.h"
 #include "worker/dns/names/name_table.h"
 #include "worker/overlay/address_claims.h"
-#include "worker/overlay/reconcile/state.h"
 #include "worker/service/peer_liveness.h"
 #include "worker/session/record.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

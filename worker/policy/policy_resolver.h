@@ -18,10 +18,10 @@
 #include <utility>
 
 #include "model/policy/match.h"
-#include "worker/overlay/reconcile/endpoint_policies.h"
 #include "worker/policy/identity_index.h"
 #include "worker/policy/inbound_rules.h"
 #include "worker/session/catalogue.h"
+#include "worker/types/endpoint_policies.h"
 
 namespace shoal::worker {
 

@@ -7,10 +7,10 @@
 #include <string>
 
 #include "base/types/time.h"
+#include "containers/network/lease_claim.h"
 #include "model/objects.h"
-#include "worker/overlay/reconcile/state.h"
-#include "worker/sandbox/lease_claim.h"
 #include "worker/sandbox/state/attachments.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 
@@ -33,13 +33,6 @@ struct AttachRequest {
   // LeaseKeeper turns the claim into one of these two. A resumed lease also sets `endpoint_id`.
   std::optional<manager::Endpoint> resumed{};
   LeaseTerms terms{};
-};
-
-struct Attached {
-  manager::Endpoint endpoint;
-  std::string ifname;
-  uint32_t mtu = 0;
-  std::optional<uint64_t> generation{};  // as in Attachment
 };
 
 }  // namespace shoal::worker

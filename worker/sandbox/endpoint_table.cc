@@ -170,6 +170,14 @@ const SandboxEndpoint* EndpointTable::find(const EndpointId& id) const {
   return nullptr;
 }
 
+std::vector<manager::Endpoint> EndpointTable::attached_endpoints(Scope scope) const {
+  std::vector<manager::Endpoint> out;
+  for (const auto& [id, endpoint] : all(scope)) {
+    if (endpoint.attached()) out.push_back(endpoint.record.endpoint);
+  }
+  return out;
+}
+
 std::vector<Attachment> EndpointTable::attached(Scope scope) const {
   std::vector<Attachment> out;
   for (const auto& [id, endpoint] : all(scope)) {

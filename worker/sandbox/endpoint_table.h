@@ -63,6 +63,7 @@ class EndpointTable {
   const Endpoints& all(Scope scope) const { return endpoints_.at(static_cast<size_t>(scope)); }
   // The records of the endpoints whose attach has succeeded.
   std::vector<Attachment> attached(Scope scope) const;
+  std::vector<manager::Endpoint> attached_endpoints(Scope scope) const;
   List named(const std::string& name) const;
   // The endpoints of a network in any phase, by ID.
   const ById& on_network(const NetworkId& network) const;

@@ -21,7 +21,7 @@ namespace shoal::worker {
 
 class Sandboxes;
 
-class LeaseKeeper {
+class LeaseKeeper final : public ContainerLeases {
  public:
   struct Entry {
     StoredLease lease;
@@ -40,13 +40,12 @@ class LeaseKeeper {
   // It precedes the drivers' starts. No lease that may be a container's is released until
   // restore() is called, because containerd may start long after the daemon.
   void await_containers() { awaiting_ = true; }
-  void restore(const std::vector<StoredLease>& held);
-  // `changed` receives the ID of an endpoint whose report() may have changed by itself.
-  void watch(std::function<void(const EndpointId&)> changed) { changed_ = std::move(changed); }
-  // Removes an endpoint from its namespace. Its lease is released unless it is held.
-  void park(const EndpointId& id, const std::function<void(Status)>& done);
-  // Ends the hold, and releases the lease if it is parked.
-  void release(const EndpointId& id, const std::function<void(Status)>& done);
+  void restore(const std::vector<StoredLease>& held) override;
+  void watch(std::function<void(const EndpointId&)> changed) override {
+    changed_ = std::move(changed);
+  }
+  void park(const EndpointId& id, const std::function<void(Status)>& done) override;
+  void release(const EndpointId& id, const std::function<void(Status)>& done) override;
   // With `hold`, an attached endpoint's lease becomes held.
   LeaseReport report(const manager::Endpoint& endpoint, bool hold);
 

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <tuple>
 
+#include "containers/network/network_order.h"
 #include "worker/sandbox/naming/default_bridge.h"
-#include "worker/sandbox/network_order.h"
 
 namespace shoal::worker {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "worker/overlay/worker_fakes.h"
+#include "worker/assembly/worker_fakes.h"
 
 namespace shoal::worker {
 namespace {

@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "worker/assembly/worker_test_host.h"
 #include "worker/host/local/local_fakes.h"
-#include "worker/overlay/worker_test_host.h"
 
 namespace shoal::worker {
 namespace {
@@ -241,8 +241,9 @@ TEST(Sandboxes, ARemovedDriverUnlocksItsNamespaces) {
   host.disk.hold = true;
   std::vector<ErrorClass> overlays;
   for (const char* name : {"front", "back"}) {
-    host.worker->attach(MixedHost::request(name),
-                        [&](const Result<Attached>& got) { overlays.push_back(got.error().code); });
+    host.worker->sandboxes().attach(
+        Scope::kOverlay, MixedHost::request(name),
+        [&](const Result<Attached>& got) { overlays.push_back(got.error().code); });
   }
   host.begin(MixedHost::request("lan"));
   host.loop.run();
@@ -258,7 +259,7 @@ TEST(Sandboxes, ADetachThatWaitsForAManagerDoesNotBlockLocalNetworks) {
   MixedHost host;
   ASSERT_TRUE(host.run(MixedHost::request("front")).ok());
   host.managers.up = false;
-  host.worker->detach("front", "web", false, [](const Status&) {});
+  host.worker->sandboxes().detach(Scope::kOverlay, "front", "web", false, [](const Status&) {});
   EXPECT_TRUE(host.run(MixedHost::request("lan")).ok());
 }
 

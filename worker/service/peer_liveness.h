@@ -65,6 +65,10 @@ class PeerLiveness {
   const std::set<NodeId>& missing() const { return missing_; }
   // Returns the nodes whose data planes ask to be kept, even if gossip still finds them alive.
   const std::map<NodeId, WallTime>& kept() const { return kept_; }
+  std::optional<WallTime> kept_until(const NodeId& node) const {
+    const auto found = kept_.find(node);
+    return found == kept_.end() ? std::nullopt : std::optional(found->second);
+  }
 
  private:
   bool set_missing(const NodeId& node, bool missing);

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/types/shared_list.h"
-#include "worker/overlay/paths/path_status.h"
 #include "worker/session/messages.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 

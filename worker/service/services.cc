@@ -6,19 +6,20 @@
 
 namespace shoal::worker {
 
-Services::Services(WorkerContext& context, DepartedBackends::Exists exists)
-    : names_(context.ports.sandboxes.names()),
-      balance_(context.ports.balance),
-      clock_(context.ports.clock),
-      timer_(context.ports.make_timer()),
+Services::Services(ClusterView& context, Sandboxes& sandboxes, Balance& balance,
+                   DepartedBackends::Exists exists)
+    : context_(context),
+      names_(sandboxes.names()),
+      balance_(balance),
+      timer_(context.make_timer()),
       exists_(std::move(exists)),
       map_(context.catalogue(), context.self) {
-  const auto on_change = [this, &context](const AssignmentChange& change,
-                                          const AssignmentFeed::Acknowledge& acknowledge) {
+  const auto on_change = [this, &sandboxes](const AssignmentChange& change,
+                                            const AssignmentFeed::Acknowledge& acknowledge) {
     if (!acknowledge) return follow(change, {});
     // The round also waits until the resolvers have received the new DNS records.
-    follow(change, context.lifetime.guard([&context, acknowledge] {
-      context.ports.sandboxes.resolvers().when_redirected(acknowledge);
+    follow(change, context_.lifetime.guard([&sandboxes, acknowledge] {
+      sandboxes.resolvers().when_redirected(acknowledge);
     }));
   };
   context.assignments.subscribe(AssignmentStage::kServices, "services", RoundKind::kServices,
@@ -42,6 +43,8 @@ void Services::set_missing(const NodeId& node, bool missing) {
 void Services::set_reach(PeerReach reach) {
   map_.set_reach(std::move(reach));
   apply({});
+  ++reach_revision_;
+  context_.notify_change();
 }
 
 void Services::lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks) {
@@ -107,7 +110,7 @@ void Services::apply(std::function<void()> done) {
 
 void Services::reset_lost_later() {
   if (departed_.empty() || std::exchange(timer_set_, true)) return;
-  timer_->wake_at(clock_.now() + kLostInterval, lifetime_.guard([this] {
+  timer_->wake_at(context_.clock.now() + kLostInterval, lifetime_.guard([this] {
     timer_set_ = false;
     reset_lost();
     reset_lost_later();

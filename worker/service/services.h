@@ -9,10 +9,13 @@
 #include <string>
 #include <vector>
 
-#include "worker/overlay/worker_context.h"
+#include "worker/assignments/cluster_view.h"
+#include "worker/service/balance/balance.h"
 #include "worker/service/balance/service_map.h"
 
 namespace shoal::worker {
+
+class Sandboxes;
 
 class Services {
  public:
@@ -20,7 +23,8 @@ class Services {
   static constexpr Duration kLostInterval = std::chrono::seconds(1);
 
   // `exists` must return true while the endpoints of the network are unknown.
-  Services(WorkerContext& context, DepartedBackends::Exists exists);
+  Services(ClusterView& context, Sandboxes& sandboxes, Balance& balance,
+           DepartedBackends::Exists exists);
 
   // What the catalogue has now, changed by `delta`. `done` (may be empty) when names and VIPs
   // follow. Until the first call, which needs all that there is, no namespace is touched: what an
@@ -28,8 +32,13 @@ class Services {
   void follow(const ServiceDelta& delta, std::function<void()> done);
   // Gossip misses that node, or not any more.
   void set_missing(const NodeId& node, bool missing);
+  // The path checks call this. Until they do, every node counts as reachable.
   void set_reach(PeerReach reach);
   const PeerReach& reach() const { return map_.reach(); }
+  uint64_t reach_revision() const { return reach_revision_; }
+  // The problems come from the latest pass of the balancer.
+  void set_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
+  const std::vector<std::string>& problems() const { return problems_; }
   // That namespace is on these networks, by their names, and no others.
   void lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks);
   // Called at once, or when services are reached from there as was asked last; else why not.
@@ -50,15 +59,17 @@ class Services {
   void reset_lost_later();
   void reset_lost();
 
+  ClusterView& context_;
   dns::NameTable& names_;
   Balance& balance_;
-  Clock& clock_;
   const std::unique_ptr<Timer> timer_;
   bool timer_set_ = false;
   const DepartedBackends::Exists exists_;
   DepartedBackends departed_;
   ServiceMap map_;
   bool known_ = false;
+  uint64_t reach_revision_ = 0;
+  std::vector<std::string> problems_;
   std::map<std::string, Space> spaces_;  // by space_key()
   std::map<NetworkId, size_t> users_;    // namespaces on it
   Lifetime lifetime_;

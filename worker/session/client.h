@@ -14,10 +14,10 @@
 #include "model/assignment_parts.h"
 #include "model/invitation.h"
 #include "proto/dispatch.pb.h"
-#include "worker/overlay/ports.h"
 #include "worker/session/generation_fence.h"
 #include "worker/session/identity_guard.h"
 #include "worker/session/manager_addresses.h"
+#include "worker/session/manager_calls.h"
 #include "worker/session/manager_channel.h"
 #include "worker/session/session.h"
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "proto/common.pb.h"
-#include "worker/overlay/reconcile/tunnel_path.h"
+#include "worker/types/tunnel_path.h"
 
 namespace shoal::worker {
 

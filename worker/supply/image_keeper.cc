@@ -3,7 +3,7 @@
 #include <pthread.h>
 
 #include "base/runtime/log.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
 
 namespace shoal::worker {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "containers/containerd/timestamps.h"
 #include "model/needed_images.h"
-#include "worker/runtime/containerd/timestamps.h"
 #include "worker/supply/supply_rules.h"
 
 namespace shoal::worker {

@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
+#include "containers/images/images.h"
 #include "proto/image_supply.pb.h"
-#include "worker/runtime/images/images.h"
 
 namespace shoal::worker {
 

@@ -7,6 +7,7 @@
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
 #include "base/runtime/thread_start.h"
+#include "model/container/image_name.h"
 #include "worker/supply/supply_rules.h"
 
 namespace shoal::worker {

@@ -7,11 +7,11 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "containers/images/image_policy.h"
+#include "containers/images/registry_rules.h"
+#include "containers/oci/image_limits.h"
+#include "containers/oci/image_platform.h"
 #include "model/needed_images.h"
-#include "worker/runtime/images/image_limits.h"
-#include "worker/runtime/images/image_platform.h"
-#include "worker/runtime/images/image_policy.h"
-#include "worker/runtime/images/registry_rules.h"
 #include "worker/supply/layer_download.h"
 
 namespace shoal::worker {

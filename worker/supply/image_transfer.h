@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-#include "worker/runtime/images/images.h"
+#include "containers/images/images.h"
 #include "worker/supply/image_source.h"
 
 namespace shoal::worker {

@@ -11,7 +11,7 @@
 #include <stop_token>
 #include <string>
 
-#include "worker/runtime/images/image_config.h"
+#include "containers/oci/image_config.h"
 #include "worker/supply/image_source.h"
 #include "worker/supply/supply_rules.h"
 

@@ -4,8 +4,8 @@
 
 #include <deque>
 
-#include "worker/runtime/images/image_limits.h"
-#include "worker/runtime/images/image_platform.h"
+#include "containers/oci/image_limits.h"
+#include "containers/oci/image_platform.h"
 #include "worker/supply/image_supply.h"
 #include "worker/supply/layer_download.h"
 

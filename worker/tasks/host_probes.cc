@@ -15,8 +15,8 @@
 
 #include "base/runtime/strand.h"
 #include "base/runtime/unique_fd.h"
-#include "worker/runtime/containerd/containerd.h"
-#include "worker/runtime/lifecycle/rules.h"
+#include "containers/containerd/containerd.h"
+#include "containers/lifecycle/rules.h"
 
 namespace shoal::worker {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "worker/runtime/lifecycle/adoption.h"
+#include "containers/lifecycle/adoption.h"
 
 namespace shoal::worker {
 

@@ -5,7 +5,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
 
 namespace shoal::worker {
 

@@ -7,17 +7,13 @@
 #include <utility>
 #include <vector>
 
+#include "containers/engine/containers.h"
 #include "model/spec/task_spec.h"
 #include "proto/containers.pb.h"
-#include "worker/runtime/containers.h"
 #include "worker/session/catalogue.h"
 #include "worker/tasks/task_core.h"
 
 namespace shoal::worker {
-
-// As Docker's, by which its tools know a task's container, too. Nobody else's container may have
-// one of them (kTaskLabels).
-inline constexpr char kTaskLabel[] = "com.docker.swarm.task.id";
 
 struct TaskPlace {
   NodeId node;

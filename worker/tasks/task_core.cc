@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "base/types/error_reason.h"
+#include "containers/lifecycle/adoption.h"
+#include "containers/lifecycle/check_fault.h"
+#include "containers/lifecycle/rules.h"
 #include "model/registry.h"
 #include "model/task_conditions.h"
-#include "worker/runtime/lifecycle/adoption.h"
-#include "worker/runtime/lifecycle/check_fault.h"
-#include "worker/runtime/lifecycle/rules.h"
 #include "worker/tasks/task_messages.h"
 
 namespace shoal::worker {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "containers/table/container.h"
 #include "model/spec/limits.h"
 #include "model/task_exec_limits.h"
-#include "worker/runtime/container.h"
 #include "worker/tasks/task_connection.h"
 #include "worker/tasks/task_container.h"
 #include "worker/tasks/task_process.h"

@@ -1,11 +1,11 @@
 // The secrets and configs of a task, from the data that the managers sent to the files that its
 // container gets. A file with a template driver is expanded for each task. The result exists only
-// in memory, like the data (worker/runtime/files/given_files.h).
+// in memory, like the data (containers/files/given_files.h).
 #pragma once
 
 #include <vector>
 
-#include "worker/runtime/files/given_files.h"
+#include "containers/files/given_files.h"
 #include "worker/session/catalogue.h"
 #include "worker/tasks/task_container.h"
 

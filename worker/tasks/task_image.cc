@@ -6,10 +6,10 @@
 
 #include "base/runtime/log.h"
 #include "base/runtime/thread_start.h"
+#include "containers/images/registry_errors.h"
+#include "containers/images/registry_reader.h"
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
-#include "worker/runtime/images/registry_errors.h"
-#include "worker/runtime/images/registry_reader.h"
 #include "worker/supply/image_supply.h"
 
 namespace shoal::worker {

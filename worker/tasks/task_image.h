@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "worker/runtime/images/images.h"
+#include "containers/images/images.h"
 #include "worker/session/catalogue.h"
 
 namespace shoal::worker {

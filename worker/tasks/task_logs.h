@@ -14,8 +14,8 @@
 
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
+#include "containers/engine/containers.h"
 #include "proto/dispatch.pb.h"
-#include "worker/runtime/containers.h"
 #include "worker/session/messages.h"
 
 namespace shoal::worker {

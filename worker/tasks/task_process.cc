@@ -10,11 +10,11 @@
 #include <csignal>
 #include <cstring>
 
+#include "containers/exec/exec_hangup.h"
+#include "containers/host/host_files.h"
+#include "containers/logs/log_pipes.h"
+#include "containers/table/container.h"
 #include "model/task_exec_limits.h"
-#include "worker/runtime/container.h"
-#include "worker/runtime/containerd/host_files.h"
-#include "worker/runtime/exec/exec_hangup.h"
-#include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
 namespace {

@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "base/runtime/unique_fd.h"
+#include "containers/engine/containers.h"
 #include "proto/agent_exec.pb.h"
-#include "worker/runtime/containers.h"
 #include "worker/tasks/task_channel.h"
 
 namespace shoal::worker {

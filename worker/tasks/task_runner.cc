@@ -6,8 +6,8 @@
 #include "base/runtime/health.h"
 #include "base/runtime/log.h"
 #include "base/runtime/shortage_log.h"
+#include "containers/lifecycle/check_fault.h"
 #include "model/task_conditions.h"
-#include "worker/runtime/lifecycle/check_fault.h"
 #include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
 

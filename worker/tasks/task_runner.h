@@ -13,7 +13,7 @@
 
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
-#include "worker/runtime/containers.h"
+#include "containers/engine/containers.h"
 #include "worker/session/catalogue.h"
 #include "worker/tasks/host_watch.h"
 #include "worker/tasks/own_withdrawals.h"

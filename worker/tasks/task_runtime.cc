@@ -4,10 +4,10 @@
 #include <thread>
 #include <utility>
 
+#include "containers/engine/containers.h"
+#include "containers/engine/leftovers.h"
+#include "containers/host/bind_source.h"
 #include "model/container/project.h"
-#include "worker/runtime/containerd/bind_source.h"
-#include "worker/runtime/containerd/leftovers.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::worker {
 namespace {

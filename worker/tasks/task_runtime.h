@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "worker/runtime/container_table.h"
-#include "worker/runtime/files/given_files.h"
+#include "containers/files/given_files.h"
+#include "containers/table/container_table.h"
 #include "worker/tasks/task_image.h"
 
 namespace shoal::worker {

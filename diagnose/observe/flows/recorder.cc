@@ -65,7 +65,7 @@ void FlowRecorder::watch(worker::Worker& worker) {
   const auto check = [this] {
     if (uses_policy(node_.parts())) request_read([] {});
   };
-  worker.watch_policies(check);
+  worker.policy_subscriber().watch(check);
   check();
 }
 

@@ -99,7 +99,7 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
     }
   }
   view.uses_esp = !out.esp_networks.empty();
-  view.holds_vxlan = !part.worker().endpoint_table().all(worker::Scope::kOverlay).empty() &&
+  view.holds_vxlan = !part.worker().sandboxes().table().all(worker::Scope::kOverlay).empty() &&
                      std::ranges::count(out.warnings, "overlay-network", &HealthWarning::code) == 0;
   if (!out.has_session) return copy_known_managers(part, identity, out);
   // The leader's warnings are current only while the session lasts.

@@ -4,13 +4,13 @@
 #include <map>
 
 #include "base/runtime/event_log.h"
+#include "containers/engine/containers.h"
+#include "containers/table/container.h"
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/verdict/host/container_verdict.h"
 #include "proto/agent_host.pb.h"
 #include "proto/containers.pb.h"
-#include "worker/runtime/container.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::diagnose {
 namespace host_check {

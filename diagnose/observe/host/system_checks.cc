@@ -14,13 +14,13 @@
 #include <thread>
 
 #include "base/codec/unicode.h"
+#include "containers/containerd/containerd.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/verdict/host/kernel_limits.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/host/hostnet/port_owner.h"
 #include "worker/overlay/attach/data_path_port.h"
-#include "worker/runtime/containerd/containerd.h"
 
 namespace shoal::diagnose::host_check {
 namespace {

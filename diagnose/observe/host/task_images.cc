@@ -3,8 +3,8 @@
 #include <map>
 
 #include "base/template/value.h"
+#include "containers/engine/containers.h"
 #include "proto/containers.pb.h"
-#include "worker/runtime/containers.h"
 #include "worker/tasks/task_container.h"
 
 namespace shoal::diagnose::host_check {

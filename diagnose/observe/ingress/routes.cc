@@ -75,7 +75,8 @@ void add_publications(const RunningParts& parts, const InboundFlow& flow,
                       TracePublishedPortResponse& out) {
   std::vector<manager::Endpoint> endpoints;
   if (parts.worker != nullptr) {
-    endpoints = parts.worker->worker().endpoints();
+    endpoints =
+        parts.worker->worker().sandboxes().table().attached_endpoints(worker::Scope::kOverlay);
     for (const std::string& text : parts.worker->ingress_problems()) out.add_mesh_problems(text);
   }
   if (parts.host != nullptr) {

@@ -28,7 +28,7 @@ void gather_worker(ObservedWorker& part, NodeFacts& out) {
   const worker::Catalogue& catalogue = part.worker().catalogue();
   SiteFacts& site = out.worker->site;
   site.behind_nat = snapshot.cluster && manager::is_behind_nat(snapshot.cluster->node);
-  site.tunnels = part.worker().tunnel_paths();
+  site.tunnels = part.worker().sites().tunnel_paths();
   for (const auto& [id, node] : catalogue.nodes()) site.hostnames[id] = node.description.hostname;
   for (const auto& [id, network] : catalogue.networks()) out.networks.insert(network->spec.name);
   for (const auto& [id, service] : catalogue.services()) out.services.insert(service->name);

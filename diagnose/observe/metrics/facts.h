@@ -13,13 +13,13 @@
 #include "gossip/swim/member.h"
 #include "manager/manager_metrics.h"
 #include "worker/dns/server/dns_server.h"
-#include "worker/overlay/paths/path_status.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/path_status.h"
+#include "worker/types/state.h"
 
 namespace shoal::diagnose {
 struct AgentContext;
 }
-#include "worker/overlay/reconcile/tunnel_path.h"
+#include "worker/types/tunnel_path.h"
 
 namespace shoal::diagnose::metrics {
 

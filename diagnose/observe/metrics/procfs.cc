@@ -11,10 +11,10 @@
 #include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "base/runtime/stall_meter.h"
+#include "containers/host/kernel_text.h"
+#include "containers/host/usage_reader.h"
 #include "worker/host/local/book.h"
 #include "worker/kernel/namespace_check.h"
-#include "worker/runtime/containerd/kernel_text.h"
-#include "worker/runtime/containerd/usage_reader.h"
 
 namespace shoal::diagnose::metrics {
 namespace {

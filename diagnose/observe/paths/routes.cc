@@ -5,7 +5,7 @@
 #include "diagnose/observe/agent.h"
 #include "diagnose/verdict/host/path_verdict.h"
 #include "proto/agent_paths.pb.h"
-#include "worker/overlay/paths/path_monitor.h"
+#include "worker/assembly/path_monitor.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -53,7 +53,7 @@ void fill_check(const std::string& self, const worker::PathCheck& check, const C
 
 void fill_tunnels(const worker::Worker& worker, agent::ListPathsResponse& out) {
   const auto& nodes = worker.catalogue().nodes();
-  for (const worker::TunnelPath& path : worker.tunnel_paths().paths) {
+  for (const worker::TunnelPath& path : worker.sites().tunnel_paths().paths) {
     const auto peer = nodes.find(path.peer);
     if (peer == nodes.end()) continue;
     common::TunnelPath& added = *out.add_tunnels();

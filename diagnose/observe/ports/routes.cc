@@ -94,7 +94,7 @@ manager::NodeAddresses addresses_in_use(ObservedWorker& part, const manager::Nod
   if (!from_nat || !out.control) return out;
   out.control = part.session().addresses().likeliest(*out.control);
   if (out.control != peer.addresses.control) out.data_path = out.control->ip;
-  const worker::TunnelPath* const path = part.worker().tunnel_path_to(peer.id);
+  const worker::TunnelPath* const path = part.worker().sites().path_to(peer.id);
   if (path != nullptr && path->address) out.data_path = path->address->ip;
   return out;
 }
@@ -142,11 +142,12 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
         continue;
       }
       const std::optional<NodeId> relay =
-          kind == agent::TUNNEL_UDP ? parts.worker->worker().relay_of(member->first) : std::nullopt;
+          kind == agent::TUNNEL_UDP ? parts.worker->worker().sites().relay_of(member->first)
+                                    : std::nullopt;
       if (const auto via = relay ? members.find(*relay) : members.end(); via != members.end()) {
         result.set_relay(via->second.description.hostname);
       }
-      const worker::TunnelPath* const path = parts.worker->worker().tunnel_path_to(member->first);
+      const worker::TunnelPath* const path = parts.worker->worker().sites().path_to(member->first);
       result.set_over_tcp(kind == agent::TUNNEL_UDP && path != nullptr && path->over_tcp);
       const bool needs_manager = kind == agent::CONTROL_TCP && !request.explain();
       std::optional<PortProbe> probe = probe_of(
@@ -205,7 +206,7 @@ bool record_pings(const RunningParts& parts, const PlannedProbes& plan, Instant 
   if (parts.worker == nullptr) return true;
   bool all = true;
   for (const auto& [id, result] : plan.pings) {
-    const std::optional<Instant> heard = parts.worker->worker().heard(id);
+    const std::optional<Instant> heard = parts.worker->worker().membership().heard(id);
     const bool passed = heard && *heard >= since;
     result->set_outcome(passed ? agent::SentProbe::PASSED : agent::SentProbe::TIMED_OUT);
     all = all && passed;
@@ -223,7 +224,8 @@ Result<agent::SendProbesResponse> send_probes(const AgentContext& node,
     const RunningParts parts = node.parts();
     Result<PlannedProbes> planned = plan_probes(parts, request, response);
     if (planned && !request.explain()) {
-      for (const auto& ping : planned->pings) parts.worker->worker().ping({ping.first});
+      for (const auto& ping : planned->pings)
+        parts.worker->worker().membership().ping({ping.first});
     }
     return planned;
   }));

@@ -3,15 +3,21 @@
 #include <algorithm>
 #include <set>
 
+#include "containers/engine/containers.h"
 #include "diagnose/observe/host.h"
 #include "model/container/project.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/plan/plan_handover.h"
 #include "worker/host/publish/publish.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::diagnose {
 namespace {
+
+std::vector<worker::FloatingAddress> floating_holders(const worker::Worker& worker,
+                                                      const NetworkId& network) {
+  const std::vector<worker::FloatingAddress>* const holders = worker.lan().holders(network);
+  return holders != nullptr ? *holders : std::vector<worker::FloatingAddress>();
+}
 
 using worker::OpenedNamespace;
 using worker::SandboxEndpoint;
@@ -202,7 +208,7 @@ class WorkloadMatch {
   }
   bool holds_floating(const RunningParts& parts, const manager::Endpoint& endpoint) const {
     if (!address_ || parts.worker == nullptr) return false;
-    return std::ranges::any_of(parts.worker->worker().floating_holders(endpoint.network_id),
+    return std::ranges::any_of(floating_holders(parts.worker->worker(), endpoint.network_id),
                                [&](const worker::FloatingAddress& holder) {
                                  return holder.address == address_ &&
                                         holder.endpoint == endpoint.id;
@@ -287,8 +293,8 @@ void add_cluster_facts(const worker::Worker& cluster, const std::vector<HostPort
   for (const TracedEndpoint& own : subject.endpoints) {
     if (own.driver != "overlay") continue;
     const std::vector<worker::EndpointRecord> peers =
-        cluster.remote_endpoints().records(own.network);
-    for (const worker::FloatingAddress& holder : cluster.floating_holders(own.network)) {
+        cluster.peers().endpoints().records(own.network);
+    for (const worker::FloatingAddress& holder : floating_holders(cluster, own.network)) {
       if (!is_wanted(holder.address)) continue;
       const auto peer = std::ranges::find(peers, holder.endpoint_mac, &worker::EndpointRecord::mac);
       if (!holder.local && peer == peers.end()) continue;

@@ -1,13 +1,13 @@
 // Serves agent_workloads.proto.
 #include "api/view/stats_view.h"
 #include "base/codec/unicode.h"
+#include "containers/engine/containers.h"
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/trace/probes.h"
 #include "diagnose/observe/workloads/symptoms.h"
 #include "proto/container_control.pb.h"
 #include "proto/control.pb.h"
-#include "worker/overlay/worker.h"
-#include "worker/runtime/containers.h"
+#include "worker/assembly/worker.h"
 
 namespace shoal::diagnose {
 namespace {

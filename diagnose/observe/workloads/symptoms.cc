@@ -12,13 +12,13 @@
 
 #include "base/codec/option_text.h"
 #include "base/runtime/files.h"
+#include "containers/engine/containers.h"
 #include "diagnose/observe/kernel_lookups.h"
 #include "diagnose/observe/trace/listeners.h"
 #include "diagnose/observe/trace/workloads.h"
 #include "diagnose/observe/workloads/dead_ports.h"
 #include "model/project_data.h"
 #include "proto/containers.pb.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::diagnose {
 namespace {

@@ -136,8 +136,9 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
     return std::nullopt;
   }
   size_t count_standalone_endpoints() override {
-    return static_cast<size_t>(
-        std::ranges::count_if(assembly().worker().endpoints(), [](const manager::Endpoint& each) {
+    return static_cast<size_t>(std::ranges::count_if(
+        assembly().worker().sandboxes().table().attached_endpoints(worker::Scope::kOverlay),
+        [](const manager::Endpoint& each) {
           return each.task_id.empty() && !each.spec.name.starts_with("ingress-");
         }));
   }

@@ -12,7 +12,8 @@
 #include "tests/sim/cluster/fakes/manager_channel.h"
 #include "tests/sim/cluster/fakes/probe_transport.h"
 #include "tests/sim/cluster/fakes/runtime.h"
-#include "worker/overlay/paths/path_monitor.h"
+#include "worker/assembly/kernel_callbacks.h"
+#include "worker/assembly/path_monitor.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -85,13 +86,10 @@ class WorkerDaemon::Host {
   Host(Machine& machine, Process& process, worker::Assembly& assembly)
       : machine_(machine),
         process_(process),
-        assembly_(assembly),
-        kernel_(machine.kernel, machine.data_plane, process, kernel_reports()),
-        balance_(
-            machine.kernel, process,
-            [this](const auto& problems) { assembly_.worker().on_balance_problems(problems); }),
-        mesh_(machine.kernel, process,
-              [this](const auto& problems) { assembly_.mesh().on_problems(problems); }),
+        callbacks_(callbacks_for(assembly)),
+        kernel_(machine.kernel, machine.data_plane, process, callbacks_.overlays),
+        balance_(machine.kernel, process, callbacks_.vips.on_problems),
+        mesh_(machine.kernel, process, callbacks_.mesh.on_problems),
         disk_(machine.worker_files, machine.disk, process) {}
 
   void stop() {
@@ -130,19 +128,11 @@ class WorkerDaemon::Host {
   }
 
  private:
-  worker::DataPlaneOptions kernel_reports() {
-    worker::DataPlaneOptions options;
-    options.on_endpoint_gone = [this](const EndpointId& id, const std::string& reason) {
-      if (assembly_.running()) assembly_.worker().on_endpoint_gone(id, reason);
-    };
-    options.on_problems = [this](std::vector<std::string> problems) {
-      assembly_.worker().kernel().set_problems(std::move(problems));
-    };
-    if (!machine_.checks_paths) return options;
-    options.on_probe_targets = [this](const worker::ProbeTargets& targets) {
-      assembly_.paths()->set_targets(targets);
-    };
-    return options;
+  // The fake loops already run on the strand.
+  worker::KernelCallbacks callbacks_for(worker::Assembly& assembly) const {
+    worker::KernelCallbacks out = worker::kernel_callbacks(assembly, [](const Job& job) { job(); });
+    if (!machine_.checks_paths) out.overlays.on_probe_targets = nullptr;
+    return out;
   }
 
   Result<std::unique_ptr<gossip::Transport>> open_gossip(Network& network, const HostPort& at) {
@@ -155,7 +145,7 @@ class WorkerDaemon::Host {
 
   Machine& machine_;
   Process& process_;
-  worker::Assembly& assembly_;
+  const worker::KernelCallbacks callbacks_;
   FakeKernel kernel_;
   FakeBalance balance_;
   FakeMesh mesh_;
@@ -194,17 +184,18 @@ void WorkerDaemon::attach(const std::string& network, const std::string& name,
                           std::function<void(Result<worker::Attached>)> done) {
   worker::AttachRequest request{.network = network, .space = machine_.kernel.add_namespace(name)};
   request.spec.name = name;
-  assembly_.worker().attach(std::move(request), [this, done = std::move(done)](const auto& result) {
-    if (process_.alive()) done(result);
-  });
+  assembly_.worker().sandboxes().attach(worker::Scope::kOverlay, std::move(request),
+                                        [this, done = std::move(done)](const auto& result) {
+                                          if (process_.alive()) done(result);
+                                        });
 }
 
 void WorkerDaemon::detach(const std::string& network, const std::string& name, bool force,
                           std::function<void(Status)> done) {
-  assembly_.worker().detach(network, name, force,
-                            [this, done = std::move(done)](const auto& result) {
-                              if (process_.alive()) done(result);
-                            });
+  assembly_.worker().sandboxes().detach(worker::Scope::kOverlay, network, name, force,
+                                        [this, done = std::move(done)](const auto& result) {
+                                          if (process_.alive()) done(result);
+                                        });
 }
 
 }  // namespace shoal::cluster_sim

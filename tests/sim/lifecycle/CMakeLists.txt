@@ -1,7 +1,7 @@
 # property_test runs the simulator. Here it is built once more for each bug in mutants/: the source
 # that a patch changes is compiled from a copy, and replaces its object in lifecycle_unmutated.
 # Only the target `mutants` builds these programs.
-file(GLOB core_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/worker/runtime/lifecycle/*.cc)
+file(GLOB core_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/containers/lifecycle/*.cc)
 list(FILTER core_sources EXCLUDE REGEX _test\\.cc$)
 add_library(lifecycle_unmutated STATIC EXCLUDE_FROM_ALL ${core_sources}
   fake_host.cc observer.cc simulation.cc)

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "worker/runtime/lifecycle/messages.h"
+#include "containers/lifecycle/messages.h"
 
 namespace shoal::worker::lifecycle {
 

@@ -7,8 +7,8 @@
 #include <memory>
 #include <utility>
 
+#include "containers/lifecycle/core.h"
 #include "tests/sim/lifecycle/observer.h"
-#include "worker/runtime/lifecycle/core.h"
 
 namespace shoal::worker::lifecycle {
 namespace {

@@ -20,8 +20,7 @@
 #include "vxlan/filter/ports_table.h"
 #include "vxlan/model/host.h"
 #include "worker/host/publish/publish.h"
-#include "worker/overlay/attach/data_plane.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 
@@ -40,7 +39,7 @@ struct HostEndpoint {
   uint16_t dns_port = 0;  // as LocalEndpoint's
   std::vector<vxlan::PortForward> ports;
   std::vector<vxlan::OpenPorts> open;  // asked for at its own address
-  std::vector<Ip> sibling_ips{};       // see worker/overlay/reconcile/siblings.h
+  std::vector<Ip> sibling_ips{};       // see worker/types/siblings.h
   HostPolicy policy{};
 
   friend bool operator==(const HostEndpoint&, const HostEndpoint&) = default;

@@ -1,8 +1,8 @@
 // Fakes of LocalNetworks' ports; the loop and the resolvers are worker_fakes.h's. For tests.
 #pragma once
 
+#include "worker/assembly/worker_fakes.h"
 #include "worker/host/local/local_networks.h"
-#include "worker/overlay/worker_fakes.h"
 
 namespace shoal::worker::fakes {
 

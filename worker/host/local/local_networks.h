@@ -18,6 +18,7 @@
 
 #include "base/runtime/unanswered.h"
 #include "base/types/lifetime.h"
+#include "containers/network/network_order.h"
 #include "worker/host/local/book.h"
 #include "worker/host/local/gwbridge.h"
 #include "worker/host/local/ports.h"
@@ -25,7 +26,6 @@
 #include "worker/host/local/swarm_networks.h"
 #include "worker/host/local/workload_policies.h"
 #include "worker/host/plugins/plugins.h"
-#include "worker/sandbox/network_order.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::worker {

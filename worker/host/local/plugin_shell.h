@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/runtime/strand.h"
+#include "containers/plugins/client.h"
 #include "worker/host/local/adapters.h"
-#include "worker/host/plugins/client.h"
 #include "worker/host/plugins/plugins.h"
 
 namespace shoal::worker {

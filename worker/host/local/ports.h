@@ -12,8 +12,9 @@
 #include "vxlan/netlink/open_flows.h"
 #include "worker/host/hostnet/host_state.h"
 #include "worker/host/local/records.h"
+#include "worker/host/local/ways_out.h"
 #include "worker/host/publish/publish.h"
-#include "worker/overlay/ports.h"
+#include "worker/sandbox/sandboxes.h"
 #include "worker/sandbox/state/attachments.h"
 
 namespace shoal::worker {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 
-#include "worker/host/plugins/answer.h"
+#include "containers/plugins/answer.h"
 
 namespace shoal::worker::plugin {
 namespace {
@@ -166,20 +166,6 @@ Status take_address(const json::object& interface, const char* key, Family famil
 }
 
 }  // namespace
-
-Call activate(const std::string& plugin) { return {plugin, "Plugin.Activate", ""}; }
-
-Result<Abilities> parse_activation(std::string_view text) {
-  const Answer answer = SHOAL_TRY(Answer::parse(text));
-  const json::array* const list = SHOAL_TRY(answer.list("Implements", 64));
-  Abilities out;
-  for (size_t i = 0; list != nullptr && i < list->size(); ++i) {
-    out.networks = out.networks || (*list)[i] == "NetworkDriver";
-    out.addresses = out.addresses || (*list)[i] == "IpamDriver";
-    out.volumes = out.volumes || (*list)[i] == "VolumeDriver";
-  }
-  return out;
-}
 
 Call get_capabilities(const std::string& plugin) {
   return call(plugin, "NetworkDriver.GetCapabilities", {});
@@ -393,11 +379,6 @@ Result<Prefix> parse_address(std::string_view text, const Pool& pool) {
 
 Call release_address(const std::string& plugin, const Pool& pool, const Ip& ip) {
   return call(plugin, "IpamDriver.ReleaseAddress", {{"PoolID", pool.id}, {"Address", ip.str()}});
-}
-
-Status parse_done(std::string_view text) {
-  const Result<Answer> answer = Answer::parse(text);
-  return answer.ok() ? ok_status() : Status(answer.error());
 }
 
 }  // namespace shoal::worker::plugin

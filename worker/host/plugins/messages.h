@@ -17,24 +17,15 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "containers/plugins/call.h"
 #include "model/objects.h"
 #include "worker/host/plugins/join_answer.h"
 #include "worker/host/publish/publish.h"
 
 namespace shoal::worker::plugin {
 
-inline constexpr size_t kMaxAnswer = 256 << 10;  // bytes; a join with 256 routes has 30 KB
-inline constexpr size_t kMaxWays = 256;          // of one endpoint, beside its network's own
-inline constexpr size_t kMaxPoolId = 1024;       // opaque, kept with the network
-
-struct Call {
-  std::string plugin;
-  std::string method;  // "NetworkDriver.Join"
-  std::string body;    // JSON
-  size_t max_answer = kMaxAnswer;
-
-  friend bool operator==(const Call&, const Call&) = default;
-};
+inline constexpr size_t kMaxWays = 256;     // of one endpoint, beside its network's own
+inline constexpr size_t kMaxPoolId = 1024;  // opaque, kept with the network
 
 // An address pool of an IPAM plugin: one subnet of a network.
 struct Pool {
@@ -56,16 +47,6 @@ struct Addressing {
   std::string space = "LocalDefault";
   std::vector<OpenPool> open_pools;
 };
-
-// --- to any plugin ---
-
-struct Abilities {
-  bool networks = false;
-  bool addresses = false;
-  bool volumes = false;
-};
-Call activate(const std::string& plugin);
-Result<Abilities> parse_activation(std::string_view answer);
 
 // --- NetworkDriver ---
 
@@ -123,10 +104,5 @@ Call request_address(const std::string& plugin, const Pool& pool, const std::opt
                      AddressUse use, const Mac& mac);
 Result<Prefix> parse_address(std::string_view answer, const Pool& pool);
 Call release_address(const std::string& plugin, const Pool& pool, const Ip& ip);
-
-// --- all others ---
-
-// Nothing but whether it was done.
-Status parse_done(std::string_view answer);
 
 }  // namespace shoal::worker::plugin

@@ -12,7 +12,7 @@
 #include "vxlan/netlink/generation.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/kernel/handles.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -25,10 +25,10 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 #include "worker/kernel/namespace_check.h"
-#include "worker/overlay/lan/reports.h"
 #include "worker/overlay/paths/probe_target.h"
-#include "worker/overlay/reconcile/state.h"
-#include "worker/overlay/reconcile/tunnel_path.h"
+#include "worker/types/reports.h"
+#include "worker/types/state.h"
+#include "worker/types/tunnel_path.h"
 
 namespace shoal::worker {
 
@@ -36,14 +36,6 @@ class ProbeSockets;
 namespace dataplane {
 class Supervisor;
 }
-
-// What an attached endpoint looks like in its namespace.
-struct AttachedInterface {
-  std::string ifname;
-  uint32_t mtu = 0;
-
-  friend bool operator==(const AttachedInterface&, const AttachedInterface&) = default;
-};
 
 struct PassResult {
   size_t ops = 0;  // changes made to the kernel

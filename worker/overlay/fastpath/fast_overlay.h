@@ -13,7 +13,7 @@
 
 #include "vxlan/fastpath/tc.h"
 #include "worker/kernel/handles.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

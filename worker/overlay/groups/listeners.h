@@ -18,7 +18,7 @@
 
 #include "base/types/time.h"
 #include "worker/overlay/groups/group_wire.h"
-#include "worker/overlay/lan/reports.h"
+#include "worker/types/reports.h"
 
 namespace shoal::worker {
 

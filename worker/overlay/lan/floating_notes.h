@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "worker/overlay/reconcile/state.h"
 #include "worker/session/catalogue.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "vxlan/plan/op.h"
-#include "worker/overlay/lan/reports.h"
+#include "worker/types/reports.h"
 
 namespace shoal::worker {
 

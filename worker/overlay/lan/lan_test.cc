@@ -1,10 +1,10 @@
 #include <gtest/gtest.h>
 
 #include "vxlan/netlink/announce.h"
+#include "worker/assembly/worker_test_host.h"
 #include "worker/overlay/lan/claims.h"
 #include "worker/overlay/lan/floating_plan.h"
 #include "worker/overlay/reconcile/snapshot.h"
-#include "worker/overlay/worker_test_host.h"
 
 namespace shoal::worker {
 namespace lan_test {

@@ -16,7 +16,7 @@
 #include <string_view>
 
 #include "base/codec/bytes.h"
-#include "worker/overlay/lan/reports.h"
+#include "worker/types/reports.h"
 
 namespace shoal::worker {
 

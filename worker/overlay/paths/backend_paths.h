@@ -6,9 +6,9 @@
 #include <set>
 #include <vector>
 
-#include "worker/overlay/reconcile/state.h"
 #include "worker/service/peer_reach.h"
 #include "worker/session/catalogue.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/types/health_warning.h"
-#include "worker/overlay/paths/path_status.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 

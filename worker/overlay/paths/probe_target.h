@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/types/shared_list.h"
-#include "worker/overlay/paths/path_status.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 

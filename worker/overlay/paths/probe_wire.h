@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "base/codec/bytes.h"
-#include "worker/overlay/paths/path_status.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 

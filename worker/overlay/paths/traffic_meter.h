@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "worker/overlay/paths/path_status.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::worker {
 

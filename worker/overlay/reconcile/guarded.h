@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "vxlan/filter/guard_table.h"
-#include "worker/overlay/reconcile/state.h"
-#include "worker/overlay/reconcile/tracked_set.h"
+#include "worker/types/state.h"
+#include "worker/types/tracked_set.h"
 
 namespace shoal::worker {
 

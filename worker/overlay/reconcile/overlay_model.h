@@ -20,7 +20,7 @@
 
 #include "worker/overlay/reconcile/overlay_nodes.h"
 #include "worker/overlay/reconcile/placement.h"
-#include "worker/overlay/reconcile/tracked_set.h"
+#include "worker/types/tracked_set.h"
 
 namespace shoal::worker {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "worker/overlay/reconcile/reconcile.h"
-#include "worker/overlay/reconcile/tracked_set.h"
+#include "worker/types/tracked_set.h"
 
 namespace shoal::worker {
 

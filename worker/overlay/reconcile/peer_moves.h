@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "model/objects.h"
-#include "worker/overlay/reconcile/state.h"
-#include "worker/overlay/reconcile/tunnel_path.h"
+#include "worker/types/state.h"
+#include "worker/types/tunnel_path.h"
 
 namespace shoal::worker {
 

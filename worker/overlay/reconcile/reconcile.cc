@@ -11,15 +11,8 @@
 namespace shoal::worker {
 namespace {
 
-// Of one datagram that the kernel cuts into records: its bytes (as IPv6 leaves them) and records.
-constexpr uint32_t kMostBytes = 65'487;
-constexpr uint32_t kMostRecords = 64;
 // The largest packet whose record a peer opens.
 constexpr uint32_t kMostTunnelMtu = vxlan::Coalescer::kMaxPlaintext - vxlan::kOverhead;
-// Of a full packet, the headers of IPv4 and TCP with timestamps: the rest is payload.
-constexpr uint32_t kTcpHeaders = 52;
-// The kernel's TCP leaves this much of a frame free for headers (MAX_TCP_HEADER + 1).
-constexpr uint32_t kTcpReserve = 321;
 
 bool has_tunnel(const OverlayNetwork& network) { return network.encrypted && !network.esp; }
 
@@ -88,7 +81,8 @@ uint32_t follow_path(const OverlayNetwork& network, const Ip& local, uint32_t li
 uint32_t overlay_mtu(uint32_t underlay_mtu, const Ip& data_path_address, bool encrypted) {
   const Family family = data_path_address.family();
   const uint32_t plain = family == Family::kV4 ? vxlan::kOverheadV4 : vxlan::kOverheadV6;
-  const auto sealed = kMostBytes - static_cast<uint32_t>(vxlan::tunnel_mtu(kMostBytes, family));
+  const auto sealed =
+      kMostDatagramBytes - static_cast<uint32_t>(vxlan::tunnel_mtu(kMostDatagramBytes, family));
   const uint32_t overhead = encrypted ? sealed : plain;
   return underlay_mtu > overhead ? underlay_mtu - overhead : 0;
 }
@@ -98,11 +92,6 @@ uint32_t transport_mtu(PathTransport transport, uint32_t underlay_mtu,
   return transport == PathTransport::kEsp
              ? vxlan::esp_mtu(underlay_mtu, data_path_address.family())
              : overlay_mtu(underlay_mtu, data_path_address, transport == PathTransport::kTunnel);
-}
-
-uint32_t tunnel_gso_size(uint32_t mtu) {
-  const uint32_t record = mtu + static_cast<uint32_t>(vxlan::kOverhead);
-  return std::min(kMostBytes / record, kMostRecords) * (mtu - kTcpHeaders) + kTcpReserve;
 }
 
 PathTransport transport_of(const OverlayNetwork& network) {

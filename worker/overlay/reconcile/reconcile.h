@@ -13,13 +13,10 @@
 #include "vxlan/model/model.h"
 #include "vxlan/model/peer_changes.h"
 #include "worker/overlay/paths/probe_target.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/frame_size.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
-
-// The smallest MTU an IPv6 interface may have (RFC 8200, section 5), and IPv4's (RFC 791).
-inline constexpr uint32_t kMinMtuV6 = 1280;
-inline constexpr uint32_t kMinMtuV4 = 576;
 
 using TunnelKey = std::array<uint8_t, 32>;
 // Not by VTEP alone: a host that has left and joined again is two nodes, until one is removed.
@@ -94,9 +91,5 @@ uint32_t overlay_mtu(uint32_t underlay_mtu, const Ip& data_path_address, bool en
 
 // The same for any transport.
 uint32_t transport_mtu(PathTransport transport, uint32_t underlay_mtu, const Ip& data_path_address);
-
-// The largest frame that an endpoint of an encrypted overlay should make for its device to cut:
-// with what sealing adds to each packet it still leaves as one datagram of at most 64 KB.
-uint32_t tunnel_gso_size(uint32_t mtu);
 
 }  // namespace shoal::worker

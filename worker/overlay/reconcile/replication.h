@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "vxlan/model/model.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "vxlan/filter/policy_table.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

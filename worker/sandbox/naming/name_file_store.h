@@ -20,8 +20,8 @@
 #include <string>
 
 #include "base/runtime/strand.h"
-#include "worker/overlay/reconcile/state.h"
 #include "worker/sandbox/naming/space_names.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

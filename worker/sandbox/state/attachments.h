@@ -17,8 +17,8 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 #include "model/objects.h"
-#include "worker/overlay/reconcile/state.h"
 #include "worker/sandbox/state/frame.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "worker/overlay/reconcile/state.h"
 #include "worker/service/balance/departed_backends.h"
 #include "worker/service/balance/service_map.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

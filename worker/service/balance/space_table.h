@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "vxlan/filter/stale_flows.h"
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -11,8 +11,8 @@
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/kernel/probe.h"
 #include "worker/kernel/rule_plan.h"
-#include "worker/overlay/attach/probe.h"
 
 namespace shoal::worker {
 

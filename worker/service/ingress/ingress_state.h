@@ -17,8 +17,8 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 #include "vxlan/filter/ingress_return.h"
-#include "worker/overlay/reconcile/state.h"
 #include "worker/service/ingress/shared_by_id.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 

@@ -4,7 +4,7 @@
 
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/ipv6_support.h"
-#include "worker/overlay/reconcile/reconcile.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 namespace {

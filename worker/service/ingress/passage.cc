@@ -18,7 +18,8 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/message.h"
 #include "worker/kernel/rule_plan.h"
-#include "worker/overlay/reconcile/reconcile.h"
+#include "worker/types/frame_size.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 namespace {

@@ -29,10 +29,10 @@
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
-#include "worker/overlay/reconcile/tracked_set.h"
 #include "worker/service/ingress/ingress_state.h"
 #include "worker/service/ingress/mesh_faults.h"
 #include "worker/service/ingress/port_backends.h"
+#include "worker/types/tracked_set.h"
 
 namespace shoal::worker {
 

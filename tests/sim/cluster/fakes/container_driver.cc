@@ -3,11 +3,11 @@
 #include <utility>
 #include <variant>
 
-#include "worker/runtime/container.h"
-#include "worker/runtime/container_leases.h"
-#include "worker/runtime/containerd/record_store.h"
-#include "worker/runtime/lifecycle/check_fault.h"
-#include "worker/runtime/lifecycle/rules.h"
+#include "containers/endpoints/container_leases.h"
+#include "containers/engine/record_store.h"
+#include "containers/lifecycle/check_fault.h"
+#include "containers/lifecycle/rules.h"
+#include "containers/table/container.h"
 #include "worker/tasks/task_container.h"
 
 namespace shoal::cluster_sim {

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "base/types/lifetime.h"
+#include "containers/lifecycle/core.h"
 #include "tests/sim/cluster/fakes/container_endpoints.h"
-#include "worker/runtime/lifecycle/core.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::cluster_sim {

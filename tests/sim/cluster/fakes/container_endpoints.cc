@@ -4,11 +4,11 @@
 #include <optional>
 #include <utility>
 
+#include "containers/endpoints/container_attachments.h"
+#include "containers/endpoints/container_leases.h"
+#include "containers/lifecycle/rules.h"
+#include "containers/table/container.h"
 #include "model/wire/common_wire.h"
-#include "worker/runtime/container.h"
-#include "worker/runtime/container_attachments.h"
-#include "worker/runtime/container_leases.h"
-#include "worker/runtime/lifecycle/rules.h"
 
 namespace shoal::cluster_sim {
 namespace {

@@ -1,6 +1,6 @@
 // FakeEndpoints stands for worker::ContainerEndpoints and worker::ContainerRenamer, whose calls
 // block. It makes the same calls in the same order for one container, with callbacks. Every
-// decision on the leases is the product's (worker/runtime/container_leases.h).
+// decision on the leases is the product's (containers/endpoints/container_leases.h).
 //
 // No callback is called once the daemon has exited.
 #pragma once

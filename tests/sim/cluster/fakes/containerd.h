@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "containers/lifecycle/state.h"
+#include "containers/table/container_table.h"
 #include "model/objects.h"
 #include "tests/sim/cluster/fakes/device.h"
 #include "tests/sim/cluster/fakes/kernel_tables.h"
-#include "worker/runtime/container_table.h"
-#include "worker/runtime/lifecycle/state.h"
 
 namespace shoal::cluster_sim {
 

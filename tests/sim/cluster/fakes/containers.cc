@@ -4,9 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "worker/runtime/container.h"
-#include "worker/runtime/container_leases.h"
-#include "worker/runtime/containerd/record_store.h"
+#include "containers/endpoints/container_leases.h"
+#include "containers/engine/record_store.h"
+#include "containers/table/container.h"
 
 namespace shoal::cluster_sim {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "containers/endpoints/fixed_addresses.h"
 #include "tests/sim/cluster/fakes/container_driver.h"
-#include "worker/runtime/fixed_addresses.h"
 
 namespace shoal::cluster_sim {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "worker/overlay/reconcile/state.h"
+#include "worker/types/state.h"
 
 namespace shoal::cluster_sim {
 

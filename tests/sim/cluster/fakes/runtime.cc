@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "worker/runtime/containerd/containerd.h"
+#include "containers/containerd/containerd.h"
 
 namespace shoal::cluster_sim {
 namespace {

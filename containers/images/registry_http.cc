@@ -1,0 +1,376 @@
+#include "containers/images/registry_http.h"
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <charconv>
+#include <condition_variable>
+#include <cstdlib>
+#include <filesystem>
+#include <mutex>
+#include <sstream>
+
+#include "base/codec/json.h"
+#include "base/codec/text.h"
+#include "base/runtime/files.h"
+#include "base/runtime/program.h"
+#include "containers/images/registry_errors.h"
+#include "containers/oci/image_limits.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr int kHttpOk = 200;
+constexpr int kHttpUnauthorized = 401;
+constexpr int kMaxRegistryRedirects = 10;  // as in Go
+constexpr size_t kMaxHeaderBytes = 64U << 10;
+constexpr size_t kMaxTokenBytes = 64U << 10;
+// The waits for one layer stay below the two minutes after which a pull counts as stalled.
+constexpr unsigned kMaxRetryAfterSeconds = 30;
+constexpr int kMaxRateLimitWaits = 3;
+constexpr char kAcceptManifests[] =
+    "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
+    "application/vnd.docker.distribution.manifest.list.v2+json, "
+    "application/vnd.docker.distribution.manifest.v2+json, */*";
+
+// Returns a line of curl's configuration file. A server's text cannot start another line.
+std::string curl_option(std::string_view name, std::string_view value) {
+  std::string line = std::string(name) + " = \"";
+  for (const char c : value) {
+    if (c == '"' || c == '\\') line += '\\';
+    line += static_cast<unsigned char>(c) < ' ' ? ' ' : c;
+  }
+  return line + "\"\n";
+}
+
+std::string ascii_lower(std::string text) {
+  for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return text;
+}
+
+// Returns SCHEME://HOST[:PORT].
+std::string url_origin(const std::string& url) {
+  return url.substr(0, url.find_first_of("/?#", url.find("://") + 3));
+}
+
+// Returns HOST[:PORT] in lower case, without the scheme's default port.
+std::string url_host(const std::string& url) {
+  std::string host = ascii_lower(url_origin(url).substr(url.find("://") + 3));
+  if (host.ends_with(url.starts_with("https://") ? ":443" : ":80")) host.erase(host.rfind(':'));
+  return host;
+}
+
+// Resolves the Location of the answer to a request for `url`.
+std::string absolute_location(const std::string& url, const std::string& location) {
+  if (location.starts_with("//")) return url.substr(0, url.find("//")) + location;
+  if (location.starts_with('/')) return url_origin(url) + location;
+  if (location.find(':') < location.find_first_of("/?")) return location;
+  const std::string path = url.substr(0, url.find('?'));
+  return (location.starts_with('?') ? path : path.substr(0, path.rfind('/') + 1)) + location;
+}
+
+std::string upload_options(const RegistryRequest& request) {
+  if (request.method.empty()) return "";
+  return curl_option("request", request.method) + curl_option("header", "Expect:") +
+         curl_option("header", "Content-Type: application/octet-stream") +
+         curl_option("data-binary", request.upload.empty() ? "" : "@" + request.upload);
+}
+
+std::string challenge_parameter(const std::string& challenge, const std::string& name) {
+  const size_t at = ascii_lower(challenge).find(name + "=\"");
+  if (at == challenge.npos) return "";
+  const size_t start = at + name.size() + 2;
+  return challenge.substr(start, challenge.find('"', start) - start);
+}
+
+// `pointer` is a JSON Pointer (RFC 6901).
+std::string string_in_body(const RegistryAnswer& answer, std::string_view pointer) {
+  const auto document = parse_json(answer.body);
+  boost::json::error_code error;
+  const boost::json::value* value = document ? document->find_pointer(pointer, error) : nullptr;
+  return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+}
+
+bool serves(const RegistryAnswer& answer, const RegistryRequest& request) {
+  return answer.status == kHttpOk || (answer.status == kHttpPartialContent && request.offset > 0);
+}
+
+// Waits as long as a Retry-After header asks. Returns false if that is too long, or is no number.
+bool wait_as_asked(const std::string& retry_after, const std::stop_token& stop) {
+  unsigned seconds = 0;
+  const char* const end = retry_after.data() + retry_after.size();
+  const auto [rest, error] = std::from_chars(retry_after.data(), end, seconds);
+  if (error != std::errc() || rest != end || seconds > kMaxRetryAfterSeconds) return false;
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(seconds),
+                                         [] { return false; });
+  return !stop.stop_requested();
+}
+
+Error oversized_answer() {
+  return resource_exhausted(
+      "the registry's answer is too large: the limits are 64 KiB for the headers or a token, and 4 "
+      "MiB for a manifest or a configuration");
+}
+
+}  // namespace
+
+Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
+  const size_t end = text.find("\r\n\r\n");
+  if (!text.starts_with("HTTP/") || end == text.npos) return unavailable("the answer is not HTTP");
+  if (end > kMaxHeaderBytes || text.size() - end - 4 > kMaxImageDocumentBytes)
+    return oversized_answer();
+  RegistryAnswer answer;
+  answer.body = text.substr(end + 4);
+  std::istringstream lines(text.substr(0, end + 2));
+  std::string line;
+  lines >> line >> answer.status;
+  while (std::getline(lines, line)) {
+    const size_t colon = line.find(':');
+    const size_t start = line.find_first_not_of(" \t\r", colon + 1);
+    if (colon == line.npos || start == line.npos) continue;
+    std::string& value = answer.headers[ascii_lower(line.substr(0, colon))];
+    if (!value.empty()) value += ", ";
+    value += line.substr(start, line.find_last_not_of(" \t\r") + 1 - start);
+  }
+  return answer;
+}
+
+// One request to one endpoint, with its authentication and its redirects.
+class RegistryHttp::Call {
+ public:
+  Call(Endpoint& endpoint, std::chrono::steady_clock::time_point deadline,
+       const std::stop_token& stop, bool is_probe = false)
+      : endpoint_(endpoint), deadline_(deadline), stop_(stop), is_probe_(is_probe) {}
+
+  // Does not answer a challenge.
+  Result<RegistryAnswer> send(const RegistryRequest& request) {
+    const bool first = endpoint_.scheme.empty();
+    if (first) endpoint_.scheme = "https://";
+    auto answer = follow(request);
+    if (!answer && first && endpoint_.insecure &&
+        answer.error().code != ErrorClass::kResourceExhausted) {
+      endpoint_.scheme = "http://";
+      answer = follow(request);
+    }
+    return answer;
+  }
+
+  Result<RegistryAnswer> run(const RegistryRequest& request) {
+    auto answer = send(request);
+    if (!answer || answer->status != kHttpUnauthorized || !answer->other_host.empty()) {
+      return answer;
+    }
+    // This also renews a token that has expired.
+    const std::string challenge = answer->headers["www-authenticate"];
+    if (ascii_lower(challenge).find("bearer ") == challenge.npos) {
+      if (endpoint_.auth.username().empty()) return answer;
+      endpoint_.authorization = basic_authorization();
+      return follow(request);
+    }
+    if (request.only_with_password) return answer;
+    answer = request_token(challenge, request.method.empty() ? ":pull" : ":pull,push");
+    if (!answer || answer->status != kHttpOk) return answer;
+    std::string token = string_in_body(*answer, "/token");
+    if (token.empty()) token = string_in_body(*answer, "/access_token");
+    if (token.size() > kMaxTokenBytes) return oversized_answer();
+    endpoint_.authorization = "Bearer " + token;
+    return follow(request);
+  }
+
+ private:
+  std::string basic_authorization() const {
+    const containers::RegistryAuth& auth = endpoint_.auth;
+    return "Basic " + to_base64(as_bytes(auth.username() + ":" + auth.password()));
+  }
+
+  Result<RegistryAnswer> request_token(const std::string& challenge, const char* actions) const {
+    const containers::RegistryAuth& auth = endpoint_.auth;
+    std::vector<std::string> fields = {"scope=repository:" + endpoint_.repository + actions};
+    const std::string service = challenge_parameter(challenge, "service");
+    if (!service.empty()) fields.push_back("service=" + service);
+    std::string config;
+    if (!auth.identity_token().empty()) {
+      fields.insert(fields.end(), {"grant_type=refresh_token", "client_id=shoal",
+                                   "refresh_token=" + auth.identity_token()});
+    } else if (!auth.username().empty()) {
+      fields.push_back("account=" + auth.username());
+      config = "get\n" + curl_option("header", "Authorization: " + basic_authorization());
+    } else {
+      config = "get\n";
+    }
+    for (const std::string& field : fields) config += curl_option("data-urlencode", field);
+    return curl(challenge_parameter(challenge, "realm"), config, {});
+  }
+
+  // curl could follow redirects, but each host has its own proxy rule.
+  Result<RegistryAnswer> follow(const RegistryRequest& request) const {
+    const std::string origin =
+        endpoint_.scheme + (endpoint_.host == kDockerHub ? "registry-1.docker.io" : endpoint_.host);
+    std::string url = origin + "/v2/";
+    if (!request.path.empty()) url += endpoint_.repository + "/" + request.path;
+    if (!request.url.empty()) url = request.url;
+    const auto is_own = [&] {
+      return url.starts_with(endpoint_.scheme) && url_host(url) == url_host(origin);
+    };
+    for (int redirects = 0;; ++redirects) {
+      std::string config = curl_option("header", kAcceptManifests) + upload_options(request);
+      if (is_own() && !endpoint_.authorization.empty()) {
+        config += curl_option("header", "Authorization: " + endpoint_.authorization);
+      }
+      RegistryAnswer answer = SHOAL_TRY(curl(url, config, request));
+      if (!is_own()) answer.other_host = url_host(url);
+      std::string& location = answer.headers["location"];
+      if (location.empty()) return answer;
+      url = location = absolute_location(url, location);
+      if (!url.starts_with("https://") && !url.starts_with("http://")) {
+        return unavailable("the registry refers to an address that is not HTTPS");
+      }
+      if (is_probe_ && !is_own()) {
+        answer.other_host = url_host(url);
+        return answer;
+      }
+      if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
+    }
+  }
+
+  Result<RegistryAnswer> curl(const std::string& url, std::string config,
+                              const RegistryRequest& request) const {
+    const bool https = url.starts_with("https://");
+    if (!https && !(endpoint_.insecure && url.starts_with("http://"))) {
+      return unavailable("the registry refers to an address that is not HTTPS");
+    }
+    ProgramOptions options;
+    const std::string proxy = host_proxy(url_origin(url).substr(url.find("://") + 3), https);
+    config += curl_option("url", url) + curl_option("proxy", proxy) + curl_option("noproxy", "");
+    config += "silent\nshow-error\ngloboff\nsuppress-connect-headers\nconnect-timeout = 10\n";
+    config += request.head ? "head\n" : curl_option("dump-header", "-");
+    if (request.file.empty()) {
+      config += "max-time = 20\n";
+    } else {
+      config += curl_option("output", request.file);
+      // curl opens the file only for the first byte, so the body of a redirect could stay in it.
+      SHOAL_TRY(write_file_atomic(request.file, "", 0600, Outlives::kProcess));
+    }
+    if (request.offset > 0) config += curl_option("range", std::to_string(request.offset) + "-");
+    std::string printed;
+    const auto fits = [&printed] {
+      return printed.size() <= kMaxHeaderBytes + kMaxImageDocumentBytes;
+    };
+    // curl writes to standard error only when it fails.
+    options.on_output = [&printed](std::string_view chunk) { printed += chunk; };
+    options.keep_going = [&request, &fits] {
+      if (!fits()) return false;
+      std::error_code absent;
+      const uintmax_t size = std::filesystem::file_size(request.file, absent);
+      // The file may also hold the body of a redirect or of an error.
+      return absent || size <= static_cast<uintmax_t>(request.file_bytes) + (1U << 20);
+    };
+    if (endpoint_.insecure) config += "insecure\n";
+    const RegistryCertificates& certificates = endpoint_.certificates;
+    if (!certificates.authorities.empty()) {
+      config += curl_option("cacert", options.add_input(certificates.authorities));
+    }
+    if (!certificates.client_certificate_path.empty()) {
+      // An unescaped colon would start a password.
+      std::string path;
+      for (const char c : certificates.client_certificate_path) {
+        path += c == ':' ? "\\:" : std::string(1, c);
+      }
+      config += curl_option("cert", path) + curl_option("key", certificates.client_key_path);
+    }
+    const std::string file = options.add_input(std::move(config));
+    const auto ran =
+        run_program({"setpriv", "--pdeathsig", "KILL", "curl", "--disable", "--config", file},
+                    deadline_ - std::chrono::steady_clock::now(), stop_, options);
+    if (!fits()) return oversized_answer();
+    Result<RegistryAnswer> answer = parse_registry_answer(printed);
+    const bool has_part = !request.file.empty() && answer && serves(*answer, request);
+    if (!ran && !has_part) return ran.error();
+    return answer;
+  }
+
+  Endpoint& endpoint_;
+  const std::chrono::steady_clock::time_point deadline_;
+  const std::stop_token& stop_;
+  const bool is_probe_;
+};
+
+RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReference& image,
+                           const RegistryAccess& access) {
+  const std::string repository = image.repository.substr(image.registry.size() + 1);
+  for (const std::string& url : settings.registry_mirrors) {
+    if (image.registry != kDockerHub) break;
+    // A mirror's path is a namespace, as skopeo takes it.
+    std::string path = url.substr(url_origin(url).size());
+    if (!path.ends_with('/')) path += '/';
+    const std::string host = registry_host(url);
+    endpoints_.push_back({host, path.substr(1) + repository, url.starts_with("http://")});
+  }
+  endpoints_.push_back(
+      {image.registry, repository, false, credentials_for(image.registry, access)});
+  for (Endpoint& endpoint : endpoints_) {
+    endpoint.insecure =
+        endpoint.insecure || access.insecure || is_insecure_registry(settings, endpoint.host);
+    endpoint.certificates = host_certificates(endpoint.host);
+  }
+}
+
+bool RegistryHttp::answers(Duration timeout, const std::stop_token& stop) {
+  return Call(endpoints_.front(), std::chrono::steady_clock::now() + timeout, stop).send({}).ok();
+}
+
+bool RegistryHttp::is_up(Duration timeout, const std::stop_token& stop) {
+  const auto answer =
+      Call(endpoints_.front(), std::chrono::steady_clock::now() + timeout, stop).send({});
+  return answer && answer->status < kHttpServerError;
+}
+
+Result<RegistryAnswer> RegistryHttp::probe(const RegistryRequest& request, Duration timeout,
+                                           const std::stop_token& stop) {
+  Endpoint& endpoint = endpoints_.back();
+  if (request.only_with_password && endpoint.authorization.starts_with("Bearer ")) {
+    endpoint.authorization.clear();
+  }
+  return Call(endpoint, std::chrono::steady_clock::now() + timeout, stop, true).run(request);
+}
+
+Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,
+                                                     const std::stop_token& stop) {
+  Endpoint endpoint = endpoints_.back();
+  endpoint.authorization.clear();
+  const auto answer = Call(endpoint, std::chrono::steady_clock::now() + timeout, stop).send({});
+  if (!answer) return answer.error();
+  if (answer->status != kHttpOk && answer->status != kHttpUnauthorized) {
+    return unavailable("the answer has status " + std::to_string(answer->status));
+  }
+  if (!answer->headers.contains("www-authenticate")) return std::string();
+  const std::string domain = "." + url_host(endpoint.scheme + endpoint.host);
+  return ("." + answer->other_host).ends_with(domain) ? std::string() : answer->other_host;
+}
+
+Result<RegistryAnswer> RegistryHttp::fetch(const RegistryRequest& request, Duration timeout,
+                                           const std::stop_token& stop) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  for (int waits = 0;;) {
+    Endpoint& endpoint = endpoints_.front();
+    auto answer = Call(endpoint, deadline, stop).run(request);
+    if (answer && serves(*answer, request)) return answer;
+    if (endpoints_.size() > 1) {
+      endpoints_.erase(endpoints_.begin());
+      continue;
+    }
+    if (!answer) return answer;
+    if (answer->status != kHttpTooManyRequests) {
+      return unavailable("the answer has status " + std::to_string(answer->status));
+    }
+    const bool may_wait = !request.file.empty() && ++waits <= kMaxRateLimitWaits;
+    if (may_wait && wait_as_asked(answer->headers["retry-after"], stop)) continue;
+    const std::string message = string_in_body(*answer, "/errors/0/message").substr(0, 300);
+    return registry_error("toomanyrequests: " + (message.empty() ? "status 429" : message),
+                          endpoint.host, endpoint.auth);
+  }
+}
+
+}  // namespace shoal::worker
