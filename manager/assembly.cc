@@ -28,7 +28,10 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
       dispatcher_(ports_.strand, ports_.clock, *this, ports_.life_signs, ports_.leader_link),
       gossip_keys_(ports_.clock, *this, dispatcher_.core(), ports_.life_signs),
       inviter_(ports_.store, dispatcher_.core(), self_, ports_.life_signs),
-      orchestrator_(ports_.strand, ports_.clock, *this),
+      orchestrator_(
+          ports_.strand, ports_.clock, *this, LeaderTime{[this](WallTime) {
+            return dispatcher_.core().liveness().memory().time_with_leader(ports_.clock.now());
+          }}),
       log_calls_(ports_.strand, *this, calls_, dispatcher_.logs()),
       api_(ports_.strand, *this, calls_, members_, log_calls_) {
   gossip_keys_.store_changed();
@@ -152,16 +155,16 @@ void Assembly::housekeeping() {
   const bool learners = members_.tick();
   gossip_keys_.tick();
   report_withdrawals();
-  if (dispatcher_.core().queued_sessions() != 0) orchestrator_.sessions_queued();
   const Instant now = ports_.clock.now();
   const bool behind = dispatcher_.core().load().is_behind(now);
   if (std::exchange(was_behind_, behind) != behind) {
     log::info("manager", "the leader {} with its sessions", behind ? "is behind" : "has caught up");
   }
-  if (behind) {
-    orchestrator_.pause_stops(
-        [this, now](const Task& task) { return dispatcher_.core().delays_stop(task, now); });
+  std::function<bool(const Task&)> is_queued;
+  if (behind || dispatcher_.core().queued_sessions() != 0) {
+    is_queued = [this](const Task& task) { return dispatcher_.core().delays_stop(task); };
   }
+  orchestrator_.pause_stops(is_queued);
   inviter_.tick(now);
   housekeeping_timer_->wake_at(
       ports_.clock.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
@@ -172,11 +175,24 @@ void Assembly::report_withdrawals() {
   const Withdrawals* const all =
       ports_.life_signs != nullptr ? ports_.life_signs->withdrawals() : nullptr;
   if (all == nullptr || withdrawal_proposals_ != 0 || !dispatcher_.core().leading()) return;
-  const auto is_excused = [this, now = ports_.clock.now()](const NodeId& node) {
-    return dispatcher_.core().is_excused(node, now);
+  const Instant now = ports_.clock.now();
+  const Liveness& liveness = dispatcher_.core().liveness();
+  const std::map<NodeId, Instant> earlier = std::exchange(probed_, {});
+  const auto fails_probe = [&](const NodeId& node) {
+    if (!liveness.watches(node)) return false;
+    const auto found = earlier.find(node);
+    const bool open = found != earlier.end() && liveness.last_message(node) < found->second;
+    probed_[node] = open ? found->second : now;
+    return open && now - found->second >= kHousekeeping;
   };
-  for (ReportTasks& reports :
-       report_withdrawn_tasks(store(), *all, summarize_container, wall(), is_excused)) {
+  const SessionEvidence sessions{[&](const NodeId& node) { return liveness.is_excused(node, now); },
+                                 fails_probe};
+  std::vector<ReportTasks> ends =
+      report_withdrawn_tasks(store(), *all, summarize_container, wall(), sessions);
+  for (const auto& [node, when] : probed_) {
+    if (when == now) dispatcher_.probe_session(node);
+  }
+  for (ReportTasks& reports : ends) {
     ++withdrawal_proposals_;
     propose({wall(), rng().next(), std::move(reports)},
             lifetime_.guard([this](const Result<Answer>&) { --withdrawal_proposals_; }));

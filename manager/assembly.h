@@ -122,7 +122,8 @@ class Assembly final : public Replica, private raft::Observer {
   bool was_member_ = false;
   bool was_behind_ = false;
   bool stopped_ = false;
-  size_t withdrawal_proposals_ = 0;  // These are not answered yet.
+  size_t withdrawal_proposals_ = 0;   // These are not answered yet.
+  std::map<NodeId, Instant> probed_;  // the sessions of nodes that have withdrawn a task
   // Each part is destroyed before those that it uses. The driver holds callbacks of the proposer.
   std::unique_ptr<Timer> raft_timer_;
   std::unique_ptr<Timer> housekeeping_timer_;

@@ -14,18 +14,19 @@ constexpr Duration kWallClockCheck = std::chrono::seconds(10);
 
 }  // namespace
 
-OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replica)
+OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replica, LeaderTime time)
     : strand_(strand),
       clock_(clock),
       replica_(replica),
       core_(replica.store(), replica.rng(), summarize_container, settings::unreserved_resources,
             unapplied_log_setting),
       timer_(strand.make_timer()),
-      catch_up_timer_(strand.make_timer()) {}
+      catch_up_timer_(strand.make_timer()) {
+  core_.set_leader_time(std::move(time));
+}
 
 void OrchestratorLoop::leader_changed() {
   if (stopped_) return;
-  core_.gaps().leader_changed(replica_.leader_raft_id() != 0, replica_.wall());
   core_.step_down();
   publish_warnings();
   if (replica_.is_leader()) catch_up();

@@ -16,13 +16,11 @@ namespace shoal::manager {
 
 class OrchestratorLoop {
  public:
-  OrchestratorLoop(Strand& strand, Clock& clock, Replica& replica);
+  OrchestratorLoop(Strand& strand, Clock& clock, Replica& replica, LeaderTime time);
 
   void leader_changed();
   void applied(const std::vector<Change>& changes);
   void store_replaced();
-  // Some nodes still wait for their assignments.
-  void sessions_queued() { core_.gaps().sessions_queued(replica_.wall()); }
   // See StopClocks::pause().
   void pause_stops(const std::function<bool(const Task&)>& is_queued) {
     core_.stops().pause(is_queued, replica_.wall());

@@ -71,7 +71,7 @@ std::set<NodeId> nodes_of(const Store& store, const Service& service) {
 bool has_ended(const Store& store, const Service& job, const std::set<NodeId>& eligible) {
   Surroundings around;
   around.keeps = [](const NodeId&, uint64_t) { return true; };
-  around.answers = [](const NodeId&) { return true; };
+  around.phase = [](const NodeId&) { return NodePhase::kWorking; };
   around.eligible.assign(eligible.begin(), eligible.end());
   // The time does not matter: a restart is either due now, or the plan looks again later.
   const ServicePlan plan = plan_tasks(job, store.tasks_of(job.id), around, WallTime());

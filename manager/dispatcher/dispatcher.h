@@ -245,9 +245,11 @@ class Dispatcher {
   // Returns how many of them wait for their complete assignments.
   size_t queued_sessions() const { return admissions_.waiting(); }
   const LeaderLoad& load() const { return load_; }
-  bool is_excused(const NodeId& node, Instant now) const { return liveness_.is_excused(node, now); }
-  // Returns true if the leader is behind, and has yet to tell the task's node to stop it.
-  bool delays_stop(const Task& task, Instant now) const;
+  const Liveness& liveness() const { return liveness_; }
+  // Sends the node's session, if it has one, a message that it must answer.
+  void probe_session(const NodeId& node);
+  // Returns true if the leader has yet to tell the task's node to stop it.
+  bool delays_stop(const Task& task) const;
 
  private:
   // Objects that all sessions are told of.

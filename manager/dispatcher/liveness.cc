@@ -44,6 +44,10 @@ void Dispatcher::send_ack(StreamId stream) {
   if (!session.writing) dirty_.insert(stream);
 }
 
+void Dispatcher::probe_session(const NodeId& node) {
+  if (const std::optional<StreamId> stream = stream_of(node)) send_ack(*stream);
+}
+
 void Dispatcher::check_load(Instant now) {
   if (load_.is_due(now)) {
     for (const auto& [by, stream] : writing_) {

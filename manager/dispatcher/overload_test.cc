@@ -95,13 +95,13 @@ TEST_F(OverloadTest, AStopIsDelayedOnlyUntilItIsWritten) {
   blocked_.insert('a');
   stop(task);
   elapse(seconds(10));
-  EXPECT_TRUE(dispatcher_.delays_stop(*store_.task(task), now_));
+  EXPECT_TRUE(dispatcher_.delays_stop(*store_.task(task)));
   blocked_.erase('a');
   dispatcher_.written('a', now_);
   elapse(seconds(2));
   ASSERT_EQ(may_stop(task), true);
   ASSERT_TRUE(dispatcher_.load().is_behind(now_));
-  EXPECT_FALSE(dispatcher_.delays_stop(*store_.task(task), now_));
+  EXPECT_FALSE(dispatcher_.delays_stop(*store_.task(task)));
 }
 
 }  // namespace

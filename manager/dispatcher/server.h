@@ -54,6 +54,10 @@ class DispatcherServer {
   void store_replaced();
   void stop();
   const Dispatcher& core() const { return core_; }
+  void probe_session(const NodeId& node) {
+    core_.probe_session(node);
+    pump();
+  }
   LogSource& logs() { return logs_; }
   // Returns what the node last reported in its session, or null.
   const common::TunnelSummary* tunnel_of(const NodeId& node) const;

@@ -152,8 +152,7 @@ std::vector<BackendEdit> Dispatcher::unshared_backends(const Session& session) c
   return out;
 }
 
-bool Dispatcher::delays_stop(const Task& task, Instant now) const {
-  if (!load_.is_behind(now)) return false;
+bool Dispatcher::delays_stop(const Task& task) const {
   const std::optional<StreamId> stream = stream_of(task.node_id);
   if (!stream || gate_.holds(task.id) || views_.leads_to(task)) return true;
   const Session& session = sessions_.at(*stream);

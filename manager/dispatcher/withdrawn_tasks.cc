@@ -35,28 +35,33 @@ TaskStatus withdrawn_end(const Task& task, const Withdrawal& withdrawal) {
 
 }  // namespace
 
-std::vector<ReportTasks> report_withdrawn_tasks(
-    const Store& store, const Withdrawals& withdrawals, const SummarizeContainer& summarize,
-    WallTime now, const std::function<bool(const NodeId&)>& is_excused) {
+std::vector<ReportTasks> report_withdrawn_tasks(const Store& store, const Withdrawals& withdrawals,
+                                                const SummarizeContainer& summarize, WallTime now,
+                                                const SessionEvidence& sessions) {
   TaskReports reports(store);
   for (const auto& [key, withdrawal] : withdrawals) {
     const Node* const node = store.node(key.first);
-    const bool silent = node != nullptr && (node->status.state == NodeState::kDown ||
-                                            (is_excused && is_excused(node->id)));
-    if (!silent && withdrawal.kind != Withdrawal::Kind::kLost) continue;
+    const bool silent = node != nullptr &&
+                        (node->status.state == NodeState::kDown || sessions.is_excused(node->id));
+    if (!silent && !withdrawal.has_ended()) continue;
     const Task* const task = store.task(key.second);
-    if (task == nullptr || task->status.state != TaskState::kRunning) continue;
+    if (task == nullptr || task->status.state != TaskState::kRunning ||
+        task->node_id != key.first) {
+      continue;
+    }
     const Service* const service = store.service(task->service_id);
     if (service == nullptr) continue;
     TaskStatus status = task->status;
     if (proves_end(withdrawal, *service) && !has_lasting_storage(*service, summarize)) {
-      status = withdrawn_end(*task, withdrawal);
+      const bool counts =
+          silent || withdrawal.kind == Withdrawal::Kind::kLost || sessions.fails_probe(key.first);
+      if (counts) status = withdrawn_end(*task, withdrawal);
     } else if (silent && is_serving(status)) {
       status.reason = TaskReason::kUnseen;
       status.message =
           "the task no longer serves, and its node has no session: see `shoal node ls`";
     }
-    // This drops a report about another node's task, and one that changes nothing.
+    // This drops a report that changes nothing.
     reports.take(key.first, {{task->id, std::move(status)}}, now);
   }
   return reports.take_commands(Instant());

@@ -43,10 +43,24 @@ TEST_F(WithdrawnTasksTest, AnEndCountsOnANodeThatTheLeaderExcuses) {
   const TaskId id = tasks().front()->id;
   const Withdrawals all{{{id_of<NodeId>("h3"), id}, {Said::kFailed, 1, true}}};
   const auto excused = [](const NodeId&) { return true; };
-  for (const ReportTasks& each : report_withdrawn_tasks(store_, all, summarize, now_, excused)) {
+  for (const ReportTasks& each : report_withdrawn_tasks(store_, all, summarize, now_, {excused})) {
     apply(each);
   }
   EXPECT_EQ(store_.task(id)->status.state, TaskState::kFailed);
+}
+
+TEST_F(WithdrawnTasksTest, OnlyAnEndCountsAfterAFailedProbeAndNotWithLastingStorage) {
+  start({"h3"});
+  const auto ends = [this](Said kind) {
+    const Withdrawals all{{{id_of<NodeId>("h3"), tasks().front()->id}, {kind, 255, false}}};
+    const SessionEvidence dead{.fails_probe = [](const NodeId&) { return true; }};
+    return !report_withdrawn_tasks(store_, all, summarize, now_, dead).empty();
+  };
+  EXPECT_TRUE(ends(Said::kFailed));
+  EXPECT_FALSE(ends(Said::kDoubtful));
+  web_.labels["shoal.stable"] = "true";
+  release();
+  EXPECT_FALSE(ends(Said::kFailed));
 }
 
 TEST_F(WithdrawnTasksTest, ALostTaskEndsIfItsExitCodeDoesNotMatter) {

@@ -109,6 +109,7 @@ class Liveness {
 
   // Returns the stored state, or kUnknown for a ready node that has not found this leader yet.
   NodeState state_of(const Node& node) const;
+  bool watches(const NodeId& node) const { return nodes_.contains(node); }
   // A node that is not watched counts as down.
   bool is_down(const NodeId& node) const;
   // Returns true if the node owes a session or an answer, and the leader may be the reason.

@@ -12,8 +12,12 @@ Duration TermMemory::period() const {
 }
 
 // A longer step means that this manager did not run.
+Duration TermMemory::time_with_leader(Instant now) const {
+  return has_leader_ ? clock_ + std::min(now - advanced_at_, period()) : clock_;
+}
+
 void TermMemory::advance(Instant now) {
-  if (has_leader_) clock_ += std::min(now - advanced_at_, period());
+  clock_ = time_with_leader(now);
   advanced_at_ = now;
 }
 

@@ -1,8 +1,9 @@
 // TermMemory is what a manager knows about the nodes beyond one leader's term. Followers keep it
 // too, so that a new leader need not start every wait again.
 //
-// Its clock runs only while the cluster has a leader. Its knowledge only shortens waits: a verdict
-// still needs the leader's own probes. This is a pure core with one owner.
+// Its clock runs only while the cluster has a leader and this manager runs. All waits that pause
+// without a leader use that clock. Its knowledge only shortens waits: a verdict still needs the
+// leader's own probes. This is a pure core with one owner.
 #pragma once
 
 #include <map>
@@ -37,6 +38,8 @@ class TermMemory {
   void end_wait(const NodeId& node) { waits_.erase(node); }
   void session_opened(const NodeId& node, bool was_down);
 
+  // Reads the clock.
+  Duration time_with_leader(Instant now) const;
   // Returns how long this manager has waited for the node in its recent terms.
   Duration waited_for(const NodeId& node) const;
   // Returns nothing unless gossip's verdict on the node deserves trust.

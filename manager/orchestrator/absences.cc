@@ -11,7 +11,7 @@ void Absences::applied(const std::vector<Change>& changes, WallTime now) {
     const auto* node = std::get_if<Node>(&change.object);
     if (node == nullptr) continue;
     if (!change.removed && node->status.state == NodeState::kDown) {
-      down_since_.try_emplace(node->id, now);
+      down_since_.try_emplace(node->id, time_.read(now));
     } else {
       down_since_.erase(node->id);
     }
@@ -59,7 +59,7 @@ void Absences::expire(WallTime now) {
 std::optional<WallTime> Absences::end_of_wait(const NodeId& node, Duration wait, WallTime now) {
   const auto found = nodes_.find(node);
   if (found == nodes_.end() || found->second.returned_at) return std::nullopt;
-  return gaps_.end_of_wait(down_since_.try_emplace(node, now).first->second, wait, now);
+  return time_.time_of(down_since_.try_emplace(node, time_.read(now)).first->second + wait, now);
 }
 
 std::optional<WallTime> Absences::orphaned_at(const NodeId& node, WallTime now) {
@@ -73,14 +73,10 @@ WallTime Absences::reports_by(const NodeId& node) const {
   return returned_at ? *returned_at + kReturnReportTime : found->second.withdraws_by;
 }
 
-std::map<NodeId, WallTime> Absences::doubted(WallTime now) const {
-  std::map<NodeId, WallTime> out;
-  for (const NodeId& node : doubted_) {
-    const Absence& absence = nodes_.at(node);
-    out[node] =
-        absence.returned_at ? *absence.returned_at + kExtraTaskOverlap : now + kOrphanedAfter;
-  }
-  return out;
+std::optional<WallTime> Absences::doubted_until(const NodeId& node, WallTime now) const {
+  if (!doubted_.contains(node)) return std::nullopt;
+  const std::optional<WallTime>& returned_at = nodes_.at(node).returned_at;
+  return returned_at ? *returned_at + kExtraTaskOverlap : now + kOrphanedAfter;
 }
 
 }  // namespace shoal::manager

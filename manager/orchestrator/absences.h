@@ -9,7 +9,7 @@
 #include <set>
 #include <vector>
 
-#include "manager/orchestrator/leader_gaps.h"
+#include "manager/orchestrator/leader_time.h"
 #include "model/command.h"
 
 namespace shoal::manager {
@@ -27,7 +27,7 @@ inline constexpr Duration kExtraTaskOverlap = std::chrono::seconds(5);
 
 class Absences {
  public:
-  explicit Absences(const LeaderGaps& gaps) : gaps_(gaps) {}
+  explicit Absences(const LeaderTime& time) : time_(time) {}
 
   // Every manager calls these two. A snapshot may hide that a node had returned in between.
   void applied(const std::vector<Change>& changes, WallTime now);
@@ -43,10 +43,10 @@ class Absences {
   // These two return nothing unless the node is down. An unknown time counts from the first call.
   std::optional<WallTime> end_of_wait(const NodeId& node, Duration wait, WallTime now);
   std::optional<WallTime> orphaned_at(const NodeId& node, WallTime now);
-  // These three are Surroundings::held, reports_by and doubted.
   const std::set<NodeId>& held() const { return held_; }
+  // See Surroundings for these two.
   WallTime reports_by(const NodeId& node) const;
-  std::map<NodeId, WallTime> doubted(WallTime now) const;
+  std::optional<WallTime> doubted_until(const NodeId& node, WallTime now) const;
   // Returns when a held node last came back.
   WallTime last_return() const { return last_return_; }
 
@@ -57,8 +57,8 @@ class Absences {
     WallTime withdraws_by;
   };
 
-  const LeaderGaps& gaps_;
-  std::map<NodeId, WallTime> down_since_;
+  const LeaderTime& time_;
+  std::map<NodeId, Duration> down_since_;  // by time_
   std::map<NodeId, Absence> nodes_;
   // These three are parts of nodes_, which may be most of the cluster.
   std::set<NodeId> held_;

@@ -55,8 +55,9 @@ Surroundings leaders_surroundings(const Decision::Context& context, const SlotHo
                                   Rooms& rooms) {
   Surroundings around = surroundings_of(context.store, context.service, homes, rooms);
   around.reports_by = std::bind_front(&Absences::reports_by, &context.absences);
-  around.held = context.absences.held();
-  around.doubted = context.absences.doubted(context.now);
+  around.doubted_until = [&absences = context.absences, now = context.now](const NodeId& node) {
+    return absences.doubted_until(node, now);
+  };
   const auto revisions = std::make_shared<Revisions>(context);
   around.lasting_storage = [revisions, wanted = context.service.revision](const Task& task) {
     return revisions->of(wanted).lasting_storage || revisions->of(task.revision).lasting_storage;
@@ -111,8 +112,8 @@ class Digester {
   SlotDigest digest(const SlotKey& key, std::span<const Task* const> tasks) {
     const Store& store = context_.store;
     const Service& service = context_.service;
-    describe_nodes(store, service, homes_, tasks, {&key.second, service.is_global() ? 1U : 0U},
-                   around_);
+    find_eligible_nodes(store, service, tasks, {&key.second, service.is_global() ? 1U : 0U},
+                        around_);
     SlotDigest out = tracks_slots_ ? digest_with_homes(key.first, tasks)
                                    : digest_slot(service, tasks, around_, context_.now);
     const bool begun = out.kind && out.kind->begun;
@@ -123,8 +124,8 @@ class Digester {
       if (keeps_address || (service.is_global() && store.node(task->node_id) == nullptr)) {
         out.kind.reset();
       }
-      if (const auto doubt = around_.doubted.find(task->node_id); doubt != around_.doubted.end()) {
-        park_until(out, doubt->second, context_.now);
+      if (const std::optional<WallTime> doubt = around_.doubted_until(task->node_id)) {
+        park_until(out, *doubt, context_.now);
         out.kind.reset();
       }
     }
@@ -205,11 +206,12 @@ Decision::Decision(const Context& context, SlotView view)
       rooms(context.store, context.scheduler, context.loads, context.service, homes, context.now),
       around(leaders_surroundings(context, homes, rooms)) {
   const Service& service = context.service;
-  describe_nodes(context.store, service, homes, tasks, view.nodes, around);
+  find_eligible_nodes(context.store, service, tasks, view.nodes, around);
   around.parked = std::move(view.parked);
   around.blocks_swap = std::bind_front(find_swap_blocker, context);
+  const std::set<NodeId>& held = context.absences.held();
   const bool may_have_extras =
-      !around.held.empty() && service.spec.mode == ServiceMode::kReplicated &&
+      !held.empty() && service.spec.mode == ServiceMode::kReplicated &&
       !has_lasting_storage(service.spec, context.summarize(service.spec.task));
   // When one held node returns, the others are usually heard within two rounds. Until then, their
   // extra tasks would only burden it.
@@ -217,7 +219,7 @@ Decision::Decision(const Context& context, SlotView view)
       context.absences.last_return() + context.store.cluster()->heartbeat_period * 2;
   around.allows_extras = may_have_extras && settled <= context.now;
   plan = plan_tasks(service, tasks, around, context.now);
-  if (may_have_extras && !around.allows_extras && lacks_extra_task(tasks, around.held)) {
+  if (may_have_extras && !around.allows_extras && lacks_extra_task(tasks, held)) {
     look_at(plan, settled);
   }
 }

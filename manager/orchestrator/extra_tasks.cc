@@ -10,7 +10,7 @@ namespace {
 // The only replica of a service must not go back to an original that a newer task has overtaken.
 bool gives_way(const Service& service, const Surroundings& around, const Slot& slot) {
   if (slot.held == nullptr || slot.fresh == nullptr) return false;
-  if (slot.held->revision != service.revision || around.stranded.contains(slot.held->node_id)) {
+  if (slot.held->revision != service.revision || around.is_on(*slot.held, NodePhase::kStranded)) {
     return slot.runs();
   }
   return service.spec.replicas == 1 && slot.fresh->status.state >= TaskState::kStarting;
@@ -18,9 +18,9 @@ bool gives_way(const Service& service, const Surroundings& around, const Slot& s
 
 bool needs_extra(const Surroundings& around, const Slot& slot) {
   if (!slot.serves_alone()) return false;
-  const NodeId& node = slot.fresh->node_id;
-  if (around.stranded.contains(node)) return !around.lasting_storage(*slot.fresh);
-  return around.allows_extras && around.held.contains(node);
+  const NodePhase phase = around.phase(slot.fresh->node_id);
+  if (phase == NodePhase::kStranded) return !around.lasting_storage(*slot.fresh);
+  return around.allows_extras && phase == NodePhase::kHeld;
 }
 
 }  // namespace
@@ -29,7 +29,7 @@ void plan_extra_tasks(const Service& service, const Surroundings& around, const 
                       WallTime now, ServicePlan& plan) {
   if (service.is_global()) return;
   const auto covers = [&](const Task& original) {
-    if (!around.stranded.contains(original.node_id)) plan.extra_slots.insert(original.slot);
+    if (!around.is_on(original, NodePhase::kStranded)) plan.extra_slots.insert(original.slot);
   };
   for (const auto& [key, slot] : slots) {
     if (gives_way(service, around, slot)) plan.stop.push_back(slot.held->id);

@@ -21,7 +21,7 @@ inline std::string first_difference(const ServicePlan& plan, const ServicePlan& 
   if (plan.cancel_moves != complete.cancel_moves) return "cancel_moves";
   if (plan.undrained != complete.undrained) return "undrained";
   if (plan.unstopped != complete.unstopped) return "unstopped";
-  if (plan.returning_slots != complete.returning_slots) return "returning_slots";
+  if (plan.returning != complete.returning) return "returning";
   if (plan.keep != complete.keep) return "keep";
   if (plan.extra_slots != complete.extra_slots) return "extra_slots";
   if (plan.interim != complete.interim) return "interim";

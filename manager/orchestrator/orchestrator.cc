@@ -409,11 +409,13 @@ std::optional<Operation> Orchestrator::carry_out(const Service& service, Decisio
     }
   }
   fit_into_one_command(plan);
-  if (!plan.cancel_moves.empty()) {
-    MoveTasks cancel;
-    for (const TaskId& task : plan.cancel_moves) cancel.moves.push_back({task, NodeId()});
-    return Operation(std::move(cancel));
+  MoveTasks moves;
+  for (const TaskId& task : plan.cancel_moves) moves.moves.push_back({task, NodeId()});
+  if (const Task* task = plan.returning; task != nullptr && moves.moves.empty()) {
+    moves.moves.push_back({task->id, task->stands_in_for});
   }
+  if (!moves.moves.empty()) return Operation(std::move(moves));
+
   ChangeTasks change;
   change.service = service.id;
   change.revision = service.revision;
@@ -473,14 +475,14 @@ void Orchestrator::place(const Service& service, const Decision& decision, WallT
                      !has_lasting_storage(service.spec, summarize_(service.spec.task));
   Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
                  decision.homes, former == last_homes_.end() ? nullptr : &former->second, now,
-                 plan.returning_slots, marks});
+                 marks});
   change.create = placer.place(std::move(tasks));
   for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
        change.create.pop_back()) {
     loads_.remove(change.create.back().id);
     agenda_.wake(service.id);
   }
-  if (pace_.admit(plan, decision.around.held, now, change.create)) {
+  if (pace_.admit(plan, absences_.held(), now, change.create)) {
     agenda_.wake_at(service.id, now + (plan.extra_slots.empty() ? kPacedAgain : kExtraTasksAgain));
   }
   warnings.insert(warnings.end(), placer.warnings().begin(), placer.warnings().end());

@@ -74,8 +74,9 @@ class Orchestrator {
   void become_leader();
   void step_down();
   StopClocks& stops() { return stops_; }
-  // Followers call these two as well.
-  LeaderGaps& gaps() { return gaps_; }
+  // Call it before anything else.
+  void set_leader_time(LeaderTime time) { time_ = std::move(time); }
+  // Followers call it as well.
   void store_replaced() { absences_.store_replaced(); }
   bool leading() const { return leading_; }
 
@@ -136,9 +137,9 @@ class Orchestrator {
   Scheduler scheduler_;
   TaskLoads loads_{scheduler_};
   StartPace pace_{store_, loads_};
-  LeaderGaps gaps_;
-  Absences absences_{gaps_};
-  StopClocks stops_{store_, gaps_};
+  LeaderTime time_;
+  Absences absences_{time_};
+  StopClocks stops_{store_, time_};
   Rules rules_;
   std::unordered_map<ServiceId, Tracked> services_;
   std::set<ServiceId> global_services_;

@@ -115,11 +115,6 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
     return;
   }
   const Task* moved = earlier.previous();
-  if (moved != nullptr && context_.returning_slots.contains(task.slot)) {
-    if (take(moved->stands_in_for, task)) return;
-    task.message = "cannot move back to node " + context_.store.node_name(moved->stands_in_for);
-    return;
-  }
   const bool moves = moved != nullptr && !moved->move_to.empty();
   if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);
 }

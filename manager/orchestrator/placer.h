@@ -40,7 +40,6 @@ class Placer {
     // The nodes of the slots of an earlier service with the same name. May be null.
     const std::map<uint32_t, NodeId>* former_homes = nullptr;
     WallTime now;
-    const std::set<uint32_t>& returning_slots;  // as in ServicePlan
     bool marks_stand_ins = false;
   };
 

@@ -4,9 +4,9 @@
 // start-first, a task serves until its successor does. If the successor stays pending or keeps
 // failing, the task is stopped all the same, unless no other replica is known to serve.
 //
-// A rebalance moves the tasks that have Task::move_to, by all update settings. A move that is
-// impossible is canceled, and so are the remaining moves when too many successors fail or
-// an update begins.
+// A rebalance, or the return of a stand-in, sets Task::move_to. Such a move follows all update
+// settings. A move that is impossible is canceled, and so are the remaining moves when too many
+// successors fail or an update begins.
 #pragma once
 
 #include "manager/orchestrator/replacer.h"

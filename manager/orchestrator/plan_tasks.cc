@@ -94,7 +94,7 @@ void fill(const Service& service, const Slots& slots, const Parked& parked, Wall
   const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
   size_t at_work = limit == 0 ? 0 : count_at_work(service, slots, parked, now);
   for (const auto& [key, slot] : slots) {
-    if (slot.is_inhabited() || slot.stand_in != nullptr || is_done(service, slot)) continue;
+    if (slot.is_inhabited() || is_done(service, slot)) continue;
     const std::optional<NextStart> next = next_start(service, slot, now);
     // The end of a task on a down node has no date yet, so its restart window moves with the time.
     const Duration window = service.spec.task.restart.window;
@@ -208,7 +208,7 @@ std::vector<const Task*> oldest_first(std::span<const Task* const> tasks) {
 // Returns true if the slot's next step depends on other slots, or on the room of a certain node.
 bool depends_on_others(const Service& service, const Slot& slot, bool begun) {
   if (slot.draining || (slot.old != nullptr && !slot.old->move_to.empty())) return true;
-  if (slot.held != nullptr || slot.stand_in != nullptr) return true;
+  if (slot.held != nullptr) return true;
   if (slot.ready != nullptr && !begun && (slot.is_inhabited() || is_pending(*slot.ready)))
     return true;
   if (slot.fresh != nullptr && is_pending(*slot.fresh)) {
@@ -272,7 +272,12 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
     plan_update(service, around, slots, now, replacer, plan);
     plan_drain(service, around, slots, now, replacer, plan);
     plan_extra_tasks(service, around, slots, now, plan);
-    plan_stand_ins(service, around, slots, now, plan);
+    const Task* const due = review_stand_ins(service, around, slots, plan);
+    if (due != nullptr && !rebalancing && may_move_back(service, around, slots)) {
+      // A narrow plan does not see whether the parked slots are starting.
+      plan.needs_all_slots = plan.needs_all_slots || around.parked.narrow;
+      plan.returning = due;
+    }
   }
   replacer.finish();
   for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);
@@ -316,7 +321,7 @@ SlotDigest digest_slot(const Service& service, std::span<const Task* const> task
     } else {
       open = !digest_update(service, around, slots, now, replacer, plan, kind);
       plan_extra_tasks(service, around, slots, now, plan);
-      plan_stand_ins(service, around, slots, now, plan);
+      open = review_stand_ins(service, around, slots, plan) != nullptr || open;
     }
     open = open || !plan.unstopped.empty() || depends_on_others(service, slot, kind.begun);
     replacer.finish();

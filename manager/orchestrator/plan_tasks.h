@@ -30,6 +30,7 @@
 #include <utility>
 #include <vector>
 
+#include "manager/orchestrator/node_phase.h"
 #include "manager/orchestrator/surplus.h"
 #include "model/services.h"
 #include "model/task_conditions.h"
@@ -71,11 +72,13 @@ struct Surroundings {
   // Whether a task of that revision may stay on a node: it is not lost, drained, or against a
   // constraint. One that only the wanted revision has is for the update to bring about.
   std::function<bool(const NodeId&, uint64_t revision)> keeps;
-  // Whether a node can be expected to carry out and report that a task is stopped.
-  std::function<bool(const NodeId&)> answers;
-  std::vector<NodeId> eligible;   // of a global service: where a task is to be
-  std::set<NodeId> paused = {};   // a task that is stopped there gets no successor
-  std::set<NodeId> cut_off = {};  // These nodes keep their running tasks, but cannot start any.
+  std::function<NodePhase(const NodeId&)> phase;
+  std::vector<NodeId> eligible;  // of a global service: where a task is to be
+  // An operator sets it, whatever the node's phase.
+  std::function<Availability(const NodeId&)> availability = [](const NodeId&) {
+    return Availability::kActive;
+  };
+  bool stays_on_node = false;  // A task's successor can only run on the same node.
   size_t task_history = kTaskHistory;
   // Whether an ended task must stay, as the record of a slot's data or addresses (slot_homes.h).
   std::function<bool(const Task&)> retains = [](const Task&) { return false; };
@@ -83,7 +86,6 @@ struct Surroundings {
   bool upgraded = false;
   // Whether a node satisfies the constraints and platforms of the wanted revision.
   std::function<bool(const NodeId&)> suits = [](const NodeId&) { return true; };
-  std::set<NodeId> draining = {};  // These nodes are drained, but their tasks still serve.
   // The room for the successor of `old`. `ready` is that successor if it exists, or else null.
   std::function<Room(const Task& old, const Task* ready)> room = [](const Task&, const Task*) {
     return Room();
@@ -97,20 +99,18 @@ struct Surroundings {
   std::function<bool(const Task&)> lacks_node = [](const Task&) { return true; };
   // Whether the task's node still offers the generic resources that the task was given.
   std::function<bool(const Task&)> supplies = [](const Task&) { return true; };
-  std::set<NodeId> hung = {};  // These nodes answer, but can neither start nor stop a task.
   // Whether every manager knows that the ready task of a stable slot is only a trial (replacer.h).
   bool tries_stable_slots = false;
   // Whether the task could stay if its node were not down, and the managers can undo an eviction.
   std::function<bool(const Task&)> may_return = [](const Task&) { return false; };
   // Until then, a node that has just returned may still report that its tasks have ended.
   std::function<WallTime(const NodeId&)> reports_by = [](const NodeId&) { return WallTime(); };
-  std::set<NodeId> held = {};  // by the eviction brake; these are among `cut_off`
-  // The nodes that are or were held, with the times until which their tasks keep their extra ones.
-  std::map<NodeId, WallTime> doubted = {};
+  // The tasks of a node that is or was held keep their extra ones until then.
+  std::function<std::optional<WallTime>(const NodeId&)> doubted_until = [](const NodeId&) {
+    return std::optional<WallTime>();
+  };
   bool allows_extras = false;  // The service's tasks can run twice without harm to their data.
   Parked parked = {};
-  std::set<NodeId> stranded = {};  // These nodes among `cut_off` have been so for too long.
-  std::set<NodeId> unwell = {};    // These nodes are not ready, are impaired or are shutting down.
   // Whether the task or its successor has lasting storage (model/container_summary.h).
   std::function<bool(const Task&)> lasting_storage = [](const Task&) { return true; };
   using TaskTime = std::function<std::optional<WallTime>(const Task&)>;
@@ -123,18 +123,19 @@ struct Surroundings {
       [](std::span<const Task* const>) -> const Task* { return nullptr; };
   bool starts_wait = false;  // The nodes are not told to start any task yet (recovery_wait.h).
 
+  bool is_on(const Task& task, NodePhase wanted) const { return phase(task.node_id) == wanted; }
+  const PhaseRules& node_of(const Task& task) const { return rules_of(phase(task.node_id)); }
   bool may_stay(const Task& task) const {
     return (keeps(task.node_id, task.revision) && supplies(task)) || awaited_until(task);
   }
   bool strands(const Task& task) const {
-    return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id) &&
+    return task.status.state < TaskState::kRunning && node_of(task).is_cut_off() &&
            !awaited_until(task);
   }
   // Returns true if the task serves, and its node would report its end. `task` may be null.
   bool is_known_to_serve(const Task* task) const {
     return task != nullptr && is_serving(task->status) &&
-           task->status.reason != TaskReason::kUnseen && !cut_off.contains(task->node_id) &&
-           !hung.contains(task->node_id);
+           task->status.reason != TaskReason::kUnseen && node_of(*task).reports;
   }
 };
 
@@ -166,13 +167,13 @@ struct ServicePlan {
   bool interim = false;                // No task may be placed until the next plan.
   bool needs_all_slots = false;        // The plan was narrow, and is void.
   std::vector<const Task*> unstopped;  // Their nodes cannot stop them, and their successors wait.
-  std::set<uint32_t> returning_slots;  // Their next task goes to the node of Task::stands_in_for.
+  const Task* returning = nullptr;     // This stand-in is to move to Task::stands_in_for.
   bool may_swap = false;               // The plan depends on the updates of other services.
 
   bool changes_anything() const {
     return !create.empty() || !start.empty() || !stop.empty() || !remove.empty() ||
            !forget.empty() || update || !roll_back.empty() || !adopt.empty() ||
-           !cancel_moves.empty() || !keep.empty();
+           !cancel_moves.empty() || !keep.empty() || returning != nullptr;
   }
 };
 

@@ -25,8 +25,10 @@ class PlanTasksTest : public testing::Test {
     std::vector<const Task*> tasks;
     for (const Task& task : tasks_) tasks.push_back(&task);
     const auto works = [this](const NodeId& node, uint64_t) { return nodes_.contains(node); };
-    const auto answers = [this](const NodeId& node) { return !lost_.contains(node); };
-    Surroundings around{works, answers, {nodes_.begin(), nodes_.end()}};
+    const auto phase = [this](const NodeId& node) {
+      return lost_.contains(node) ? NodePhase::kLost : NodePhase::kWorking;
+    };
+    Surroundings around{works, phase, {nodes_.begin(), nodes_.end()}};
     around.task_history = task_history_;
     return plan_tasks(service_, tasks, around, now_);
   }

@@ -288,7 +288,7 @@ class Updater {
     const Task* ready = stops_first_ ? slot.ready : nullptr;
     const bool pending = ready != nullptr && is_pending(*ready) && !cannot_be_prepared(*ready);
     if (pending) wait_for(slot, ": " + ready->status.message);
-    if (stops_first_ && around_.hung.contains(slot.old->node_id) &&
+    if (stops_first_ && around_.is_on(*slot.old, NodePhase::kHung) &&
         !can_be_left_behind(service_, around_, *slot.old)) {
       plan_.unstopped.push_back(slot.old);
       wait_for(slot, ": the disk or containerd of its node does not answer");

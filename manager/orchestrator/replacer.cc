@@ -54,9 +54,9 @@ void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
   }
   const bool prepared = ready->status.state == TaskState::kReady || cannot_be_prepared(*ready);
   // The successor could not start before every other task of the slot has ended.
-  const bool blocked = slot.leaves || (around_.hung.contains(slot.old->node_id)
+  const bool blocked = slot.leaves || (around_.is_on(*slot.old, NodePhase::kHung)
                                            ? !can_be_left_behind(service_, around_, *slot.old)
-                                           : around_.hung.contains(ready->node_id));
+                                           : around_.is_on(*ready, NodePhase::kHung));
   const bool stops = prepared && !blocked && !around_.starts_wait;
   if (stops) plan_.stop.push_back(slot.old->id);
   if (!stops || !stable_) needed_.insert(ready);

@@ -3,7 +3,6 @@
 #include <optional>
 
 #include "manager/orchestrator/plan_moves.h"
-#include "manager/orchestrator/stand_ins.h"
 
 namespace shoal::manager {
 
@@ -40,12 +39,12 @@ void SlotFinder::add(const Task& task) {
 }
 
 bool SlotFinder::cannot_start(const Task& task) const {
-  return around_.hung.contains(task.node_id) ||
+  return around_.is_on(task, NodePhase::kHung) ||
          left_behind_.contains({key_of(service_, task), task.node_id});
 }
 
 bool SlotFinder::answers(const Task& task) const {
-  return !task.node_id.empty() && around_.answers(task.node_id);
+  return !task.node_id.empty() && around_.node_of(task).answers;
 }
 
 bool SlotFinder::is_evicted(const Task& task) const {
@@ -55,7 +54,7 @@ bool SlotFinder::is_evicted(const Task& task) const {
 bool SlotFinder::is_overdue(const Task& task) {
   // A start that hangs has no grace period, and its minute is not counted twice.
   const bool start_hangs = task.status.state < TaskState::kRunning && !is_stopping(task.status) &&
-                           around_.hung.contains(task.node_id);
+                           around_.is_on(task, NodePhase::kHung);
   if (start_hangs) return !is_ahead(plan_, task.status.at + kMaxStopDelay, now_);
   const std::optional<WallTime> deadline = around_.stop_deadline(task);
   return deadline && !is_ahead(plan_, *deadline, now_);
@@ -75,7 +74,7 @@ bool SlotFinder::note_outgoing(const Task& task) {
   const SlotKey key = key_of(service_, task);
   const bool never_starts = task.status.state < TaskState::kStarting && cannot_start(task);
   const bool overdue = never_starts || is_overdue(task);
-  if (overdue || around_.hung.contains(task.node_id)) {
+  if (overdue || around_.is_on(task, NodePhase::kHung)) {
     if (!can_be_left_behind(service_, around_, task)) {
       unstopped.emplace(key, &task);
     } else if (overdue) {
@@ -96,19 +95,19 @@ void SlotFinder::remove(const Task& task) {
 bool SlotFinder::needs_cover(const Task& original, const Task& extra) {
   if (!is_serving(original.status)) return false;
   const NodeId& node = original.node_id;
-  if (around_.stranded.contains(node) && !around_.lasting_storage(original)) return true;
+  if (around_.is_on(original, NodePhase::kStranded) && !around_.lasting_storage(original)) {
+    return true;
+  }
   if (extra.stands_in_for == node && !around_.is_known_to_serve(&original)) return true;
-  const auto found = around_.doubted.find(node);
-  return found != around_.doubted.end() && is_ahead(plan_, found->second, now_);
+  const std::optional<WallTime> until = around_.doubted_until(node);
+  return until && is_ahead(plan_, *until, now_);
 }
 
 bool SlotFinder::add_wanted(Slot& slot, const Task& task, bool draining) {
   const bool stays = task.revision == service_.revision && !draining && task.move_to.empty();
   const Task*& place = stays ? slot.fresh : slot.old;
   if (place != nullptr) {
-    if (stays && slot.stand_in == nullptr && relieves(around_, task, *place)) {
-      slot.stand_in = place;
-    } else if (slot.held == nullptr && needs_cover(*place, task)) {
+    if (slot.held == nullptr && needs_cover(*place, task)) {
       slot.held = place;
     } else {
       // Two leaders filled the slot, or the reason for a replacement has gone.
@@ -123,8 +122,10 @@ bool SlotFinder::add_wanted(Slot& slot, const Task& task, bool draining) {
 }
 
 void SlotFinder::add_to(Slot& slot, const Task& task) {
-  const bool draining =
-      drains_late_ && is_serving(task.status) && around_.draining.contains(task.node_id);
+  const PhaseRules& node = around_.node_of(task);
+  const Availability availability = around_.availability(task.node_id);
+  const bool draining = drains_late_ && is_serving(task.status) &&
+                        availability == Availability::kDrain && node.is_heard;
   if (task.is_over()) {
     slot.over.push_back(&task);
   } else if (task.desired != TaskState::kRunning) {
@@ -140,7 +141,9 @@ void SlotFinder::add_to(Slot& slot, const Task& task) {
   slot.last = &task;
   slot.tasks.push_back(&task);
   if (!is_pending(task)) slot.lost = !answers(task);
-  slot.paused = around_.paused.contains(task.node_id);
+  // An update must not stop a task whose replacement would have to wait for the same node.
+  slot.paused =
+      around_.stays_on_node && (availability == Availability::kPause || node.is_cut_off());
   if (!is_wanted(task) && !around_.may_stay(task)) slot.evicted.insert(&task);
   if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
 }

@@ -36,7 +36,6 @@ struct Slot {
   const Task* last = nullptr;        // the newest of all, whatever became of it
   const Task* unaccepted = nullptr;  // its node went down before it accepted the task
   const Task* held = nullptr;        // is on a held node, while current() is its extra task
-  const Task* stand_in = nullptr;    // serves until `fresh` does on the node that has returned
   const Task* unstopped = nullptr;   // is the cause of `leaves`, and its node cannot stop it
   bool ready_is_stuck = false;       // The node of `ready` cannot start it, but another one may.
   bool lost = false;                 // The newest task that has a node is on a down node.
@@ -53,8 +52,7 @@ struct Slot {
   bool is_inhabited() const { return current() != nullptr; }
   // Returns true if `fresh` serves, and no task is coming or going.
   bool serves_alone() const {
-    return runs() && old == nullptr && ready == nullptr && held == nullptr && stand_in == nullptr &&
-           !leaves;
+    return runs() && old == nullptr && ready == nullptr && held == nullptr && !leaves;
   }
 };
 
@@ -66,7 +64,7 @@ inline constexpr int kWorthOfUnstarted = 1;
 inline int worth_of(const Surroundings& around, const Slot& slot) {
   if (!slot.is_inhabited()) return 0;
   if (around.is_known_to_serve(slot.current()) && !slot.draining) return 4;
-  for (const Task* task : {slot.fresh, slot.old, slot.held, slot.stand_in}) {
+  for (const Task* task : {slot.fresh, slot.old, slot.held}) {
     if (around.is_known_to_serve(task)) return 3;
   }
   return slot.runs() || slot.held != nullptr ? 2 : kWorthOfUnstarted;

@@ -7,7 +7,10 @@ namespace {
 
 class StandInsTest : public HandoverTest {
  protected:
-  StandInsTest() { web_.replicas = 6; }
+  StandInsTest() {
+    web_.replicas = 6;
+    web_.update.order = UpdateOrder::kStartFirst;
+  }
 
   void lose_power() {
     start();
@@ -64,6 +67,30 @@ TEST_F(StandInsTest, ReplicasMoveBackWithoutAGap) {
   expect_spread_after_boots();
 }
 
+TEST_F(StandInsTest, WithStopFirstTheyMoveOneAtATime) {
+  web_.update.order = UpdateOrder::kStopFirst;
+  web_.update.parallelism = 0;
+  lose_power();
+  boot("h2");
+  boot("h3");
+  EXPECT_EQ(fewest_during(100), 5U);
+  EXPECT_EQ(running(), (Nodes{{"h1", 2}, {"h2", 2}, {"h3", 2}}));
+}
+
+TEST_F(StandInsTest, TheOnlyServingReplicaStays) {
+  web_.update.order = UpdateOrder::kStopFirst;
+  web_.task.restart.delay = std::chrono::seconds(200);
+  hold_two_replicas();
+  pass(3);
+  set_state("h3", NodeState::kDown);
+  pass(3);
+  fail(*store_.task(*serving().begin()));
+  boot("h3");
+  EXPECT_EQ(fewest_during(100), 1U);
+  pass(150);
+  EXPECT_EQ(running(), (Nodes{{"h3", 2}}));
+}
+
 TEST_F(StandInsTest, TheyMoveBackAfterTheHoldAnUpdateAndAnElection) {
   SetClusterSettings settings;
   settings.settings.task_history = 0;
@@ -103,7 +130,7 @@ TEST_F(StandInsTest, TheyStayIfTheNodeKeepsRejectingThem) {
   lose_power();
   rejecting_ = id_of<NodeId>("h3");
   expect_spread_after_boots({{"h1", 4}, {"h2", 2}});
-  EXPECT_EQ(count("r1 rejected/running"), 2 * kMaxReturnAttempts);
+  EXPECT_EQ(count("r1 rejected/running"), 2U);
 }
 
 TEST_F(StandInsTest, TheyStayIfTheNodeTakesNoTasks) {

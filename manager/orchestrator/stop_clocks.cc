@@ -14,10 +14,9 @@ bool StopClocks::has_to_end(const Task* task) {
 }
 
 void StopClocks::applied(const std::vector<Change>& changes, WallTime now) {
-  const auto follow = [now](const Node* node, Times& times) {
+  const auto follow = [this, now](const Node* node, Times& times) {
     const bool answers = node != nullptr && node->status.state != NodeState::kDown;
-    times.sent = answers ? std::optional(times.sent.value_or(now)) : std::nullopt;
-    if (!answers) times.paused = {};
+    times.sent = answers ? std::optional(times.sent.value_or(time_.read(now))) : std::nullopt;
   };
   for (const Change& change : changes) {
     if (const auto* task = std::get_if<Task>(&change.object)) {
@@ -39,29 +38,28 @@ void StopClocks::applied(const std::vector<Change>& changes, WallTime now) {
 }
 
 void StopClocks::become_leader() {
+  paused_at_.reset();
   // A snapshot may have replaced the store.
   std::erase_if(tasks_, [this](const auto& item) { return !has_to_end(store_.task(item.first)); });
 }
 
 void StopClocks::pause(const std::function<bool(const Task&)>& is_queued, WallTime now) {
-  // After a longer time, the leader has not been behind throughout, or has not run.
-  constexpr Duration kMaxStep = std::chrono::seconds(10);
-  const WallTime from = std::max(std::exchange(paused_at_, now), now + -kMaxStep);
-  // A gap pauses every wait already.
-  if (from >= now || gaps_.end_of_wait(from, now - from, now) > now) return;
+  const Duration reading = time_.read(now);
+  const Duration step = reading - std::exchange(paused_at_, reading).value_or(reading);
+  if (!is_queued) return;
   for (auto& [id, times] : tasks_) {
-    const Task* const task = times.sent && !times.overdue ? store_.task(id) : nullptr;
-    if (task == nullptr || !is_queued(*task)) continue;
-    times.paused += now - from;
+    const Task* const task = times.overdue ? nullptr : store_.task(id);
+    if (task == nullptr || !times.sent || !is_queued(*task)) continue;
+    times.sent = std::min(*times.sent + step, reading);
   }
 }
 
 WallTime StopClocks::deadline(const Task& task, Duration wait, WallTime now) {
   Times& times = tasks_.try_emplace(task.id, Times{now, std::nullopt}).first->second;
-  if (!times.sent) times.sent = now;
+  if (!times.sent) times.sent = time_.read(now);
   const Node* node = store_.node(task.node_id);
   if (node != nullptr && cannot_stop_tasks(*node)) return times.decided + wait;
-  const WallTime end = gaps_.end_of_wait(*times.sent, wait + times.paused, now);
+  const WallTime end = time_.time_of(*times.sent + wait, now);
   times.overdue = end <= now;
   return end;
 }

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "manager/orchestrator/recovery_wait.h"
-#include "model/node_conditions.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
 
@@ -20,10 +19,6 @@ std::vector<Constraint> constraints_of(const TaskSpec& spec) {
     if (auto constraint = Constraint::parse(text)) out.push_back(*std::move(constraint));
   }
   return out;
-}
-
-bool is_lost(const Node& node) {
-  return node.status.state == NodeState::kDown && !is_cut_off(node);
 }
 
 }  // namespace
@@ -45,7 +40,7 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
            (own != former.end() && std::ranges::all_of(own->second, holds));
   };
   around.keeps = [&store, allows](const NodeId& id, uint64_t revision) {
-    return allows(id, revision) && !is_lost(*store.node(id));
+    return allows(id, revision) && rules_of(phase_of(store.node(id))).keeps_tasks;
   };
   around.supplies = [&store](const Task& task) {
     if (task.generic_resources.empty()) return true;
@@ -58,10 +53,12 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
       return allows(task.node_id, task.revision) && supplies(task);
     };
   }
-  around.answers = [&store](const NodeId& id) {
+  around.phase = [&store](const NodeId& id) { return phase_of(store.node(id)); };
+  around.availability = [&store](const NodeId& id) {
     const Node* node = store.node(id);
-    return node != nullptr && node->status.state != NodeState::kDown;
+    return node != nullptr ? node->spec.availability : Availability::kActive;
   };
+  around.stays_on_node = homes.waits() || service.is_global();
   around.suits = [&store, &service, wanted = constraints_of(service.spec.task)](const NodeId& id) {
     const Node* node = store.node(id);
     return node != nullptr &&
@@ -78,35 +75,17 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
   return around;
 }
 
-void describe_nodes(const Store& store, const Service& service, const SlotHomes& homes,
-                    std::span<const Task* const> tasks, std::span<const NodeId> slots,
-                    Surroundings& around) {
+void find_eligible_nodes(const Store& store, const Service& service,
+                         std::span<const Task* const> tasks, std::span<const NodeId> slots,
+                         Surroundings& around) {
   around.eligible.clear();
-  for (auto* nodes : {&around.cut_off, &around.hung, &around.draining, &around.paused,
-                      &around.stranded, &around.unwell}) {
-    nodes->clear();
-  }
+  if (slots.empty()) return;
   std::set<NodeId> inhabited;
   std::set<NodeId> awaited;
   for (const Task* task : tasks) {
-    const Node* node = store.node(task->node_id);
-    if (node == nullptr) continue;
-    const Availability availability = node->spec.availability;
-    if (is_cut_off(*node)) around.cut_off.insert(node->id);
-    if (is_stranded(*node)) around.stranded.insert(node->id);
-    if (cannot_stop_tasks(*node)) around.hung.insert(node->id);
-    if (node->status.state != NodeState::kReady || is_impaired(*node) || is_shutting_down(*node)) {
-      around.unwell.insert(node->id);
-    }
-    const bool serves = !is_lost(*node) && !is_held(*node);
-    if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
-    // An update must not stop a task whose replacement would have to wait for the same node.
-    if (homes.waits() && (availability == Availability::kPause || is_cut_off(*node))) {
-      around.paused.insert(node->id);
-    }
-    if (slots.empty() || task->is_over() || task->desired != TaskState::kRunning) continue;
-    if (!around.strands(*task)) inhabited.insert(node->id);
-    if (around.awaited_until(*task)) awaited.insert(node->id);
+    if (task->is_over() || task->desired != TaskState::kRunning) continue;
+    if (!around.strands(*task)) inhabited.insert(task->node_id);
+    if (around.awaited_until(*task)) awaited.insert(task->node_id);
   }
   for (const NodeId& id : slots) {
     const Node* node = store.node(id);
@@ -117,9 +96,6 @@ void describe_nodes(const Store& store, const Service& service, const SlotHomes&
     if (awaited.contains(id) ||
         ((open || inhabited.contains(id)) && around.keeps(id, service.revision))) {
       around.eligible.push_back(id);
-      if (node->spec.availability == Availability::kPause || is_cut_off(*node)) {
-        around.paused.insert(id);
-      }
     }
   }
 }

@@ -12,10 +12,9 @@ namespace shoal::manager {
 Surroundings surroundings_of(const Store& store, const Service& service, const SlotHomes& homes,
                              Rooms& rooms);
 
-// Replaces the sets of nodes in `around`. They then cover only the nodes of `tasks`, and `slots`,
-// which are the slots of a global service that the plan sees.
-void describe_nodes(const Store& store, const Service& service, const SlotHomes& homes,
-                    std::span<const Task* const> tasks, std::span<const NodeId> slots,
-                    Surroundings& around);
+// Sets Surroundings::eligible. `slots` are the slots of a global service that the plan sees.
+void find_eligible_nodes(const Store& store, const Service& service,
+                         std::span<const Task* const> tasks, std::span<const NodeId> slots,
+                         Surroundings& around);
 
 }  // namespace shoal::manager

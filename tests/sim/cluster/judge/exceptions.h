@@ -19,7 +19,6 @@ enum class Exception : uint8_t {
   kHeavyLoss,
   kSlotOnLostNode,
   kSlotOnStuckNode,
-  kStandIn,
   kLateStart,
   kRemovedOwner,
   kUninformedLoser,
@@ -74,9 +73,6 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "A slot without lasting storage also runs on an unhealthy host, which has failed for a minute "
      "to stop or start that task. A scheduled run is not excused.",
      "A longer wait would keep the service down, and protect no data."},
-    {"stand-in",
-     "One of several replicas without lasting storage moves back to a node that it left in a hold.",
-     "Nobody asked for the move, so it must not cost a serving task."},
     {"late-start",
      "A node that was cut off, and not paused, starts a task that has moved meanwhile.",
      "The start was under way before the node could learn of the move."},

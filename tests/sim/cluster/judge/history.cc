@@ -83,12 +83,9 @@ const TaskFacts* History::successor_of(const TaskFacts& task) const {
   return extra != slot->second.end() ? *extra : slot->second.back();
 }
 
-bool History::moves_back(const TaskFacts& older, const TaskFacts& newer) const {
-  const ServiceFacts& service = service_of(older);
-  return older.stands_in_for.contains(newer.stored.node_id) && !service.stored.is_job() &&
-         older.stored.revision == newer.stored.revision &&
-         older.told_to_stop > newer.told_to_start &&
-         service.movable.ended >= newer.created - kDecisionInFlight;
+bool History::moves_back(const TaskFacts& task) const {
+  const auto successor = relieved_by_.find(task.stored.id);
+  return successor != relieved_by_.end() && successor->second->told_to_stop >= task.told_to_stop;
 }
 
 void History::note_placement(TaskFacts& task) {
@@ -101,6 +98,12 @@ void History::note_placement(TaskFacts& task) {
     const bool current = earlier == slot->second.back() ||
                          (!earlier->stored.is_over() && earlier->told_to_stop >= held.began);
     if (current && held.ended >= now - kDecisionInFlight) left[earlier->stored.node_id] = now;
+    const ServiceFacts& service = service_of(task);
+    if (earlier->wanted() && earlier->stands_in_for.contains(task.stored.node_id) &&
+        earlier->stored.revision == task.stored.revision && !service.stored.is_job() &&
+        service.movable.ended >= task.created - kDecisionInFlight) {
+      relieved_by_[earlier->stored.id] = &task;
+    }
   }
   for (const auto& [node, when] : left) {
     const Period& down = nodes_[node].down;

@@ -99,8 +99,9 @@ class History {
   const NodeFacts& node(const NodeId& id) { return nodes_[id]; }
   // Returns a task of the slot that was told to start later, preferably an extra one, or null.
   const TaskFacts* successor_of(const TaskFacts& task) const;
-  // Returns true if `newer` takes back one of several replicas without lasting storage.
-  bool moves_back(const TaskFacts& older, const TaskFacts& newer) const;
+  // Returns true if the task was stopped for one that takes its replica back to a node. That needs
+  // several replicas, and no lasting storage.
+  bool moves_back(const TaskFacts& task) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
   const std::string& network_name(const NetworkId& network) const { return names_.at(network); }
@@ -127,6 +128,7 @@ class History {
   std::map<manager::TaskId, TaskFacts> tasks_;
   std::map<SlotId, std::vector<const TaskFacts*>> started_;
   std::map<SlotId, std::map<NodeId, Instant>> left_during_hold_;
+  std::map<manager::TaskId, const TaskFacts*> relieved_by_;
   std::map<manager::ServiceId, ServiceFacts> services_;
   std::map<NodeId, NodeFacts> nodes_;
   std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist

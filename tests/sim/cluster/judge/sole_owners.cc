@@ -127,9 +127,6 @@ void SoleOwners::share_slot(const Life& old, const Life& young) {
     if (!young.task->wanted() && was_lost_for(young, old) && unaware)
       return verdicts_.excuse(Exception::kLateStart);
   }
-  if (truth_.history().moves_back(*old.task, *young.task)) {
-    return verdicts_.excuse(Exception::kStandIn);
-  }
   const auto is_stuck = [this](const Life& life) {
     const TaskFacts& task = *life.task;
     const HostTruth& host = truth_.host(life.host);

@@ -100,10 +100,9 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
   if (task.wanted() || (checked && !host.disk_works && host.contact != Contact::kLeader)) {
     return refuse(troubled && checked ? "health-check-on-unhealthy-host" : "still-wanted");
   }
+  if (truth_.history().moves_back(task)) return accept("being extra");
   const TaskFacts* const successor = truth_.history().successor_of(task);
   if (successor == nullptr) return refuse("no-successor");
-  if (successor->reported && truth_.history().moves_back(task, *successor))
-    return accept("being extra");
   const Decision& decision = decided_.at(task.stored.id);
   if (successor->extra && decision.only_replica) return accept("its extra task");
   switch (decision.standing) {

@@ -158,6 +158,18 @@ Report gossip_replaces_no_storage(World& world) {
   return report_of(run);
 }
 
+// The leader still takes the session of the earlier boot for open, and other nodes hear the host.
+Report reboot_without_a_session(World& world) {
+  Run run(world, {.hosts = 3});
+  deploy_on_owner(run, run.user.web_service("web", kWebPort, 1));
+  run.cluster.power_off(kOwner);
+  run.cluster.network().block_port(kOwner, kClusterPort);
+  world.run_for(1s);
+  run.cluster.start_daemon(kOwner);
+  expect(run, runs_within(run, 25s, "web", 1), "the ended task waits until its node is down");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> withdrawal_scenarios() {
@@ -166,6 +178,7 @@ std::vector<Scenario> withdrawal_scenarios() {
       {"quick-reboot-without-containerd", quick_reboot},
       {"slow-reboot-without-containerd", slow_reboot},
       {"gossip-replaces-no-task-with-storage", gossip_replaces_no_storage},
+      {"reboot-without-a-session", reboot_without_a_session},
   };
 }
 

@@ -1,4 +1,4 @@
-#include "manager/orchestrator/leader_gaps.h"
+#include "manager/orchestrator/leader_time.h"
 
 #include "manager/orchestrator/handover_fixture.h"
 
@@ -7,19 +7,18 @@ namespace {
 
 using std::chrono::seconds;
 
-class LeaderGapsTest : public HandoverTest {
+class LeaderTimeTest : public HandoverTest {
  protected:
-  LeaderGapsTest() {
-    orchestrator_.gaps().leader_changed(true, now_);
+  LeaderTimeTest() {
+    orchestrator_.set_leader_time({[this](WallTime now) { return now - WallTime() - outages_; }});
     start({"h3"});
     pass(5);
   }
 
   void elect_after(Duration outage) {
     orchestrator_.step_down();
-    orchestrator_.gaps().leader_changed(false, now_);
     now_ = now_ + outage;
-    orchestrator_.gaps().leader_changed(true, now_);
+    outages_ += outage;
     orchestrator_.become_leader();
   }
   // The node reports no hang, and its task gets 70 seconds.
@@ -34,40 +33,33 @@ class LeaderGapsTest : public HandoverTest {
     pass(4);
     EXPECT_EQ(serving().size(), 1U);
   }
+
+  Duration outages_{};
 };
 
-TEST_F(LeaderGapsTest, ElectionsPauseTheWaitForAStopButDoNotRestartIt) {
+TEST_F(LeaderTimeTest, ElectionsPauseTheWaitForAStopButDoNotRestartIt) {
   begin_endless_stop();
   for (int term = 0; term < 3; ++term) {
     pass(20);
     elect_after(seconds(100));
   }
-  expect_successor_after(10 + 3 * 5);
+  expect_successor_after(10);
 }
 
-TEST_F(LeaderGapsTest, TheQueueForAdmissionPausesItToo) {
-  begin_endless_stop();
-  for (int i = 0; i < 50; ++i) {
-    orchestrator_.gaps().sessions_queued(now_);
-    pass(2);
-  }
-  expect_successor_after(73);
-}
-
-TEST_F(LeaderGapsTest, TheLeadersOwnQueuePausesItAndAnEarlierElectionStillCounts) {
+TEST_F(LeaderTimeTest, TheLeadersOwnQueuePausesItAndAnEarlierElectionStillCounts) {
   begin_endless_stop();
   pass(10);
   elect_after(seconds(100));
   pass(5);
-  orchestrator_.stops().pause([](const Task&) { return false; }, now_);
+  orchestrator_.stops().pause(nullptr, now_);
   for (int i = 0; i < 100; ++i) {
     pass(2);
     orchestrator_.stops().pause([](const Task&) { return true; }, now_);
   }
-  expect_successor_after(60);
+  expect_successor_after(55);
 }
 
-TEST_F(LeaderGapsTest, AWaitThatHasEndedStaysEnded) {
+TEST_F(LeaderTimeTest, AWaitThatHasEndedStaysEnded) {
   begin_endless_stop();
   pass(70);
   ASSERT_EQ(count("r1 ready/running"), 1U);
@@ -75,17 +67,12 @@ TEST_F(LeaderGapsTest, AWaitThatHasEndedStaysEnded) {
   EXPECT_EQ(propose(), 0U);
 }
 
-TEST_F(LeaderGapsTest, AClockThatIsSetBackProlongsNoLaterWait) {
-  const WallTime earlier = now_ + -seconds(1000);
-  EXPECT_EQ(orchestrator_.gaps().end_of_wait(earlier, seconds(70), earlier), earlier + seconds(70));
-}
-
-TEST_F(LeaderGapsTest, AFollowerKnowsSinceWhenANodeIsDown) {
+TEST_F(LeaderTimeTest, AFollowerKnowsSinceWhenANodeIsDown) {
   orchestrator_.step_down();
   set_state("h3", NodeState::kDown);
   now_ = now_ + (kOrphanedAfter - seconds(10));
   elect_after(kOrphanedAfter);
-  pass(14);
+  pass(9);
   EXPECT_EQ(count("r1 orphaned/shutdown"), 0U);
   pass(2);
   EXPECT_EQ(count("r1 orphaned/shutdown"), 1U);
