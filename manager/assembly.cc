@@ -217,8 +217,8 @@ std::vector<HealthWarning> Assembly::raft_warnings(const raft::RaftStatus& statu
       if (node->raft_id != member.member.id) continue;
       const bool explained = std::ranges::any_of(
           dispatcher_.core().health_of(*node), [](const HealthWarning& warning) {
-            return warning.code == "manager-locked" || warning.code == "manager-disk" ||
-                   warning.code == "manager-halted";
+            return warning.code == Code::kManagerLocked || warning.code == Code::kManagerDisk ||
+                   warning.code == Code::kManagerHalted;
           });
       auto warning = member_warning(member, store().node_name(node->id),
                                     !explained && state_of(*node) == NodeState::kReady);

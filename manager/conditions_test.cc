@@ -32,7 +32,7 @@ TEST_F(ConditionsTest, ASecondConditionIsStoredOnceAllManagersKnowIt) {
   Liveness liveness(store_, {});
   liveness.watch(worker(), {});
   liveness.session_opened(id, {});
-  liveness.health_reported(id, {{kDiskStalledCode}, {kNoRuntimeCode}});
+  liveness.health_reported(id, {{Code::kDiskStalled}, {Code::kContainerdUnreachable}});
   replicate(UpdateNode{.id = id, .status = liveness.status_update(worker())});
   EXPECT_EQ(worker().status.conditions, only_condition(NodeCondition::kNoRuntime));
   EXPECT_EQ(liveness.status_update(worker()), std::nullopt);

@@ -61,7 +61,7 @@ void GossipKeyRotation::tick() {
   const std::vector<NodeId> behind = running_nodes_without_keys();
   if (pacer_.may_rotate(behind.empty(), clock_.now())) return rotate();
   if (behind.empty() || !pacer_.is_delayed(clock_.now())) return health_.clear();
-  health_.raise({"gossip-key-rotation-delayed",
+  health_.raise({Code::kGossipKeyRotationDelayed,
                  "the gossip keys cannot be rotated, because node " + store.node_name(behind[0]) +
                      " is running but has not confirmed the current keys",
                  "restore that node's connection to the managers, or stop it. After 10 minutes the "

@@ -19,7 +19,7 @@ std::string listed(const std::vector<std::string>& names) {
 
 HealthWarning quorum_warning(const QuorumView& quorum) {
   if (!quorum.follower.empty()) {
-    return {"leader-unreachable",
+    return {Code::kLeaderUnreachable,
             "this manager is cut off from the leader (" + quorum.leader +
                 "), but the other managers still have a quorum",
             "Repair the connection to the leader's cluster port, and meanwhile run commands on " +
@@ -41,13 +41,13 @@ HealthWarning quorum_warning(const QuorumView& quorum) {
       std::to_string(quorum.needed()) +
       " are needed; running containers and their networks keep working";
   if (!quorum.rejecting.empty()) {
-    return {"quorum-lost", lost, "Run commands on " + quorum.rejecting.front() + " instead"};
+    return {Code::kQuorumLost, lost, "Run commands on " + quorum.rejecting.front() + " instead"};
   }
   const std::string first =
       quorum.missing.empty()
           ? "Follow the advice of `shoal status` on " + listed(quorum.unable)
           : std::string("Start shoald again on ") + (one ? "that manager" : "those managers");
-  return {"quorum-lost", lost,
+  return {Code::kQuorumLost, lost,
           first +
               ". If the quorum is permanently lost, run `shoal init --force-new-cluster` "
               "on one remaining manager"};

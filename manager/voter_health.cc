@@ -17,20 +17,20 @@ std::string replacement_steps(const std::string& name) {
 std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
                                               const std::string& name) {
   if (status.halted) {
-    return HealthWarning{"manager-halted",
+    return HealthWarning{Code::kManagerHalted,
                          "the manager on this node has stopped (" + status.error + ")",
                          "upgrade shoald on this node to the version of the other managers; if it "
                          "has that version, " +
                              replacement_steps(name)};
   }
   if (status.diverged) {
-    return HealthWarning{"manager-diverged",
+    return HealthWarning{Code::kManagerDiverged,
                          "the raft log on this node contradicts the leader's, probably because a "
                          "manager restarted from an older copy of its files",
                          "to discard this node's copy, " + replacement_steps(name)};
   }
   if (status.log_stalled || status.tables_stalled) {
-    return HealthWarning{"manager-stalled",
+    return HealthWarning{Code::kManagerStalled,
                          "the disk of manager " + name + " has not completed a write of the " +
                              (status.log_stalled ? "raft log" : "state tables") +
                              " within 5 seconds",
@@ -39,7 +39,7 @@ std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
   }
   if (!status.recovering) return std::nullopt;
   return HealthWarning{
-      "manager-rolled-back",
+      Code::kManagerRolledBack,
       "the manager on this node restarted from an older copy of its files, and does not vote until "
       "it has caught up",
       "it catches up automatically; if this lasts, start the other managers, and upgrade those "
@@ -50,7 +50,7 @@ std::optional<HealthWarning> member_warning(const raft::MemberStatus& member,
                                             const std::string& name, bool unexplained) {
   if (member.leader) return std::nullopt;  // own_raft_warning() covers it.
   if (member.health == raft::MemberHealth::kStalled) {
-    return HealthWarning{"manager-stalled",
+    return HealthWarning{Code::kManagerStalled,
                          "manager " + name + " answers, but stores no new raft entries",
                          "check the disk of " + name + " and its network path; if both work, " +
                              replacement_steps(name)};
@@ -59,7 +59,7 @@ std::optional<HealthWarning> member_warning(const raft::MemberStatus& member,
       member.silence < kSilenceWarningDelay) {
     return std::nullopt;
   }
-  return HealthWarning{"manager-stalled",
+  return HealthWarning{Code::kManagerStalled,
                        "manager " + name + " is ready, but does not answer the leader in raft",
                        "allow connections in both directions between the cluster ports (2377/tcp "
                        "by default) of the leader and " +

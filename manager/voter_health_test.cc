@@ -6,7 +6,7 @@ namespace shoal::manager {
 namespace {
 
 std::string code_of_warning(const std::optional<HealthWarning>& warning) {
-  return warning ? warning->code : "none";
+  return warning ? warning->code.name() : "none";
 }
 
 TEST(VoterHealth, AManagerWarnsAboutItsOwnMember) {

@@ -22,7 +22,7 @@ inline std::vector<HealthWarning> bounded_report(const std::vector<HealthWarning
   std::vector<HealthWarning> out;
   std::vector<HealthWarning> repeats;
   for (const HealthWarning& warning : warnings) {
-    HealthWarning item{printable_text(warning.code, kMaxWarningCode),
+    HealthWarning item{WarningCode::received(printable_text(warning.code.name(), kMaxWarningCode)),
                        printable_text(warning.cause, kMaxWarningText),
                        printable_text(warning.remedy, kMaxWarningText)};
     auto& list = std::ranges::count(out, item.code, &HealthWarning::code) == 0 ? out : repeats;
@@ -31,7 +31,7 @@ inline std::vector<HealthWarning> bounded_report(const std::vector<HealthWarning
   out.insert(out.end(), repeats.begin(), repeats.end());
   size_t count = 0;
   for (size_t bytes = 0; count < std::min(out.size(), kMaxReportedWarnings); ++count) {
-    bytes += out[count].code.size() + out[count].cause.size() + out[count].remedy.size();
+    bytes += out[count].code.name().size() + out[count].cause.size() + out[count].remedy.size();
     if (bytes > kMaxReportBytes) break;
   }
   out.resize(count);

@@ -263,7 +263,7 @@ std::vector<HealthWarning> protection_warnings(std::span<const Network* const> n
     if (network->is_removed()) continue;
     const std::vector<MissedProtection> missed = find_missed_protections(network->spec);
     if (missed.empty() || ++count > kMaxNamed) continue;
-    out.push_back({"setting-ignored",
+    out.push_back({Code::kSettingIgnored,
                    "network " + quote_input(network->spec.name) + ": " + missed.front().cause,
                    "remove the network and create it again; " + missed.front().remedy});
   }

@@ -1,6 +1,7 @@
 #include "model/node_conditions.h"
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -17,7 +18,7 @@ struct ConditionRow {
   NodeCondition condition;
   std::string_view sentence;
   unsigned traits = 0;
-  std::string_view warning_code = {};  // It is empty if nodes do not report the condition.
+  std::optional<Code> warning_code = {};  // It is empty if nodes do not report the condition.
 };
 
 // The first row that applies gives the message. Older releases decide by that message, so keep the
@@ -27,20 +28,21 @@ constexpr ConditionRow kConditionRows[] = {
      kNamesEnd},
     {NodeCondition::kDaemonDown, "shoald is down, and its workloads are kept until ", kNamesEnd},
     {NodeCondition::kNoSession, "no session with the managers, although it still gossips"},
-    {NodeCondition::kShuttingDown, "the host is shutting down", 0, kShuttingDownCode},
-    {NodeCondition::kNoRuntime, "containerd is unreachable", kImpairs, kNoRuntimeCode},
-    {NodeCondition::kDiskStalled, "a disk does not answer", kImpairs | kHangs, kDiskStalledCode},
+    {NodeCondition::kShuttingDown, "the host is shutting down", 0, Code::kHostShuttingDown},
+    {NodeCondition::kNoRuntime, "containerd is unreachable", kImpairs,
+     Code::kContainerdUnreachable},
+    {NodeCondition::kDiskStalled, "a disk does not answer", kImpairs | kHangs, Code::kDiskStalled},
     {NodeCondition::kRuntimeHung, "containerd does not answer", kImpairs | kHangs,
-     kRuntimeHungCode},
-    {NodeCondition::kDiskFull, "a disk is full or read-only", kImpairs, "disk-full"},
+     Code::kContainerdHung},
+    {NodeCondition::kDiskFull, "a disk is full or read-only", kImpairs, Code::kDiskFull},
     {NodeCondition::kConntrackFull, "the conntrack table is nearly full", kImpairs,
-     "conntrack-table-full"},
+     Code::kConntrackTableFull},
     {NodeCondition::kNeighborTableFull, "the neighbor table is too small", kImpairs,
-     "neighbor-table-full"},
+     Code::kNeighborTableFull},
     {NodeCondition::kOpenFilesLimit, "the limit on open files is nearly reached", kImpairs,
-     "open-files-limit"},
+     Code::kOpenFilesLimit},
     {NodeCondition::kProcessLimit, "the limit on processes is nearly reached", kImpairs,
-     "process-limit"},
+     Code::kProcessLimit},
 };
 
 bool has_trait(const NodeConditions& conditions, ConditionTrait trait) {
@@ -71,9 +73,8 @@ NodeConditions only_condition(NodeCondition condition, WallTime until) {
 NodeConditions reported_conditions(std::span<const HealthWarning> warnings) {
   NodeConditions out;
   for (const HealthWarning& warning : warnings) {
-    if (warning.code.empty()) continue;
     for (const ConditionRow& row : kConditionRows) {
-      if (row.warning_code == warning.code) out.try_emplace(row.condition);
+      if (row.warning_code && warning.code == *row.warning_code) out.try_emplace(row.condition);
     }
   }
   return out;

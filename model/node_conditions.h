@@ -33,15 +33,6 @@ enum class NodeCondition : uint32_t {
   kProcessLimit = 28,
 };
 
-// The leader derives conditions from the health warnings with these codes.
-inline constexpr char kNoRuntimeCode[] = "containerd-unreachable";
-inline constexpr char kRuntimeHungCode[] = "containerd-hung";
-inline constexpr char kDiskStalledCode[] = "disk-stalled";
-inline constexpr char kShuttingDownCode[] = "host-shutting-down";
-// It derives the health warnings with these codes from conditions.
-inline constexpr char kDaemonDownCode[] = "daemon-down";
-inline constexpr char kEvictionHeldCode[] = "eviction-held";
-
 // Returns a set of one condition. Its end is cut to whole seconds, as the message shows it.
 NodeConditions only_condition(NodeCondition condition, WallTime until = {});
 // Returns the conditions that a node with these warnings has.

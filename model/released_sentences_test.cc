@@ -38,17 +38,17 @@ TEST(ReleasedSentences, ADownNodeIsWrittenAndReadAsBefore) {
 }
 
 TEST(ReleasedSentences, EachWarningHasItsSentenceAndOutranksTheEarlierOnes) {
-  const std::pair<const char*, const char*> rows[] = {
-      {"clock-skew", ""},
-      {"process-limit", "the limit on processes is nearly reached"},
-      {"open-files-limit", "the limit on open files is nearly reached"},
-      {"neighbor-table-full", "the neighbor table is too small"},
-      {"conntrack-table-full", "the conntrack table is nearly full"},
-      {"disk-full", "a disk is full or read-only"},
-      {"containerd-hung", "containerd does not answer"},
-      {"disk-stalled", "a disk does not answer"},
-      {"containerd-unreachable", "containerd is unreachable"},
-      {"host-shutting-down", "the host is shutting down"},
+  const std::pair<Code, const char*> rows[] = {
+      {Code::kClockSkew, ""},
+      {Code::kProcessLimit, "the limit on processes is nearly reached"},
+      {Code::kOpenFilesLimit, "the limit on open files is nearly reached"},
+      {Code::kNeighborTableFull, "the neighbor table is too small"},
+      {Code::kConntrackTableFull, "the conntrack table is nearly full"},
+      {Code::kDiskFull, "a disk is full or read-only"},
+      {Code::kContainerdHung, "containerd does not answer"},
+      {Code::kDiskStalled, "a disk does not answer"},
+      {Code::kContainerdUnreachable, "containerd is unreachable"},
+      {Code::kHostShuttingDown, "the host is shutting down"},
   };
   std::vector<HealthWarning> all;
   for (const auto& [code, sentence] : rows) {

@@ -138,7 +138,7 @@ std::string Node::choose_default_runtime() {
   if (!runtime || !config.default_runtime_is_optional) return name;
   const Status suits = worker::check_cgroups_suit(*runtime, context_.paths.containerd);
   if (suits) return name;
-  runtime_warning_.raise({"setting-ignored",
+  runtime_warning_.raise({Code::kSettingIgnored,
                           "daemon.json: " + ignored_default_runtime(suits.error().message),
                           "remove the key, or boot the host with cgroups v2"});
   return "";

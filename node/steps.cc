@@ -109,7 +109,7 @@ class RealDisk final : public membership::DiskSteps {
       copies_health_.clear();
     } else {
       copies_health_.raise(
-          {"autolock-incomplete",
+          {Code::kAutolockIncomplete,
            "an old copy of this manager's keys is not encrypted (" + locked.error().message + ")",
            "correct this, and shoald retries by itself"});
     }

@@ -1,11 +1,11 @@
-// Builds the messages of finding.proto. Pass each code as a string literal: a test finds the codes
-// in the source, and checks that docs/troubleshooting.md explains them.
+// Builds the messages of finding.proto.
 #pragma once
 
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/types/health_warning.h"
 #include "proto/finding.pb.h"
 
 namespace shoal::diagnose {
@@ -17,24 +17,28 @@ struct FindingText {
   std::vector<std::string> nodes;
 };
 
-inline Finding make_finding(Finding::Severity severity, std::string code, FindingText text) {
+inline Finding make_finding(Finding::Severity severity, const WarningCode& code, FindingText text) {
   Finding finding;
   finding.set_severity(severity);
-  finding.set_code(std::move(code));
+  finding.set_code(code.name());
   finding.set_summary(std::move(text.summary));
   finding.set_remedy(std::move(text.remedy));
   for (std::string& line : text.evidence) finding.add_evidence(std::move(line));
   for (std::string& node : text.nodes) finding.add_nodes(std::move(node));
   return finding;
 }
-inline Finding error_finding(std::string code, FindingText text) {
-  return make_finding(Finding::ERROR, std::move(code), std::move(text));
+// The finding has the severity of the code's row. The next three choose another.
+inline Finding make_finding(const WarningCode& code, FindingText text) {
+  return make_finding(static_cast<Finding::Severity>(code.info().severity), code, std::move(text));
 }
-inline Finding warning_finding(std::string code, FindingText text) {
-  return make_finding(Finding::WARNING, std::move(code), std::move(text));
+inline Finding error_finding(const WarningCode& code, FindingText text) {
+  return make_finding(Finding::ERROR, code, std::move(text));
 }
-inline Finding note_finding(std::string code, FindingText text) {
-  return make_finding(Finding::NOTE, std::move(code), std::move(text));
+inline Finding warning_finding(const WarningCode& code, FindingText text) {
+  return make_finding(Finding::WARNING, code, std::move(text));
+}
+inline Finding note_finding(const WarningCode& code, FindingText text) {
+  return make_finding(Finding::NOTE, code, std::move(text));
 }
 
 // `service` is empty for a standalone container. finding.proto explains the other two.

@@ -35,7 +35,7 @@ Endpoint::Endpoint(const HostPort& address, rpc::Handler& backend)
 bool Endpoint::listen() {
   Result<std::unique_ptr<http::Server>> opened = http::Server::open(address_);
   if (!opened) {
-    health_.raise({"metrics-unavailable",
+    health_.raise({Code::kMetricsUnavailable,
                    "the metrics are not served (" + opened.error().message + ")",
                    "free that address, or change metrics-addr and restart shoald"});
     return false;

@@ -36,7 +36,7 @@ void replace(const Source* source, std::vector<HealthWarning> warnings) {
   if (!warnings.empty()) all.warnings.emplace(source, std::move(warnings));
 }
 
-bool has_code(const std::vector<HealthWarning>& warnings, const std::string& code) {
+bool has_code(const std::vector<HealthWarning>& warnings, const WarningCode& code) {
   return std::ranges::find(warnings, code, &HealthWarning::code) != warnings.end();
 }
 
@@ -48,11 +48,11 @@ void Source::set(std::vector<HealthWarning> warnings) {
   const std::vector<HealthWarning> previous = warnings_of(this);
   for (const HealthWarning& warning : warnings) {
     if (has_code(previous, warning.code)) continue;
-    log::warn("health", "{} code={}", warning.text(), warning.code);
+    log::warn("health", "{} code={}", warning.text(), warning.code.name());
   }
   for (const HealthWarning& warning : previous) {
     if (has_code(warnings, warning.code)) continue;
-    log::info("health", "a warning has cleared code={}", warning.code);
+    log::info("health", "a warning has cleared code={}", warning.code.name());
   }
   replace(this, std::move(warnings));
 }

@@ -9,8 +9,8 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-const HealthWarning kDisk{"disk", "the disk is full", "free some space"};
-const HealthWarning kClock{"clock", "the clock is wrong", "set it"};
+const HealthWarning kDisk{Code::kDiskFull, "the disk is full", "free some space"};
+const HealthWarning kClock{Code::kClockSkew, "the clock is wrong", "set it"};
 
 TEST(Health, ASourceReplacesOnlyItsOwnWarnings) {
   Source first;

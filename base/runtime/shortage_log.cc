@@ -33,7 +33,7 @@ void ShortageLog::note(Shortage shortage, const std::string& cause, Instant now)
 void ShortageLog::add_warnings(std::vector<HealthWarning>& measured, Instant now) {
   const std::lock_guard lock(mutex_);
   std::erase_if(failures_, [&](const auto& each) {
-    const std::string code = warning_code_of(each.first);
+    const WarningCode code = warning_code_of(each.first);
     return now - each.second.last >= kMemory ||
            std::ranges::count(measured, code, &HealthWarning::code) != 0;
   });

@@ -9,7 +9,7 @@ std::string shortage_warnings(ShortageLog& shortages, Duration at,
                               std::vector<HealthWarning> measured = {}) {
   shortages.add_warnings(measured, Instant() + at);
   std::string out;
-  for (const HealthWarning& each : measured) out += each.code + ":" + each.cause;
+  for (const HealthWarning& each : measured) out += each.code.name() + ":" + each.cause;
   return out;
 }
 
@@ -24,7 +24,7 @@ TEST(ShortageLog, AWarningKeepsItsTextUntilTheFailuresHaveEnded) {
 TEST(ShortageLog, AMeasuredWarningReplacesTheFailure) {
   ShortageLog shortages;
   shortages.note(Shortage::kDisk, "failed", Instant());
-  EXPECT_EQ(shortage_warnings(shortages, {}, {{"disk-full", "measured", ""}}),
+  EXPECT_EQ(shortage_warnings(shortages, {}, {{Code::kDiskFull, "measured", ""}}),
             "disk-full:measured");
   EXPECT_EQ(shortage_warnings(shortages, {}), "");
 }

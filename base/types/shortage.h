@@ -3,14 +3,16 @@
 
 #include <cstdint>
 
+#include "base/types/codes.h"
+
 namespace shoal {
 
 enum class Shortage : uint8_t { kDisk, kFiles, kProcesses };
 
 // Returns the code of the health warning.
-constexpr const char* warning_code_of(Shortage shortage) {
-  if (shortage == Shortage::kDisk) return "disk-full";
-  return shortage == Shortage::kFiles ? "open-files-limit" : "process-limit";
+constexpr Code warning_code_of(Shortage shortage) {
+  if (shortage == Shortage::kDisk) return Code::kDiskFull;
+  return shortage == Shortage::kFiles ? Code::kOpenFilesLimit : Code::kProcessLimit;
 }
 
 }  // namespace shoal

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/codes.h"
 #include "model/settings/service_codecs.h"
 
 namespace shoal::cli::deploy {
@@ -90,7 +91,7 @@ class Verifier {
     bool settled = true;
     for (const diagnose::Finding& finding : *findings) {
       if (finding.services().empty() || !keys_.contains(finding.services(0))) continue;
-      settled = settled && finding.code() == "bind-replaced";
+      settled = settled && finding.code() == Code::kBindReplaced;
       warnings.push_back(
           joined({keys_.at(finding.services(0)), ": ", finding.summary(), " ", finding.remedy()}));
     }

@@ -25,8 +25,8 @@ RunDoctorResponse report_without_daemon(const Error& error) {
       error.reason == ErrorReason::kDaemonUnreachable ? error.subject : error.message;
   RunDoctorResponse report;
   *report.add_checks() = diagnose::make_hop(diagnose::Hop::FAILED, "daemon", "no answer");
-  *report.add_findings() = diagnose::error_finding(
-      "daemon-unreachable",
+  *report.add_findings() = diagnose::make_finding(
+      Code::kDaemonUnreachable,
       {"The Shoal daemon does not answer, so nothing else could be checked.",
        "Start it with `systemctl start shoald`. If it fails or hangs, see `journalctl -u shoald`.",
        {"The client reports: " + failure + "."}});

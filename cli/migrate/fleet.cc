@@ -1,9 +1,11 @@
 #include "cli/migrate/fleet.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <thread>
 
 #include "base/codec/text.h"
+#include "base/types/codes.h"
 #include "cli/client/client.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/registry_commands.h"
@@ -17,12 +19,13 @@ constexpr std::chrono::seconds kWarningDelay(3);
 
 // With one of these, a service that has moved would not start or not be reachable.
 std::vector<std::string> problems_of(const common::Node& node) {
-  static const std::set<std::string> kCodes = {
-      "containerd-hung",        "containerd-unreachable", "disk-full",      "disk-stalled",
-      "firewall-drops-traffic", "forwarding-disabled",    "overlay-network"};
+  constexpr Code kCodes[] = {
+      Code::kContainerdHung, Code::kContainerdUnreachable, Code::kDiskFull,
+      Code::kDiskStalled,    Code::kFirewallDropsTraffic,  Code::kForwardingDisabled,
+      Code::kOverlayNetwork};
   std::vector<std::string> problems;
   for (const common::HealthWarning& warning : node.health()) {
-    if (!kCodes.contains(warning.code())) continue;
+    if (std::ranges::none_of(kCodes, [&](Code code) { return warning.code() == code; })) continue;
     problems.push_back("Shoal reports " + warning.code() + ". Run `shoal status` on " +
                        node.description().hostname() + " for the remedy.");
   }

@@ -8,7 +8,6 @@
 namespace shoal::worker {
 namespace {
 
-constexpr char kLostNetworkCode[] = "container-disconnected";
 // Every node reports its warnings to the managers, so their size must not grow with the host.
 constexpr size_t kMaxLostNetworkWarnings = 5;
 
@@ -22,7 +21,7 @@ HealthWarning lost_network_warning(const containers::Container& record,
   const std::string arguments = network + " " + name + "`";
   const std::string connect = "run `shoal network connect " + arguments + " on its node";
   const bool waits = !lease.stays_off() && (lease.has_generation() || lease.held());
-  return {kLostNetworkCode,
+  return {Code::kContainerDisconnected,
           "container \"" + name + "\" is not connected to network \"" + network + "\" (" +
               lease.problem() + ")",
           (waits ? "shoald reconnects it when a manager of that network's cluster allows it"
@@ -53,7 +52,7 @@ void LostNetworkWarnings::report() {
     out.push_back(warning);
   }
   if (warnings_.size() > out.size()) {
-    out.push_back({kLostNetworkCode,
+    out.push_back({Code::kContainerDisconnected,
                    std::to_string(warnings_.size() - out.size()) +
                        " more containers are not connected to one of their networks",
                    "see the column Networks of `shoal ps --format '{{.Names}} {{.Networks}}'`"});

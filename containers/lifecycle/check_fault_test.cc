@@ -51,8 +51,8 @@ TEST(CheckFault, AStartFailsAtTheTasksOwnMountsAndLimits) {
   const Error mount = internal_error("error mounting tmpfs: mkdir /usr/x: read-only file system");
   EXPECT_FALSE(start_shortage(mount, kExhaustedHost.host));
   const Error files = internal_error("error creating scratch pipe: pipe2: too many open files");
-  EXPECT_FALSE(start_shortage(files, shortages_in({{"disk-full", "", ""}})));
-  EXPECT_TRUE(start_shortage(files, shortages_in({{"open-files-limit", "", ""}})));
+  EXPECT_FALSE(start_shortage(files, shortages_in({{Code::kDiskFull, "", ""}})));
+  EXPECT_TRUE(start_shortage(files, shortages_in({{Code::kOpenFilesLimit, "", ""}})));
 }
 
 TEST(CheckFault, ABadCommandFailsOnAnyHost) {

@@ -43,7 +43,7 @@ std::vector<HealthWarning> log_collector_warnings(const std::string& run_dir) {
   }
   if (listed == 0) return {};
   if (paths.size() > listed) cause += "; and " + std::to_string(paths.size() - listed) + " more";
-  return {{"log-collector-unreachable", "cannot send the logs of " + cause,
+  return {{Code::kLogCollectorUnreachable, "cannot send the logs of " + cause,
            "start the collector, or correct its address; the lines wait until the buffer is full"}};
 }
 

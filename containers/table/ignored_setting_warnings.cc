@@ -54,7 +54,7 @@ void IgnoredSettingWarnings::report() {
     }
     cause += (listed++ == 0 ? "" : "; ") + text;
   }
-  source_.raise({"setting-ignored", cause,
+  source_.raise({Code::kSettingIgnored, cause,
                  "create the container without that setting; if 0.2.0 created it, create it again "
                  "with the same settings"});
 }

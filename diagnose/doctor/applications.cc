@@ -87,7 +87,7 @@ std::vector<ObjectCheck> check_applications(api::Caller caller,
   for (const auto& [address, hop] : hops) {
     if (hop.result() == Hop::PASSED) ++answering;
     // A health warning gives the reason why no node holds an address.
-    if (hop.finding().code() == "floating-ip-unreachable")
+    if (hop.finding().code() == Code::kFloatingIpUnreachable)
       floating.findings.push_back(hop.finding());
   }
   floating.detail =

@@ -26,8 +26,8 @@ std::optional<Finding> repeat_lookup(const why::Directory& directory,
   if (!resolution) return std::nullopt;
   Finding finding = resolution->report.cause();
   // Other checks report a server that is down, and a resolver that does not work.
-  const bool unknown = finding.code() == "unknown-name";
-  if (!unknown && finding.code() != "no-shared-network") return std::nullopt;
+  const bool unknown = finding.code() == Code::kUnknownName;
+  if (!unknown && finding.code() != Code::kNoSharedNetwork) return std::nullopt;
   // Many programs look for optional hosts, such as "metadata" or "wpad".
   finding.set_severity(unknown && !resembles_a_workload(directory, lookup.name) ? Finding::NOTE
                                                                                 : Finding::WARNING);

@@ -14,6 +14,7 @@
 #include "model/objects.h"
 #include "model/services.h"
 #include "model/settings/message_labels.h"
+#include "worker/types/path_status.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -27,7 +28,6 @@ constexpr size_t kMaxLabels = 32;
 constexpr int kMaxEvents = 100;
 constexpr int64_t kNanosPerMilli = 1'000'000;
 constexpr char kLocalNodeId[] = "local";
-constexpr char kFilteredCode[] = "source-filter-drops";
 
 // The bytes that one kind of item may take. Each kind has its own, so that none starves another.
 class Budget {
@@ -77,8 +77,11 @@ const char* word_for(int value, const char* const (&words)[N]) {
   return value >= 0 && static_cast<size_t>(value) < N ? words[value] : "";
 }
 
-const char* path_code(int state) {
-  return word_for(state, {"", "", "path-broken", "mtu-black-hole", "tcp-corrupted", "packet-loss"});
+// Returns an empty string unless the state is a fault.
+std::string path_code(int state) {
+  if (state < 0 || state > static_cast<int>(worker::PathState::kLossy)) return "";
+  const auto known = static_cast<worker::PathState>(state);
+  return is_faulty(known) ? std::string(to_string(known)) : "";
 }
 
 Overview::Problem problem_of(const diagnose::Finding& finding) {
@@ -178,7 +181,7 @@ class Composer {
     std::map<std::string, Overview::Node> nodes;
     Overview::Node& self = nodes[out_.node_id()];
     for (const common::HealthWarning& warning : status.health()) {
-      if (listed && warning.code() == "other-nodes") continue;
+      if (listed && warning.code() == Code::kOtherNodes) continue;
       warnings_.add(warning, *self.mutable_warnings());
     }
     for (const common::Node& node : facts_.nodes.nodes()) {
@@ -375,7 +378,7 @@ class Composer {
     std::map<Key, Merged> broken;
     for (const agent::ListPathsResponse& report : facts_.paths) {
       for (const agent::Path& path : report.paths()) {
-        if (*path_code(path.state()) == '\0') continue;
+        if (path_code(path.state()).empty()) continue;
         const auto [low, high] = std::minmax(report.node_id(), path.peer_id());
         Merged& merged = broken[Key(low, high, path.port(), path.state())];
         if (merged.path == nullptr) merged.path = &path;
@@ -396,7 +399,8 @@ class Composer {
           word_for(int{merged.forward} + int{merged.backward}, {"unknown", "one-way", "both"}));
       out.set_port(merged.path->port());
       const bool filtered = merged.path->dropped_here() || merged.path->dropped_by_peer();
-      out.set_code(filtered ? kFilteredCode : path_code(merged.path->state()));
+      out.set_code(filtered ? WarningCode(Code::kSourceFilterDrops).name()
+                            : path_code(merged.path->state()));
       out.set_detail(shortened(merged.path->detail()));
       out.set_since(merged.path->since_unix_ms());
       paths_.add(std::move(out), *out_.mutable_paths());
@@ -464,7 +468,7 @@ std::vector<std::string> nodes_with_broken_paths(const control::ListNodesRespons
                               agent::Path::TCP_CORRUPTED, agent::Path::LOSSY}) {
         if (warning.code() == path_code(state)) length += warning.cause().size();
       }
-      if (warning.code() == kFilteredCode) length += warning.cause().size();
+      if (warning.code() == Code::kSourceFilterDrops) length += warning.cause().size();
     }
     if (length != 0) by_length.emplace(length, node.id());
   }

@@ -118,7 +118,7 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, api::Ca
     out.add_notices("Some flows are missing. `shoal flows` says which.");
   }
   const auto is_leaderless = [](const common::HealthWarning& warning) {
-    return warning.code() == "quorum-lost" || warning.code() == "no-leader";
+    return warning.code() == Code::kQuorumLost || warning.code() == Code::kNoLeader;
   };
   if (facts.status.membership() == control::StatusResponse::INACTIVE) {
     out.add_notices("This host is not part of a cluster, so only its local networks are shown.");

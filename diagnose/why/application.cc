@@ -100,9 +100,10 @@ void explain_hosts_entry(const Directory& directory, const Party& source, const 
                          "correct the entry in `extra_hosts`");
   };
   if (!report.has_cause()) {
-    if (!hidden.empty()) add_warning(report, of_source(warning_finding("hosts-entry-stale", text)));
-  } else if (!hidden.empty() || report.cause().code() == "unknown-address") {
-    replace_cause("hosts file", of_source(error_finding("hosts-entry-stale", text)), report);
+    if (!hidden.empty())
+      add_warning(report, of_source(warning_finding(Code::kHostsEntryStale, text)));
+  } else if (!hidden.empty() || report.cause().code() == Code::kUnknownAddress) {
+    replace_cause("hosts file", of_source(error_finding(Code::kHostsEntryStale, text)), report);
   } else {
     report.mutable_cause()->add_evidence(text.summary);
   }
@@ -112,7 +113,7 @@ void explain_hosts_entry(const Directory& directory, const Party& source, const 
 void explain_hidden_server(const Directory& directory, const Located& source,
                            const Membership& network, const agent::TraceFlow& flow,
                            Report& report) {
-  if (report.cause().code() != "unknown-address" || network.driver != "overlay") return;
+  if (report.cause().code() != Code::kUnknownAddress || network.driver != "overlay") return;
   const std::string host = directory.hostname(source.node_id);
   const std::string subnets =
       "the subnet " + list_text(network.subnets) + " of network " + network.name;
@@ -129,8 +130,8 @@ void explain_hidden_server(const Directory& directory, const Located& source,
   }
   replace_cause(
       "subnet",
-      error_finding(
-          "subnet-hides-server",
+      make_finding(
+          Code::kSubnetHidesServer,
           {capitalized(subnets) + " hides the server " + flow.address() + " outside the cluster.",
            "Move the workloads to a network whose --subnet does not overlap the server's address.",
            {host + " itself connects to " + flow_text(flow) + "."},
@@ -174,13 +175,14 @@ void explain_ended_source(const Directory& directory, const Catalog::Service& so
 void explain_relay(const Directory& directory, const std::vector<std::string>& hostnames,
                    Report& report) {
   for (const std::string& host : hostnames) {
-    const auto* const no_relay = directory.health_warning(host, "no-relay");
-    if (no_relay != nullptr &&
-        (report.cause().code() == "path-broken" || report.cause().code() == "connection-failed")) {
-      replace_cause("relay", error_finding("no-relay", text_of_warning(host, *no_relay)), report);
+    const auto* const no_relay = directory.health_warning(host, Code::kNoRelay);
+    if (no_relay != nullptr && (report.cause().code() == Code::kPathBroken ||
+                                report.cause().code() == Code::kConnectionFailed)) {
+      replace_cause("relay", error_finding(Code::kNoRelay, text_of_warning(host, *no_relay)),
+                    report);
     }
-    if (const auto* const blocked = directory.health_warning(host, "port-blocked")) {
-      add_warning(report, warning_finding("port-blocked", text_of_warning(host, *blocked)));
+    if (const auto* const blocked = directory.health_warning(host, Code::kPortBlocked)) {
+      add_warning(report, warning_finding(Code::kPortBlocked, text_of_warning(host, *blocked)));
     }
   }
 }
@@ -213,7 +215,7 @@ void probe_floating_ips(const Directory& directory, const std::vector<std::strin
   const bool heard_all = std::ssize(answers) == directory.catalog().nodes_size();
   for (auto& [address, hop] : workloads::judge_floating_ips(answers)) {
     // A node on another subnet may hold it.
-    if (!heard_all && hop.finding().code() == "floating-ip-unheld") {
+    if (!heard_all && hop.finding().code() == Code::kFloatingIpUnheld) {
       hop = skipped_hop(hop.name(), "no examined node holds " + address);
     }
     add_hop(report, std::move(hop));

@@ -254,7 +254,7 @@ class Resolver {
                      " that is not running, so it does not resolve to " + to.party.label + ".";
       text.remedy = "Start that container. `shoal ps -a` on " + from_.node + " lists it.";
     }
-    fail(failed_hop("dns", error_finding("unknown-name", std::move(text))));
+    fail(failed_hop("dns", make_finding(Code::kUnknownName, std::move(text))));
   }
 
   Status explain_unknown() {

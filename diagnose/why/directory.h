@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/backend/caller.h"
+#include "base/types/health_warning.h"
 #include "proto/agent_ingress.pb.h"
 #include "proto/control.pb.h"
 
@@ -48,9 +49,8 @@ class Directory {
   std::string down_evidence(const std::string& node_id) const;
 
   // Returns the warning with that code that the leader has from the node, or null.
-  const common::HealthWarning* health_warning(const std::string& hostname,
-                                              const std::string& code) const {
-    const auto found = health_.find({hostname, code});
+  const common::HealthWarning* health_warning(const std::string& hostname, Code code) const {
+    const auto found = health_.find({hostname, WarningCode(code).name()});
     return found == health_.end() ? nullptr : &found->second;
   }
   // Tells a node that is cut off from one that is too old, or that this node may not ask.

@@ -210,7 +210,7 @@ class EntryWalk {
       return not_published(std::move(text));
     }
     text.remedy = "Publish the port, or listen, on all addresses instead of " + where + ".";
-    return failed_hop(kPublishedHop, error_finding("listening-on-loopback", std::move(text)));
+    return failed_hop(kPublishedHop, make_finding(Code::kListeningOnLoopback, std::move(text)));
   }
 
   // Explains why the kernel has no DNAT rule for the flow.
@@ -229,7 +229,7 @@ class EntryWalk {
                        .evidence = {rules_.mesh_problems().begin(), rules_.mesh_problems().end()},
                        .nodes = {node_}};
       text.evidence.emplace_back("Its nftables map has no backend for the port in that family.");
-      return failed_hop(kPublishedHop, error_finding("routing-mesh", std::move(text)));
+      return failed_hop(kPublishedHop, make_finding(Code::kRoutingMesh, std::move(text)));
     }
     const auto& bound = rules_.publisher_addresses();
     const bool intended =
@@ -237,14 +237,14 @@ class EntryWalk {
     if (intended && flow_.address() != "::1") {
       return failed_hop(
           kPublishedHop,
-          error_finding("local-network",
-                        {.summary = node_ + " lacks the DNAT rule for " + port_ + " of " +
-                                    rules_.publisher() + ".",
-                         .remedy = "shoald restores its rules within seconds. If it does not, read "
-                                   "`shoal status` on " +
-                                   node_ + ".",
-                         .evidence = {"table inet shoal-ports has no element for the port."},
-                         .nodes = {node_}}));
+          make_finding(Code::kLocalNetwork,
+                       {.summary = node_ + " lacks the DNAT rule for " + port_ + " of " +
+                                   rules_.publisher() + ".",
+                        .remedy = "shoald restores its rules within seconds. If it does not, read "
+                                  "`shoal status` on " +
+                                  node_ + ".",
+                        .evidence = {"table inet shoal-ports has no element for the port."},
+                        .nodes = {node_}}));
     }
     if (connects(local_)) return passed_hop(kPublishedHop, "a process on the host listens on it");
     if (!bound.empty())
@@ -360,9 +360,9 @@ class EntryWalk {
     if (connects(local_) && (backends_listen_ || rules_.backends_size() <= 1)) {
       const doctor::LinkReport link =
           examine_link(directory_, witness_.value_or(node_id_), node_id_);
-      if (link.cause && link.cause->code() != "source-filter-drops") return *link.cause;
+      if (link.cause && link.cause->code() != Code::kSourceFilterDrops) return *link.cause;
       return error_finding(
-          "port-blocked",
+          Code::kPortBlocked,
           {.summary = port_ + " is blocked from " + witness + " to " + node_ + ".",
            .remedy = "Allow " + port_ + " to " + flow_.address() +
                      " in every firewall, router and security group in front of " + node_ + ".",
@@ -380,12 +380,12 @@ class EntryWalk {
       return unexplained("The connection to " + where + " fails, and no examined hop explains it.",
                          evidence, {node_});
     }
-    return error_finding("nothing-listening",
-                         {.summary = "Nothing accepts connections on " + where + ".",
-                          .remedy = "Check that the port is published, and that the server listens "
-                                    "on the target port on all addresses instead of 127.0.0.1.",
-                          .evidence = evidence,
-                          .nodes = {node_}});
+    return make_finding(Code::kNothingListening,
+                        {.summary = "Nothing accepts connections on " + where + ".",
+                         .remedy = "Check that the port is published, and that the server listens "
+                                   "on the target port on all addresses instead of 127.0.0.1.",
+                         .evidence = evidence,
+                         .nodes = {node_}});
   }
 
   const Directory& directory_;
@@ -415,7 +415,7 @@ Result<Report> walk_entry(const Directory& directory, const std::optional<Ip>& c
 }
 
 Hop not_published(FindingText text) {
-  return failed_hop(kPublishedHop, error_finding("port-not-published", std::move(text)));
+  return failed_hop(kPublishedHop, make_finding(Code::kPortNotPublished, std::move(text)));
 }
 
 }  // namespace shoal::diagnose::why

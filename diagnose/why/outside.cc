@@ -135,7 +135,8 @@ class OutsideWalk {
     if (!directory_.limitation().empty()) {
       text.evidence.push_back(capitalized(directory_.limitation()) + ".");
     }
-    return ending_with(failed_hop("destination", error_finding("unknown-name", std::move(text))));
+    return ending_with(
+        failed_hop("destination", make_finding(Code::kUnknownName, std::move(text))));
   }
 
   static void add_mesh_ports(const Catalog::Service& service, std::vector<Publication>& out) {

@@ -252,7 +252,7 @@ Hop no_shared_network(const Party& source, const Party& destination, const std::
       std::ranges::any_of(destination.networks, is_local)) {
     text.evidence.emplace_back("Only overlay networks span hosts.");
   }
-  Finding finding = error_finding("no-shared-network", std::move(text));
+  Finding finding = make_finding(Code::kNoSharedNetwork, std::move(text));
   if (join.party != nullptr && join.party->managed) {
     finding = about_service(finding, join.party->name, networks_change(*join.party, join));
   }
@@ -273,12 +273,12 @@ Hop not_running(const Directory& directory, const Located& located, const std::s
   const bool exited = workload.state() == "exited" || workload.state() == "restarting";
   const std::string code = exited ? ", with exit code " + std::to_string(workload.exit_code()) : "";
   Hop out = at_node(
-      failed_hop(hop, error_finding("not-running",
-                                    {.summary = capitalized(party.label) + " on " + node +
-                                                (paused ? " is paused." : " is not running."),
-                                     .remedy = remedy,
-                                     .evidence = {"Its state is " + workload.state() + code + "."},
-                                     .nodes = {node}})),
+      failed_hop(hop, make_finding(Code::kNotRunning,
+                                   {.summary = capitalized(party.label) + " on " + node +
+                                               (paused ? " is paused." : " is not running."),
+                                    .remedy = remedy,
+                                    .evidence = {"Its state is " + workload.state() + code + "."},
+                                    .nodes = {node}})),
       node);
   if (exited && workload.exit_code() != 0) {
     out.mutable_finding()->set_log_node_id(located.node_id);
@@ -290,7 +290,7 @@ Hop not_running(const Directory& directory, const Located& located, const std::s
 Hop node_down(const std::string& hostname, const std::string& label, const std::string& evidence) {
   return at_node(
       failed_hop("node",
-                 error_finding("node-down",
+                 error_finding(Code::kNodeDown,
                                {.summary = "The node " + hostname +
                                            (label.empty() ? "" : ", which runs " + label + ",") +
                                            " is down or cut off.",
@@ -339,8 +339,8 @@ Hop no_healthy_task(const Directory& directory, const Catalog::Service& service)
                   "`. To start a replica, run `shoal service scale " + name + "=1`.";
     compose_change = "check `deploy.replicas`, `deploy.placement` and `restart`";
   }
-  Finding finding = about_service(error_finding("no-healthy-task", std::move(text)), service.name(),
-                                  compose_change, "If it should be running, ");
+  Finding finding = about_service(make_finding(Code::kNoHealthyTask, std::move(text)),
+                                  service.name(), compose_change, "If it should be running, ");
   finding.set_log_node_id(crashed.node_id());
   finding.set_log_container(crashed.status().container());
   return failed_hop("backends", std::move(finding));
@@ -369,7 +369,7 @@ Hop unknown_name(const Directory& directory, const std::string& name,
     text.evidence.push_back(down + " Its names do not resolve.");
     break;
   }
-  return failed_hop("dns", error_finding("unknown-name", std::move(text)));
+  return failed_hop("dns", make_finding(Code::kUnknownName, std::move(text)));
 }
 
 }  // namespace shoal::diagnose::why

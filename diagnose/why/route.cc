@@ -77,7 +77,7 @@ void warn_of_hidden_client(const Directory& directory, const Reference& source,
   if (!source.address || out.has_cause() || out.has_warning()) return;
   if (!destination.address && !directory.find_node(destination.name).ok()) return;
   const Result<Report> outside = from_outside(directory, source, destination);
-  if (!outside || outside->cause().code() != "route-overlap") return;
+  if (!outside || outside->cause().code() != Code::kRouteOverlap) return;
   Finding& warning = *out.mutable_warning();
   warning = outside->cause();
   warning.set_severity(Finding::WARNING);

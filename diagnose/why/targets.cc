@@ -25,7 +25,7 @@ std::string transport_at(const std::optional<Located>& located, const std::strin
 }
 
 std::optional<Finding> fault_of(const doctor::LinkReport& link, agent::ProbeKind kind) {
-  if (link.cause && link.cause->code() != "source-filter-drops") return link.cause;
+  if (link.cause && link.cause->code() != Code::kSourceFilterDrops) return link.cause;
   const auto port = link.ports.find(kind);
   const auto fault = link.blocked.find(port == link.ports.end() ? "" : port->second);
   return fault == link.blocked.end() ? std::nullopt : std::optional(fault->second);

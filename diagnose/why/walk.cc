@@ -246,7 +246,7 @@ class Walk {
   // A failed address without a workload may be a node's, or an upstream server's wildcard answer.
   void explain_external(const Leg& leg) {
     const std::string code = out_.cause().code();
-    if (code != "connection-failed" && code != "connection-refused") return;
+    if (code != Code::kConnectionFailed && code != Code::kConnectionRefused) return;
     const std::string& address = leg.trace.flow().address();
     const Catalog::Node* const entry = directory_.node_at(address);
     if (destination_.port != 0 && entry != nullptr) {

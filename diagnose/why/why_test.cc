@@ -117,8 +117,8 @@ class WhyVerdict : public testing::Test {
     path(Path::BROKEN, Path::OUTBOUND);
   }
   static Hop fault(const std::string& name, const std::string& code) {
-    return failed_hop(name,
-                      diagnose::make_finding(Finding::ERROR, code, {.remedy = "fix " + name}));
+    return failed_hop(name, diagnose::make_finding(Finding::ERROR, WarningCode::received(code),
+                                                   {.remedy = "fix " + name}));
   }
   std::string cause() const { return judge(leg_).cause().code(); }
 

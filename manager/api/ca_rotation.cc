@@ -78,7 +78,7 @@ std::vector<HealthWarning> down_node_warnings(const Store& store, const Cluster&
   std::vector<HealthWarning> out;
   std::erase_if(pending, is_up);
   if (!pending.empty()) {
-    out.push_back({"ca-rotation-waiting",
+    out.push_back({Code::kCaRotationWaiting,
                    "the CA rotation is waiting for nodes that are down (" +
                        node_names(store, pending) + "), so the old root CA is still trusted",
                    "start these nodes, or remove them with `shoal node rm --force NODE`"});
@@ -89,7 +89,7 @@ std::vector<HealthWarning> down_node_warnings(const Store& store, const Cluster&
     if (is_up(node) || expiry == WallTime{} || expiry > now) continue;
     if (out.size() > kNamedInRefusal) break;
     const std::string name = store.node_name(node->id);
-    out.push_back({"node-certificate-expired",
+    out.push_back({Code::kNodeCertificateExpired,
                    "node " + name + " is down, and its certificate expired at " +
                        date_text(expiry) + "; the grace period for renewing it " +
                        (now - expiry < grace ? "ends at " : "ended at ") +
@@ -109,7 +109,7 @@ std::vector<HealthWarning> autolock_warnings(const Store& store, const Cluster& 
            node->description.state_version >= kSealedManagerKeyVersion;
   });
   if (older.empty()) return {};
-  return {{"autolock-incomplete",
+  return {{Code::kAutolockIncomplete,
            "autolock does not protect the managers' keys, because an older shoald runs on " +
                node_names(store, older),
            "upgrade and unlock these managers"}};

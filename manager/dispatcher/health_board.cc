@@ -14,7 +14,7 @@ HealthWarning no_session_warning(const Node& node) {
   const std::string tasks = is_stranded(node)
                                 ? "tasks without lasting storage move to other nodes where possible"
                                 : "running tasks keep serving";
-  return {"no-session",
+  return {Code::kNoSession,
           "the node gossips but has no session with the managers, so it gets no new tasks; its " +
               tasks,
           "run `shoal status` on the node, and allow its TCP connections to the managers' cluster "
@@ -22,20 +22,20 @@ HealthWarning no_session_warning(const Node& node) {
 }
 
 HealthWarning daemon_down_warning(const Node& node) {
-  return {kDaemonDownCode, node.status.message + "; the node gets no new tasks",
+  return {Code::kDaemonDown, node.status.message + "; the node gets no new tasks",
           "run `systemctl restart shoald` on the node, or drain the node to replace its tasks "
           "without their local data"};
 }
 
 HealthWarning held_warning(std::string cause) {
-  return {kEvictionHeldCode, std::move(cause),
+  return {Code::kEvictionHeld, std::move(cause),
           "check the managers' network and load; if a node is really gone, run `shoal node update "
           "--availability drain NODE` to replace its tasks now, without their local data"};
 }
 
 std::string codes_of(const std::vector<HealthWarning>& warnings) {
   std::set<std::string> codes;
-  for (const HealthWarning& warning : warnings) codes.insert(warning.code);
+  for (const HealthWarning& warning : warnings) codes.insert(warning.code.name());
   std::string out;
   for (const std::string& code : codes) out += (out.empty() ? "" : ", ") + code;
   return out;
@@ -93,7 +93,7 @@ Instant HealthBoard::next_deadline() const {
 bool HealthBoard::take_changed() { return std::exchange(changed_, false); }
 
 HealthWarning HealthBoard::clone_warning(const NodeId& node, const Clone& clone) const {
-  const HealthWarning warning{"node-cloned",
+  const HealthWarning warning{Code::kNodeCloned,
                               "another host (" + clone.host + ") uses the same identity as node " +
                                   store_.node_name(node) + ", and the managers refuse that clone",
                               "run `shoal leave --force` on the clone, then join it as a new node"};
@@ -144,7 +144,8 @@ std::vector<HealthWarning> HealthBoard::for_status(const Node& node) const {
                      std::to_string(held) + " of them"));
   }
   if (count != 0) {
-    out.push_back({"other-nodes", "other nodes have warnings: " + named, "see `shoal node ls`"});
+    out.push_back(
+        {Code::kOtherNodes, "other nodes have warnings: " + named, "see `shoal node ls`"});
   }
   return out;
 }

@@ -28,7 +28,8 @@ class LivenessTest : public ServicesTest {
   const Node& a() { return *store_.node(node_id('a')); }
   std::vector<std::string> codes() {
     std::vector<std::string> out;
-    for (const HealthWarning& warning : dispatcher_.health_of(a())) out.push_back(warning.code);
+    for (const HealthWarning& warning : dispatcher_.health_of(a()))
+      out.push_back(warning.code.name());
     return out;
   }
 };
@@ -203,7 +204,7 @@ TEST_F(OwnLivenessTest, ALeaderWhoseOwnStreamStallsKeepsItsTasks) {
 TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {
   register_node('m', 'm');
   const size_t before = proposed_;
-  dispatcher_.health_reported('a', {{"clock-skew", "the clock is wrong", "set it"}});
+  dispatcher_.health_reported('a', {{Code::kClockSkew, "the clock is wrong", "set it"}});
   elapse(2);
   EXPECT_THAT(codes(), testing::ElementsAre("clock-skew"));
   EXPECT_EQ(proposed_, before);
@@ -216,8 +217,9 @@ TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {
 }
 
 TEST_F(LivenessTest, AReportIsBoundedAndKeepsEveryCode) {
-  std::vector<HealthWarning> many(1000, {"noisy", std::string(100'000, '\x1b'), "none"});
-  many.push_back({"rare", "cause", "remedy"});
+  std::vector<HealthWarning> many(
+      1000, {WarningCode::received("noisy"), std::string(100'000, '\x1b'), "none"});
+  many.push_back({WarningCode::received("rare"), "cause", "remedy"});
   dispatcher_.health_reported('a', many);
   size_t bytes = 0;
   for (const HealthWarning& warning : dispatcher_.health_of(a())) {
@@ -229,15 +231,15 @@ TEST_F(LivenessTest, AReportIsBoundedAndKeepsEveryCode) {
 }
 
 TEST_F(LivenessTest, AWarningThatBreaksTasksShowsInTheStatus) {
-  for (const char* code : {kNoRuntimeCode, "disk-full", "conntrack-table-full",
-                           "neighbor-table-full", "open-files-limit", "process-limit"}) {
+  for (const Code code : {Code::kContainerdUnreachable, Code::kDiskFull, Code::kConntrackTableFull,
+                          Code::kNeighborTableFull, Code::kOpenFilesLimit, Code::kProcessLimit}) {
     dispatcher_.health_reported('a', {{code, "cause", "remedy"}});
     pump();
-    EXPECT_EQ(state('a'), NodeState::kReady) << code;
-    EXPECT_TRUE(is_impaired(a())) << code;
-    dispatcher_.health_reported('a', {{"setting-ignored", "cause", "remedy"}});
+    EXPECT_EQ(state('a'), NodeState::kReady) << info_of(code).name;
+    EXPECT_TRUE(is_impaired(a())) << info_of(code).name;
+    dispatcher_.health_reported('a', {{Code::kSettingIgnored, "cause", "remedy"}});
     pump();
-    EXPECT_EQ(a().status.message, "") << code;
+    EXPECT_EQ(a().status.message, "") << info_of(code).name;
   }
 }
 

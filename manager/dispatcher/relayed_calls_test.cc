@@ -60,8 +60,8 @@ TEST_F(RelayedCallsTest, LimitsTheCallsOfEachNode) {
 }
 
 TEST(AddedWarnings, CountsASecondWarningOfACodeButNotANewText) {
-  const HealthWarning first{"path-broken", "to h2", ""};
-  const HealthWarning second{"path-broken", "to h3", ""};
+  const HealthWarning first{Code::kPathBroken, "to h2", ""};
+  const HealthWarning second{Code::kPathBroken, "to h3", ""};
   EXPECT_THAT(added_warnings({}, {first}), testing::ElementsAre(first));
   EXPECT_THAT(added_warnings({first}, {first, second}), testing::ElementsAre(second));
   EXPECT_THAT(added_warnings({first}, {second}), testing::IsEmpty());

@@ -75,7 +75,7 @@ void DispatcherServer::receive_health(StreamId id, const dispatch::Health& healt
       event.set_node_id(node->id.str());
       event.set_action(action);
       (*event.mutable_attributes())["name"] = node->description.hostname;
-      (*event.mutable_attributes())["code"] = warning.code;
+      (*event.mutable_attributes())["code"] = warning.code.name();
       (*event.mutable_attributes())["cause"] = warning.cause;
       emit_on_managers(event);
     }

@@ -384,7 +384,7 @@ TEST_F(DispatchTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
 TEST_F(DispatchTest, AHostThatShutsDownLeavesLoadBalancingBeforeItsTasksMayStop) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   clear();
-  dispatcher_.health_reported('a', {{kShuttingDownCode, "cause", "remedy"}});
+  dispatcher_.health_reported('a', {{Code::kHostShuttingDown, "cause", "remedy"}});
   pump();
   advance(milliseconds(100));
   ASSERT_FALSE(views('b').empty());

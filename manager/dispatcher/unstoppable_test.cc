@@ -11,7 +11,7 @@ class UnstoppableTest : public ServicesTest {
     dispatcher_.health_reported('a', warnings);
     pump();
   }
-  void hang() { warn({{kDiskStalledCode, "cause", "remedy"}}); }
+  void hang() { warn({{Code::kDiskStalled, "cause", "remedy"}}); }
   bool gets_traffic() {
     advance(kPushInterval);
     follow('a');

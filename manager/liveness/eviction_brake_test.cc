@@ -53,7 +53,7 @@ class BrakeCluster {
     store_status(id(number));
   }
   void announce_shutdown(size_t number) {
-    core_.health_reported(id(number), {{kShuttingDownCode, "", ""}});
+    core_.health_reported(id(number), {{Code::kHostShuttingDown, "", ""}});
   }
   void drain(size_t number) {
     nodes_.at(number).spec.availability = Availability::kDrain;

@@ -252,11 +252,13 @@ TEST_F(LivenessCoreTest, OnlyANewPeriodRestartsTheDeadlines) {
 }
 
 TEST_F(LivenessCoreTest, AShutdownOutranksAnImpairmentAndSurvivesAnElection) {
-  EXPECT_TRUE(core.health_reported(a_, {{"disk-full"}, {kNoRuntimeCode}}));
+  EXPECT_TRUE(core.health_reported(a_, {{Code::kDiskFull}, {Code::kContainerdUnreachable}}));
   store_status(a_);
   EXPECT_EQ(status().message, "containerd is unreachable");
-  EXPECT_FALSE(core.health_reported(a_, {{kNoRuntimeCode}, {"clock-skew"}, {"disk-full"}}));
-  EXPECT_TRUE(core.health_reported(a_, {{kNoRuntimeCode}, {kShuttingDownCode}}));
+  EXPECT_FALSE(core.health_reported(
+      a_, {{Code::kContainerdUnreachable}, {Code::kClockSkew}, {Code::kDiskFull}}));
+  EXPECT_TRUE(
+      core.health_reported(a_, {{Code::kContainerdUnreachable}, {Code::kHostShuttingDown}}));
   store_status(a_);
   elect();
   open(a_);

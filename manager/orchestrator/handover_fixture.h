@@ -86,7 +86,8 @@ class HandoverTest : public OrchestratorTest {
   }
   Lines codes() const {
     Lines out;
-    for (const HealthWarning& warning : orchestrator_.warnings()) out.push_back(warning.code);
+    for (const HealthWarning& warning : orchestrator_.warnings())
+      out.push_back(warning.code.name());
     return out;
   }
 

@@ -52,7 +52,7 @@ bool may_hold_floating_ip(const Node& node, const Ip& address) {
 void warn_of_open_ports(const Service& service, const PolicyText& policy,
                         std::vector<HealthWarning>& out) {
   if (!policy.in || policy.published || service.ports.empty()) return;
-  out.push_back({"policy-published-open",
+  out.push_back({Code::kPolicyPublishedOpen,
                  service_subject(service) +
                      " has shoal.allow.in, but any client, including a denied container, reaches "
                      "its published port " +
@@ -73,7 +73,7 @@ void warn_of_unpublished_ports(const Service& service, const PolicyText& text,
     const auto& [range, protocol] = *rule.ports;
     const auto next = published.lower_bound({protocol, range.first});
     if (next != published.end() && *next <= std::pair(protocol, range.last)) continue;
-    out.push_back({"policy-rule-unmatched",
+    out.push_back({Code::kPolicyRuleUnmatched,
                    service_subject(service) + ": rule \"" + policy::to_string(rule) +
                        "\" of shoal.allow.published matches no published port",
                    "write the published port, not the target port"});
@@ -153,21 +153,21 @@ std::vector<HealthWarning> network_label_warnings(const Store& store, const Serv
   const std::string subject = service_subject(service) + ": ";
   for (const LabelProblem& problem :
        find_policy_problems(store, service.spec, labels.policy, container)) {
-    out.push_back({"policy-not-enforced", subject + problem.cause, problem.remedy});
+    out.push_back({Code::kPolicyNotEnforced, subject + problem.cause, problem.remedy});
   }
   if (const Node* older = node_without_policies(store)) {
-    out.push_back({labels.policy.empty() ? "service-label-ignored" : "policy-not-enforced",
+    out.push_back({labels.policy.empty() ? Code::kServiceLabelIgnored : Code::kPolicyNotEnforced,
                    subject + "label " + label + " is not fully enforced, because node " +
                        store.node_name(older->id) + " runs an older shoald",
                    "upgrade or remove that node"});
   }
   for (const Ip& address : labels.floating) {
     if (const auto problem = floating_problem(store, address)) {
-      out.push_back({"service-label-ignored", subject + problem->cause, problem->remedy});
+      out.push_back({Code::kServiceLabelIgnored, subject + problem->cause, problem->remedy});
     } else if (std::ranges::none_of(store.nodes(), [&address](const Node* node) {
                  return may_hold_floating_ip(*node, address);
                })) {
-      out.push_back({"floating-ip-no-node",
+      out.push_back({Code::kFloatingIpNoNode,
                      subject + "no node can take the floating IP " + address.str() +
                          ", because no live, active node is on its subnet",
                      "set shoal.floating to an address on the nodes' LAN, or make a node on that "
@@ -244,7 +244,7 @@ void UnknownPolicyNames::refresh(const Store& store) {
     }
   }
   for (const std::string& cause : causes) {
-    warnings_.push_back({"policy-rule-unmatched", cause,
+    warnings_.push_back({Code::kPolicyRuleUnmatched, cause,
                          "correct or remove the name; write STACK_SERVICE for a service of another "
                          "stack, and container:NAME for a standalone container"});
   }

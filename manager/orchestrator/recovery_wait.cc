@@ -12,7 +12,6 @@
 namespace shoal::manager {
 namespace {
 
-constexpr char kCode[] = "recovery-waiting";
 constexpr size_t kMaxNamedNodes = 3;
 
 // A service that is removed and created again continues the slots of its predecessor.
@@ -101,13 +100,14 @@ std::optional<HealthWarning> recovery_warning(const Store& store, const Service&
   const std::string subject =
       "service \"" + name + "\" starts no task after the recovery, because ";
   if (!places.empty()) {
-    return HealthWarning{kCode, subject + "it may still run on " + places,
+    return HealthWarning{Code::kRecoveryWaiting, subject + "it may still run on " + places,
                          remedy + "once you are sure that the service does not run there, run " +
                              release_command(store, service)};
   }
   if (stopping == nullptr) return std::nullopt;
   const std::string node = store.node_name(stopping->id);
-  return HealthWarning{kCode, subject + "node " + node + " is still stopping a newer task of it",
+  return HealthWarning{Code::kRecoveryWaiting,
+                       subject + "node " + node + " is still stopping a newer task of it",
                        "wait for the task's stop grace period; if the warning stays, repair the "
                        "disk or containerd of " +
                            node + ", or reboot that host"};

@@ -39,7 +39,7 @@ const Task* failure_of_last_run(const std::vector<const Task*>& tasks) {
 
 HealthWarning failed_run_warning(const std::string& name, const Task& task) {
   const int32_t code = task.status.exit_code;
-  return {"job-failed",
+  return {Code::kJobFailed,
           "the last run of job \"" + name + "\" failed" +
               (code > 0 ? " with exit code " + std::to_string(code) : ""),
           "see `shoal service ps --no-trunc " + name + "` and `shoal service logs " + name +
@@ -52,7 +52,7 @@ void warn_of_silent_run(const Store& store, const std::string& name,
     if (task->desired != TaskState::kRunning || task->is_over() || is_pending(*task)) continue;
     const Node* const node = store.node(task->node_id);
     if (node == nullptr || node->status.state != NodeState::kDown) continue;
-    return out.push_back({"job-state-unknown",
+    return out.push_back({Code::kJobStateUnknown,
                           "job \"" + name +
                               "\" counts as running, but its state is unknown, because node " +
                               store.node_name(node->id) + " is down",
@@ -71,7 +71,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
   const std::string& name = service.spec.name;
   if (!store.check_version(kSchedulesVersion)) {
     out.warnings.push_back(
-        {"service-label-ignored",
+        {Code::kServiceLabelIgnored,
          "service \"" + name +
              "\": label shoal.schedule has no effect, because a manager runs an older shoald",
          "upgrade all managers"});
@@ -103,7 +103,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
   warn_of_silent_run(store, name, all, out.warnings);
   if (state.through > now + kMaxScheduleLead) {
     out.warnings.push_back(
-        {"job-delayed",
+        {Code::kJobDelayed,
          "job \"" + name + "\" does not run before " + minute_text(next) +
              ", because the leader's clock went back",
          "check the managers' clocks; if they are right, `shoal service update --force " + name +
@@ -114,7 +114,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
   } else if (next + kMaxRunDelay > now) {
     out.look_again = next + kMaxRunDelay;
   } else if (busy) {
-    out.warnings.push_back({"job-delayed",
+    out.warnings.push_back({Code::kJobDelayed,
                             "job \"" + name + "\" was due at " + minute_text(next) +
                                 ", but its previous run has not ended",
                             "see `shoal service ps --no-trunc " + name +

@@ -34,7 +34,7 @@ void warn_of_left_data(const Service& service, const SlotHomes& homes,
   if (left.size() > kMaxSlotsInWarning) {
     cause += "; and " + std::to_string(left.size() - kMaxSlotsInWarning) + " more";
   }
-  out.push_back({"volume-left-behind", cause, left_data_remedy(homes, left)});
+  out.push_back({Code::kVolumeLeftBehind, cause, left_data_remedy(homes, left)});
 }
 
 const Node* node_ignoring_log_settings(const Store& store, const Service& service,
@@ -116,7 +116,7 @@ std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left)
 
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason) {
-  HealthWarning out{"slot-waiting",
+  HealthWarning out{Code::kSlotWaiting,
                     "slot waits for node " + homes.node_name(home) + " (" + reason + ")",
                     waiting_slot_remedy(store, homes, home)};
   // The text becomes the task's message, and the command grows with each slot that is released.
@@ -129,7 +129,7 @@ HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, c
 
 HealthWarning waiting_drain_warning(const Store& store, const Service& service, const Task& task) {
   const std::string& name = service.spec.name;
-  return {"drain-waiting",
+  return {Code::kDrainWaiting,
           "task " + name + "." + std::to_string(task.slot) + " keeps running on drained node " +
               store.node_name(task.node_id) + ", because its replacement does not start",
           "see `shoal service ps --no-trunc " + name + "`; to stop the task regardless, run " +
@@ -144,14 +144,14 @@ HealthWarning waiting_stop_warning(const Store& store, const Service& service,
   if (!service.is_global() && !homes.waits()) {
     remedy += "; to replace the task elsewhere, without the data on that host, power the host off";
   }
-  return {"stop-waiting",
+  return {Code::kStopWaiting,
           "node " + node + " cannot stop task " + service.spec.name + "." + slot +
               ", and its replacement must not run beside it",
           remedy};
 }
 
 HealthWarning unapplied_log_warning(const Service& service, const std::string& setting) {
-  return {"setting-ignored",
+  return {Code::kSettingIgnored,
           "service \"" + service.spec.name + "\": its " + setting +
               " is not applied, because an option is invalid or an older shoald stored it",
           "run `docker service update --force " + service.spec.name +
@@ -172,13 +172,14 @@ HealthWarning unreserved_warning(const Service& service, const GenericResources&
       "service \"" + name + "\": its generic resources (" + printable(list) + ") are not reserved" +
       (valid ? ", because an older shoald stored them" : ": " + valid.error().message);
   if (!check_requested(counted)) {
-    return {"setting-ignored", cause, "deploy the service with a corrected list, or without one"};
+    return {Code::kSettingIgnored, cause,
+            "deploy the service with a corrected list, or without one"};
   }
   std::string command = "shoal service update ";
   for (const GenericResource& one : counted) {
     command += "--generic-resource-add " + resource_text(one) + " ";
   }
-  return {"setting-ignored", cause,
+  return {Code::kSettingIgnored, cause,
           "add them to node-generic-resources on a node and run `" + command + name +
               "`, or deploy the service without them"};
 }
@@ -189,7 +190,7 @@ std::optional<HealthWarning> recovering_task_warning(const Store& store, const S
     if (task->is_over() || task->status.reason != TaskReason::kRecovering) continue;
     const std::string& name = service.spec.name;
     return HealthWarning{
-        "task-recovering",
+        Code::kTaskRecovering,
         "task " + name + ".1 on node " + store.node_name(task->node_id) +
             " is unhealthy, and keeps running because it may be recovering its data",
         "follow it with `shoal service logs -f " + name + "`"};
@@ -210,10 +211,10 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   std::vector<HealthWarning> out;
   const std::string subject = "service \"" + service.spec.name + "\": ";
   for (const LabelProblem& problem : find_label_problems(service.spec, container.labels)) {
-    out.push_back({"service-label-ignored", subject + problem.cause, problem.remedy});
+    out.push_back({Code::kServiceLabelIgnored, subject + problem.cause, problem.remedy});
   }
   if (const Node* older = homes.stable() ? node_without_stable_slots(store) : nullptr) {
-    out.push_back({"service-label-ignored",
+    out.push_back({Code::kServiceLabelIgnored,
                    subject + "label shoal.stable is not fully enforced, because node " +
                        store.node_name(older->id) + " runs an older shoald",
                    "upgrade or remove that node"});
@@ -224,15 +225,15 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   for (const NetworkUse& use : service.spec.task.networks) {
     const auto missed = find_missed_endpoint_protections(use.driver_options);
     if (missed.empty()) continue;
-    out.push_back({"setting-ignored", subject + missed.front().cause, missed.front().remedy});
+    out.push_back({Code::kSettingIgnored, subject + missed.front().cause, missed.front().remedy});
     break;
   }
   for (const std::string& setting : container.ignored) {
-    out.push_back({"setting-ignored", (subject + "Shoal does not apply ").append(setting),
+    out.push_back({Code::kSettingIgnored, (subject + "Shoal does not apply ").append(setting),
                    "remove the setting from the service"});
   }
   if (const Node* older = node_ignoring_log_settings(store, service, container)) {
-    out.push_back({"setting-ignored",
+    out.push_back({Code::kSettingIgnored,
                    subject + "its log settings are not fully applied, because node " +
                        store.node_name(older->id) + " runs an older shoald",
                    "upgrade that node, and then replace the service's tasks"});

@@ -52,7 +52,8 @@ class SlotHomesTest : public OrchestratorTest {
   }
   std::vector<std::string> codes() const {
     std::vector<std::string> out;
-    for (const HealthWarning& warning : orchestrator_.warnings()) out.push_back(warning.code);
+    for (const HealthWarning& warning : orchestrator_.warnings())
+      out.push_back(warning.code.name());
     return out;
   }
   std::string check(const ServiceSpec& spec, const Service* before = nullptr) const {

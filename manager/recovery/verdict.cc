@@ -19,7 +19,7 @@ bool is_status_report(const Operation& operation) {
 
 HealthWarning split_warning(const std::string& holder, const std::string& successor,
                             const std::string& changes) {
-  return {"cluster-split",
+  return {Code::kClusterSplit,
           "the cluster is split: a new cluster was forced or restored at " + successor +
               ", and the former managers refuse changes because they hold changes that it lacks (" +
               changes + ")",

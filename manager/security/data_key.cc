@@ -111,7 +111,7 @@ Result<std::string> parse_unlock_key(std::string_view text) {
 
 HealthWarning locked_warning() {
   return {
-      "manager-locked",
+      Code::kManagerLocked,
       "this manager is locked: its state is encrypted and needs the cluster's unlock key",
       "Run `shoal unlock` on this node; `shoal unlock-key` on an unlocked manager shows the key"};
 }

@@ -97,7 +97,7 @@ std::optional<Ip> read_setting(const char* key, const std::string& setting, cons
                               " is not of the same family as this node's address " + current.str());
   }
   if (!chosen) {
-    warnings.push_back({"address-setting-invalid", chosen.error().message,
+    warnings.push_back({Code::kAddressSettingInvalid, chosen.error().message,
                         "correct the key in shoald.toml and reload shoald"});
     return std::nullopt;
   }
@@ -244,12 +244,12 @@ void AddressTracker::check(const char* name, const char* key, const Ip& ip,
                                   ? "leave the cluster and join it again with another --listen-addr"
                                   : "set " + std::string(key) + " in shoald.toml and reload shoald";
   if (!is_translated(origin)) {
-    warnings.push_back({"address-missing",
+    warnings.push_back({Code::kAddressMissing,
                         subject + " is no longer on interface " + origin.interface +
                             ", and no other address clearly replaces it",
                         "give " + origin.interface + " one address, or " + replace});
   } else if (!reached_ || reached_->first != ip || now - reached_->second > kReachedLately) {
-    warnings.push_back({"address-not-local",
+    warnings.push_back({Code::kAddressNotLocal,
                         subject + " is not an address of this host, and no other node is known " +
                             "to reach this host there",
                         "if NAT translates the address, check the NAT and its firewall; if the "

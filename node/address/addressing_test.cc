@@ -26,7 +26,7 @@ class Addresses : public testing::Test {
     for (const Instant end = now_ + duration; now_ <= end; now_ = now_ + seconds(1)) {
       codes_.clear();
       for (const HealthWarning& warning : tracker_.follow(node_, settings_, network_, now_)) {
-        codes_ += warning.code;
+        codes_ += warning.code.name();
       }
     }
     return node_.advertise.ip.str();

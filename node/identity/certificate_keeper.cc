@@ -33,7 +33,7 @@ std::optional<HealthWarning> diagnose_roots(const diagnose::ManagerProbe& probe,
       manager::verify_issuer(probe.certificate, identity.root_certificate)) {
     return std::nullopt;
   }
-  return HealthWarning{"root-ca-unknown",
+  return HealthWarning{Code::kRootCaUnknown,
                        "the manager at " + probe.address.str() +
                            " uses another root CA than this node: one of them missed a CA "
                            "rotation, or was restored from a backup older than the rotation",
@@ -218,7 +218,7 @@ void CertificateKeeper::probe_managers(const View& view) {
 std::optional<HealthWarning> CertificateKeeper::renewal_warning() const {
   const Error& error = renewal_.error;
   if (renewal_.failures < (is_transient(error) ? kFailuresBeforeWarning : 1)) return std::nullopt;
-  HealthWarning out{"certificate-renewal-failed",
+  HealthWarning out{Code::kCertificateRenewalFailed,
                     "cannot renew this node's certificate (" + error.message + ")",
                     "check the clocks, the connection to the managers and the free disk space; "
                     "shoald retries by itself"};

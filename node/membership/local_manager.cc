@@ -181,7 +181,7 @@ void LocalManager::follow_move(const Identity& identity) {
     if (const Status opened = reopen(identity, *move_key_); !opened) {
       move_retry_at_ = clock_.now() + move_backoff_.next();
       return steps_.daemon.set_move_warning(HealthWarning{
-          "manager-move-failed",
+          Code::kManagerMoveFailed,
           "cannot restart the manager at its new address (" + opened.error().message + ")",
           "correct this, and shoald retries by itself"});
     }
@@ -203,7 +203,7 @@ void LocalManager::check_raft_address(const Identity& identity) {
     return steps_.daemon.set_move_warning(std::nullopt);
   }
   steps_.daemon.set_move_warning(HealthWarning{
-      "manager-address-stale",
+      Code::kManagerAddressStale,
       "this manager moved to " + identity.advertise.str() + ", but its raft address is still " +
           configured->str(),
       "check that the other managers can reach the new address, and upgrade any that run 0.1.0; "

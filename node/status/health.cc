@@ -11,8 +11,8 @@ namespace {
 
 using worker::kAutomaticRetry;
 
-void add_each(std::vector<HealthWarning>& out, const char* code,
-              const std::vector<std::string>& causes, const char* remedy) {
+void add_each(std::vector<HealthWarning>& out, Code code, const std::vector<std::string>& causes,
+              const char* remedy) {
   for (const std::string& cause : causes) out.push_back({code, cause, remedy});
 }
 
@@ -20,14 +20,14 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
                           bool joining) {
   out.insert(out.end(), status.warnings.begin(), status.warnings.end());
   if (!status.error.empty() && !status.halted) {
-    out.push_back({"manager-disk",
+    out.push_back({Code::kManagerDisk,
                    "the manager on this node cannot write to its disk (" + status.error + ")",
                    "free disk space or repair the disk; until then this manager is unavailable"});
   }
   if (status.no_quorum) {
     out.push_back(*status.no_quorum);
   } else if (status.leader_raft_id == 0 && !joining && !status.electing) {
-    out.push_back({"no-leader", "the cluster has no leader, so it cannot be changed",
+    out.push_back({Code::kNoLeader, "the cluster has no leader, so it cannot be changed",
                    "if this lasts, bring more than half of the managers online"});
   }
 }
@@ -48,14 +48,15 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
       c.member.locked() || (c.manager && !c.manager->manager().unlock_key().empty());
   if (autolock && self && !self->is_protected()) {
     out.push_back(
-        {"autolock-incomplete",
+        {Code::kAutolockIncomplete,
          "this manager's TLS key is not encrypted yet, so its files give a manager's rights",
          c.member.locked() ? "run `shoal unlock` on this node" : kAutomaticRetry});
   }
   const std::optional<manager::ManagerStatus> status =
       c.manager ? std::optional(c.manager->manager().status()) : std::nullopt;
   if (status && status->raft_id == 0 && self && roles.incomplete() && !knows_other_managers(c)) {
-    return out.push_back({"manager-state-lost", "this node is the only manager, and has no state",
+    return out.push_back({Code::kManagerStateLost,
+                          "this node is the only manager, and has no state",
                           "run `shoal init --force-new-cluster` to recover the state from the "
                           "damaged files, or restore a backup on this node"});
   }
@@ -67,7 +68,8 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
   if (!roles.error().empty() && !c.member.locked()) {
     // The managers that this node remembers may be lost, or may have been demoted since.
     const bool lacks_state = status && status->raft_id == 0 && self && self->is_manager();
-    out.push_back({"role-change-failed", "this node cannot change its role (" + roles.error() + ")",
+    out.push_back({Code::kRoleChangeFailed,
+                   "this node cannot change its role (" + roles.error() + ")",
                    std::string(kAutomaticRetry) +
                        (lacks_state ? ". If no other manager has the cluster's state any more, run "
                                       "`shoal restore FILE` on this node"
@@ -78,14 +80,14 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
   const worker::IdentityGuard& guard = c.worker->session().identity_guard();
   if (const auto warning = guard.warning()) out.push_back(*warning);
   if (session.refused()) {
-    out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
+    out.push_back({Code::kNodeRejected, "the managers reject this node (" + error.message + ")",
                    session.removed() ? "it stops its tasks and keeps their volumes; use "
                                        "`shoal leave --force`, then join again"
                                      : "it was probably removed, but its tasks keep running; "
                                        "use `shoal leave --force`, then join again"});
   } else if (!error.message.empty() && !session.is_reconnecting(c.clock.now()) &&
              !guard.refused() && (!status || !status->cut_off)) {
-    out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
+    out.push_back({Code::kNoManager, "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working. If the "
                    "managers have other addresses now, run `shoal join` here with one of them"});
@@ -99,17 +101,17 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
 
 std::vector<HealthWarning> health_warnings(const Context& c) {
   std::vector<HealthWarning> out = health::current();
-  add_each(out, "kernel-feature-missing", c.missing.sentences,
+  add_each(out, Code::kKernelFeatureMissing, c.missing.sentences,
            "restart shoald after the host has been given this feature");
   for (const std::string& warning : c.config.health_warnings) {
-    out.push_back({"setting-ignored", "daemon.json: " + warning,
+    out.push_back({Code::kSettingIgnored, "daemon.json: " + warning,
                    "remove the key if this host does not depend on it"});
   }
   for (HealthWarning& warning : worker::log_collector_warnings(c.paths.run_dir)) {
     out.push_back(std::move(warning));
   }
   if (c.host) {
-    add_each(out, "local-network", c.host->networks().problems(), kAutomaticRetry);
+    add_each(out, Code::kLocalNetwork, c.host->networks().problems(), kAutomaticRetry);
     auto own = c.host->networks().book().networks();
     std::erase_if(own, [](const manager::Network* each) { return each->spec.swarm_scope; });
     add_protection_warnings(out, own);

@@ -52,9 +52,14 @@ class Planted(unittest.TestCase):
 
     def test_a_renamed_health_code(self):
         self.plant("docs/troubleshooting.md", "| `disk-full` | The disk is full. |\n")
-        self.plant("gossip/wire.h", '#pragma once\n\nHealthWarning full{"no-space", "", ""};\n')
-        self.expect("gossip/wire.h", "no-space is not in")
-        self.expect("docs/troubleshooting.md", "nothing raises the health code disk-full")
+        self.plant("base/types/codes.h", '#pragma once\n\nX(kNoSpace, "no-space", kDisk)\n')
+        self.expect("base/types/codes.h", "no-space is not in")
+        self.expect("base/types/codes.h", "nothing raises the health code no-space")
+        self.expect("docs/troubleshooting.md", "disk-full is not in")
+        self.plant("gossip/wire.h", '#pragma once\n\nbool full = warning.code() == "no-space";\n')
+        self.expect("gossip/wire.h", "as a bare string")
+        self.plant("gossip/wire.h", '#pragma once\n\nbool disk = code.starts_with("disk-");\n')
+        self.expect("gossip/wire.h", "searches the text of a code")
 
     def test_a_branch_on_an_errors_message(self):
         for code in ('return error.message.starts_with("no such");',

@@ -1,38 +1,48 @@
-"""Checks that docs/troubleshooting.md lists exactly the codes of warnings and findings.
+"""Checks the table of codes against docs/troubleshooting.md and against the sources.
 
 Programs match on the codes, so a rename must not go unnoticed.
 """
 import re
+from collections.abc import Iterator
 
-from tree import Violation
+from tree import Tree, Violation
 
 PAGE = "docs/troubleshooting.md"
-CODE = r"([a-z][a-z0-9]*(?:-[a-z0-9]+)+)"
-# A code is the first member of a warning, an argument of a helper that makes one, or a constant.
-# The first item of a JSON array is none of these.
-RAISED = re.compile(rf'(?:(?<!Value::array\()\{{\s*|add_each\(out, |Code\[\] = )"{CODE}"')
-# A finding's code is the first argument of its builder, which may be chosen first and named `make`.
-FOUND = re.compile(rf'(?:_finding|\bmake)\(\s*"{CODE}"')
-LISTED = re.compile(f"`{CODE}`")
+TABLE = "base/types/codes.h"
+ROW = re.compile(r'X\((k\w+), "([a-z0-9-]+)"')
+LISTED = re.compile(r"`([a-z][a-z0-9]*(?:-[a-z0-9]+)+)`")
+SEARCHED = re.compile(r"\bcode(\(\)|\.name\(\))?\.(starts_with|ends_with|r?find|substr)\(")
+# These files use a code's name for something else: a condition of `wait`, and a subscriber.
+NAMESAKES = {("api/docker/streams/wait.cc", "not-running"),
+             ("worker/assembly/routing_mesh.cc", "routing-mesh")}
 WHY = "programs match on health codes, so each is listed and none changes"
+TYPED = f"a code is a row of {TABLE}, which also has its category and severity"
 
 
-def check(tree):
-    if PAGE not in tree.files:
+def check(tree: Tree) -> Iterator[Violation]:
+    if PAGE not in tree.files or TABLE not in tree.files:
         return
     listed = {code: number for number, line in enumerate(tree.lines(PAGE), 1)
               if line.startswith("|") for code in LISTED.findall(line.split("|")[1])}
-    raised = set()
+    rows = {row[2]: (row[1], number) for number, line in enumerate(tree.lines(TABLE), 1)
+            if (row := ROW.search(line))}
+    used: set[str] = set()
     for path in tree.cpp():
-        text = tree.text(path)
-        if path.startswith("tests/") or path.endswith("_test.cc"):
+        if path == TABLE or path.startswith("tests/") or path.endswith(("_test.cc", "fixture.h")):
             continue
-        warns = re.search(r"Health(?!check)|health[_.:]|warning_\.|Code\[\]", text)
-        for found in [*(RAISED.finditer(text) if warns else ()),
-                      *(FOUND.finditer(text) if "_finding" in text else ())]:
-            raised.add(found[1])
-            if found[1] not in listed:
+        text = tree.text(path)
+        used.update(re.findall(r"\bCode::(k\w+)", text))
+        for found in re.finditer(r'"([a-z0-9-]+)"', text):
+            if found[1] in rows and (path, found[1]) not in NAMESAKES:
                 yield Violation(path, text.count("\n", 0, found.end()) + 1,
-                                f"the health code {found[1]} is not in {PAGE}", WHY)
-    for code in sorted(listed.keys() - raised):
-        yield Violation(PAGE, listed[code], f"nothing raises the health code {code}", WHY)
+                                f"has the code {found[1]} as a bare string", TYPED)
+        for found in SEARCHED.finditer(text):
+            yield Violation(path, text.count("\n", 0, found.end()) + 1,
+                            "searches the text of a code", TYPED)
+    for code, (name, number) in rows.items():
+        if code not in listed:
+            yield Violation(TABLE, number, f"the health code {code} is not in {PAGE}", WHY)
+        if name not in used:
+            yield Violation(TABLE, number, f"nothing raises the health code {code}", WHY)
+    for code in sorted(listed.keys() - rows.keys()):
+        yield Violation(PAGE, listed[code], f"the health code {code} is not in {TABLE}", WHY)

@@ -59,7 +59,8 @@ FORBIDDEN = [
      "an observer reads one host, and knows nothing of who asks"),
     (r"diagnose/verdict/", rf"(?!{VERDICT_INPUTS})",
      "a verdict does no I/O: take what you need as an observation"),
-    (GATHERERS, r"(?!(base|proto|model|api/(backend|view)|diagnose(?!/(observe|bugreport)/))/)",
+    (GATHERERS, r"(?!(base|proto|model|api/(backend|view)|diagnose(?!/(observe|bugreport)/))/"
+     r"|worker/types/path_status\.h)",
      "a diagnosis combines the answers of nodes, so it reaches this node only by calls too"),
     (r"diagnose/bugreport/", r"(?!(base|proto|model|api/view|diagnose/bugreport)/)",
      "the command line links the bug report, so it may not depend on the daemon"),

@@ -473,7 +473,7 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
                      ", so containers lose external connectivity or published ports");
   }
   if (input) losses.emplace_back("control, gossip or VXLAN packets from other nodes");
-  return HealthWarning{"firewall-drops-traffic",
+  return HealthWarning{Code::kFirewallDropsTraffic,
                        "the host firewall (" + separated(tables, ", ") + ") drops " +
                            separated(losses, ", and it drops "),
                        remedy.text()};
@@ -483,7 +483,7 @@ HealthWarning advise_on_bypass(std::span<const ForeignDrop> chains, const Firewa
                                bool legacy_is_default) {
   Remedy remedy(needs, legacy_is_default);
   for (const ForeignDrop& chain : chains) remedy.replace_bypass(chain);
-  return {kFirewallBypassCode,
+  return {Code::kFirewallBypassesDocker,
           "an iptables rule accepts all packets from the interfaces shoal+, so containers can "
           "bypass DOCKER-USER and reach Docker's isolated networks; Shoal 0.2.0 advised such rules",
           remedy.general_text()};

@@ -124,7 +124,6 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
 // packets.
 HealthWarning advise_on_bypass(std::span<const ForeignDrop> chains, const FirewallNeeds& needs,
                                bool legacy_is_default);
-inline constexpr char kFirewallBypassCode[] = "firewall-bypasses-docker";
 
 // A packet on its way through the firewalls of one network namespace.
 struct FirewallQuery {

@@ -219,7 +219,7 @@ Result<std::string> read_firewalls(const FirewallNeeds& needs) {
     warning = advise_on_bypass(bypasses, needs, legacy_is_default());
   }
   if (!warning) return std::string();
-  return warning->code + "\n" + warning->cause + "\n" + warning->remedy;
+  return warning->code.name() + "\n" + warning->cause + "\n" + warning->remedy;
 }
 
 // Returns the packet as the chain sees it, or nothing if the packet does not reach the chain.
@@ -384,7 +384,7 @@ Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds
   const size_t first = text.find('\n');
   const size_t last = text.rfind('\n');
   if (first == last) return out;
-  out = {text.substr(0, first), text.substr(first + 1, last - first - 1), text.substr(last + 1)};
+  out = {WarningCode::received(text.substr(0, first)), text.substr(first + 1, last - first - 1), text.substr(last + 1)};
   return out;
 }
 

@@ -328,16 +328,16 @@ std::vector<FloatingIpReport> Assembly::floating_ips() const {
 std::vector<HealthWarning> Assembly::network_warnings() const {
   std::vector<HealthWarning> out;
   for (const std::string& cause : worker_->warnings()) {
-    out.push_back({"overlay-network", cause, kAutomaticRetry});
+    out.push_back({Code::kOverlayNetwork, cause, kAutomaticRetry});
   }
   for (HealthWarning& warning : worker_->site_warnings()) out.push_back(std::move(warning));
   for (const std::string& cause : mesh_.problems()) {
-    out.push_back({"routing-mesh", cause, kAutomaticRetry});
+    out.push_back({Code::kRoutingMesh, cause, kAutomaticRetry});
   }
   // With a session, a release is pending only for the moment that its call takes.
   if (worker_->driver().pending_releases() > 0 && !status_.error().message.empty()) {
     out.push_back(
-        {"release-pending",
+        {Code::kReleasePending,
          "the addresses of detached endpoints will be released when a manager is reachable",
          "check the connection to the managers if this lasts"});
   }

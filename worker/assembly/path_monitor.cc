@@ -117,7 +117,7 @@ void PathMonitor::announce(PathChecker::Effects::Change& change) const {
       {"code", std::string(to_string(faulty ? path.state : change.before))}};
   if (faulty) {
     HealthWarning warning = path_warning(name, path);
-    attributes["code"] = std::move(warning.code);
+    attributes["code"] = warning.code.name();
     attributes["cause"] = std::move(warning.cause);
   }
   events::emit("node", faulty ? "path_broken" : "path_recovered", self_.str(),

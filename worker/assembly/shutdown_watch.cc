@@ -24,7 +24,7 @@ void ShutdownWatch::check() {
   tasks_.set_host_stopping(under_way);
   if (under_way) {
     health_.raise(
-        {manager::kShuttingDownCode,
+        {Code::kHostShuttingDown,
          "this host is shutting down, so its containers are stopped and none can start",
          "if the host is not meant to shut down, run `shoald --resume-containers` on it"});
   } else {

@@ -54,7 +54,7 @@ class WorkerSites : public testing::Test {
   std::string warnings() {
     std::string out;
     for (const HealthWarning& each : host_.worker->site_warnings()) {
-      out += each.code + ": " + each.text() + "\n";
+      out += each.code.name() + ": " + each.text() + "\n";
     }
     return out;
   }

@@ -31,7 +31,7 @@ constexpr Backoff kFirewallRetry{kFirewallTick, kFullCheckTicks* kFirewallTick};
 constexpr int kReportedFailures = 2;
 
 HealthWarning check_failed(const Error& error) {
-  return {"firewall-check-failed",
+  return {Code::kFirewallCheckFailed,
           "cannot check whether the host firewall drops Shoal's traffic (" + error.message + ")",
           "if containers lack connectivity, follow the section on firewalls in the installation "
           "guide"};

@@ -161,7 +161,7 @@ Guard::Change Guard::report(const Result<Change>& outcome) {
   table_ = Found::kUnknown;
   ++failures_;
   warning_.raise(
-      {"spoof-check-unavailable",
+      {Code::kSpoofCheckUnavailable,
        "endpoints can use each other's addresses, and their multicast rate is unlimited (" +
            outcome.error().message + ")",
        "use a kernel with CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_LIMIT"});

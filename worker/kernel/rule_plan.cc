@@ -61,7 +61,7 @@ void add_source_rules(const PolicyRules& present, const std::set<Ip>& addresses,
     if (!uplinks.contains(rules)) {
       if (uplinks.size() == kMaxUplinks) {
         plan.warnings.push_back(
-            {"too-many-source-routes",
+            {Code::kTooManySourceRoutes,
              "this host has more than " + std::to_string(kMaxUplinks) +
                  " different source routing rules, so replies from published ports at " +
                  address.str() + " ignore them",
@@ -148,7 +148,7 @@ std::vector<HealthWarning> find_capturing_rules(const PolicyRules& present) {
         rule.from || rule.to || !rule.iif.empty() || rule.mask != 0 || rule.has_other_selectors;
     if ((selective && !rule.inverted) || rule.suppress_prefix_length) continue;
     out.push_back(
-        {"routing-rule-first",
+        {Code::kRoutingRuleFirst,
          std::string(rule.family == Family::kV4 ? "IPv4" : "IPv6") + " routing rule " +
              std::to_string(rule.priority) + " sends traffic to table " +
              std::to_string(rule.target) +

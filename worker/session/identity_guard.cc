@@ -66,13 +66,13 @@ manager::HostClaim IdentityGuard::claim(Instant now) const {
 std::optional<HealthWarning> IdentityGuard::warning() const {
   if (refused_) {
     return HealthWarning{
-        "clone-refused", "the managers refuse this host as a clone, because " + reason_,
+        Code::kCloneRefused, "the managers refuse this host as a clone, because " + reason_,
         "run `shoal leave --force` here, which does not affect the other host, and join again; if "
         "this host is to replace the other one, stop that one and restart shoald here"};
   }
   if (!unconfirmed_) return std::nullopt;
   return HealthWarning{
-      "identity-unconfirmed",
+      Code::kIdentityUnconfirmed,
       "this node's state was copied from another host, so its overlays stay offline until the "
       "leader confirms that the other host is gone",
       "wait for a connection to the managers; if this host is a clone, run `shoal leave --force` "

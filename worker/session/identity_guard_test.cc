@@ -10,7 +10,7 @@ constexpr Instant kBoot{1'000'000'000};
 
 IdentityGuard guard_for(OriginKind kind) { return {{kind, "host", {}}, false, kBoot}; }
 std::string code_of(const IdentityGuard& guard) {
-  return guard.warning().value_or(HealthWarning()).code;
+  return guard.warning().value_or(HealthWarning()).code.name();
 }
 
 TEST(IdentityGuard, ARestartWaitsForNobody) {

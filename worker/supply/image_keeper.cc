@@ -72,7 +72,7 @@ void ImageKeeper::copy_if_due() {
   if (!copying_.take_turn()) return;
   const Status copied = copy_images(*needed_);
   if (copied || containers_.is_stopping()) return health_.clear();
-  health_.raise({"image-copy-failed", copied.error().message,
+  health_.raise({Code::kImageCopyFailed, copied.error().message,
                  "shoald keeps retrying; until then the image is lost if the other managers are"});
 }
 

@@ -80,11 +80,11 @@ void HostWatch::publish() {
   Hang hang{.stored = hang_.stored, .runtime = runtime_.is_hung()};
   if (runtime_.is_hung()) {
     hang.cause = "containerd does not answer on " + probes_->socket();
-    warnings.push_back({manager::kRuntimeHungCode, hang.cause + ", so tasks cannot start here",
+    warnings.push_back({Code::kContainerdHung, hang.cause + ", so tasks cannot start here",
                         "read `journalctl -u containerd`, then run `systemctl restart containerd`; "
                         "containers keep running"});
   } else if (runtime_.is_missing()) {
-    warnings.push_back({manager::kNoRuntimeCode,
+    warnings.push_back({Code::kContainerdUnreachable,
                         "containerd does not listen on " + probes_->socket() +
                             ", so tasks cannot start here, and their state is unknown",
                         "start containerd, or drain the node if it is not meant to run tasks"});
@@ -92,7 +92,7 @@ void HostWatch::publish() {
   // The disk is the likelier cause if both hang.
   if (disk_.is_hung()) {
     hang.cause = "the disk of " + probes_->directory() + " does not complete writes";
-    warnings.push_back({manager::kDiskStalledCode, hang.cause + ", so tasks may not start here",
+    warnings.push_back({Code::kDiskStalled, hang.cause + ", so tasks may not start here",
                         "look for I/O errors with `dmesg`, and repair the disk or reduce its load; "
                         "drain the node to move its running tasks without their local data"});
   }

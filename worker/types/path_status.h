@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/types/codes.h"
 #include "base/types/id.h"
 #include "base/types/ip.h"
 #include "base/types/time.h"
@@ -32,10 +33,12 @@ constexpr std::string_view to_string(PathTransport transport) {
   return kNames[static_cast<size_t>(transport)];
 }
 // The name of a faulty state is the code of its health warning.
-constexpr std::string_view to_string(PathState state) {
-  constexpr std::string_view kNames[] = {"unknown",        "healthy",       "path-broken",
-                                         "mtu-black-hole", "tcp-corrupted", "packet-loss"};
-  return kNames[static_cast<size_t>(state)];
+inline std::string_view to_string(PathState state) {
+  constexpr Code kFaults[] = {Code::kPathBroken, Code::kMtuBlackHole, Code::kTcpCorrupted,
+                              Code::kPacketLoss};
+  if (state <= PathState::kHealthy) return state == PathState::kHealthy ? "healthy" : "unknown";
+  return info_of(kFaults[static_cast<size_t>(state) - static_cast<size_t>(PathState::kBroken)])
+      .name;
 }
 constexpr bool is_faulty(PathState state) { return state > PathState::kHealthy; }
 

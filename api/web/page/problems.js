@@ -69,7 +69,7 @@ function shortfallOf(service) {
  */
 function explains({Code, Nodes, Summary}, {code, items}) {
   return items.every((item) => {
-    if (item.kind === 'network') return Code.startsWith('subnet-') && mentions(Summary, item.name);
+    if (item.kind === 'network') return Code === 'subnet-full' && mentions(Summary, item.name);
     if (item.kind === 'node') {
       return Code === (code || 'node-down') &&
         (Nodes.includes(item.data.name) || CLUSTER_WIDE.has(code));

@@ -175,7 +175,7 @@ Result<std::optional<diagnose::Finding>> check_forward_rules(const NodeView& vie
   const std::optional<HealthWarning> warning = SHOAL_TRY(vxlan::check_foreign_firewalls(needs));
   std::optional<diagnose::Finding> out;
   // CheckHost reports a bypass through the health warning.
-  if (!warning || warning->code == vxlan::kFirewallBypassCode) return out;
+  if (!warning || warning->code == Code::kFirewallBypassesDocker) return out;
   out = judge_dropped_forwarding(view.host, planned, *warning);
   return out;
 }

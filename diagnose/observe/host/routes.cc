@@ -100,12 +100,13 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
   }
   view.uses_esp = !out.esp_networks.empty();
   view.holds_vxlan = !part.worker().sandboxes().table().all(worker::Scope::kOverlay).empty() &&
-                     std::ranges::count(out.warnings, "overlay-network", &HealthWarning::code) == 0;
+                     std::ranges::count(out.warnings, WarningCode(Code::kOverlayNetwork),
+                                        &HealthWarning::code) == 0;
   if (!out.has_session) return copy_known_managers(part, identity, out);
   // The leader's warnings are current only while the session lasts.
   if (const auto& cluster = part.worker().cluster()) {
     for (const HealthWarning& warning : cluster->warnings) {
-      if (warning.code != "other-nodes") out.warnings.push_back(warning);
+      if (warning.code != Code::kOtherNodes) out.warnings.push_back(warning);
     }
   }
 }
@@ -285,11 +286,12 @@ class Examination {
       }
     }
     for (const HealthWarning& warning : warnings) {
-      const auto check = std::ranges::find(checks_, check_of_warning(warning.code), &Check::name);
+      const auto check = std::ranges::find(
+          checks_, std::string(checklist_line(warning.code.info().category)), &Check::name);
       Outcome& outcome = check == checks_.end()
                              ? outcomes.back()
                              : outcomes[static_cast<size_t>(check - checks_.begin())];
-      outcome.detail = "health warning " + warning.code;
+      outcome.detail = "health warning " + warning.code.name();
       outcome.findings.push_back(finding_of_warning(view_.host, warning));
     }
   }

@@ -129,7 +129,8 @@ void add_node_metrics(const NodeFacts& facts, Families& out) {
   out.gauge("shoal_node_info", "The hostname, role and cluster of this node, in labels.")
       .add({{"node", facts.hostname}, {"role", facts.role}, {"cluster_id", facts.cluster_id}}, 1);
   Family warnings = out.gauge("shoal_health_warnings", "Current health warnings by code.");
-  for (const HealthWarning& warning : facts.warnings) warnings.add({{"code", warning.code}}, 1);
+  for (const HealthWarning& warning : facts.warnings)
+    warnings.add({{"code", warning.code.name()}}, 1);
   add_certificate(facts.certificate, out);
   add_dns(facts.dns, out);
   add_dropped_frames(facts.dropped_frames, out);

@@ -105,9 +105,9 @@ Finding differing_images_finding(const services::Service& service,
     return task.listed->task().revision() == service.revision();
   });
   Finding finding =
-      warning_finding("task-images-differ",
-                      as_sentences({std::move(summary), differing_images_remedy(service, tasks),
-                                    std::move(evidence), Words(nodes.begin(), nodes.end())}));
+      make_finding(Code::kTaskImagesDiffer,
+                   as_sentences({std::move(summary), differing_images_remedy(service, tasks),
+                                 std::move(evidence), Words(nodes.begin(), nodes.end())}));
   const std::string& name = service.spec().name();
   if (updated) return about_service(std::move(finding), name, "give `image` a new tag or a digest");
   if (!paused) return about_service(std::move(finding), name);

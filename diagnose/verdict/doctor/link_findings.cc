@@ -20,8 +20,8 @@ diagnose::Finding dead_link_finding(const Survey& survey, const FaultGroup& grou
     evidence.push_back(measurement_of(survey, {flow.from, flow.to, flow.port(), &flow}));
     if (evidence.size() == kMaxLinkEvidence) break;
   }
-  return diagnose::error_finding(
-      "path-broken",
+  return diagnose::make_finding(
+      Code::kPathBroken,
       as_sentences({"No probe passes " + direction_of(survey, group) + " on any tested port",
                     "The cause may be a wrong route or neighbor entry, a broken link, or a "
                     "firewall that blocks all of these ports. Start with `ip route get " +
@@ -54,17 +54,17 @@ diagnose::Finding loss_finding(const Survey& survey, const Links& links, const F
              : ". The round trip takes " + round_trip_text(link.round_trip_us)));
   }
   return diagnose::warning_finding(
-      "packet-loss", as_sentences({"About " + percent_text(lost, sent) +
-                                       " of the probes are lost " + direction_of(survey, group),
-                                   "The" + std::string(worker::kLossRemedy.substr(3)), evidence,
-                                   nodes_of(survey, group)}));
+      Code::kPacketLoss, as_sentences({"About " + percent_text(lost, sent) +
+                                           " of the probes are lost " + direction_of(survey, group),
+                                       "The" + std::string(worker::kLossRemedy.substr(3)), evidence,
+                                       nodes_of(survey, group)}));
 }
 
 diagnose::Finding filter_finding(const Survey& survey, const FaultGroup& group) {
   const PairFault& first = group.faults.front();
   const SurveyNode& receiver = survey.nodes[first.to];
-  return diagnose::error_finding(
-      "source-filter-drops",
+  return diagnose::make_finding(
+      Code::kSourceFilterDrops,
       as_sentences(
           {"Shoal's own source filter drops " + first.what + " " + direction_of(survey, group) +
                ", because the packets arrive on an interface that workloads use",
@@ -118,14 +118,14 @@ diagnose::Finding conflict_finding(const Survey& survey, size_t index, Conflict 
     text.remedy = "Run `shoal doctor` on the console of " + node.name +
                   ". It tells an address conflict from a host with two interfaces on this "
                   "network, whose daemon is stopped or whose firewall blocks the port";
-    return diagnose::error_finding(runs ? "connection-failed" : "node-down",
+    return diagnose::error_finding(runs ? Code::kConnectionFailed : Code::kNodeDown,
                                    as_sentences(std::move(text)));
   }
   text.summary = "Another machine has the same address as " + node.name + ", " + address;
   text.remedy =
       "Find the other machine by its MAC address, for example in the switch's or the DHCP "
       "server's table, and give it another address";
-  return diagnose::error_finding("address-conflict", as_sentences(std::move(text)));
+  return diagnose::make_finding(Code::kAddressConflict, as_sentences(std::move(text)));
 }
 
 LinkReport judge_link(const Survey& survey) {

@@ -71,7 +71,7 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
                   ". To replace its tasks now, without their local data, run `shoal node drain " +
                   node.reference + "` on a manager";
     text.evidence.emplace_back("Its data plane process still sends beacons");
-    return diagnose::error_finding("daemon-down", as_sentences(std::move(text)));
+    return diagnose::error_finding(Code::kDaemonDown, as_sentences(std::move(text)));
   }
   if (left) text.evidence = {"It announced by gossip that it leaves"};
   if (node.access == SurveyNode::Access::kSilent) {
@@ -79,15 +79,15 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
   }
   // An operator who drains a node expects it to go down.
   const bool expected = left || node.stored.spec().availability() == common::AVAILABILITY_DRAIN;
-  return expected ? diagnose::warning_finding("node-down", as_sentences(std::move(text)))
-                  : diagnose::error_finding("node-down", as_sentences(std::move(text)));
+  return expected ? diagnose::warning_finding(Code::kNodeDown, as_sentences(std::move(text)))
+                  : diagnose::error_finding(Code::kNodeDown, as_sentences(std::move(text)));
 }
 
 // The node runs, and the probes found no reason why the leader cannot reach it.
 diagnose::Finding no_session_finding(const Survey& survey, size_t index) {
   const SurveyNode& node = survey.nodes[index];
   return diagnose::error_finding(
-      "no-session",
+      Code::kNoSession,
       as_sentences({"Node " + node.name + " runs, but has no working session with the leader",
                     "Run `shoal doctor` on " + node.name +
                         ", which tests its connections to the managers. A stateful firewall that "
@@ -99,8 +99,8 @@ diagnose::Finding no_session_finding(const Survey& survey, size_t index) {
 
 diagnose::Finding refusing_finding(const Survey& survey, const Flow& flow) {
   const std::string& name = survey.nodes[flow.to].name;
-  return diagnose::error_finding(
-      "nothing-listening",
+  return diagnose::make_finding(
+      Code::kNothingListening,
       as_sentences(
           {"Manager " + name + " refuses connections to " + flow.port(),
            "Run `shoal doctor` on " + name +
@@ -140,10 +140,10 @@ diagnose::Finding skew_finding(const SurveyNode& node, const SurveyNode& model, 
                                       " may be the wrong one"},
       .nodes = {node.name}};
   if (certain_us < kSkewErrorUs) {
-    return diagnose::warning_finding("clock-skew", as_sentences(std::move(text)));
+    return diagnose::warning_finding(Code::kClockSkew, as_sentences(std::move(text)));
   }
   text.evidence.emplace_back("Certificates tolerate a difference of only one hour");
-  return diagnose::error_finding("clock-skew", as_sentences(std::move(text)));
+  return diagnose::error_finding(Code::kClockSkew, as_sentences(std::move(text)));
 }
 
 struct MissingVoters {
@@ -231,8 +231,8 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
   const std::string absent = listed(missing.names);
   Findings findings;
   if (is_quorum_lost(survey, verdicts, raft) && missing.names.empty()) {
-    findings.push_back(diagnose::error_finding(
-        "quorum-lost",
+    findings.push_back(diagnose::make_finding(
+        Code::kQuorumLost,
         as_sentences({"The managers have lost their quorum, although all of them answer",
                       "Run `shoal status` on each manager, and follow its advice",
                       {raft.lost()},
@@ -240,8 +240,8 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
   } else if (is_quorum_lost(survey, verdicts, raft)) {
     missing.evidence.insert(missing.evidence.begin(), "As seen from " + self + ": " + detail);
     missing.evidence.emplace_back("Running containers and their networks keep working");
-    findings.push_back(diagnose::error_finding(
-        "quorum-lost",
+    findings.push_back(diagnose::make_finding(
+        Code::kQuorumLost,
         as_sentences({"The managers have lost their quorum, because " + self + " cannot reach " +
                           absent + ", so the cluster cannot be changed",
                       missing.some_run
@@ -253,7 +253,7 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
                       missing.evidence, missing.names})));
   } else if (!missing.names.empty() && present <= raft.quorum()) {
     findings.push_back(diagnose::warning_finding(
-        "quorum-at-risk",
+        Code::kQuorumAtRisk,
         as_sentences(
             {"Without " + absent + ", the cluster cannot lose another manager",
              missing.some_run
@@ -266,7 +266,7 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
              missing.names})));
   } else if (raft.voters() % 2 == 0) {
     findings.push_back(diagnose::note_finding(
-        "quorum-at-risk",
+        Code::kQuorumAtRisk,
         as_sentences({counted(raft.voters(), "manager") + " tolerate no more failures than " +
                           std::to_string(raft.voters() - 1) + " would",
                       "Use an odd number of managers: `shoal node promote NODE` adds one",
@@ -323,9 +323,9 @@ void check_versions(const Survey& survey, Report& report) {
   }
   report.check("versions", listed(versions));
   if (versions.size() == 1) return;
-  report.add(diagnose::note_finding(
-      "version-skew", as_sentences({"The nodes run different versions of Shoal",
-                                    "Finish the upgrade, one node at a time", evidence})));
+  report.add(diagnose::make_finding(
+      Code::kVersionSkew, as_sentences({"The nodes run different versions of Shoal",
+                                        "Finish the upgrade, one node at a time", evidence})));
 }
 
 }  // namespace shoal::diagnose::doctor

@@ -94,8 +94,8 @@ Findings judge_subnets(const control::InspectNetworkResponse& network) {
                                 : "used " + use.text() + " " + kind + " addresses"),
                       full_subnet_remedy(network.network()),
                       {use.text() + " addresses in " + listed(use.subnets) + " are in use"}});
-    findings.push_back(full ? diagnose::error_finding("subnet-full", std::move(text))
-                            : diagnose::warning_finding("subnet-full", std::move(text)));
+    findings.push_back(full ? diagnose::error_finding(Code::kSubnetFull, std::move(text))
+                            : diagnose::warning_finding(Code::kSubnetFull, std::move(text)));
   }
   return findings;
 }
@@ -125,8 +125,8 @@ Findings judge_pools(const control::InspectClusterResponse& cluster,
     use.used += partly_used.size();
   }
   if (use.size == 0 || !use.nearly_full()) return {};
-  return {diagnose::warning_finding(
-      "pool-full",
+  return {diagnose::make_finding(
+      Code::kPoolFull,
       as_sentences({std::string("The cluster's address pools have room for ") +
                         (use.used >= use.size ? "no further network"
                                               : "only " + counted(use.size - use.used, "network")),

@@ -312,9 +312,9 @@ diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& g
   if (std::ranges::all_of(group.faults,
                           [](const auto& each) { return each.flow->last.over_tcp(); })) {
     text.summary += ", so encrypted overlay traffic takes a slower path over TCP";
-    return diagnose::warning_finding("port-blocked", as_sentences(std::move(text)));
+    return diagnose::warning_finding(Code::kPortBlocked, as_sentences(std::move(text)));
   }
-  return diagnose::error_finding("port-blocked", as_sentences(std::move(text)));
+  return diagnose::error_finding(Code::kPortBlocked, as_sentences(std::move(text)));
 }
 
 diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& group) {
@@ -356,7 +356,7 @@ diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& gro
     text.evidence.push_back("The MTU of " + survey.nodes[first.to].name + " is only " +
                             std::to_string(back->last.full_size()));
   }
-  return diagnose::error_finding("mtu-black-hole", as_sentences(std::move(text)));
+  return diagnose::error_finding(Code::kMtuBlackHole, as_sentences(std::move(text)));
 }
 
 }  // namespace shoal::diagnose::doctor

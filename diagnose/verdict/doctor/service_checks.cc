@@ -332,7 +332,7 @@ class ServiceJudge {
         state_.running() == 0 && !service_.has_schedule() ? error_finding : warning_finding;
     if (!failing_.text.evidence.empty()) {
       out_.findings.push_back(
-          make("task-failing",
+          make(Code::kTaskFailing,
                failing_.worded("Tasks of " + subject() + " fail" + progress(),
                                "See " + list_tasks() + " and `shoal service logs " + reference() +
                                    "`, and then correct the service with `shoal service update`")));
@@ -343,7 +343,7 @@ class ServiceJudge {
     }
     if (unschedulable_.count == 0) return;
     out_.findings.push_back(make(
-        "task-unschedulable",
+        Code::kTaskUnschedulable,
         unschedulable_.worded("No node can run " + counted(unschedulable_.count, "task") + " of " +
                                   subject() + progress(),
                               unschedulable_remedy() + "; " + list_tasks() + " lists the tasks")));
@@ -357,7 +357,7 @@ class ServiceJudge {
     const auto serious = state_.running() == 0 ? error_finding : warning_finding;
     const auto make = is_meant_to_exit() ? note_finding : serious;
     out_.findings.push_back(make(
-        "task-exiting",
+        Code::kTaskExiting,
         exiting_.worded("Tasks of " + subject() + " exit with code 0" + progress(),
                         "If the command is a server, keep it in the foreground; `shoal service "
                         "logs " +
@@ -391,7 +391,7 @@ class ServiceJudge {
     }
     const auto make = overdue ? warning_finding : note_finding;
     out_.findings.push_back(
-        make("task-waiting",
+        make(Code::kTaskWaiting,
              group.worded("Tasks of " + subject() +
                               (overdue ? " do not start" : " have yet to start") + progress(),
                           std::move(remedy))));

@@ -68,8 +68,8 @@ void add_object_checks(const std::vector<ObjectCheck>& checks, Report& report) {
 }
 
 Finding incomplete_note(std::string summary, std::string remedy, Words evidence, Words nodes) {
-  return diagnose::note_finding(
-      "check-incomplete",
+  return diagnose::make_finding(
+      Code::kCheckIncomplete,
       as_sentences({std::move(summary), std::move(remedy), std::move(evidence), std::move(nodes)}));
 }
 
@@ -155,9 +155,9 @@ class ClusterJudge {
 
   bool is_replaced(size_t node, const Finding& finding, bool quorum_lost) {
     const std::string& code = finding.code();
-    if (code == "firewall-drops-traffic") return explains_blocked_port(node, finding);
-    if (code == "path-broken" || code == "tcp-corrupted" || code == "mtu-black-hole" ||
-        code == "packet-loss" || code == "source-filter-drops") {
+    if (code == Code::kFirewallDropsTraffic) return explains_blocked_port(node, finding);
+    if (code == Code::kPathBroken || code == Code::kTcpCorrupted || code == Code::kMtuBlackHole ||
+        code == Code::kPacketLoss || code == Code::kSourceFilterDrops) {
       // A health warning lags behind the fresh check of the paths.
       return all_.paths[node] && finding.nodes_size() == 1;
     }
@@ -165,22 +165,22 @@ class ClusterJudge {
       return flow.from == node && flow.last.over_tcp() && flow.failed();
     };
     // The health warning about a path over TCP names only its own node.
-    if (code == "port-blocked" && finding.nodes_size() == 1 &&
+    if (code == Code::kPortBlocked && finding.nodes_size() == 1 &&
         std::ranges::any_of(survey_.flows, found_tcp)) {
       return true;
     }
     // A node without a session tests its managers by itself, and so did the port probes.
-    if (code == "port-blocked" || code == "manager-unreachable") {
+    if (code == Code::kPortBlocked || code == Code::kManagerUnreachable) {
       return !all_.named_managers && (verdicts_.cannot_reach_a_manager(survey_, node) ||
                                       count_managers(true) != 0 || !verdicts_.refusing.empty());
     }
-    if (code == "check-incomplete") return !all_.named_managers && finding.nodes_size() > 1;
-    if (code == "no-manager") {
+    if (code == Code::kCheckIncomplete) return !all_.named_managers && finding.nodes_size() > 1;
+    if (code == Code::kNoManager) {
       return quorum_lost || verdicts_.cannot_reach_a_manager(survey_, node) ||
              (count_managers(true) != 0 && count_managers(false) == 0);
     }
-    if (code == "no-leader") return quorum_lost || (all_.raft && all_.raft->leader_id() != 0);
-    return code == "quorum-lost" && quorum_lost;
+    if (code == Code::kNoLeader) return quorum_lost || (all_.raft && all_.raft->leader_id() != 0);
+    return code == Code::kQuorumLost && quorum_lost;
   }
 
   size_t count_managers(bool down) const {
@@ -265,8 +265,9 @@ class ClusterJudge {
         if (!check.has_finding() || verdicts_.is_explained(node, peer, check.path().port()))
           continue;
         const Finding& finding = check.finding();
-        if (finding.code() == "packet-loss" && verdicts_.links.is_lossy(node, peer)) continue;
-        if (finding.code() == "mtu-black-hole" && merge_black_hole(node, peer, finding)) continue;
+        if (finding.code() == Code::kPacketLoss && verdicts_.links.is_lossy(node, peer)) continue;
+        if (finding.code() == Code::kMtuBlackHole && merge_black_hole(node, peer, finding))
+          continue;
         const auto [low, high] = std::minmax(node, peer);
         if (!seen.emplace(finding.code(), check.path().transport(), low, high).second) continue;
         findings.push_back(finding);
@@ -363,9 +364,9 @@ class ClusterJudge {
       if (all_.hosts[i] || verdicts_.down[i]) continue;
       for (const common::HealthWarning& warning : node.stored.health()) {
         // check_nodes() and the port probes have looked into this one.
-        if (warning.code() == "no-session") continue;
+        if (warning.code() == Code::kNoSession) continue;
         report_.add(diagnose::make_finding(
-            Finding::WARNING, warning.code(),
+            Finding::WARNING, WarningCode::received(warning.code()),
             as_sentences({"On " + node.name + ", " + warning.cause(),
                           warning.remedy(),
                           {"The node reported this warning to the leader earlier"},

@@ -94,7 +94,7 @@ class DoctorVerdict : public testing::Test {
     agent::PathCheck& check = *all_.paths[node].emplace().add_checks();
     check.mutable_path()->set_peer_id(peer);
     check.mutable_path()->set_port(port);
-    *check.mutable_finding() = diagnose::error_finding("path-broken", {"Lost."});
+    *check.mutable_finding() = diagnose::error_finding(Code::kPathBroken, {"Lost."});
   }
 
   Words problems() const {

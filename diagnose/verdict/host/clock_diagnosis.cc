@@ -19,13 +19,13 @@ std::optional<std::string> date_problem(const std::string& certificate, const st
 std::optional<HealthWarning> diagnose_own_dates(const std::string& certificate,
                                                 const std::string& roots, WallTime now) {
   if (const auto problem = date_problem(roots, "the root CA certificate", now)) {
-    return HealthWarning{"root-ca-expired", *problem,
+    return HealthWarning{Code::kRootCaExpired, *problem,
                          "correct this host's clock; if it is right, set the clocks of all nodes "
                          "to a date within the root's validity, run `shoal ca --rotate`, and set "
                          "them back"};
   }
   if (const auto problem = date_problem(certificate, "this node's certificate", now)) {
-    return HealthWarning{"certificate-expired", *problem,
+    return HealthWarning{Code::kCertificateExpired, *problem,
                          "check this host's clock; shoald renews the certificate by itself when "
                          "it reaches a manager"};
   }
@@ -54,7 +54,7 @@ std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,
   const std::string peer = "the manager at " + probe.address.str();
   if (probe.now &&
       (*probe.now > now + manager::kMaxClockSkew || *probe.now < now + -manager::kMaxClockSkew)) {
-    return HealthWarning{"clock-skew",
+    return HealthWarning{Code::kClockSkew,
                          "this host's clock read " + manager::date_text(now) +
                              " when the clock of " + peer + " read " +
                              manager::date_text(*probe.now) +
@@ -62,13 +62,13 @@ std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,
                          kClockRemedy};
   }
   if (const auto problem = date_problem(probe.certificate, "the certificate of " + peer, now)) {
-    return HealthWarning{"manager-certificate-expired", *problem,
+    return HealthWarning{Code::kManagerCertificateExpired, *problem,
                          "check the clocks of both hosts, and `shoal status` on that manager"};
   }
   if (!probe.now || date_problem(certificate, "", now)) return std::nullopt;
   if (const auto problem = date_problem(certificate, "this node's certificate", *probe.now,
                                         "the clock of " + peer)) {
-    return HealthWarning{"clock-skew", *problem, kClockRemedy};
+    return HealthWarning{Code::kClockSkew, *problem, kClockRemedy};
   }
   return std::nullopt;
 }

@@ -26,7 +26,7 @@ class ClockDiagnosisTest : public ::testing::Test {
     return {*HostPort::parse("10.0.0.1:2377"), issued(issue), root_.certificate, now};
   }
   static std::string text(const std::optional<HealthWarning>& warning) {
-    return warning ? warning->code + ": " + warning->cause : "";
+    return warning ? warning->code.name() + ": " + warning->cause : "";
   }
 
   const WallTime now_{1'798'761'600LL * 1'000'000'000};  // 2027-01-01

@@ -48,7 +48,7 @@ std::optional<diagnose::Finding> judge_container(const std::string& host,
     const bool once = status.restarts() < 2;
     const auto make = running || once ? diagnose::warning_finding : diagnose::error_finding;
     return make(
-        "container-restarting",
+        Code::kContainerRestarting,
         {subject + (once ? " is restarting." : " keeps restarting."),
          read_logs + (status.exit_code() == 0 ? ". A server must stay in the foreground." : "."),
          restart_evidence(status)});
@@ -56,14 +56,14 @@ std::optional<diagnose::Finding> judge_container(const std::string& host,
   if (status.state() == ContainerStatus::EXITED && status.restarts() > 0 && !status.stopped() &&
       status.exit_code() != 0) {
     return diagnose::warning_finding(
-        "container-restarting",
+        Code::kContainerRestarting,
         {subject + " kept failing, and its restart policy has given up.",
          read_logs + ", and `shoal start " + name + "` to try again.", restart_evidence(status)});
   }
   // A paused container cannot answer its health check.
   if (!running || status.paused() || status.health() != "unhealthy") return std::nullopt;
-  return diagnose::warning_finding(
-      "container-unhealthy",
+  return diagnose::make_finding(
+      Code::kContainerUnhealthy,
       {subject + " fails its health check.",
        "Run `shoal inspect " + name + "` on " + host + ", and read State.Health.Log.",
        {"Its failing streak is " + std::to_string(status.failing_streak()) + "."}});
@@ -77,7 +77,7 @@ Outcome judge_containers(const std::string& host, const std::vector<ContainerFac
   size_t troubled = 0;
   for (const ContainerFacts& container : containers) {
     std::optional<diagnose::Finding> finding = judge_container(host, container, now);
-    if (finding && finding->code() == "container-restarting") {
+    if (finding && finding->code() == Code::kContainerRestarting) {
       finding->set_log_container(container.name);
     }
     if (finding && ++troubled <= kMaxContainerFindings) out.findings.push_back(std::move(*finding));

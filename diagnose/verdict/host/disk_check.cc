@@ -24,11 +24,11 @@ std::vector<HealthWarning> DiskCheck::check(const std::vector<DiskFacts>& disks)
                               std::min(kReserveInodes, disk.inodes / kReserveFraction));
     const std::string subject = "the disk of " + disk.purpose + " (" + disk.path + ")";
     if (disk.read_only) {
-      out.push_back({"disk-full", subject + " is read-only",
+      out.push_back({Code::kDiskFull, subject + " is read-only",
                      "look for disk errors with `dmesg`, then repair and remount the file system"});
     } else if (bytes || inodes) {
       out.push_back(
-          {"disk-full",
+          {Code::kDiskFull,
            subject + (bytes ? " has little or no free space" : " has few or no free inodes"),
            std::string("remove files that are no longer needed, or enlarge the file system that ") +
                (bytes ? "`df -h " : "`df -i ") + as_shell_word(disk.path) + "` shows"});

@@ -22,8 +22,8 @@ diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
   if (!remedy_for_all.empty()) text.remedy = std::move(remedy_for_all);
   text.summary = "The firewall of " + host + (member ? " drops " : " would drop ") +
                  and_list(ports) + " from other nodes.";
-  return member ? diagnose::error_finding("firewall-drops-traffic", std::move(text))
-                : diagnose::warning_finding("firewall-drops-traffic", std::move(text));
+  return member ? diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text))
+                : diagnose::warning_finding(Code::kFirewallDropsTraffic, std::move(text));
 }
 
 diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned,
@@ -32,8 +32,8 @@ diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned
                                  " the forwarded traffic of containers.",
                              as_sentence(warning.remedy),
                              {as_sentence(warning.cause)}};
-  return planned ? diagnose::warning_finding("firewall-drops-traffic", std::move(text))
-                 : diagnose::error_finding("firewall-drops-traffic", std::move(text));
+  return planned ? diagnose::warning_finding(Code::kFirewallDropsTraffic, std::move(text))
+                 : diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text));
 }
 
 }  // namespace shoal::diagnose::host_check

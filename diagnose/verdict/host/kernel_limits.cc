@@ -16,7 +16,7 @@ constexpr uint64_t kMemoryPerConnection = 8192;
 constexpr uint64_t kConnections = 262'144;  // the default of a host with more than 4 GiB
 
 struct ResourceText {
-  const char* code;
+  Code code;
   const char* what;
   const char* remedy;
 };
@@ -25,21 +25,22 @@ ResourceText text_of(KernelResource resource) {
   switch (resource) {
     case KernelResource::kConntrack:
       return {
-          "conntrack-table-full", "tracked connections",
+          Code::kConntrackTableFull, "tracked connections",
           "raise the sysctl net.netfilter.nf_conntrack_max, or new connections will be dropped"};
     case KernelResource::kDaemonFiles:
-      return {"open-files-limit", "files that shoald may open",
+      return {Code::kOpenFilesLimit, "files that shoald may open",
               "raise LimitNOFILE of shoald.service and restart shoald"};
     case KernelResource::kHostFiles:
-      return {"open-files-limit", "files that this host may open", "raise the sysctl fs.file-max"};
+      return {Code::kOpenFilesLimit, "files that this host may open",
+              "raise the sysctl fs.file-max"};
     case KernelResource::kThreads:
-      return {"process-limit", "processes and threads that this host allows",
+      return {Code::kProcessLimit, "processes and threads that this host allows",
               "raise the sysctls kernel.pid_max and kernel.threads-max, or stop the container that "
               "creates them and give it a --pids-limit"};
     case KernelResource::kTerminals:
       break;
   }
-  return {"terminal-limit", "pseudoterminals", "raise the sysctl kernel.pty.max"};
+  return {Code::kTerminalLimit, "pseudoterminals", "raise the sysctl kernel.pty.max"};
 }
 
 }  // namespace
@@ -92,7 +93,7 @@ std::optional<HealthWarning> NeighborCheck::check(const NeighborTable& table, In
   const bool v4 = family_ == Family::kV4;
   const std::string key = std::string("net.") + (v4 ? "ipv4" : "ipv6") + ".neigh.default.gc_thresh";
   const uint64_t limit = std::max(kNeighborsLimit, 2 * table.limit);
-  return HealthWarning{"neighbor-table-full",
+  return HealthWarning{Code::kNeighborTableFull,
                        std::string("the kernel's ") + (v4 ? "IPv4" : "IPv6") +
                            " neighbor table is limited to " + std::to_string(table.limit) +
                            " entries, and " + (overflowed ? "its overflow drops packets" : usage),

@@ -7,7 +7,7 @@ namespace shoal::diagnose {
 namespace {
 
 std::string text_or_nothing(const std::optional<HealthWarning>& warning) {
-  return warning ? warning->code + " " + warning->text() : "";
+  return warning ? warning->code.name() + " " + warning->text() : "";
 }
 
 uint64_t conntrack_minimum(uint64_t memory) {

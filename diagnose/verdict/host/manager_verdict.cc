@@ -99,7 +99,7 @@ class ManagerJudge {
       out_.detail = address_ + " stalls in the TLS handshake";
       diagnose::FindingText text = black_hole();
       text.evidence.push_back(evidence);
-      return out_.findings.push_back(diagnose::error_finding("mtu-black-hole", std::move(text)));
+      return out_.findings.push_back(diagnose::error_finding(Code::kMtuBlackHole, std::move(text)));
     }
     unreachable("does not answer",
                 address_ + " accepts connections from " + host_ + ", but does not answer.",
@@ -123,7 +123,7 @@ class ManagerJudge {
     judge_gossip();
     for (const PortFacts& port : facts_.udp) judge_udp(port);
     if (has_black_hole()) {
-      out_.findings.push_back(diagnose::warning_finding("mtu-black-hole", black_hole()));
+      out_.findings.push_back(diagnose::warning_finding(Code::kMtuBlackHole, black_hole()));
     }
     judge_offset();
     if (facts_.echo.largest == 0) {
@@ -131,8 +131,8 @@ class ManagerJudge {
       reasons_.emplace_back("The manager's host does not answer ICMP echo requests.");
     }
     if (untested_.empty()) return;
-    out_.findings.push_back(diagnose::note_finding(
-        "check-incomplete",
+    out_.findings.push_back(diagnose::make_finding(
+        Code::kCheckIncomplete,
         {host_ + " could not test " + and_list(untested_) + " toward " + facts_.name + ".",
          std::string(member_ ? "Run" : "After the join, run") + " `shoal doctor` on a manager.",
          reasons_,
@@ -176,15 +176,16 @@ class ManagerJudge {
     }
     const auto make =
         certain > manager::kMaxClockSkew ? diagnose::error_finding : diagnose::warning_finding;
-    out_.findings.push_back(make(
-        "clock-skew", {"The clock of " + host_ + " is " + span_text(distance) +
-                           (*facts_.offset > Duration::zero() ? " behind " : " ahead of ") +
-                           "that of " + facts_.name + ".",
-                       "Set the clock that is wrong, for example with `timedatectl set-ntp true`.",
-                       {"The manager reported its clock; the measurement is accurate to " +
-                            span_text(facts_.offset_error) + ".",
-                        "Certificates tolerate a difference of one hour."},
-                       {host_, facts_.name}}));
+    out_.findings.push_back(
+        make(Code::kClockSkew,
+             {"The clock of " + host_ + " is " + span_text(distance) +
+                  (*facts_.offset > Duration::zero() ? " behind " : " ahead of ") + "that of " +
+                  facts_.name + ".",
+              "Set the clock that is wrong, for example with `timedatectl set-ntp true`.",
+              {"The manager reported its clock; the measurement is accurate to " +
+                   span_text(facts_.offset_error) + ".",
+               "Certificates tolerate a difference of one hour."},
+              {host_, facts_.name}}));
   }
 
   bool gossip_runs() const {
@@ -219,8 +220,8 @@ class ManagerJudge {
   void unreachable(const std::string& state, std::string summary, std::string remedy,
                    std::string evidence) {
     out_.detail = address_ + " " + state;
-    out_.findings.push_back(diagnose::error_finding(
-        "manager-unreachable", {std::move(summary), std::move(remedy), {std::move(evidence)}}));
+    out_.findings.push_back(diagnose::make_finding(
+        Code::kManagerUnreachable, {std::move(summary), std::move(remedy), {std::move(evidence)}}));
   }
 
   void blocked(const PortFacts& port) {
@@ -242,7 +243,7 @@ class ManagerJudge {
       text.evidence.emplace_back("Neither the gossip port nor an ICMP echo request was answered.");
       text.remedy = "Check the address, and that the host is up. " + text.remedy;
     }
-    out_.findings.push_back(diagnose::error_finding("port-blocked", std::move(text)));
+    out_.findings.push_back(diagnose::error_finding(Code::kPortBlocked, std::move(text)));
   }
 
   diagnose::FindingText black_hole() const {
@@ -287,10 +288,10 @@ Status check_manager_arguments(const std::vector<std::string>& managers) {
 Outcome unresolved_manager(const std::string& host, const std::string& address,
                            const std::string& reason) {
   return {address + " does not resolve",
-          {diagnose::error_finding("manager-unreachable",
-                                   {host + " cannot resolve the manager's name " + address + ".",
-                                    "Correct the name, or give the manager's IP address.",
-                                    {reason + "."}})}};
+          {diagnose::make_finding(Code::kManagerUnreachable,
+                                  {host + " cannot resolve the manager's name " + address + ".",
+                                   "Correct the name, or give the manager's IP address.",
+                                   {reason + "."}})}};
 }
 
 Outcome judge_manager(const std::string& host, const ManagerFacts& facts, bool member) {

@@ -41,7 +41,7 @@ diagnose::Finding fault_finding(const std::string& self, const worker::PathCheck
   if (path.state == worker::PathState::kLossy) {
     const uint32_t percent = path.lost_probes * 100 / std::max(path.measured_probes, 1U);
     return diagnose::warning_finding(
-        std::move(warning.code),
+        warning.code,
         {sentence_of(warning.cause),
          sentence_of(warning.remedy),
          {std::to_string(path.lost_probes) + " of " + std::to_string(path.measured_probes) +
@@ -49,7 +49,7 @@ diagnose::Finding fault_finding(const std::string& self, const worker::PathCheck
           " through network " + path.network + " got no answer. Each crosses the path twice."},
          path_ends(self, path)});
   }
-  return diagnose::error_finding(std::move(warning.code),
+  return diagnose::error_finding(warning.code,
                                  {sentence_of(warning.cause), sentence_of(warning.remedy),
                                   probe_evidence(self, check), path_ends(self, check.status)});
 }
@@ -58,7 +58,7 @@ diagnose::Finding lowered_mtu_finding(const std::string& self, const PathStatus&
   const std::vector<std::string> ends = path_ends(self, path);
   const std::string size = std::to_string(path.lowered_underlay_mtu);
   return diagnose::warning_finding(
-      "mtu-black-hole",
+      Code::kMtuBlackHole,
       {"Large packets between " + ends[0] + " and " + ends[1] +
            " are dropped without an ICMP error, so Shoal has lowered the MTU of their overlays.",
        "Give the hosts' interfaces the MTU that the network between them carries (`ip link set dev "

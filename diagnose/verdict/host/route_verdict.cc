@@ -58,8 +58,8 @@ std::optional<diagnose::Finding> judge_subnet(const std::string& host, const Net
                  "\" overlaps a route of " + host +
                  ", so containers cannot reach other hosts in the overlap.";
   text.remedy = "Remove or narrow the route if it is obsolete. Otherwise " + how_to_move(network);
-  return conflict ? warning_finding("route-overlap", std::move(text))
-                  : note_finding("route-overlap", std::move(text));
+  return conflict ? warning_finding(Code::kRouteOverlap, std::move(text))
+                  : note_finding(Code::kRouteOverlap, std::move(text));
 }
 
 // Says whether the routes together leave no address of the pool.
@@ -94,7 +94,7 @@ void judge_pools(const std::string& host, const RouteFacts& facts,
   const auto covered = [&foreign](const Prefix& pool) { return covers(foreign, pool); };
   if (!local.empty() && std::ranges::all_of(local, covered)) {
     out.findings.push_back(warning_finding(
-        "route-overlap",
+        Code::kRouteOverlap,
         {"The routes of " + host + " cover every address pool for bridge networks.",
          "Set default-address-pools in shoald's configuration to a range that this host does not "
          "route, and run `systemctl reload shoald`.",
@@ -109,13 +109,13 @@ void judge_pools(const std::string& host, const RouteFacts& facts,
   const std::string pool = facts.overlay_pool->str() + ", the default address pool for overlays";
   if (covered(*facts.overlay_pool)) {
     text.summary = "The routes of " + host + " cover " + pool + ".";
-    return out.findings.push_back(warning_finding("route-overlap", std::move(text)));
+    return out.findings.push_back(warning_finding(Code::kRouteOverlap, std::move(text)));
   }
   text.summary = "Routes of " + host + " overlap " + pool + ".";
   text.remedy =
       "New networks avoid these routes. Before joining a cluster, check that none of its networks "
       "uses them: run `shoal network inspect NETWORK` on a manager.";
-  out.findings.push_back(note_finding("route-overlap", std::move(text)));
+  out.findings.push_back(note_finding(Code::kRouteOverlap, std::move(text)));
 }
 
 }  // namespace
@@ -143,7 +143,7 @@ std::optional<Finding> judge_hidden(const std::string& host, const NetworkSubnet
                     (route->link.empty() ? "" : " dev " + as_shell_word(route->link)) +
                     (route->gateway && !route->link.empty() ? " onlink`. " : "`. ") + text.remedy;
     }
-    return warning_finding("route-overlap", std::move(text));
+    return warning_finding(Code::kRouteOverlap, std::move(text));
   }
   return std::nullopt;
 }

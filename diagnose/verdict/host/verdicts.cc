@@ -29,10 +29,6 @@ constexpr size_t kMaxReportedOwners = 5;
 // A CA rotation must reach every node before the root expires.
 constexpr Duration kRootNotice = std::chrono::hours(24 * 30);
 
-bool is_one_of(const std::string& code, std::initializer_list<std::string_view> codes) {
-  return std::ranges::find(codes, code) != codes.end();
-}
-
 std::string size_text(uint64_t bytes) {
   if (bytes >= 10'240 * kMiB) return std::to_string(bytes >> 30) + " GiB";
   return std::to_string(bytes / kMiB) + " MiB";
@@ -62,7 +58,7 @@ std::optional<diagnose::Finding> judge_disk(const std::string& host, const DiskF
   if (disk.read_only) {
     text.summary = subject + " is read-only.";
     text.remedy = "Look for disk errors with `dmesg`, then repair and remount the file system.";
-    return error_finding("disk-full", std::move(text));
+    return error_finding(Code::kDiskFull, std::move(text));
   }
   const bool no_bytes = disk.bytes != 0 && disk.free_bytes < kFullBytes;
   const bool no_inodes = disk.inodes != 0 && disk.free_inodes < kFullInodes;
@@ -76,8 +72,8 @@ std::optional<diagnose::Finding> judge_disk(const std::string& host, const DiskF
                  (inodes ? "inodes." : "space.");
   text.remedy = std::string("Remove files that are no longer needed, or enlarge the file system ") +
                 "that `df " + (inodes ? "-i " : "-h ") + as_shell_word(disk.path) + "` shows.";
-  return full ? error_finding("disk-full", std::move(text))
-              : warning_finding("disk-full", std::move(text));
+  return full ? error_finding(Code::kDiskFull, std::move(text))
+              : warning_finding(Code::kDiskFull, std::move(text));
 }
 
 }  // namespace
@@ -101,53 +97,15 @@ std::string and_list(const std::vector<std::string>& items) {
 }
 
 Outcome incomplete(const std::string& host, const std::string& check, const std::string& reason) {
-  return {"not checked",
-          {note_finding("check-incomplete", {"The " + check + " check on " + host + " was skipped.",
+  return {
+      "not checked",
+      {make_finding(Code::kCheckIncomplete, {"The " + check + " check on " + host + " was skipped.",
                                              "Run `shoal doctor` again.",
                                              {as_sentence(reason)}})}};
 }
 
-std::string check_of_warning(const std::string& code) {
-  if (code == "kernel-feature-missing") return "kernel";
-  if (code.ends_with("-table-full") || code.ends_with("-limit")) return "limits";
-  if (code.starts_with("containerd-")) return "containerd";
-  if (code.starts_with("firewall-")) return "firewall";
-  if (code == "forwarding-restricted") return "forwarding";
-  if (code == "clock-skew") return "clock";
-  if (code == "manager-disk" || code.starts_with("disk-")) return "disk";
-  if (code.starts_with("certificate-") || code == "root-ca-expired") return "certificate";
-  return "health";
-}
-
 diagnose::Finding finding_of_warning(const std::string& host, const HealthWarning& warning) {
-  const bool broken =
-      warning.code.ends_with("-expired") ||
-      is_one_of(warning.code, {"cluster-split", "leader-unreachable", "manager-state-lost"}) ||
-      is_one_of(warning.code, {"manager-diverged", "manager-halted", "manager-stalled"}) ||
-      is_one_of(warning.code, {"address-missing",
-                               "clock-skew",
-                               "clone-refused",
-                               "containerd-hung",
-                               "containerd-unreachable",
-                               "disk-stalled",
-                               "firewall-drops-traffic",
-                               "kernel-feature-missing",
-                               "local-network",
-                               "manager-disk",
-                               "mtu-black-hole",
-                               "no-leader",
-                               "no-manager",
-                               "node-rejected",
-                               "overlay-network",
-                               "path-broken",
-                               "port-blocked",
-                               "quorum-lost",
-                               "root-ca-unknown",
-                               "routing-mesh",
-                               "source-filter-drops",
-                               "tcp-corrupted"});
-  return diagnose::make_finding(broken ? diagnose::Finding::ERROR : diagnose::Finding::WARNING,
-                                warning.code,
+  return diagnose::make_finding(warning.code,
                                 {as_sentence("On " + host + ", " + warning.cause),
                                  as_sentence(warning.remedy),
                                  {"`shoal status` on " + host + " shows this warning."}});
@@ -155,11 +113,10 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
 
 bool repeats(const HealthWarning& warning, const diagnose::Finding& fresh) {
   // The check of containerd has one code for a hang and for an absence.
-  const std::string code =
-      warning.code == "containerd-hung" ? "containerd-unreachable" : warning.code;
+  const WarningCode code =
+      warning.code == Code::kContainerdHung ? Code::kContainerdUnreachable : warning.code;
   return code == fresh.code() && fresh.severity() != diagnose::Finding::NOTE &&
-         is_one_of(code, {"certificate-expired", "clock-skew", "containerd-unreachable",
-                          "disk-full", "firewall-drops-traffic", "root-ca-expired"});
+         code.info().has(kRechecked);
 }
 
 Outcome judge_kernel(const std::string& host, const std::string& release,
@@ -168,7 +125,7 @@ Outcome judge_kernel(const std::string& host, const std::string& release,
   Outcome out{"Linux " + release + (missing.empty() ? "" : " without " + and_list(missing))};
   if (esp_networks.empty() || std::ranges::count(missing, "esp") == 0) return out;
   out.findings.push_back(warning_finding(
-      "kernel-feature-missing",
+      Code::kKernelFeatureMissing,
       {"The kernel of " + host + " lacks ESP, which network \"" + esp_networks.front() + "\" uses.",
        "Run `modprobe -a xfrm_user esp4 esp6`, and restart shoald.",
        {"shoald could not create an ESP state when it started."}}));
@@ -180,7 +137,7 @@ Outcome judge_runtime(const std::string& host, const RuntimeFacts& facts) {
     Outcome out{"containerd " + facts.version};
     if (facts.snapshotter_error.empty()) return out;
     out.findings.push_back(error_finding(
-        "containerd-unreachable",
+        Code::kContainerdUnreachable,
         {"containerd on " + host + " has no overlayfs snapshotter, so containers cannot start.",
          "Run `modprobe overlay`, check that containerd's root is on ext4 or XFS, and run "
          "`systemctl restart containerd`.",
@@ -193,21 +150,21 @@ Outcome judge_runtime(const std::string& host, const RuntimeFacts& facts) {
     text.remedy =
         "Read `journalctl -u containerd`, then run `systemctl restart containerd`. Containers keep "
         "running.";
-    return {"no answer", {error_finding("containerd-unreachable", std::move(text))}};
+    return {"no answer", {error_finding(Code::kContainerdUnreachable, std::move(text))}};
   }
   if (facts.expected.empty()) {
     text.summary = host + " has no containerd, so it can attach namespaces but run no containers.";
     text.remedy =
         "To run containers, run `apt-get install containerd runc skopeo` and `systemctl start "
         "containerd`.";
-    return {"not in use", {note_finding("containerd-unreachable", std::move(text))}};
+    return {"not in use", {note_finding(Code::kContainerdUnreachable, std::move(text))}};
   }
   text.summary = "containerd is not running on " + host + ", so containers cannot start.";
   text.evidence.push_back(as_sentence(facts.expected));
   text.remedy =
       "Run `systemctl start containerd`. If it uses another socket, name that with `shoald "
       "--containerd`.";
-  return {"not running", {error_finding("containerd-unreachable", std::move(text))}};
+  return {"not running", {error_finding(Code::kContainerdUnreachable, std::move(text))}};
 }
 
 Outcome judge_disks(const std::string& host, const std::vector<DiskFacts>& disks) {
@@ -227,9 +184,9 @@ Outcome judge_clock(const std::string& host, WallTime now, bool synchronized) {
   Outcome out{second_text(now) + (synchronized ? ", synchronized" : ", not synchronized by NTP")};
   if (now >= kEarliestPlausible && now < kLatestPlausible) return out;
   out.findings.push_back(
-      note_finding("clock-skew", {"The clock of " + host + " shows an implausible date.",
-                                  "Set the clock, for example with `timedatectl set-ntp true`.",
-                                  {"The clock reads " + out.detail + "."}}));
+      note_finding(Code::kClockSkew, {"The clock of " + host + " shows an implausible date.",
+                                      "Set the clock, for example with `timedatectl set-ntp true`.",
+                                      {"The clock reads " + out.detail + "."}}));
   return out;
 }
 
@@ -237,8 +194,8 @@ Outcome judge_renewal(const std::string& host, WallTime issued, WallTime expires
   Outcome out{"valid until " + second_text(expires)};
   // Renewal begins after 80 percent of the validity at the latest.
   if (now > expires || expires - now > (expires - issued) / 10) return out;
-  out.findings.push_back(warning_finding(
-      "certificate-expiring",
+  out.findings.push_back(make_finding(
+      Code::kCertificateExpiring,
       {"The certificate of " + host + " expires soon, and its renewal is overdue.",
        "Check this host's clock and its connection to the managers. shoald then renews the "
        "certificate by itself.",
@@ -273,7 +230,7 @@ Outcome judge_ports(const std::string& host, const std::vector<HeldPort>& held, 
           "`--data-path-port` of `shoal init`.";
     }
     const auto make = needed ? error_finding : member ? note_finding : warning_finding;
-    out.findings.push_back(make("port-in-use", std::move(text)));
+    out.findings.push_back(make(Code::kPortInUse, std::move(text)));
   }
   return out;
 }
@@ -288,14 +245,14 @@ Outcome judge_forwarding(const std::string& host, const ForwardingFacts& facts) 
       text.remedy += " " + as_shell_word(key + "=1");
     }
     text.remedy += "`, and correct the file in /etc/sysctl.d or the program that disabled it.";
-    return {"disabled", {error_finding("forwarding-disabled", std::move(text))}};
+    return {"disabled", {error_finding(Code::kForwardingDisabled, std::move(text))}};
   }
   if (facts.enabled) return {"enabled"};
   if (facts.may_enable) return {"off until a network needs it"};
   return {
       "disabled",
       {warning_finding(
-          "forwarding-disabled",
+          Code::kForwardingDisabled,
           {"IP forwarding is disabled on " + host + ", and shoald may not enable it.",
            "Run `sysctl -w net.ipv4.ip_forward=1`, or remove ip-forward from the configuration.",
            {"/proc/sys/net/ipv4/ip_forward is 0.", "shoald runs with ip-forward = false."}})}};
@@ -311,9 +268,9 @@ Outcome judge_upstreams(const std::string& host, const std::vector<UpstreamFacts
     Outcome out{"no upstream is configured"};
     if (!has_default_route) return out;
     out.findings.push_back(note_finding(
-        "dns-upstream-dead", {host + " has no DNS upstream, so external names do not resolve.",
-                              "Add a nameserver line to " + source + ".",
-                              {source + " names no usable server."}}));
+        Code::kDnsUpstreamDead, {host + " has no DNS upstream, so external names do not resolve.",
+                                 "Add a nameserver line to " + source + ".",
+                                 {source + " names no usable server."}}));
     return out;
   }
   std::vector<std::string> dead;
@@ -335,7 +292,7 @@ Outcome judge_upstreams(const std::string& host, const std::vector<UpstreamFacts
   // An isolated host has no use for upstreams. A server without a route also delays no query.
   const bool harmless = only_unrouted && (alive > 0 || !has_default_route);
   const auto make = harmless ? note_finding : alive == 0 ? error_finding : warning_finding;
-  out.findings.push_back(make("dns-upstream-dead", std::move(text)));
+  out.findings.push_back(make(Code::kDnsUpstreamDead, std::move(text)));
   return out;
 }
 
@@ -355,7 +312,7 @@ Outcome judge_names(const std::map<std::string, Ambiguity>& ambiguous) {
   text.remedy =
       "Make those clients use the full name of the service or container. To end the ambiguity, "
       "keep only one of the matches on the clients' networks, or give them different aliases.";
-  return {"ambiguous: " + and_list(names), {warning_finding("ambiguous-name", std::move(text))}};
+  return {"ambiguous: " + and_list(names), {make_finding(Code::kAmbiguousName, std::move(text))}};
 }
 
 Outcome judge_certificate(const std::string& host, const std::string& certificate,
@@ -366,8 +323,8 @@ Outcome judge_certificate(const std::string& host, const std::string& certificat
   if (const auto expired = diagnose_own_dates(certificate, roots, now)) {
     out.findings = {finding_of_warning(host, *expired)};
   } else if (!manager::check_dates(roots, "", now + kRootNotice)) {
-    out.findings.push_back(warning_finding(
-        "certificate-expiring",
+    out.findings.push_back(make_finding(
+        Code::kCertificateExpiring,
         {"The root CA certificate that " + host + " trusts expires within 30 days.",
          "Run `shoal ca --rotate` on a manager.",
          {"It is no longer valid at " + manager::date_text(now + kRootNotice) + "."}}));

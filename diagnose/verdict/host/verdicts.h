@@ -29,8 +29,6 @@ std::string and_list(const std::vector<std::string>& items);
 // Says that a check could not be done, which is not a fault of the host.
 Outcome incomplete(const std::string& host, const std::string& check, const std::string& reason);
 
-// Returns the name of the check that a health warning belongs to.
-std::string check_of_warning(const std::string& code);
 diagnose::Finding finding_of_warning(const std::string& host, const HealthWarning& warning);
 // Says whether `fresh` reports the same condition as the warning.
 bool repeats(const HealthWarning& warning, const diagnose::Finding& fresh);

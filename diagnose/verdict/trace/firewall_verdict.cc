@@ -31,7 +31,7 @@ diagnose::Finding blocked_underlay(const TraceSubject& subject, const FirewallCh
                  (inbound && outbound ? " between " + text.nodes[0] + " and " + text.nodes[1] +
                                             " in both directions"
                                       : " from " + text.nodes[0] + " to " + text.nodes[1]);
-  return diagnose::error_finding("port-blocked", std::move(text));
+  return diagnose::error_finding(Code::kPortBlocked, std::move(text));
 }
 
 diagnose::Finding dropped_flow(const TraceSubject& subject, const FirewallCheck& check,
@@ -42,14 +42,14 @@ diagnose::Finding dropped_flow(const TraceSubject& subject, const FirewallCheck&
       {drop_text(check, drop)},
       {subject.hostname}};
   if (drop.table != "shoal") {
-    return diagnose::error_finding("firewall-drops-traffic", std::move(text));
+    return diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text));
   }
   // Shoal would remove a rule that was added to its own table.
   text.summary =
       "Shoal isolates the networks on " + subject.hostname + ", and drops " + check.traffic;
   text.remedy =
       "put both ends on one network with `shoal network connect`, or use a published port";
-  return diagnose::error_finding("no-shared-network", std::move(text));
+  return diagnose::make_finding(Code::kNoSharedNetwork, std::move(text));
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ diagnose::Hop inbound_firewall_hop(
     hop = diagnose::failed_hop(
         "host firewall",
         diagnose::error_finding(
-            "firewall-drops-traffic",
+            Code::kFirewallDropsTraffic,
             {.summary = summary,
              .remedy = "On " + hostname + ", " + drop->remedy,
              .evidence = {"The packet from " + (packet.in.empty() ? "the host" : packet.in) +

@@ -59,8 +59,8 @@ diagnose::Hop judge_listeners(std::span<const ListeningSocket> sockets, const Ho
     return diagnose::failed_hop("listener", std::move(finding));
   };
   if (full != nullptr) {
-    return failed(diagnose::error_finding(
-        "accept-queue-full",
+    return failed(diagnose::make_finding(
+        Code::kAcceptQueueFull,
         {name + " listens on " + port + ", but does not accept its connections",
          "the program is stuck, paused or overloaded: check its logs, and restart it, or scale it "
          "if it keeps no data",
@@ -68,8 +68,8 @@ diagnose::Hop judge_listeners(std::span<const ListeningSocket> sockets, const Ho
           ", whose backlog is " + std::to_string(full->backlog())}}));
   }
   if (on_port.empty()) {
-    return failed(diagnose::error_finding(
-        "nothing-listening",
+    return failed(diagnose::make_finding(
+        Code::kNothingListening,
         {"nothing listens on " + port + " in " + name,
          sockets.empty()
              ? "check the logs of " + name + ": its server has not started, or has exited"
@@ -88,17 +88,17 @@ diagnose::Hop judge_listeners(std::span<const ListeningSocket> sockets, const Ho
   if (!destination.ip.is_loopback() && std::ranges::all_of(on_port, on_loopback)) {
     text.summary = name + " listens only on the loopback address " + listeners_text(on_port) +
                    ", which is not reachable from outside it";
-    return failed(diagnose::error_finding("listening-on-loopback", std::move(text)));
+    return failed(diagnose::make_finding(Code::kListeningOnLoopback, std::move(text)));
   }
-  return failed(diagnose::error_finding("nothing-listening", std::move(text)));
+  return failed(diagnose::make_finding(Code::kNothingListening, std::move(text)));
 }
 
 diagnose::Hop ping_ignored(const TraceSubject& subject, const std::string& key) {
   return diagnose::failed_hop(
-      "listener", diagnose::error_finding("nothing-listening",
-                                          {subject.quoted() + " is configured to ignore ping",
-                                           "name a TCP port in the destination to test the path",
-                                           {"the sysctl net/" + key + " is 1"}}));
+      "listener", diagnose::make_finding(Code::kNothingListening,
+                                         {subject.quoted() + " is configured to ignore ping",
+                                          "name a TCP port in the destination to test the path",
+                                          {"the sysctl net/" + key + " is 1"}}));
 }
 
 }  // namespace shoal::diagnose

@@ -112,7 +112,7 @@ class NameJudge {
 
   const diagnose::Finding* firewall_obstacle() const {
     const std::optional<diagnose::Finding>& found = evidence_.obstacle;
-    return found && found->code() == "firewall-drops-traffic" ? &*found : nullptr;
+    return found && found->code() == Code::kFirewallDropsTraffic ? &*found : nullptr;
   }
 
   bool is_cluster_name() const {
@@ -157,8 +157,8 @@ class NameJudge {
   }
 
   NameTrace unknown(NameTrace::Outcome outcome, std::string summary, std::string remedy) const {
-    return failed(outcome, diagnose::error_finding("unknown-name",
-                                                   text(std::move(summary), std::move(remedy))));
+    return failed(outcome, diagnose::make_finding(Code::kUnknownName,
+                                                  text(std::move(summary), std::move(remedy))));
   }
 
   NameTrace unknown_in_cluster(const DnsReply& own) const {
@@ -187,7 +187,7 @@ class NameJudge {
       return failed(
           NameTrace::FAILED,
           diagnose::error_finding(
-              "firewall-drops-traffic",
+              Code::kFirewallDropsTraffic,
               text(summary + ", because its own firewall drops the queries",
                    "admit all traffic on the interface lo in that firewall, in both directions")));
     }
@@ -231,7 +231,7 @@ class NameJudge {
                         : "no upstream DNS server (" + comma_separated(servers) + ") resolves " +
                               name_ + " for " + subject_.quoted() + " on " + subject_.hostname;
     return failed(NameTrace::UPSTREAM_DEAD,
-                  diagnose::error_finding("dns-upstream-dead", text(summary, remedy)));
+                  diagnose::error_finding(Code::kDnsUpstreamDead, text(summary, remedy)));
   }
 
   const TraceSubject& subject_;
@@ -323,8 +323,8 @@ void judge_outdated_servers(const TraceSubject& subject, const std::string& name
       {subject.hostname}};
   trace.Clear();
   trace.set_outcome(NameTrace::FAILED);
-  *trace.mutable_hop() =
-      diagnose::failed_hop("dns", diagnose::error_finding("dns-servers-outdated", std::move(text)));
+  *trace.mutable_hop() = diagnose::failed_hop(
+      "dns", diagnose::make_finding(Code::kDnsServersOutdated, std::move(text)));
 }
 
 NameTrace judge_name(const TraceSubject& subject, const NameEvidence& evidence) {

@@ -82,8 +82,8 @@ class OverlayWalk {
     if (entry == overlay_.neighs.end() && owner_ == nullptr) {
       out_.hops.push_back(diagnose::failed_hop(
           "neighbor",
-          diagnose::error_finding(
-              "unknown-address",
+          diagnose::make_finding(
+              Code::kUnknownAddress,
               {subject_.hostname + " knows no endpoint with the address " + address_.str() +
                    " on network " + quote_input(from_.network_name),
                "check the address with `shoal network inspect`; if an endpoint has it, gossip has "

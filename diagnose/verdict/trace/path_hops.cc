@@ -43,8 +43,8 @@ bool trace_vip(const TraceSubject& subject, const Result<VipBackends>& vips, con
     return true;
   }
   *out.add_hops() = diagnose::failed_hop(
-      "vip", diagnose::error_finding(
-                 "no-healthy-task",
+      "vip", diagnose::make_finding(
+                 Code::kNoHealthyTask,
                  {name + " has no healthy task that " + subject.hostname + " can use",
                   "see why with `shoal service ps" +
                       (expected ? " " + shell_word(service->second) : "") + "`",
@@ -64,7 +64,7 @@ diagnose::Hop changed_by_workload(const TraceSubject& subject, std::string hop, 
       {std::move(evidence)},
       {subject.hostname}};
   return diagnose::failed_hop(std::move(hop),
-                              diagnose::error_finding("workload-changed", std::move(text)));
+                              diagnose::make_finding(Code::kWorkloadChanged, std::move(text)));
 }
 
 }  // namespace
@@ -148,7 +148,7 @@ diagnose::Hop no_route(const TraceSubject& subject, const vxlan::NamespaceState&
     text.remedy = destination.is_v4() ? "connect it to a network that has IPv4"
                                       : "connect it to a network that was created with --ipv6";
   }
-  return diagnose::failed_hop("route", diagnose::error_finding("no-route", std::move(text)));
+  return diagnose::failed_hop("route", diagnose::make_finding(Code::kNoRoute, std::move(text)));
 }
 
 diagnose::Hop silent_neighbor(const TraceSubject& subject, const std::string& link,
@@ -160,7 +160,7 @@ diagnose::Hop silent_neighbor(const TraceSubject& subject, const std::string& li
       {std::string(next_hop.is_v4() ? "ARP" : "neighbor discovery") + " got no reply"},
       {subject.hostname}};
   return diagnose::failed_hop("neighbor",
-                              diagnose::error_finding("unknown-address", std::move(text)));
+                              diagnose::make_finding(Code::kUnknownAddress, std::move(text)));
 }
 
 diagnose::Hop wrong_neighbor(const TraceSubject& subject, const std::string& link,
@@ -173,7 +173,7 @@ diagnose::Hop wrong_neighbor(const TraceSubject& subject, const std::string& lin
        ", but the address is at " + mac.str()},
       {subject.hostname}};
   return diagnose::failed_hop("neighbor",
-                              diagnose::error_finding("kernel-state-wrong", std::move(text)));
+                              diagnose::make_finding(Code::kKernelStateWrong, std::move(text)));
 }
 
 diagnose::Hop isolated_ports(const TraceSubject& subject, const TracedEndpoint& endpoint,
@@ -184,7 +184,7 @@ diagnose::Hop isolated_ports(const TraceSubject& subject, const TracedEndpoint& 
                              "com.docker.network.bridge.enable_icc=false",
                              {"the bridge ports " + from + " and " + to + " are isolated"},
                              {subject.hostname}};
-  return diagnose::failed_hop("icc", diagnose::error_finding("icc-disabled", std::move(text)));
+  return diagnose::failed_hop("icc", diagnose::make_finding(Code::kIccDisabled, std::move(text)));
 }
 
 diagnose::Hop judge_esp(const TraceSubject& subject, const Ip& vtep, const EspFacts& esp) {
@@ -197,21 +197,21 @@ diagnose::Hop judge_esp(const TraceSubject& subject, const Ip& vtep, const EspFa
     return diagnose::passed_hop("encryption", "ESP has keys to and from " + peer);
   }
   return diagnose::failed_hop(
-      "encryption",
-      diagnose::error_finding(
-          "path-broken", {subject.hostname + " has no ESP keys for " + peer,
-                          "the nodes agree on keys over 7947/udp: run `shoal doctor` to test it",
-                          {std::string("the kernel has no ESP state for packets ") +
-                           (esp.sends ? "from " : "to ") + vtep.str()},
-                          {subject.hostname, peer}}));
+      "encryption", diagnose::make_finding(
+                        Code::kPathBroken,
+                        {subject.hostname + " has no ESP keys for " + peer,
+                         "the nodes agree on keys over 7947/udp: run `shoal doctor` to test it",
+                         {std::string("the kernel has no ESP state for packets ") +
+                          (esp.sends ? "from " : "to ") + vtep.str()},
+                         {subject.hostname, peer}}));
 }
 
 diagnose::Hop no_underlay_route(const TraceSubject& subject, const Ip& vtep, const Error& error) {
   const std::string peer = subject.node_at(vtep);
   return diagnose::failed_hop(
       "underlay route",
-      diagnose::error_finding(
-          "no-route",
+      diagnose::make_finding(
+          Code::kNoRoute,
           {subject.hostname + " has no route to " + peer + " at " + vtep.str(),
            "on " + subject.hostname + ", check the routes with `ip route get " + vtep.str() + "`",
            {error.message},
@@ -225,7 +225,7 @@ diagnose::Hop forwarding_disabled(const TraceSubject& subject, const std::string
                                           : "net.ipv6.conf.all.forwarding";
   return diagnose::failed_hop(
       "forwarding", diagnose::error_finding(
-                        "forwarding-disabled",
+                        Code::kForwardingDisabled,
                         {subject.hostname + " does not forward the packets of " + subject.quoted(),
                          "on " + subject.hostname + ", run `sysctl -w " + setting + "=1`",
                          {setting + " is 0"},
@@ -235,12 +235,13 @@ diagnose::Hop forwarding_disabled(const TraceSubject& subject, const std::string
 diagnose::Hop no_onward_route(const TraceSubject& subject, const Ip& destination,
                               const Error& error) {
   return diagnose::failed_hop(
-      "forwarding", diagnose::error_finding(
-                        "no-route", {subject.hostname + " has no route to " + destination.str(),
-                                     "check the address, and the routes of " + subject.hostname +
-                                         " with `ip route get " + destination.str() + "`",
-                                     {error.message},
-                                     {subject.hostname}}));
+      "forwarding",
+      diagnose::make_finding(Code::kNoRoute,
+                             {subject.hostname + " has no route to " + destination.str(),
+                              "check the address, and the routes of " + subject.hostname +
+                                  " with `ip route get " + destination.str() + "`",
+                              {error.message},
+                              {subject.hostname}}));
 }
 
 diagnose::Hop inbound_forwarding_disabled(const std::string& hostname, const std::string& in,
@@ -248,7 +249,7 @@ diagnose::Hop inbound_forwarding_disabled(const std::string& hostname, const std
   return diagnose::failed_hop(
       "forwarding",
       diagnose::error_finding(
-          "forwarding-disabled",
+          Code::kForwardingDisabled,
           {.summary = hostname + " does not forward packets that arrive on " + in + ".",
            .remedy = "Run `sysctl -w " + (everywhere ? "net.ipv4.ip_forward" : key) + "=1` on " +
                      hostname + ".",
@@ -262,7 +263,7 @@ void overrule_by_probes(DestinationTrace& trace) {
   for (Hop& hop : *trace.mutable_hops()) {
     // A rule can drop one port and admit ping. The underlay's ports carry both alike.
     const bool per_flow =
-        hop.name().ends_with("firewall") && hop.finding().code() != "port-blocked";
+        hop.name().ends_with("firewall") && hop.finding().code() != Code::kPortBlocked;
     const bool answered = connected || (pinged && (!per_flow || trace.flow().port() == 0));
     if (!answered || hop.result() == Hop::PASSED) continue;
     if (hop.result() == Hop::FAILED) {

@@ -67,7 +67,7 @@ struct Ruling {
           "one port");
     }
     return diagnose::failed_hop(
-        kPolicyHop, about_service(diagnose::error_finding("policy-denied", std::move(text)),
+        kPolicyHop, about_service(diagnose::error_finding(Code::kPolicyDenied, std::move(text)),
                                   owner.service.empty() ? "" : owner.name,
                                   addition ? compose_change(*addition) : "",
                                   "If the connection should be allowed, "));

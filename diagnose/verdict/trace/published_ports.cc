@@ -27,7 +27,7 @@ std::optional<Finding> missing_listener(const std::string& workload, const Conta
   std::optional<Finding> first;
   for (const Ip& address : addresses) {
     const Hop hop = judge_listeners(sockets, {address, port.target}, port.udp, workload);
-    if (!hop.has_finding() || hop.finding().code() == "accept-queue-full") return std::nullopt;
+    if (!hop.has_finding() || hop.finding().code() == Code::kAcceptQueueFull) return std::nullopt;
     if (!first) first = hop.finding();
   }
   return first;
@@ -44,7 +44,7 @@ Finding dead_port_finding(const PublishingContainer& container, const ContainerP
                                   ? "Container " + container.name + " on " + container.host
                                   : "Service " + container.service;
   const char* const place =
-      finding.code() == "listening-on-loopback" ? "loopback" : "another address";
+      finding.code() == Code::kListeningOnLoopback ? "loopback" : "another address";
   finding.set_summary(subject + " publishes port " + std::to_string(port.published) + ", but " +
                       (bound ? "listens on " + target + " only on " + place
                              : "nothing listens on its target " + target) +

@@ -72,7 +72,7 @@ struct TraceSubject {
         {std::move(evidence)},
         {hostname}};
     return diagnose::failed_hop(std::move(hop),
-                                diagnose::error_finding("kernel-state-wrong", std::move(text)));
+                                diagnose::make_finding(Code::kKernelStateWrong, std::move(text)));
   }
 };
 

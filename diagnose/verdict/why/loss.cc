@@ -60,7 +60,7 @@ std::optional<Hop> loss_hop(const Leg& leg) {
       .nodes = {leg.source_node}};
   if (path.sent != 0)
     text.evidence.push_back("Between the nodes: " + loss_text(path, "probe") + ".");
-  Hop hop = failed_hop("loss", error_finding("packet-loss", std::move(text)));
+  Hop hop = failed_hop("loss", error_finding(Code::kPacketLoss, std::move(text)));
   hop.set_detail(loss_text(pings, "ping"));
   return hop;
 }

@@ -90,7 +90,7 @@ class Judge {
     if (!leg_.link || !leg_.link->cause) return nullptr;
     const bool encrypted = leg_.path && leg_.path->path().transport() != "vxlan";
     const Finding& cause = *leg_.link->cause;
-    return encrypted && cause.code() == "source-filter-drops" ? nullptr : &cause;
+    return encrypted && cause.code() == Code::kSourceFilterDrops ? nullptr : &cause;
   }
 
   Finding blocked_port(const agent::PathCheck& check) const {
@@ -132,7 +132,7 @@ class Judge {
                                       check.finding().evidence().end());
     evidence.push_back("Probes pass on " + list_text(leg_.link->open) + ".");
     return error_finding(
-        "port-blocked",
+        Code::kPortBlocked,
         {.summary = path.port() + " is blocked " + way + ".",
          .remedy = "Allow " + path.port() + " " + way +
                    " in the hosts' firewalls, and in every router or security group between them.",
@@ -189,8 +189,8 @@ class Judge {
 
   Finding large_pings_lost(const std::string& size) const {
     const std::string& address = trace_.flow().address();
-    return error_finding(
-        "large-pings-lost",
+    return make_finding(
+        Code::kLargePingsLost,
         {.summary =
              address + ", which is no workload, answers small pings but none of " + size + ".",
          .remedy =
@@ -205,7 +205,7 @@ class Judge {
   Finding black_hole(const std::string& size) const {
     const std::string& address = trace_.flow().address();
     return error_finding(
-        "mtu-black-hole",
+        Code::kMtuBlackHole,
         {.summary = "Packets of " + size + " are lost between " + leg_.source_node + " and " +
                     (leg_.crosses_underlay ? leg_.target_node : address) +
                     " without an ICMP error, so large transfers hang.",
@@ -227,23 +227,22 @@ class Judge {
     }
     return failed_hop(
         "tcp integrity",
-        error_finding(
-            "tcp-corrupted",
-            {.summary = "TCP segments are corrupted " +
-                        (leg_.crosses_underlay ? between() : "on the way to " + where_) +
-                        ", while ping passes.",
-             .remedy = "Turn off checksum offload with `ethtool -K INTERFACE tx off` on " +
-                       list_text(nodes()) + ", and check the devices on the path.",
-             .evidence = {"The kernels counted " + std::to_string(leg_.checksum_errors) +
-                          " checksum errors during the test connection."},
-             .nodes = nodes()}));
+        make_finding(Code::kTcpCorrupted,
+                     {.summary = "TCP segments are corrupted " +
+                                 (leg_.crosses_underlay ? between() : "on the way to " + where_) +
+                                 ", while ping passes.",
+                      .remedy = "Turn off checksum offload with `ethtool -K INTERFACE tx off` on " +
+                                list_text(nodes()) + ", and check the devices on the path.",
+                      .evidence = {"The kernels counted " + std::to_string(leg_.checksum_errors) +
+                                   " checksum errors during the test connection."},
+                      .nodes = nodes()}));
   }
 
   // Any answer proves the path, but only a completed connection proves the rules for its port.
   bool is_disproved(const Hop& hop) const {
     if (hop.name() == "mtu" || hop.name() == "tcp integrity" || hop.name() == "loss") return false;
-    if ((is_firewall(hop) && hop.finding().code() != "port-blocked") || hop.name() == "listener" ||
-        hop.name() == "policy") {
+    if ((is_firewall(hop) && hop.finding().code() != Code::kPortBlocked) ||
+        hop.name() == "listener" || hop.name() == "policy") {
       return !trace_.flow().udp() && is_answered(probe_);
     }
     // A reset can also come from a rejecting rule before the hop.
@@ -285,7 +284,7 @@ class Judge {
     const Hop* const firewall = failed_named("host firewall");
     if (firewall == nullptr) return blocked;
     const Finding& rule = firewall->finding();
-    if (blocked.code() != "port-blocked") return rule;
+    if (blocked.code() != Code::kPortBlocked) return rule;
     blocked.add_evidence(rule.summary());
     blocked.mutable_evidence()->MergeFrom(rule.evidence());
     blocked.set_remedy(rule.remedy());
@@ -304,8 +303,8 @@ class Judge {
   Finding from_probe() const {
     std::vector<std::string> evidence;
     if (refused_ && is_external()) {
-      return error_finding(
-          "connection-refused",
+      return make_finding(
+          Code::kConnectionRefused,
           {.summary = "The connection to " + where_ + ", which is no workload, is refused.",
            .remedy = "Either no server listens on that port, or a firewall rejects the connection. "
                      "Check both at the destination.",
@@ -317,8 +316,8 @@ class Judge {
       if (!leg_.unexamined.empty()) {
         evidence.push_back("The sockets were not examined: " + leg_.unexamined + ".");
       }
-      return error_finding(
-          "nothing-listening",
+      return make_finding(
+          Code::kNothingListening,
           {.summary = "Nothing accepts connections on " + where_ +
                       (leg_.target.empty() ? "." : " (" + leg_.target + ")."),
            .remedy = "Start the server on that port, and make it listen on all addresses instead "
@@ -459,13 +458,13 @@ void overrule(Hop& hop) {
 Finding unexplained(const std::string& summary, std::vector<std::string> evidence,
                     std::vector<std::string> nodes) {
   const std::string hosts = list_text(nodes);
-  return error_finding("connection-failed",
-                       {.summary = summary,
-                        .remedy = "Run `shoal doctor` on a manager. If it finds nothing, capture "
-                                  "the traffic with `tcpdump -ni any` on " +
-                                  hosts + " to see where it stops.",
-                        .evidence = std::move(evidence),
-                        .nodes = std::move(nodes)});
+  return make_finding(Code::kConnectionFailed,
+                      {.summary = summary,
+                       .remedy = "Run `shoal doctor` on a manager. If it finds nothing, capture "
+                                 "the traffic with `tcpdump -ni any` on " +
+                                 hosts + " to see where it stops.",
+                       .evidence = std::move(evidence),
+                       .nodes = std::move(nodes)});
 }
 
 }  // namespace shoal::diagnose::why

@@ -33,13 +33,14 @@ Finding denial(const std::string& host, const agent::Flow& flow) {
   // Many programs call home, and blocking that is the purpose of shoal.allow.out.
   const auto make = outbound ? note_finding : warning_finding;
   Finding finding = about_service(
-      make("policy-denied", {"The label " + label + " of " + owner.name() +
-                                 " denies connections from " + flow.client().name() + " to port " +
-                                 std::to_string(flow.port()) + " of " + server + ".",
-                             "If they should pass, add them to the label; " + list +
-                                 " Otherwise correct the client.",
-                             {"The latest denial was within the last minute."},
-                             {host}}),
+      make(
+          Code::kPolicyDenied,
+          {"The label " + label + " of " + owner.name() + " denies connections from " +
+               flow.client().name() + " to port " + std::to_string(flow.port()) + " of " + server +
+               ".",
+           "If they should pass, add them to the label; " + list + " Otherwise correct the client.",
+           {"The latest denial was within the last minute."},
+           {host}}),
       owner.kind() == agent::FlowPeer::SERVICE ? owner.name() : "",
       "add them to the label `" + label + "`", list + " If they should pass, ");
   if (!outbound && flow.client().kind() == agent::FlowPeer::SERVICE)

@@ -20,14 +20,14 @@ class SymptomJudge {
   SymptomJudge(const std::string& host, const Symptoms& symptoms) : host_(host), of_(symptoms) {}
 
   Finding survivor() const {
-    return error_finding("container-stuck",
-                         text(" does not stop, so nothing can take its place.",
-                              "A process waits in the kernel, usually for a disk or a network file "
-                              "system. Run `cat /proc/" +
-                                  std::to_string(of_.pid()) + "/stack` and `dmesg` on " + host_ +
-                                  ", and repair the storage or reboot the host.",
-                              "Its process " + std::to_string(of_.pid()) +
-                                  " was killed or is exiting, but still exists."));
+    return make_finding(Code::kContainerStuck,
+                        text(" does not stop, so nothing can take its place.",
+                             "A process waits in the kernel, usually for a disk or a network file "
+                             "system. Run `cat /proc/" +
+                                 std::to_string(of_.pid()) + "/stack` and `dmesg` on " + host_ +
+                                 ", and repair the storage or reboot the host.",
+                             "Its process " + std::to_string(of_.pid()) +
+                                 " was killed or is exiting, but still exists."));
   }
 
   Finding queue(const Symptoms::Queue& queue) const {
@@ -44,8 +44,8 @@ class SymptomJudge {
       out.evidence.emplace_back("A signal has stopped its main process.");
       out.remedy = "Run `shoal kill -s CONT " + why::shell_word(of_.name()) + "` on " + host_ + ".";
     }
-    return socket.queued() > socket.backlog() ? error_finding("accept-queue-full", out)
-                                              : error_finding("accept-queue-stalled", out);
+    return socket.queued() > socket.backlog() ? make_finding(Code::kAcceptQueueFull, out)
+                                              : make_finding(Code::kAcceptQueueStalled, out);
   }
 
   Finding mount(const Symptoms::FullMount& mount) const {
@@ -53,16 +53,17 @@ class SymptomJudge {
         mount.type() == "tmpfs"
             ? "a tmpfs"
             : (mount.type() == "bind" ? "the host's directory " : "volume ") + mount.source();
-    return warning_finding(
-        "volume-full", text((mount.inodes() ? " has no free inode in " : " has no free space in ") +
-                                mount.target() + ".",
-                            "Enlarge that file system, or remove files that are no longer needed.",
-                            "The mount is " + what + "."));
+    return make_finding(
+        Code::kVolumeFull,
+        text((mount.inodes() ? " has no free inode in " : " has no free space in ") +
+                 mount.target() + ".",
+             "Enlarge that file system, or remove files that are no longer needed.",
+             "The mount is " + what + "."));
   }
 
   Finding replaced_bind(const std::string& source) const {
-    return warning_finding(
-        "bind-replaced",
+    return make_finding(
+        Code::kBindReplaced,
         text(" still uses the file or directory that was at " + source + " when it started.",
              "If the new one has all the data that it needs, " + restart() + ".",
              "The old one was moved or removed, and another one has its path now."));
@@ -79,11 +80,11 @@ class SymptomJudge {
                   host_
             : "`shoal service update --limit-cpu NUMBER " + why::shell_word(of_.service()) + "`";
     return about_service(
-        make("cpu-throttled", text(" is throttled by its CPU limit.",
-                                   start + "raise the limit with " + command + ".",
-                                   "It reaches the limit now, and has done so in " +
-                                       std::to_string(of_.throttled_percent()) +
-                                       "% of the periods in which it ran.")),
+        make(Code::kCpuThrottled, text(" is throttled by its CPU limit.",
+                                       start + "raise the limit with " + command + ".",
+                                       "It reaches the limit now, and has done so in " +
+                                           std::to_string(of_.throttled_percent()) +
+                                           "% of the periods in which it ran.")),
         of_.service(), "raise `cpus` or `deploy.resources.limits.cpus`", start);
   }
 
@@ -95,7 +96,7 @@ class SymptomJudge {
         " hides it: give the network another one.";
     if (!vacancy.hosts_name().empty()) {
       return about_service(
-          warning_finding("hosts-entry-stale",
+          warning_finding(Code::kHostsEntryStale,
                           text(" resolves " + vacancy.hosts_name() + " to the unused address " +
                                    vacancy.address() + " through /etc/hosts.",
                                "Remove or correct the entry, which comes from --add-host, --host "
@@ -109,11 +110,12 @@ class SymptomJudge {
         restart() + "." + outside;
     // Without a connection attempt, the packets may have been the last replies to a removed client.
     if (vacancy.port() == 0) {
-      return note_finding("stale-address", text(" sent packets to the unused address " +
-                                                    vacancy.address() + " within the last minute.",
-                                                remedy, evidence));
+      return note_finding(Code::kStaleAddress,
+                          text(" sent packets to the unused address " + vacancy.address() +
+                                   " within the last minute.",
+                               remedy, evidence));
     }
-    return warning_finding("stale-address",
+    return warning_finding(Code::kStaleAddress,
                            text(" tries to connect to port " + std::to_string(vacancy.port()) +
                                     " of the unused address " + vacancy.address() + ".",
                                 remedy, evidence));
@@ -165,22 +167,22 @@ struct FloatingViews {
   Hop judge(const std::string& address) const {
     const std::string name = "floating ip";
     if (holders.empty()) {
-      return failed_hop(
-          name, error_finding("floating-ip-unheld",
-                              {"No node holds the floating IP " + address + ".",
-                               "Run `shoal doctor`, which names the obstacle.",
-                               {"The nodes report its state as: " + listed(states) + "."}}));
+      return failed_hop(name,
+                        make_finding(Code::kFloatingIpUnheld,
+                                     {"No node holds the floating IP " + address + ".",
+                                      "Run `shoal doctor`, which names the obstacle.",
+                                      {"The nodes report its state as: " + listed(states) + "."}}));
     }
     if (!failing.empty()) {
       return failed_hop(
-          name, error_finding("floating-ip-unreachable",
-                              {"The floating IP " + address + " on " + listed(holders) +
-                                   " does not answer " + listed(failing) + ".",
-                               "Most cloud networks, and switches with port security, drop "
-                               "addresses that they did not assign. Allow the address there and in "
-                               "the hosts' firewalls, or use the provider's load balancer instead.",
-                               {"The same probes reach the holder at its own address."},
-                               holders}));
+          name, make_finding(Code::kFloatingIpUnreachable,
+                             {"The floating IP " + address + " on " + listed(holders) +
+                                  " does not answer " + listed(failing) + ".",
+                              "Most cloud networks, and switches with port security, drop "
+                              "addresses that they did not assign. Allow the address there and in "
+                              "the hosts' firewalls, or use the provider's load balancer instead.",
+                              {"The same probes reach the holder at its own address."},
+                              holders}));
     }
     if (reaching.empty()) return skipped_hop(name, "no other node could probe " + address);
     return passed_hop(name, address + " on " + listed(holders) + " answers " + listed(reaching));

@@ -17,7 +17,7 @@ void advise_project(const services::Service& service, Finding& finding) {
   std::string key = label(manager::kServiceKeyLabel);
   if (key.empty())
     key = spec.name().substr(spec.name().starts_with(project + "_") ? project.size() + 1 : 0);
-  if (service.stopped() && finding.code() == "no-healthy-task") {
+  if (service.stopped() && finding.code() == Code::kNoHealthyTask) {
     finding.set_remedy("The service was stopped. Run `shoal compose start " + why::shell_word(key) +
                        "` in the directory of project " + project + ".");
   } else if (!finding.compose_change().empty()) {

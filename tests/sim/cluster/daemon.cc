@@ -233,7 +233,7 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
   std::vector<HealthWarning> warnings() {
     std::vector<HealthWarning> all = context.process.warnings();
     // In shoald, LimitWatch measures the disks.
-    if (machine_.disk.full()) all.push_back({"disk-full", "the disk is full", "enlarge it"});
+    if (machine_.disk.full()) all.push_back({Code::kDiskFull, "the disk is full", "enlarge it"});
     for (HealthWarning& each : assembly().network_warnings()) all.push_back(std::move(each));
     if (member.locked()) all.push_back(manager::locked_warning());
     if (!manager_steps.is_open()) return all;

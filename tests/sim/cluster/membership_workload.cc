@@ -327,8 +327,8 @@ class MembershipWorkload::Procedure {
   Status settle_split() {
     const std::optional<HostIndex> host = former_leader();
     const auto warns = [this](HostIndex each) {
-      return std::ranges::count(cluster_.manager(each)->process().warnings(), "cluster-split",
-                                &HealthWarning::code) > 0;
+      return std::ranges::count(cluster_.manager(each)->process().warnings(),
+                                WarningCode(Code::kClusterSplit), &HealthWarning::code) > 0;
     };
     if (!host || !warns(*host)) return conflict("no manager warns of a split");
     SHOAL_TRY(variant_ % 2 == 0 ? wait(user_.yield(*host)) : force_on(*host));

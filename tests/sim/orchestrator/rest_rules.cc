@@ -46,7 +46,7 @@ void check_undrained(const Timeline& timeline, const ServiceRecord& service,
       !record.serving() || others_serve || !stuck) {
     return fail("a task stays on a drained node");
   }
-  if (std::ranges::count(warnings, "drain-waiting", &HealthWarning::code) == 0) {
+  if (std::ranges::count(warnings, WarningCode(Code::kDrainWaiting), &HealthWarning::code) == 0) {
     fail("a drain waits without a warning");
   }
   timeline.report().saw("a drain keeps the last serving task");

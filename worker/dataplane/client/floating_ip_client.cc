@@ -16,7 +16,7 @@ constexpr Duration kFloatingIpReview = std::chrono::milliseconds(250);
 
 HealthWarning in_use_warning(const FloatingIpReport& report) {
   const FloatingIpStatus& status = report.status;
-  return {"floating-ip-in-use",
+  return {Code::kFloatingIpInUse,
           "the floating IP " + status.address.str() + " of service " + report.services.front() +
               " is not taken, because " +
               (status.user ? "the machine with the MAC address " + status.user->str() + " uses it"
@@ -25,7 +25,7 @@ HealthWarning in_use_warning(const FloatingIpReport& report) {
 }
 
 HealthWarning failed_warning(const std::string& what, const std::string& error) {
-  return {"floating-ip-failed", "this node cannot hold " + what + ": " + error,
+  return {Code::kFloatingIpFailed, "this node cannot hold " + what + ": " + error,
           "fix the cause, or let another node hold the address; shoald keeps retrying"};
 }
 

@@ -39,7 +39,7 @@ constexpr int kHealthyPongs = 5;
 constexpr int kFailuresToWarn = 3;
 
 HealthWarning failure_warning(const Error& why) {
-  return {"data-plane-failing",
+  return {Code::kDataPlaneFailing,
           "DNS and encrypted networks do not work on this host: " + why.message,
           "check that shoal-dataplane is installed beside shoald, read the daemon's log, and "
           "restart shoald"};

@@ -119,7 +119,7 @@ void GuardWatch::check(const vxlan::NamespaceFd& host, bool v4, bool v6) {
   if (!first_drop_) first_drop_ = now;
   if (now - *first_drop_ < kLastingDrops) return;
   warning_.raise(
-      {"forwarding-restricted",
+      {Code::kForwardingRestricted,
        "this host drops packets that it is asked to route, because Shoal enabled IP "
        "forwarding only for its own networks",
        std::string("if the host is meant to be a router, run `sysctl -w") +

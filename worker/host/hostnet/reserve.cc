@@ -126,13 +126,13 @@ void Reservations::report_health() {
   std::vector<HealthWarning> warnings;
   if (lacks.contains(Held::Lack::kDescriptors)) {
     warnings.push_back(
-        {"ports-not-reserved",
+        {Code::kPortsNotReserved,
          "shoald's limit of " + std::to_string(descriptor_limit()) +
              " open files is too low to reserve every published port" + effect,
          "raise LimitNOFILE of shoald.service and restart shoald, or publish fewer ports"});
   }
   if (lacks.contains(Held::Lack::kEphemeralPorts)) {
-    warnings.push_back({"ports-not-reserved",
+    warnings.push_back({Code::kPortsNotReserved,
                         "reserving every published port would leave this host too few ports for "
                         "outgoing connections" +
                             effect,

@@ -35,7 +35,7 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
   }
   // NAT cannot correct the UDP checksum inside ESP, which covers the addresses (RFC 3715, 2.1).
   if (state.behind_nat) {
-    nat_warning_.raise({"esp-behind-nat",
+    nat_warning_.raise({Code::kEspBehindNat,
                         "this node is behind NAT, which networks encrypted with ESP cannot cross",
                         "create these networks with -o encryption=tunnel instead"});
   } else {

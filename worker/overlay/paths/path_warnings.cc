@@ -21,14 +21,14 @@ HealthWarning word_fault(const PathStatus& path, const std::vector<std::string>&
   const std::string traffic =
       path.transport == PathTransport::kVxlan ? "overlay traffic" : "encrypted overlay traffic";
   if (path.state == PathState::kMtuBlackHole) {
-    return {"mtu-black-hole",
+    return {Code::kMtuBlackHole,
             "full-size packets of " + traffic + " on " + path.port + " are lost " + where +
                 ", while small packets pass",
             "give the hosts' interfaces the MTU that the network between them carries (`ip link "
             "set dev INTERFACE mtu SIZE`), or raise that network's MTU"};
   }
   if (path.state == PathState::kTcpCorrupted) {
-    return {"tcp-corrupted",
+    return {Code::kTcpCorrupted,
             "TCP in " + traffic + " on " + path.port + " is corrupted or lost " + where +
                 ", while ping passes",
             "the usual cause is faulty checksum offload; run `ethtool -K INTERFACE "
@@ -37,22 +37,22 @@ HealthWarning word_fault(const PathStatus& path, const std::vector<std::string>&
   }
   if (path.state == PathState::kLossy) {
     // The rate is left out, or each measurement would raise a new warning.
-    return {"packet-loss", "some packets of " + traffic + " are lost " + where,
+    return {Code::kPacketLoss, "some packets of " + traffic + " are lost " + where,
             std::string(kLossRemedy)};
   }
   if (path.dropped_here || path.dropped_by_peer) {
-    return {"source-filter-drops",
+    return {Code::kSourceFilterDrops,
             "Shoal's own source filter drops " + traffic + " " + where +
                 ", because it arrives on an interface that workloads use",
             source_filter_remedy(one_way ? ends[1] : "each host")};
   }
   const std::string lost = traffic + " on " + path.port + " is lost " + where;
   if (path.behind_nat) {
-    return {"path-broken", lost,
+    return {Code::kPathBroken, lost,
             "a node behind NAT needs no open port, but it must reach " + path.port +
                 " of the managers, which relay its traffic; run `shoal doctor` on a manager"};
   }
-  return {"path-broken", lost,
+  return {Code::kPathBroken, lost,
           "the cause may be a firewall that does not allow " + path.port +
               ", a wrong route or a broken link; `shoal doctor` on a manager tells them apart"};
 }

@@ -39,12 +39,12 @@ HealthWarning cut_network_warning(const OverlayNetwork& network, bool behind_nat
                             ", so it cannot reach " + named_nodes(peers) + " across " +
                             (behind_nat ? "this node's NAT" : "NAT");
   if (network.ingress) {
-    return {"nat-cuts-network", cause,
+    return {Code::kNatCutsNetwork, cause,
             "while no service publishes a port, run `shoal network rm " + network.name +
                 "` and `shoal network create --ingress --ipv6 --opt encrypted " + network.name +
                 "`"};
   }
-  return {"nat-cuts-network", cause,
+  return {Code::kNatCutsNetwork, cause,
           "move its services and containers to a network that was created with `shoal network "
           "create -d overlay --attachable --opt encrypted NAME`"};
 }
@@ -98,7 +98,7 @@ std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& se
       return manager::is_behind_nat(each) && manager::predates_relays(each);
     });
     if (!hidden.empty()) {
-      out.push_back({"nat-needs-upgrade",
+      out.push_back({Code::kNatNeedsUpgrade,
                      "overlay networks cannot reach " + named_nodes(hidden) +
                          " behind NAT, because the shoald there is too old",
                      "upgrade shoald on all nodes"});
@@ -107,13 +107,13 @@ std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& se
   if (!manager::is_behind_nat(node)) return out;
   if (const auto old = hostnames_if(nodes, manager::predates_relays); !old.empty()) {
     out.push_back(
-        {"nat-needs-upgrade",
+        {Code::kNatNeedsUpgrade,
          std::string("this node is behind NAT, and its overlay networks reach ") +
              (node.addresses.virtual_address ? "only upgraded nodes"
                                              : "no other site until all nodes are upgraded"),
          "upgrade shoald on " + named_nodes(old)});
   } else if (hostnames_if(nodes, manager::is_relay).empty()) {
-    out.push_back({"no-relay", "this node is behind NAT, and the cluster has no relay",
+    out.push_back({Code::kNoRelay, "this node is behind NAT, and the cluster has no relay",
                    "run `shoal node update --label-add shoal.relay=true NODE` for a node that all "
                    "others can reach"});
   }
@@ -122,7 +122,7 @@ std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& se
 
 HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port) {
   const std::string port = std::to_string(tunnel_port) + "/udp";
-  return {"port-blocked",
+  return {Code::kPortBlocked,
           port + " is blocked from this node to " + named_nodes(relays) +
               ", so encrypted overlay traffic takes a slower path over TCP",
           "allow " + port + " to the managers in this site's firewall and in theirs"};

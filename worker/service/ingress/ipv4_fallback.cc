@@ -68,7 +68,7 @@ bool Ipv4Fallback::review(bool look) {
   crossed_ = changed && measured_ == state_.network;
   measured_ = state_.network;
   if (too_narrow_) {
-    health_.raise({"routing-mesh-ipv4-only",
+    health_.raise({Code::kRoutingMeshIpv4Only,
                    "published ports refuse IPv6 clients, because the underlay leaves an MTU of " +
                        std::to_string(*mtu) + " for the ingress network and IPv6 needs 1280",
                    "raise the MTU between the nodes by " + std::to_string(kMinMtuV6 - *mtu) +

@@ -186,7 +186,7 @@ void Process::work(Work work, Job done) {
 void Process::set_warnings(const void* source, std::vector<HealthWarning> warnings) {
   std::erase_if(warnings_, [source](const auto& each) { return each.first == source; });
   for (HealthWarning& warning : warnings) {
-    world_.trace(name_, "warning " + warning.code + ": " + warning.cause);
+    world_.trace(name_, "warning " + warning.code.name() + ": " + warning.cause);
     warnings_.emplace_back(source, std::move(warning));
   }
 }

@@ -41,7 +41,8 @@ void MembersReturn::check_former_leader(HostIndex index) {
   const HostIndex other = leader->process().host();
   if (!truth_.host(index).healthy() || !truth_.host(other).healthy() ||
       !truth_.passes(index, other, kClusterPort) || !truth_.passes(index, other, kGossipPort) ||
-      std::ranges::count(former->process().warnings(), "cluster-split", &HealthWarning::code) > 0) {
+      std::ranges::count(former->process().warnings(), WarningCode(Code::kClusterSplit),
+                         &HealthWarning::code) > 0) {
     return;
   }
   std::optional<Exception> exception;

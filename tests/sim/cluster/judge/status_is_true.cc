@@ -22,7 +22,7 @@ bool StatusIsTrue::is_warned_of(const Life& life, const ManagerDaemon& leader) c
     return true;
   }
   const auto says_unknown = [&](const HealthWarning& warning) {
-    const std::string& code = warning.code;
+    const std::string& code = warning.code.name();
     if (code == "no-session" || code == "daemon-down" || code == "eviction-held") return true;
     // A daemon needs no containerd to know that a reboot has ended all tasks.
     return (code == "containerd-hung" || code == "containerd-unreachable") &&

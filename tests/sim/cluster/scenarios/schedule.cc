@@ -163,8 +163,10 @@ Report scheduled_runs_never_overlap(World& world) {
   run.cluster.power_off(next);
   job.expect_starts(0, 60s, "before the drain");
   const std::vector<HealthWarning> warnings = run.cluster.leader()->process().warnings();
-  expect(run, std::ranges::count(warnings, "job-state-unknown", &HealthWarning::code) == 1,
-         "no warning says that the run's state is unknown");
+  expect(
+      run,
+      std::ranges::count(warnings, WarningCode(Code::kJobStateUnknown), &HealthWarning::code) == 1,
+      "no warning says that the run's state is unknown");
   run.user.must(run.user.set_availability(next, manager::Availability::kDrain));
   job.expect_starts(1, 5s, "after the drain");
   return report_of(run);
