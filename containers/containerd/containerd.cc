@@ -231,7 +231,16 @@ struct Containerd::Stream {
   bool step() {
     void* tag = nullptr;
     bool ok = false;
-    return queue.Next(&tag, &ok) && ok;
+    // The deadline of a long stream must not become the time for which containerd may hang.
+    const auto deadline = std::chrono::system_clock::now() + step_time;
+    if (step_time == Duration()) return queue.Next(&tag, &ok) && ok;
+    const auto event = queue.AsyncNext(&tag, &ok, deadline);
+    if (event != grpc::CompletionQueue::TIMEOUT)
+      return event == grpc::CompletionQueue::GOT_EVENT && ok;
+    timed_out = true;
+    context.TryCancel();
+    queue.Next(&tag, &ok);
+    return false;
   }
   bool send(const google::protobuf::MessageLite& message) {
     call->Write(pack(message), nullptr);
@@ -250,10 +259,12 @@ struct Containerd::Stream {
     grpc::Status status;
     call->Finish(&status, nullptr);
     step();
-    return status;
+    return timed_out ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "") : status;
   }
 
   Calls& calls;
+  Duration step_time{};  // zero: only the deadline of the stream applies
+  bool timed_out = false;
   grpc::ClientContext context;
   grpc::CompletionQueue queue;
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> call;
@@ -361,6 +372,7 @@ Status Containerd::write(const Blob& blob, const Source& source,
     if (!next) {
       // Deleting the lease is not enough: containerd ignores a deletion that happens while its
       // garbage collector runs, and would keep the partial data until the next one.
+      stream.step_time = kCallTime;
       stream.end();
       // containerd answers the end with one more message, and finish() waits until that is read.
       while (stream.receive(response)) {
@@ -375,6 +387,8 @@ Status Containerd::write(const Blob& blob, const Source& source,
     offset += static_cast<int64_t>(piece.size());
     request.set_data(std::move(piece));
     if (last) request.mutable_labels()->insert(labels.begin(), labels.end());
+    // A commit waits until the disk has the whole blob, and a write for a busy disk.
+    stream.step_time = last ? kUnpackTime : kTaskTime;
     if (!stream.send(request) || !stream.receive(response)) return failed();
     if (last) return ok_status();
   }
