@@ -56,8 +56,17 @@ const char* mark_of(const diagnose::Hop& check) {
   return check.finding().severity() == Finding::WARNING ? "WARN" : "FAIL";
 }
 
-std::string verdict_of(size_t errors, size_t warnings) {
-  if (errors + warnings == 0) return "No problems found.\n";
+std::string verdict_of(const RunDoctorResponse& report) {
+  const size_t errors = count_of(report, Finding::ERROR);
+  const size_t warnings = count_of(report, Finding::WARNING);
+  if (errors + warnings == 0) {
+    const auto notes =
+        static_cast<size_t>(std::ranges::count_if(report.findings(), [](const Finding& each) {
+          return info_of(each.code()).has(kFailsRequests);
+        }));
+    if (notes == 0) return "No problems found.\n";
+    return "Found " + with_count(notes, "note") + " that may explain failing requests.\n";
+  }
   std::string text = "Found ";
   if (errors != 0) text += with_count(errors, "error") + (warnings != 0 ? " and " : "");
   if (warnings != 0) text += with_count(warnings, "warning");
@@ -106,8 +115,7 @@ std::string report_text(const RunDoctorResponse& report) {
   }
   text += paths_text(report);
   for (const Finding& finding : report.findings()) text += "\n" + finding_text(finding);
-  return text + "\n" +
-         verdict_of(count_of(report, Finding::ERROR), count_of(report, Finding::WARNING));
+  return text + "\n" + verdict_of(report);
 }
 
 Value report_document(const RunDoctorResponse& report, bool healthy) {

@@ -14,6 +14,7 @@ doctor::LinkReport probe_link(api::Caller& caller, const ProbedNode& one, const 
   doctor::plan_flows(survey);
   prober.probe();
   prober.find_rules();
+  prober.probe_slow_links();
   return doctor::judge_link(survey);
 }
 

@@ -3,6 +3,7 @@
 #include <array>
 #include <map>
 #include <random>
+#include <set>
 #include <tuple>
 
 namespace shoal::diagnose::doctor {
@@ -18,6 +19,7 @@ struct Attempt {
 constexpr std::array<Attempt, 4> kAttempts{
     {{250ms, 0ms}, {400ms, 150ms}, {600ms, 300ms}, {900ms, 500ms}}};
 constexpr Duration kDistantTimeout = 2s;
+constexpr Duration kCongestedTimeout = 5s;
 // The time for a call to travel, and to wait for a CPU.
 constexpr Duration kProbeCallSlack = 3s;
 constexpr size_t kMaxProbesPerNode = 512;
@@ -197,6 +199,7 @@ std::vector<Flow*> Prober::send(const std::vector<Flow*>& flows, Duration timeou
       [&](size_t i, const Result<agent::SendProbesResponse>& answer) {
         const FlowBatch& batch = batches[i];
         if (!answer || static_cast<size_t>(answer->probes_size()) != batch.flows.size()) {
+          if (timeout > kDistantTimeout) return;
           survey_.nodes[batch.node].error =
               answer ? "its answer is malformed" : answer.error().message;
           return;
@@ -293,6 +296,29 @@ void Prober::find_rules() {
           ++probe;
         }
       });
+}
+
+void Prober::probe_slow_links() {
+  std::set<NodePair> judged;
+  std::set<size_t> heard;
+  for (const Flow& flow : survey_.flows) {
+    if (flow.passed) heard.insert(flow.to);
+    const bool connects = flow.passed && !flow.is_udp() && flow.kind != agent::GOSSIP_PING;
+    if (connects || flow.sender_rule.certain() || flow.receiver_rule.certain()) {
+      judged.emplace(flow.from, flow.to);
+    }
+  }
+  std::vector<Flow*> flows;
+  for (Flow& flow : survey_.flows) {
+    const SurveyNode& target = survey_.nodes[flow.to];
+    const bool lives =
+        target.answers() || heard.contains(flow.to) || target.gossip_state == "alive";
+    if (flow.kind == agent::GOSSIP_TCP && flow.last.outcome() == agent::SentProbe::TIMED_OUT &&
+        lives && !judged.contains({flow.from, flow.to}) && can_probe(survey_.nodes[flow.from])) {
+      flows.push_back(&flow);
+    }
+  }
+  send(flows, kCongestedTimeout);
 }
 
 void Prober::probe_full_segments() {

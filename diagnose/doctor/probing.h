@@ -41,11 +41,14 @@ class Prober {
   // Asks both ends of the flows that failed for firewall rules that explain it, and all nodes
   // for address conflicts.
   void find_rules();
+  // Tries once more, with a long timeout, between live nodes where every connection has timed out
+  // and no rule explains that. Call it after find_rules().
+  void probe_slow_links();
   // Tests whether full-size segments reach the silent nodes from the managers.
   void probe_full_segments();
 
  private:
-  // Returns the flows that were sent.
+  // Returns the flows that were sent. A node older than 0.6.0 refuses a timeout above two seconds.
   std::vector<Flow*> send(const std::vector<Flow*>& flows, Duration timeout);
   void collect(const std::vector<Flow*>& flows);
 

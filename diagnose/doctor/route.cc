@@ -227,6 +227,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
   auto applications =
       concurrently([caller, examined] { return check_applications(caller, examined); });
   prober.find_rules();
+  prober.probe_slow_links();
   ask_silent_nodes_again(prober, survey);
   prober.probe_full_segments();
   all.hosts = hosts.get();

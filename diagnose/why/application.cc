@@ -1,11 +1,13 @@
 #include "diagnose/why/application.h"
 
 #include "diagnose/doctor/applications.h"
+#include "diagnose/verdict/why/node_warnings.h"
 #include "diagnose/verdict/workloads/denials.h"
 #include "diagnose/verdict/workloads/findings.h"
 #include "diagnose/why/destination.h"
 #include "diagnose/why/probe_window.h"
 #include "model/policy/rules.h"
+#include "proto/agent_host.pb.h"
 
 namespace shoal::diagnose::why {
 namespace {
@@ -185,6 +187,37 @@ void explain_relay(const Directory& directory, const std::vector<std::string>& h
       add_warning(report, warning_finding(Code::kPortBlocked, text_of_warning(host, *blocked)));
     }
   }
+}
+
+void explain_by_node_warnings(const Directory& directory, Report& report) {
+  constexpr size_t kMaxAskedNodes = 8;
+  if (!report.has_cause()) return;
+  std::set<std::string> hosts(report.cause().nodes().begin(), report.cause().nodes().end());
+  for (const Hop& hop : report.hops()) hosts.insert(hop.node());
+  std::vector<Finding> warnings;
+  std::vector<api::Pending<agent::CheckHostResponse>> pending;
+  agent::CheckHostRequest request;
+  request.set_only_limits(true);
+  for (const std::string& host : hosts) {
+    for (const common::HealthWarning& warning : directory.health_warnings(host)) {
+      if (warning.code() == Code::kOtherNodes) continue;
+      warnings.push_back(
+          make_finding(WarningCode::received(warning.code()), text_of_warning(host, warning)));
+    }
+    const Result<std::string> id = directory.find_node(host);
+    if (id && report.cause().code() == Code::kConnectionFailed && pending.size() < kMaxAskedNodes) {
+      pending.push_back(directory.ask(*id, rpc::kCheckHost, request, kReadTimeout));
+    }
+  }
+  for (auto& call : pending) {
+    const auto answer = call.get();
+    if (!answer) continue;
+    for (const Finding& finding : answer->findings()) {
+      const bool is_limit = info_of(finding.code()).category == Category::kLimits;
+      if (is_limit && !finding.nodes().empty()) warnings.push_back(finding);
+    }
+  }
+  weigh_node_warnings(warnings, report);
 }
 
 void probe_floating_ips(const Directory& directory, const std::vector<std::string>& addresses,

@@ -36,6 +36,7 @@ void explain_ended_source(const Directory& directory, const Catalog::Service& so
                           const Destination& destination, Report& report);
 void explain_relay(const Directory& directory, const std::vector<std::string>& hostnames,
                    Report& report);
+void explain_by_node_warnings(const Directory& directory, Report& report);
 // `port` is a TCP port, or 0.
 void probe_floating_ips(const Directory& directory, const std::vector<std::string>& addresses,
                         uint32_t port, Report& report);

@@ -53,6 +53,14 @@ class Directory {
     const auto found = health_.find({hostname, WarningCode(code).name()});
     return found == health_.end() ? nullptr : &found->second;
   }
+  std::vector<common::HealthWarning> health_warnings(const std::string& hostname) const {
+    std::vector<common::HealthWarning> out;
+    for (auto each = health_.lower_bound({hostname, ""});
+         each != health_.end() && each->first.first == hostname; ++each) {
+      out.push_back(each->second);
+    }
+    return out;
+  }
   // Tells a node that is cut off from one that is too old, or that this node may not ask.
   bool means_silence(const Error& error) const {
     return has_leader_ &&

@@ -136,6 +136,7 @@ Result<Report> explain_path(const diagnose::ExplainPathRequest& request, api::Ca
   Report out = SHOAL_TRY(from_source(directory, source, destination));
   out.set_destination(request.destination() +
                       (out.destination().empty() ? "" : " (" + out.destination() + ")"));
+  explain_by_node_warnings(directory, out);
   if (out.has_cause()) out.clear_warning();
   if (out.has_cause() || out.has_warning()) {
     Finding& cause = out.has_cause() ? *out.mutable_cause() : *out.mutable_warning();

@@ -167,6 +167,9 @@ void Driver::step(bool drained) {
 }
 
 void Driver::tell(const Effects& effects) {
+  for (const NodeId& member : effects.healed) {
+    if (!stopped_) observer_.on_healed(member);
+  }
   for (const MemberInfo& member : effects.members) {
     if (stopped_) return;
     log::debug("gossip", "member state changed node={} address={} state={}", member.id.str(),

@@ -84,6 +84,8 @@ class Observer {
                                 const NodeId& owner) = 0;
   // Every change of state or address of another node.
   virtual void on_member(const MemberInfo& member) = 0;
+  // A failed member is back, and has not restarted. The call precedes that of on_member().
+  virtual void on_healed(const NodeId& /*member*/) {}
   virtual void on_note(const NodeId& /*from*/, const Bytes& /*body*/) {}
   // A datagram that begins with kPortProbeMarker, and so is not gossip. It is not authenticated.
   virtual void on_marked_datagram(const HostPort& /*from*/, ByteView /*datagram*/) {}

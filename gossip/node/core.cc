@@ -212,6 +212,7 @@ void Core::settle(Instant now) {
         send_digest(change.info.id, {Tables::directory()});
       }
     }
+    if (change.healed) effects_.healed.push_back(change.info.id);
     effects_.members.push_back(std::move(change.info));
   }
   greet_peers();

@@ -67,8 +67,9 @@ struct Effects {
   std::vector<TcpProbe> tcp_probes;  // each is answered by finish_tcp_probe()
   std::vector<Tables::Event> entries;
   std::vector<MemberInfo> members;
-  std::vector<Note> notes;  // for this node
-  bool left = false;        // the good-bye has been said
+  std::vector<NodeId> healed;  // See Swim::Change.
+  std::vector<Note> notes;     // for this node
+  bool left = false;           // the good-bye has been said
 };
 
 class Core : private Spread::Audience {

@@ -129,6 +129,7 @@ void Swim::on_alive(Member& member, const Claim& claim, Instant now) {
   if (member.info.state != MemberState::kAlive || moved) {
     set_state(member, MemberState::kAlive, !was_live);
     changes_.back().started = started;
+    changes_.back().healed = !was_live && !started;
   }
   rehash(member);
   if (was_live) return;

@@ -62,6 +62,7 @@ class Swim {
     MemberInfo info;
     bool returned = false;  // new or back: it may lack what we have
     bool started = false;   // known from an earlier life
+    bool healed = false;    // It had failed, and is back without a restart.
   };
   struct Counts {
     uint64_t suspicions = 0;

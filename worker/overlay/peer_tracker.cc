@@ -81,6 +81,11 @@ void PeerTracker::adopt(const GossipMembership& membership) {
   kernel_.mark_dirty();
 }
 
+// While a node's beacons arrive, its link works and only its daemon has stalled.
+void PeerTracker::on_healed(const NodeId& member) {
+  if (liveness_.state(member) == PeerState::kFailed) outages_.ended(member, context_.clock.now());
+}
+
 void PeerTracker::on_member(const gossip::MemberInfo& member) {
   context_.notify_change();
   log::info("worker", "gossip member changed node={} address={} state={}", member.id.str(),
@@ -112,6 +117,7 @@ void PeerTracker::on_daemon_runs(const NodeId& node) {
 }
 
 void PeerTracker::on_removed(const NodeId& node) {
+  outages_.forget(node);
   apply(node, liveness_.on_removed(node));
   lan_.drop_node(node);
 }

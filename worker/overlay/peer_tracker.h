@@ -13,6 +13,7 @@
 #include "worker/overlay/lan/lan_channel.h"
 #include "worker/overlay/peers.h"
 #include "worker/service/peer_liveness.h"
+#include "worker/service/peer_outages.h"
 #include "worker/service/services.h"
 
 namespace shoal::worker {
@@ -36,6 +37,7 @@ class PeerTracker final : public gossip::Observer {
 
   const PeerLiveness& liveness() const { return liveness_; }
   const Peers& endpoints() const { return peers_; }
+  const PeerOutages& outages() const { return outages_; }
   // Whether the grace period is over, so that an endpoint that is not in Peers does not exist.
   bool knows_peers() const { return adopted_; }
   // Whether an endpoint on the network has the address. It returns true until knows_peers().
@@ -48,6 +50,7 @@ class PeerTracker final : public gossip::Observer {
   void on_entry_removed(const NetworkId& network, const std::string& key,
                         const NodeId& owner) override;
   void on_member(const gossip::MemberInfo& member) override;
+  void on_healed(const NodeId& member) override;
   void on_note(const NodeId& from, const Bytes& body) override;
   void on_marked_datagram(const HostPort& from, ByteView datagram) override;
 
@@ -65,6 +68,7 @@ class PeerTracker final : public gossip::Observer {
   KernelSync& kernel_;
   const std::unique_ptr<Timer> adopt_timer_;
   const std::unique_ptr<Timer> return_timer_;
+  PeerOutages outages_;
   std::set<NodeId> nodes_with_backends_;
   bool adopt_pending_ = false;  // adopt_timer_ is set.
   bool adopted_ = false;

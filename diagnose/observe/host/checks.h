@@ -8,7 +8,9 @@
 
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host/probes.h"
+#include "diagnose/verdict/host/recent_events.h"
 #include "vxlan/filter/foreign_advice.h"
+#include "worker/types/state.h"
 
 namespace shoal::worker {
 class Book;
@@ -59,6 +61,9 @@ RuntimeFacts examine_runtime(const AgentSettings& settings, std::string expected
 std::vector<DiskFacts> examine_disks(const AgentSettings& settings,
                                      const std::string& runtime_root);
 std::string describe_limits();
+using NamedNamespace = std::pair<std::string, worker::NamespaceRef>;
+// Leaves out what it cannot read by `deadline`.
+RecentEvents read_recent_events(const std::vector<NamedNamespace>& workloads, Moment deadline);
 bool is_clock_synchronized();
 
 Outcome check_containers(const std::string& host, const AgentContext& node);

@@ -30,6 +30,8 @@ constexpr std::chrono::milliseconds kRuntimeTime{2000};
 // A check that takes longer is reported as skipped.
 constexpr std::chrono::milliseconds kAnswerTime{2300};
 
+constexpr size_t kMaxFlappingPeers = 64;
+
 struct Snapshot {
   NodeView view;
   std::optional<NodeIdentity> identity;
@@ -39,6 +41,8 @@ struct Snapshot {
   std::vector<std::string> esp_networks;
   std::vector<HealthWarning> warnings;
   Outcome names{};
+  std::vector<NamedNamespace> workloads{};
+  std::map<NodeId, Duration> flapping{};
 };
 
 void copy_local_networks(ObservedHost& host, NodeView& view) {
@@ -56,6 +60,19 @@ void copy_local_networks(ObservedHost& host, NodeView& view) {
     const bool moves = is_default && !book.in_use((*bridge)->id);
     (moves ? view.unused : view.subnets).push_back(std::move(subnet));
   }
+}
+
+std::vector<NamedNamespace> list_namespaces(const worker::EndpointTable& table) {
+  std::vector<NamedNamespace> out;
+  std::set<std::string> seen;
+  for (const worker::Scope scope : {worker::Scope::kOverlay, worker::Scope::kLocal}) {
+    for (const auto& [id, endpoint] : table.all(scope)) {
+      const worker::Attachment& record = endpoint.record;
+      if (record.space.is_host() || !seen.insert(worker::space_key(record.space)).second) continue;
+      out.emplace_back(record.endpoint.spec.name, record.space);
+    }
+  }
+  return out;
 }
 
 void copy_known_managers(ObservedWorker& part, const NodeIdentity& identity, Snapshot& out) {
@@ -117,6 +134,7 @@ Snapshot copy_on_strand(const AgentContext& node) {
   if (parts.host != nullptr) {
     copy_local_networks(*parts.host, out.view);
     out.names = check_ambiguous_names(parts.host->sandboxes());
+    out.workloads = list_namespaces(parts.host->sandboxes().table());
   }
   if (!parts.identity) return out;
   const NodeIdentity& identity = out.identity.emplace(*parts.identity);
@@ -129,7 +147,9 @@ Snapshot copy_on_strand(const AgentContext& node) {
   view.data_path = identity.data_path;
   view.gossip_port = identity.gossip_port;
   view.data_path_port = identity.data_path_port;
-  if (parts.worker != nullptr) copy_cluster(*parts.worker, identity, out);
+  if (parts.worker == nullptr) return out;
+  copy_cluster(*parts.worker, identity, out);
+  out.flapping = parts.worker->worker().peers().outages().flapping(node.clock.now());
   return out;
 }
 
@@ -143,6 +163,25 @@ Snapshot take_snapshot(const AgentContext& node) {
   }
   if (const Result<vxlan::NamespaceFd> own = vxlan::NamespaceFd::open_own()) {
     out.view.needs = worker::FirewallWatch::of(*own)->needs();
+  }
+  return out;
+}
+
+Outcome check_limits(const Snapshot& snapshot, Moment deadline) {
+  const WarningCode full = Code::kConntrackTableFull;
+  return {
+      describe_limits(),
+      judge_recent_events(snapshot.view.host, read_recent_events(snapshot.workloads, deadline),
+                          std::ranges::count(snapshot.warnings, full, &HealthWarning::code) != 0)};
+}
+
+agent::CheckHostResponse check_only_limits(const AgentContext& node) {
+  const Snapshot snapshot = take_snapshot(node);
+  Outcome limits = check_limits(snapshot, std::chrono::steady_clock::now() + kProbeTime);
+  agent::CheckHostResponse out;
+  for (Finding& finding : limits.findings) {
+    finding.add_nodes(snapshot.view.host);
+    *out.add_findings() = std::move(finding);
   }
   return out;
 }
@@ -172,7 +211,7 @@ class Examination {
         concurrently([this, &runtime_seen] { return find_runtime(runtime_seen); });
     const Moment deadline = started_ + kProbeTime;
     in_line("kernel", [this] { return check_kernel(); });
-    in_line("limits", [] { return Outcome{describe_limits()}; });
+    start("limits", [this, deadline] { return check_limits(snapshot_, deadline); });
     start("containerd", [this, runtime] { return judge_runtime(view_.host, runtime.get()); });
     start("containers", [this, runtime] {
       // The list may have to wait for containerd.
@@ -305,6 +344,11 @@ class Examination {
     out.set_node_id(identity->node.str());
     out.set_manager(view_.manager);
     out.set_has_session(snapshot_.has_session);
+    for (const auto& [peer, age] : snapshot_.flapping) {
+      if (out.flapping_peers().size() == kMaxFlappingPeers) break;
+      (*out.mutable_flapping_peers())[peer.str()] =
+          static_cast<uint32_t>(age / std::chrono::seconds(1));
+    }
     if (const auto info = manager::read_certificate(identity->certificate)) {
       out.set_certificate_expires_unix(info->not_after.nanoseconds / std::nano::den);
     }
@@ -338,7 +382,9 @@ void add_host_check_routes(api::BlockingRoutes& routes, const AgentContext& node
     const std::vector<std::string> managers(request.managers().begin(), request.managers().end());
     Status accepted = host_check::check_manager_arguments(managers);
     if (accepted) {
-      accepted = routes.post([node, runtime_seen, managers, received, reply](api::Caller&) {
+      accepted = routes.post([node, runtime_seen, managers, received, reply,
+                              only_limits = request.only_limits()](api::Caller&) {
+        if (only_limits) return reply(host_check::check_only_limits(node));
         host_check::Examination examination(node, *runtime_seen, managers);
         reply(examination.finish(received));
       });

@@ -22,7 +22,7 @@ using namespace std::chrono_literals;
 constexpr size_t kMaxProbesPerCall = 512;
 constexpr int kMaxProbeSizes = 32;
 constexpr uint32_t kMaxProbeRepeats = 16;
-constexpr uint32_t kMaxProbeTimeoutMs = 2000;
+constexpr uint32_t kMaxProbeTimeoutMs = 5000;
 constexpr Duration kListenerPoll = 250ms;
 constexpr Duration kPingPoll = 20ms;
 

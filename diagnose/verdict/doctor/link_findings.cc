@@ -60,6 +60,26 @@ diagnose::Finding loss_finding(const Survey& survey, const Links& links, const F
                                        nodes_of(survey, group)}));
 }
 
+diagnose::Finding slow_link_finding(const Survey& survey, const Links& links,
+                                    const FaultGroup& group) {
+  Words evidence;
+  for (const PairFault& fault : group.faults) {
+    if (evidence.size() == kMaxLinkEvidence) break;
+    add_once(evidence,
+             "A connection from " + survey.nodes[fault.from].name + " to " +
+                 survey.nodes[fault.to].name + " opens only after " +
+                 round_trip_text(links.measured().at({fault.from, fault.to}).round_trip_us));
+  }
+  evidence.emplace_back("The other probes do not wait that long, so the ports were not judged");
+  return diagnose::make_finding(
+      Code::kLinkSlow,
+      as_sentences(
+          {"Round trips take seconds " + direction_of(survey, group),
+           "A transfer, such as a backup, may fill the link. `tc -s qdisc` on each end "
+           "shows a backlog, and `ss -tin` the busy connections. Limit that transfer's rate",
+           evidence, nodes_of(survey, group)}));
+}
+
 diagnose::Finding filter_finding(const Survey& survey, const FaultGroup& group) {
   const PairFault& first = group.faults.front();
   const SurveyNode& receiver = survey.nodes[first.to];
@@ -81,6 +101,9 @@ std::vector<diagnose::Finding> link_findings(const Survey& survey, const PortVer
   out.reserve(verdicts.filtered.size() + verdicts.dead.size() + verdicts.lossy.size());
   for (const FaultGroup& group : verdicts.filtered) out.push_back(filter_finding(survey, group));
   for (const FaultGroup& group : verdicts.dead) out.push_back(dead_link_finding(survey, group));
+  for (const FaultGroup& group : verdicts.slow) {
+    out.push_back(slow_link_finding(survey, verdicts.links, group));
+  }
   for (const FaultGroup& group : verdicts.lossy) {
     out.push_back(loss_finding(survey, verdicts.links, group));
   }

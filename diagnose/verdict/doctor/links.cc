@@ -45,6 +45,16 @@ bool Links::is_lossy(size_t one, size_t other) const {
   return link(one, other).is_lossy() || link(other, one).is_lossy();
 }
 
+bool Links::is_slow(size_t one, size_t other) const {
+  return link(one, other).is_slow() || link(other, one).is_slow();
+}
+
+bool Links::has_slow_link(size_t node) const {
+  return std::ranges::any_of(measured_, [node](const auto& each) {
+    return (each.first.first == node || each.first.second == node) && each.second.is_slow();
+  });
+}
+
 bool Links::is_dead(size_t from, size_t to) const {
   const auto found = signs_.find({from, to});
   if (found == signs_.end() || found->second.passed || found->second.explained) return false;
@@ -53,6 +63,10 @@ bool Links::is_dead(size_t from, size_t to) const {
 
 bool Links::loss_explains(const Flow& flow) const {
   if (flow.sender_rule.certain() || flow.receiver_rule.certain()) return false;
+  if (is_slow(flow.from, flow.to)) {
+    return flow.last.outcome() == agent::SentProbe::TIMED_OUT ||
+           flow.last.outcome() == agent::SentProbe::SENT;
+  }
   const Link there = link(flow.from, flow.to);
   const Link back = link(flow.to, flow.from);
   if (flow.is_udp()) {

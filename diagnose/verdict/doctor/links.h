@@ -17,6 +17,8 @@ struct Link {
   uint32_t round_trip_us = 0;
 
   bool is_lossy() const { return lost >= 3; }
+  // The probes wait no longer than two seconds, and the first ones much less.
+  bool is_slow() const { return round_trip_us >= 1'500'000; }
   double loss() const { return sent == 0 ? 0 : static_cast<double>(lost) / sent; }
 };
 
@@ -28,9 +30,12 @@ class Links {
   const std::map<NodePair, Link>& measured() const { return measured_; }
   // Looks in both directions.
   bool is_lossy(size_t one, size_t other) const;
+  bool is_slow(size_t one, size_t other) const;
+  bool has_slow_link(size_t node) const;
   // Several ports were tried, none passes, and no firewall rule is known to be the cause.
   bool is_dead(size_t from, size_t to) const;
-  // The measured loss could have taken all probes of this flow, or all of its full-size ones.
+  // The measured loss or delay could have taken all probes of this flow, or all of its full-size
+  // ones.
   bool loss_explains(const Flow& flow) const;
 
  private:

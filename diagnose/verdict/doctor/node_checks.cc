@@ -37,7 +37,7 @@ std::string reaction_of(const Survey& survey, size_t node) {
          "address";
 }
 
-diagnose::Finding down_finding(const Survey& survey, size_t index) {
+diagnose::Finding down_finding(const Survey& survey, const std::vector<bool>& down, size_t index) {
   const SurveyNode& node = survey.nodes[index];
   const bool left = node.gossip_state == "left";
   const std::string removal = "`shoal node rm --force " + node.reference + "` on a manager";
@@ -59,6 +59,21 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
         "Check this site's uplink, and run `shoal doctor` on a manager, which sees whether " +
         node.name + " runs";
     if (node.manager) {
+      text.remedy +=
+          ". If its address is private or has changed, set public-addr in its shoald.toml";
+    }
+  }
+  // The remedies above need a manager.
+  bool has_manager = false;
+  for (size_t i = 0; i < survey.nodes.size(); ++i) {
+    has_manager = has_manager || (survey.nodes[i].manager && !down[i]);
+  }
+  if (!has_manager) {
+    const SurveyNode& self = survey.nodes[survey.self];
+    text.remedy = self.name + " reaches no manager, so check its own " +
+                  (self.listening.behind_nat() ? "site's uplink" : "network") +
+                  " first. Then check that " + node.name + " is up and that shoald runs there";
+    if (node.manager && self.listening.behind_nat()) {
       text.remedy +=
           ". If its address is private or has changed, set public-addr in its shoald.toml";
     }
@@ -198,7 +213,7 @@ void check_nodes(const Survey& survey, const PortVerdicts& verdicts, bool quorum
     if (verdicts.conflicts[i] != Conflict::kNone) {
       findings.push_back(conflict_finding(survey, i, verdicts.conflicts[i]));
     } else if (verdicts.down[i]) {
-      if (!quorum_lost || !node.manager) findings.push_back(down_finding(survey, i));
+      if (!quorum_lost || !node.manager) findings.push_back(down_finding(survey, verdicts.down, i));
     } else if (node.access == SurveyNode::Access::kSilent &&
                !verdicts.cannot_reach_a_manager(survey, i) &&
                !is_behind_a_black_hole(verdicts, i)) {

@@ -34,7 +34,8 @@ std::vector<bool> find_down_nodes(const Survey& survey, const PortVerdicts& verd
     // The answers to this sender may go to another machine.
     if (verdicts.conflicts[flow.from] == Conflict::kCertain) continue;
     Signs& of = signs[flow.to];
-    of.lossy = of.lossy || verdicts.links.is_lossy(flow.from, flow.to);
+    of.lossy = of.lossy || verdicts.links.is_lossy(flow.from, flow.to) ||
+               verdicts.links.is_slow(flow.from, flow.to);
     if (flow.kind == agent::GOSSIP_PING) {
       of.pings = of.pings || flow.passed;
       of.ping_failed = of.ping_failed || flow.failed();
@@ -88,6 +89,7 @@ void judge_links(const Survey& survey, PortVerdicts& verdicts) {
   const Links& links = verdicts.links;
   Results dead;
   Results lossy;
+  Results slow;
   for (const Flow& flow : survey.flows) {
     if (is_excused(flow, verdicts)) continue;
     const NodePair pair{flow.from, flow.to};
@@ -97,6 +99,12 @@ void judge_links(const Survey& survey, PortVerdicts& verdicts) {
     const auto link = links.measured().find(pair);
     if (link == links.measured().end()) continue;
     dead.passed.insert(pair);
+    // Datagrams that arrive late are counted as lost.
+    if (links.is_slow(flow.from, flow.to)) {
+      if (link->second.is_slow()) slow.faults.push_back({flow.from, flow.to, "", &flow});
+      continue;
+    }
+    slow.passed.insert(pair);
     if (link->second.is_lossy()) {
       lossy.faults.push_back({flow.from, flow.to, "", &flow});
     } else {
@@ -104,6 +112,7 @@ void judge_links(const Survey& survey, PortVerdicts& verdicts) {
     }
   }
   verdicts.dead = group_faults(dead.faults, std::move(dead.passed));
+  verdicts.slow = group_faults(slow.faults, std::move(slow.passed));
   verdicts.lossy = group_faults(lossy.faults, std::move(lossy.passed));
 }
 
@@ -216,7 +225,7 @@ bool PortVerdicts::is_explained(size_t one, size_t other, const std::string& por
     });
   };
   return std::ranges::any_of(blocked, has_port) || std::ranges::any_of(filtered, has_port) ||
-         links.is_dead(one, other) || links.is_dead(other, one) ||
+         links.is_slow(one, other) || links.is_dead(one, other) || links.is_dead(other, one) ||
          conflicts[one] != Conflict::kNone || conflicts[other] != Conflict::kNone;
 }
 
@@ -224,7 +233,8 @@ bool PortVerdicts::cannot_reach_a_manager(const Survey& survey, size_t node) con
   if (conflicts[node] != Conflict::kNone) return true;
   for (size_t other = 0; other < survey.nodes.size(); ++other) {
     if (!survey.nodes[other].manager || down[other]) continue;
-    if (links.is_lossy(node, other) || links.is_dead(node, other) || links.is_dead(other, node)) {
+    if (links.is_lossy(node, other) || links.is_slow(node, other) || links.is_dead(node, other) ||
+        links.is_dead(other, node)) {
       return true;
     }
   }

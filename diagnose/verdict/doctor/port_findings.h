@@ -1,5 +1,6 @@
 // Decides what the probes of a Survey prove. A port counts as blocked only if neither an address
-// conflict, Shoal's own filter, a dead link nor random loss explains its probes. It does no IO.
+// conflict, Shoal's own filter, a dead or slow link nor random loss explains its probes. It does no
+// IO.
 #pragma once
 
 #include <string>
@@ -17,6 +18,7 @@ struct PortVerdicts {
   std::vector<bool> down;            // by node
   std::vector<FaultGroup> filtered;  // by Shoal's own source filter
   std::vector<FaultGroup> dead;
+  std::vector<FaultGroup> slow;
   std::vector<FaultGroup> lossy;
   std::vector<FaultGroup> blocked;
   std::vector<FaultGroup> black_holes;

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "diagnose/verdict/doctor/flapping.h"
 #include "diagnose/verdict/doctor/link_findings.h"
 #include "diagnose/verdict/doctor/measurements.h"
 #include "diagnose/verdict/doctor/node_checks.h"
@@ -94,9 +95,10 @@ class ClusterJudge {
     adopt_firewall_remedies();
     Findings path_findings = filter_paths();
     const std::string links = describe_links(verdicts_.links);
-    if (!links.empty() || !verdicts_.dead.empty()) {
-      report_.check("links", links.empty() ? "no probe passed" : links,
-                    link_findings(survey_, verdicts_));
+    Findings of_links = link_findings(survey_, verdicts_);
+    std::ranges::move(flapping_findings(all_, verdicts_.down), std::back_inserter(of_links));
+    if (!links.empty() || !of_links.empty()) {
+      report_.check("links", links.empty() ? "no probe passed" : links, std::move(of_links));
     }
     check_ports();
     check_paths(std::move(path_findings));
@@ -365,6 +367,7 @@ class ClusterJudge {
       for (const common::HealthWarning& warning : node.stored.health()) {
         // check_nodes() and the port probes have looked into this one.
         if (warning.code() == Code::kNoSession) continue;
+        if (warning.code() == Code::kPathBroken && verdicts_.links.has_slow_link(i)) continue;
         report_.add(diagnose::make_finding(
             Finding::WARNING, WarningCode::received(warning.code()),
             as_sentences({"On " + node.name + ", " + warning.cause(),
@@ -382,7 +385,10 @@ class ClusterJudge {
           self.manager
               ? "The manager on " + self.name + " does not run, so only this node was checked"
               : self.name + " is a worker, so only its own host and connections were checked",
-          "Run `shoal doctor` on a running manager to check the whole cluster", {}, {self.name}));
+          count_managers(false) == 0 && count_managers(true) != 0
+              ? "Run `shoal doctor` again when a manager is reachable"
+              : "Run `shoal doctor` on a running manager to check the whole cluster",
+          {}, {self.name}));
     }
     std::map<size_t, std::string> untested;  // by sender
     for (const Flow& flow : survey_.flows) {
@@ -435,7 +441,22 @@ class ClusterJudge {
 }  // namespace
 
 diagnose::RunDoctorResponse judge_cluster(const Examination& examination) {
-  return ClusterJudge(examination).judge();
+  const std::optional<agent::CheckHostResponse>& own = examination.hosts[examination.survey.self];
+  const auto is_rejection = [](const Finding& each) { return each.code() == Code::kNodeRejected; };
+  if (!own || std::ranges::none_of(own->findings(), is_rejection)) {
+    return ClusterJudge(examination).judge();
+  }
+  // The other nodes ignore a removed one, so their silence says nothing about them.
+  HostReport host{&*own, {}, false};
+  std::ranges::copy_if(own->findings(), std::back_inserter(host.findings), [](const Finding& each) {
+    return each.code() != Code::kPathBroken && each.code() != Code::kNoManager &&
+           each.code() != Code::kPortBlocked && each.code() != Code::kManagerUnreachable;
+  });
+  Report report;
+  report.skip("nodes", "the managers reject this node, so it cannot judge the others");
+  add_host_reports({std::move(host)}, report);
+  add_object_checks(examination.objects, report);
+  return std::move(report).finish();
 }
 
 diagnose::RunDoctorResponse judge_single_host(const agent::CheckHostResponse& host,

@@ -333,6 +333,45 @@ TEST_F(DoctorVerdict, ALargeClusterIsSampledAndEveryNodeIsCovered) {
   EXPECT_LE(pairs, kMaxFullMesh * kMaxFullMesh);
 }
 
+TEST_F(DoctorVerdict, ATimeoutOnASlowLinkProvesNoBlockedPort) {
+  cluster(3, {2});
+  block([](const Flow& f) { return f.to == 2 && f.kind != agent::GOSSIP_PING; });
+  for (const size_t from : {0, 1}) {
+    flow(from, 2, agent::GOSSIP_TCP).passed = true;
+    flow(from, 2, agent::GOSSIP_TCP).round_trip_us = 2'400'000;
+  }
+  EXPECT_EQ(problems(), Words{"link-slow: Round trips take seconds from h1 and h2 to h3."});
+}
+
+TEST_F(DoctorVerdict, AFlappingLinkIsBlamedOnTheNodeThatAllOthersLose) {
+  cluster(4);
+  (*all_.hosts[0]->mutable_flapping_peers())["h3"] = 10;
+  EXPECT_EQ(problems(),
+            Words{"link-flapping: The link between h1 and h3 has recently failed several times."});
+  (*all_.hosts[2]->mutable_flapping_peers())["h2"] = 10;
+  (*all_.hosts[3]->mutable_flapping_peers())["h3"] = 10;
+  EXPECT_EQ(problems(), Words{"link-flapping: The link of h3 has recently failed several times."});
+}
+
+TEST_F(DoctorVerdict, ARemovedNodeJudgesNoOther) {
+  cluster(2, {1});
+  block([](const Flow&) { return true; });
+  *all_.hosts[0]->add_findings() = make_finding(Code::kNodeRejected, {"Removed."});
+  EXPECT_EQ(problems(), Words{"node-rejected: Removed."});
+}
+
+TEST_F(DoctorVerdict, NoAdviceNeedsTheManagerThatIsUnreachable) {
+  cluster(2, {0});
+  all_.survey.self = 1;
+  all_.raft.reset();
+  block([](const Flow&) { return true; });
+  const RunDoctorResponse response = judge_cluster(all_);
+  ASSERT_EQ(response.findings(0).code(), "node-down");
+  for (const Finding& finding : response.findings()) {
+    EXPECT_EQ(finding.remedy().find("` on a"), std::string::npos) << finding.remedy();
+  }
+}
+
 TEST(DoctorSizes, ThreeAttemptsFindTheExactSize) {
   for (const uint32_t mtu : {576U, 1300U, 1499U, 1500U, 8999U}) {
     Flow flow{.kind = agent::DATA_PATH_UDP, .passed = true, .largest = 92};
