@@ -172,6 +172,23 @@ Report scheduled_runs_never_overlap(World& world) {
   return report_of(run);
 }
 
+// The managers cannot reach each other for two minutes while the node of a run is down.
+Report outage_prolongs_the_wait_for_a_run(World& world) {
+  Run run(world, {5, 3});
+  run_to_second(world, 30s);
+  WatchedJob job(run, "* * * * *");
+  job.length = 1h;
+  job.expect_starts(1, 40s, "at the first time");
+  run.cluster.power_off(run.cluster.running(kJob).at(0).first);
+  job.expect_starts(0, 60s, "before the outage");
+  for (HostIndex host = 0; host < 3; ++host) run.cluster.network().block_port(host, kClusterPort);
+  job.expect_starts(0, 120s, "during the outage");
+  run.cluster.network().heal();
+  job.expect_starts(0, 220s, "within the prolonged wait");
+  job.expect_starts(1, 90s, "after the wait");
+  return report_of(run);
+}
+
 }  // namespace
 
 std::vector<Scenario> schedule_scenarios() {
@@ -181,6 +198,7 @@ std::vector<Scenario> schedule_scenarios() {
       {"clock-steps-repeat-no-run", clock_steps_repeat_no_run},
       {"next-run-replaces-retry", next_run_replaces_retry},
       {"scheduled-runs-never-overlap", scheduled_runs_never_overlap},
+      {"outage-prolongs-the-wait-for-a-run", outage_prolongs_the_wait_for_a_run},
   };
 }
 
