@@ -25,7 +25,7 @@ enum class TaskReason : uint32_t {
   kGivenUp = 20,       // The disk or containerd hung before the task had started.
   kStorageInUse = 21,  // The task starts when another container has closed its storage.
   kRecovering = 22,    // The task has never been healthy, and runs on although it is unhealthy.
-  kUnseen = 30,        // The task was running, but its node cannot confirm that it still is.
+  kUnseen = 30,        // The task was running, but no session confirms that, or how it has ended.
 };
 
 // Returns true if storing this reason and message would change nothing.

@@ -53,9 +53,11 @@ std::vector<ReportTasks> report_withdrawn_tasks(const Store& store, const Withdr
     if (service == nullptr) continue;
     TaskStatus status = task->status;
     if (proves_end(withdrawal, *service) && !has_lasting_storage(*service, summarize)) {
-      const bool counts =
-          silent || withdrawal.kind == Withdrawal::Kind::kLost || sessions.fails_probe(key.first);
-      if (counts) status = withdrawn_end(*task, withdrawal);
+      const bool needs_probe = !silent && withdrawal.kind != Withdrawal::Kind::kLost;
+      if (needs_probe && !sessions.fails_probe(key.first)) continue;
+      status = withdrawn_end(*task, withdrawal);
+      // The node is still listed as ready, and this keeps the successor away from it.
+      if (needs_probe) status.reason = TaskReason::kUnseen;
     } else if (silent && is_serving(status)) {
       status.reason = TaskReason::kUnseen;
       status.message =

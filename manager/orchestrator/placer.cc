@@ -140,6 +140,10 @@ NodeId Placer::absent_node(const Earlier& earlier) const {
 // A node starts no task while an earlier one of its slot is still stopping there.
 Scheduler::Avoided Placer::avoided_by(const Earlier& earlier, const PlacedTask& task) const {
   Scheduler::Avoided nodes = failed_on(earlier);
+  const Task* const last = earlier.newest;
+  if (last != nullptr && last->is_over() && last->status.reason == TaskReason::kUnseen) {
+    nodes.push_back(last->node_id);  // Its session does not answer.
+  }
   for (const TaskId& id : earlier.alive) {
     const Task& other = *context_.store.task(id);
     if (!task.ready && other.status.state >= TaskState::kStarting &&
