@@ -52,7 +52,7 @@ list(APPEND suites ${docker_suites})
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     startup broken_paths hangs shortages lossy_sites policy_paths sites_long snapshot soak source transfer witnesses
     docker_build_inputs long_lists
-    project_advice
+    project_advice recent_past
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
     restored_cluster
