@@ -37,10 +37,8 @@ class LoginGuard {
                    "if you trust that host, use its name instead");
   }
 
-  // A token is limited to one repository and a few minutes, and public registries redirect to
-  // their own subdomains. Only a redirect that would carry the password is therefore refused.
-  Status check_redirect(RegistryRequest request) {
-    request.only_with_password = true;
+  // skopeo passes a password or a token on to a subdomain, but to no other host.
+  Status check_redirect(const RegistryRequest& request) {
     const RegistryAnswer answer = SHOAL_TRY(send(request));
     const auto name_of = [](const std::string& host) { return host.substr(0, host.rfind(':')); };
     if (!name_of(answer.other_host).ends_with("." + name_of(image_.registry))) return ok_status();
@@ -121,7 +119,7 @@ Status check_read_keeps_login(const RegistrySettings& settings, const ImageRefer
   }
   LoginGuard guard(settings, image, access);
   SHOAL_TRY(guard.check_challenge());
-  if (!is_given) return ok_status();
+  if (!is_given && host_login(image.repository).empty()) return ok_status();
   const std::string& manifest = image.digest.empty() ? image.tag : image.digest;
   SHOAL_TRY(guard.check_redirect({.path = "manifests/" + manifest, .head = true}));
   for (const std::string& blob : blobs) SHOAL_TRY(guard.check_redirect({.path = "blobs/" + blob}));

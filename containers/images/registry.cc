@@ -83,18 +83,19 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
                                        const std::function<bool()>& keep_going) const {
   const auto start = std::chrono::steady_clock::now();
   // If the check cannot be made, skopeo runs without a login. It then gets a public image, or finds
-  // out why the registry is unreachable.
+  // out why the registry is unreachable. A read also does so if the login would be passed on.
   const Status checked = guard();
-  if (!checked && (checked.error().code != ErrorClass::kUnavailable || arguments[0] == "login")) {
+  const bool copy = arguments.front() == "copy";
+  const bool push = copy && arguments.back().starts_with("docker://");
+  if (!checked && (arguments.front() == "login" ||
+                   (push && checked.error().code != ErrorClass::kUnavailable))) {
     return checked.error();
   }
   ProgramOptions options{.inputs = {}, .keep_going = keep_going};
   // setpriv makes the kernel end skopeo if the daemon is killed.
   std::vector<std::string> command = {"setpriv", "--pdeathsig",       "KILL",
                                       "prlimit", memory_limit_flag(), "skopeo"};
-  const bool copy = arguments.front() == "copy";
   // The policy judges where images come from, and a pushed image is already on this host.
-  const bool push = copy && arguments.back().starts_with("docker://");
   if (push || image_policy_path().empty()) command.emplace_back("--insecure-policy");
   if (!push) {
     // skopeo retries status 429 for half a minute, and says so only in its debug log.

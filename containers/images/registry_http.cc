@@ -169,7 +169,6 @@ class RegistryHttp::Call {
       endpoint_.authorization = basic_authorization();
       return follow(request);
     }
-    if (request.only_with_password) return answer;
     answer = request_token(challenge, request.method.empty() ? ":pull" : ":pull,push");
     if (!answer || answer->status != kHttpOk) return answer;
     std::string token = string_in_body(*answer, "/token");
@@ -308,8 +307,16 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
     const std::string host = registry_host(url);
     endpoints_.push_back({host, path.substr(1) + repository, url.starts_with("http://")});
   }
-  endpoints_.push_back(
-      {image.registry, repository, false, credentials_for(image.registry, access)});
+  containers::RegistryAuth auth = credentials_for(image.registry, access);
+  // skopeo would use root's login too, but would pass it on in a redirect.
+  if (!has_credentials(auth) && image.registry != kDockerHub) {
+    const std::string login = host_login(image.repository);
+    if (const size_t colon = login.find(':'); colon != login.npos) {
+      auth.set_username(login.substr(0, colon));
+      auth.set_password(login.substr(colon + 1));
+    }
+  }
+  endpoints_.push_back({image.registry, repository, false, std::move(auth)});
   for (Endpoint& endpoint : endpoints_) {
     endpoint.insecure =
         endpoint.insecure || access.insecure || is_insecure_registry(settings, endpoint.host);
@@ -329,11 +336,8 @@ bool RegistryHttp::is_up(Duration timeout, const std::stop_token& stop) {
 
 Result<RegistryAnswer> RegistryHttp::probe(const RegistryRequest& request, Duration timeout,
                                            const std::stop_token& stop) {
-  Endpoint& endpoint = endpoints_.back();
-  if (request.only_with_password && endpoint.authorization.starts_with("Bearer ")) {
-    endpoint.authorization.clear();
-  }
-  return Call(endpoint, std::chrono::steady_clock::now() + timeout, stop, true).run(request);
+  return Call(endpoints_.back(), std::chrono::steady_clock::now() + timeout, stop, true)
+      .run(request);
 }
 
 Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,

@@ -33,9 +33,8 @@ struct RegistryRequest {
   int64_t offset = 0;  // The body should begin there. If it does, the answer has status 206.
   // For a step of an upload:
   std::string method{};
-  std::string url{};                // replaces `path`
-  std::string upload{};             // a file with the body
-  bool only_with_password = false;  // A challenge for a token is not answered.
+  std::string url{};     // replaces `path`
+  std::string upload{};  // a file with the body
 };
 
 struct RegistryAnswer {

@@ -60,7 +60,7 @@ class RegistryReader {
   std::optional<RegistryHttp> http_;
   int failures_while_up_ = 0;  // of downloads, since the registry was last away
   bool needs_policy_check_ = false;
-  bool uses_hosts_login_ = false;  // Only skopeo knows that login, whose quota must be spent.
+  bool uses_hosts_login_ = false;  // skopeo finds it in every store, and spends its quota.
   std::optional<Blob> target_;
 };
 

@@ -189,18 +189,54 @@ bool host_reroutes_registry(const std::string& host) {
   });
 }
 
-bool host_has_login(const std::string& host) {
+namespace {
+
+std::vector<std::string> auth_file_paths() {
   const std::string home = first_variable({"HOME"}, "/root");
-  const std::vector<std::string> paths = {
+  return {
       first_variable({"REGISTRY_AUTH_FILE"}),
       first_variable({"XDG_RUNTIME_DIR"}, "/run/user/0") + "/containers/auth.json",
       first_variable({"XDG_CONFIG_HOME"}, (home + "/.config").c_str()) + "/containers/auth.json",
       first_variable({"DOCKER_CONFIG"}, (home + "/.docker").c_str()) + "/config.json",
       "/run/containers/0/auth.json",
       home + "/.dockercfg"};
-  return std::ranges::any_of(paths, [&host](const std::string& path) {
+}
+
+}  // namespace
+
+bool host_has_login(const std::string& host) {
+  return std::ranges::any_of(auth_file_paths(), [&host](const std::string& path) {
     return text_or_nothing(path).find(host) != std::string::npos;
   });
+}
+
+// The longest key that is the repository, one of its namespaces or its registry applies.
+std::string login_in_auth_file(std::string_view text, const std::string& repository) {
+  const Result<boost::json::value> file = parse_json(text);
+  const auto member = [](const boost::json::value* of, const std::string& name) {
+    return of != nullptr && of->is_object() ? find_json(of->get_object(), name) : nullptr;
+  };
+  const std::string host = repository.substr(0, repository.find('/'));
+  if (!file || member(member(&*file, "credHelpers"), host) != nullptr) return "";
+  std::vector<std::string> keys{repository};
+  while (keys.back() != host) keys.push_back(keys.back().substr(0, keys.back().rfind('/')));
+  keys.insert(keys.end(), {"https://" + host, "http://" + host});
+  for (const std::string& key : keys) {
+    const boost::json::value* const login = member(member(member(&*file, "auths"), key), "auth");
+    if (login == nullptr || !login->is_string()) continue;
+    const auto decoded = decode_base64(std::string(login->get_string()));
+    return decoded.value_or("");
+  }
+  return "";
+}
+
+std::string host_login(const std::string& repository) {
+  const std::string host = repository.substr(0, repository.find('/'));
+  for (const std::string& path : auth_file_paths()) {
+    const std::string text = text_or_nothing(path);
+    if (text.find(host) != text.npos) return login_in_auth_file(text, repository);
+  }
+  return "";
 }
 
 RegistryCertificates host_certificates(const std::string& host) {

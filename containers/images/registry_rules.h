@@ -27,6 +27,10 @@ bool host_declares_insecure(const std::string& host);
 
 // Returns whether root may have stored a login for the registry (containers-auth.json(5)).
 bool host_has_login(const std::string& host);
+// Returns the USER:PASSWORD that the first such file has for a repository, or else an empty string.
+// The result is also empty if a credential helper may have the login.
+std::string host_login(const std::string& repository);
+std::string login_in_auth_file(std::string_view text, const std::string& repository);
 
 // The paths are empty if the host has no such file for the registry (containers-certs.d(5)).
 struct RegistryCertificates {

@@ -265,5 +265,17 @@ TEST(ProgramOptions, InputsAreReadableAndTheCallerCanEndTheProgram) {
             ErrorClass::kDeadlineExceeded);
 }
 
+TEST(RegistryRules, TheMostSpecificStoredLoginApplies) {
+  const std::string file = R"({"credHelpers": {"helped.example": "pass"}, "auths": {
+      "r.example": {"auth": "YTox"}, "r.example/team": {"auth": "Yjoy"},
+      "https://old.example": {"auth": "Yzoz"}, "helped.example": {"auth": "YTox"}}})";
+  EXPECT_EQ(login_in_auth_file(file, "r.example/teams/app"), "a:1");
+  EXPECT_EQ(login_in_auth_file(file, "r.example/team/app"), "b:2");
+  EXPECT_EQ(login_in_auth_file(file, "old.example/app"), "c:3");
+  EXPECT_EQ(login_in_auth_file(file, "helped.example/app"), "");
+  EXPECT_EQ(login_in_auth_file(file, "sub.r.example/app"), "");
+  EXPECT_EQ(login_in_auth_file("[", "r.example/app"), "");
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -16,6 +16,7 @@ each request with credentials, and DIRECTORY/ranges each Range. Other files ther
     no-head   A HEAD request has status 405.
     away      Once `cut` is gone, every request has status 503.
     password  A request needs a password. If the file names a host, blobs are redirected to it.
+    storage   Blobs are redirected to the host in the file, which needs no login.
     upload    The answer to the method in the file names localhost:5001 for the rest of an upload.
     tokens    As on Docker Hub, a request needs a bearer token, and blobs are redirected to another
               host, which refuses a request that carries the token. If the file is not empty, only
@@ -80,11 +81,14 @@ class Handler(BaseHTTPRequestHandler):
         if self.path.startswith("http://"):
             self.path = "/" + self.path.split("/", 3)[3]
         token = self.headers["Authorization"]
+        if token == "Basic Og==":  # Without a login, skopeo sends an empty name and password.
+            token = None
         if token:
             note("logins", self.headers["Host"])
         if steered("away") and not steered("cut"):
             return self.answer(503)
-        if steered("password") and not token:
+        is_open = steered("storage") and self.path.startswith("/storage/")
+        if steered("password") and not token and not is_open:
             return self.answer(401, WWW_Authenticate='Basic realm="test"')
         if self.path.startswith("/token"):
             return self.issue_token()
@@ -95,7 +99,8 @@ class Handler(BaseHTTPRequestHandler):
                 return self.answer(401, WWW_Authenticate=CHALLENGE)
             uses_left[token] -= 1
         note("requests", self.command, self.path)
-        storage = "localhost:5001" if steered("tokens") else text_of("password")
+        storage = text_of("storage") or ("localhost:5001" if steered("tokens") else "")
+        storage = storage or text_of("password")
         if storage and "/blobs/sha256" in self.path:
             return self.answer(307, Location=f"http://{storage}/storage{self.path}")
         if self.command == "HEAD" and steered("no-head"):

@@ -110,6 +110,29 @@ class Registries(RegistryTest):
             self.assertIn("only to its own registry", output)
 
     @slow
+    def test_neither_a_token_nor_a_stored_login_follows_a_redirect_to_a_subdomain(self):
+        (self.files / "hosts").write_text("127.0.0.1 localhost files.localhost\n")
+        self.lab.on("h1", "mount", "--bind", self.files / "hosts", "/etc/hosts")
+        self.addCleanup(self.lab.on, "h1", "umount", "/etc/hosts")
+        self.push("app:1", "redirected")
+        self.steer("storage", "files.localhost:5001")
+        self.steer("tokens", f"{USER}:{PASSWORD}")
+        self.assertIn("only to its own registry", self.upload("localhost:5001/sub"))
+        self.assertNotIn("files.localhost", (self.files / "logins").read_text())
+
+        (self.files / "tokens").unlink()
+        self.steer("password")
+        login = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
+        (self.files / "auth.json").write_text(
+            json.dumps({"auths": {"localhost:5001": {"auth": login}}}))
+        stored = "/run/containers/0/auth.json"  # The host has its own /run.
+        self.lab.on("h1", "install", "-D", self.files / "auth.json", stored)
+        self.addCleanup(self.lab.on, "h1", "rm", stored)
+        self.shoal("pull", "localhost:5001/app:1")
+        self.assertNotIn("files.localhost", (self.files / "logins").read_text())
+        self.assertEqual(self.version("localhost:5001/app:1"), "redirected")
+
+    @slow
     def test_a_blocked_registry_gets_no_upload(self):
         conf = self.etc / "registries.conf.d/blocked.conf"
         self.addCleanup(conf.unlink)
