@@ -117,6 +117,23 @@ class ImageFetch {
     return ok_status();
   }
 
+  // A user has loaded or built the image here. If no manager has such an image, the other nodes run
+  // the registry's. This node then does so too, as in Swarm, and its own image loses the tag.
+  Status follow_registry() {
+    const auto lookup = supply_.look_up({key_});
+    if (!lookup || !lookup->failures.empty()) return ok_status();
+    if (lookup->offers.contains(key_) && !lookup->offers.at(key_).offer.registry_tag()) {
+      return ok_status();
+    }
+    const Status found = with_each_login(image_, [&](containers::RegistryAuth auth) {
+      const RegistryAccess access{std::move(auth), false, kSilentRegistry, images_.stop_token()};
+      const auto target = describe_target(images_.registries(), key_, access);
+      return target ? ok_status() : Status(target.error());
+    });
+    const Status pulled = found ? pull({}) : ok_status();
+    return pulled ? pulled : pull_error(pulled.error());
+  }
+
  private:
   // Returns the image that a user has built, loaded or tagged under this tag on a manager.
   std::optional<OfferedImage> managers_own_image() {
@@ -277,13 +294,15 @@ Result<std::string> fetch_task_image(ImageSupply& supply, const TaskImage& image
     SHOAL_TRY(ImageFetch(supply, image).follow_tag());
   } else if (image.refresh && found->pulled_by) {
     SHOAL_TRY(ImageFetch(supply, image).refresh(*found));
+  } else if (image.refresh) {
+    SHOAL_TRY(ImageFetch(supply, image).follow_registry());
   }
   return std::string();
 }
 
 Result<std::string> find_task_image(Images& images, const TaskImage& image) {
-  const auto found = SHOAL_TRY(images.find(image.reference));
-  if (image.refresh && (found.pulled_by || found.received)) {
+  SHOAL_TRY(images.find(image.reference));
+  if (image.refresh) {
     return unavailable("the registry or a manager may have a newer " + image.reference);
   }
   return std::string();

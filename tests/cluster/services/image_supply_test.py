@@ -55,6 +55,14 @@ class Supply(SupplyTest):
         self.create("shared", name, "--mode", "global")
         self.expect_release("shared", "built", *self.hosts)
 
+    def test_the_registrys_image_wins_over_one_that_only_a_worker_has(self):
+        for host in self.hosts:
+            name = Registry(self.lab, host, self.addCleanup).push(
+                f"docker-archive:{self.archive('y:1', 'pushed')}", "mixed:1")
+        self.shoal("load", "-i", self.archive(name, "own"), host="h3")
+        self.create("mixed", name, "--mode", "global", "--no-resolve-image")
+        self.expect_release("mixed", "pushed", *self.hosts)
+
     def test_a_service_that_is_pinned_to_an_id_keeps_its_image_through_prunes(self):
         old = self.load("app", "old")
         self.create("app", old, "--replicas", "0", "--label", "com.docker.stack.image=shop-app",
