@@ -163,7 +163,7 @@ enum CodeTrait : uint8_t {
   X(kSubnetFull, "subnet-full", kHealth, kError, 0) \
   X(kSubnetHidesServer, "subnet-hides-server", kHealth, kError, 0) \
   X(kTaskExiting, "task-exiting", kHealth, kError, kFailsRequests) \
-  X(kTaskFailing, "task-failing", kHealth, kError, 0) \
+  X(kTaskFailing, "task-failing", kHealth, kError, kFailsRequests) \
   X(kTaskImagesDiffer, "task-images-differ", kHealth, kWarning, 0) \
   X(kTaskRecovering, "task-recovering", kHealth, kWarning, 0) \
   X(kTaskUnschedulable, "task-unschedulable", kHealth, kError, 0) \

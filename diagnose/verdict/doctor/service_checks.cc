@@ -22,6 +22,7 @@ constexpr Duration kUpdateStepTime = std::chrono::minutes(5);
 constexpr Duration kHandoverTime = std::chrono::seconds(10);
 // A restart delay this long is a schedule, which is the usual way to run periodic work in Swarm.
 constexpr Duration kScheduleDelay = std::chrono::minutes(1);
+constexpr Duration kRecentCrash = std::chrono::minutes(5);
 constexpr size_t kMaxReasons = 3;
 
 using SlotTasks = std::vector<const ListedTask*>;  // the newest first
@@ -181,7 +182,10 @@ class ServiceJudge {
       if (is_short() && !exits.empty()) note_exits(exits, live != slot.end());
       return;
     }
-    if (!is_between_exits(**running, exits, slot.size() - 1)) return;
+    if (!is_between_exits(**running, exits, slot.size() - 1)) {
+      if (exits.size() == 1) note_first_crash(*exits.front());
+      return;
+    }
     if (exits.empty()) {
       failing_.add((*running)->node(), "A task" + on_node(**running) + " has been restarted " +
                                            counted((*running)->task().attempt(), "time"));
@@ -191,6 +195,21 @@ class ServiceJudge {
       return;
     }
     out_.looping_tasks.push_back((*running)->task().id());
+  }
+
+  // An update watches a task only for its monitor period, and one crash is no restart loop yet.
+  void note_first_crash(const ListedTask& listed) {
+    const services::Task& task = listed.task();
+    const WallTime ended{task.status().at()};
+    if (!has_failed(listed) || task.status().running_at() == 0 || task.attempt() != 0 ||
+        task.created_at() < service_.updated_at() || run_time(listed) >= kStableRun ||
+        now_ - ended >= kRecentCrash) {
+      return;
+    }
+    crashed_.add(listed.node(), "A task" + on_node(listed) + " failed after " +
+                                    duration_text(run_time(listed)) + ": " +
+                                    task.status().message());
+    if (crashed_.count == 1) crashed_.ended = &listed;
   }
 
   void note_exits(const SlotTasks& exits, bool replaced) {
@@ -341,6 +360,13 @@ class ServiceJudge {
                       "correct that setting");
       failing_.refer_to_log(out_.findings.back());
     }
+    if (failing_.text.evidence.empty() && crashed_.count != 0) {
+      out_.findings.push_back(note_finding(
+          Code::kTaskFailing,
+          crashed_.worded("A task of " + subject() + " has crashed since the service's last change",
+                          "Its replacement runs. See `shoal service logs " + reference() + "`")));
+      crashed_.refer_to_log(out_.findings.back());
+    }
     if (unschedulable_.count == 0) return;
     out_.findings.push_back(make(
         Code::kTaskUnschedulable,
@@ -405,6 +431,7 @@ class ServiceJudge {
   bool abandoned_ = false;   // The restart policy leaves a slot empty.
   std::string data_remedy_;  // for the first task that waits for the node with its data
   SlotGroup failing_;
+  SlotGroup crashed_;
   SlotGroup exiting_;
   SlotGroup unschedulable_;
   SlotGroup waiting_;

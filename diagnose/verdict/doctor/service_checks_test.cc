@@ -92,6 +92,8 @@ TEST(ServiceChecks, CrashLoopsOfAnySpeedCountWhileATaskRuns) {
       {"healthy", {{kRunning, 500}}, ""},
       {"failed", {{kFailed, 900, 10, "code 7"}}, "ERROR task-failing", "on h1 failed: code 7"},
       {"one crash", {{kFailed, 900, 10}, {kRunning, 1}}, ""},
+      {"first crash", {{kFailed, 300, 280}, {kRunning, 275}}, "NOTE task-failing", "after 20 s"},
+      {"first crash, long ago", {{kFailed, 400, 380}, {kRunning, 375}}, ""},
       {"fast", {{kFailed, 15, 13}, {kFailed, 8, 6}, {kRunning, 1}}, "WARNING task-failing"},
       {"fast, cured", {{kFailed, 25, 23}, {kFailed, 18, 16}, {kRunning, 11}}, ""},
       {"slow",
