@@ -54,6 +54,7 @@ nav:
       - guides/monitoring.md
       - troubleshooting.md
       - failures.md
+      - host-faults.md
       - recovery.md
       - security.md
       - sizing.md
