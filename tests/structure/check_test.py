@@ -136,8 +136,10 @@ class Planted(unittest.TestCase):
 
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
+        self.plant("base/types/codes.h", '#pragma once\n\nX(kNoSpace, "no-space", kDisk)\n')
         self.plant("gossip/wire.h", '#pragma once\n\nauto found = note_finding("no-space", {});\n')
-        self.expect("gossip/wire.h", "no-space is not in")
+        self.expect("base/types/codes.h", "no-space is not in")
+        self.expect("gossip/wire.h", "as a bare string")
 
     def test_the_sound_tree_passes(self):
         self.assertEqual([str(v) for v in check.violations(self.root)], [])

@@ -384,7 +384,8 @@ Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds
   const size_t first = text.find('\n');
   const size_t last = text.rfind('\n');
   if (first == last) return out;
-  out = {WarningCode::received(text.substr(0, first)), text.substr(first + 1, last - first - 1), text.substr(last + 1)};
+  out = {WarningCode::received(text.substr(0, first)), text.substr(first + 1, last - first - 1),
+         text.substr(last + 1)};
   return out;
 }
 
