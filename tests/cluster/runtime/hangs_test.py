@@ -83,6 +83,8 @@ class Hangs(OneHostTest):
         wait_until(lambda: not self.codes(), "the warning clears")
 
     def test_a_stalled_disk(self):
+        # Otherwise the earlier case's containers would hang first, and no creation would begin.
+        wait_until(lambda: not self.shoal("ps", "-q").stdout, "no earlier container runs")
         # Only the daemon sees this file system, which is enough to create a container.
         image = self.files / "disk"
         run("mkfs.ext4", "-q", image, "32M")
