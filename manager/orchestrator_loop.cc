@@ -1,6 +1,7 @@
 #include "manager/orchestrator_loop.h"
 
 #include "base/runtime/log.h"
+#include "manager/orchestrator/recovery_wait.h"
 #include "model/settings/generic_resource_codec.h"
 #include "model/spec/task_spec.h"
 
@@ -29,6 +30,8 @@ void OrchestratorLoop::leader_changed() {
   if (stopped_) return;
   core_.step_down();
   publish_warnings();
+  // The time of a recovery lies in the future if a former manager's clock was ahead.
+  reports_due_ = clock_.now() + kMaxReportWait;
   if (replica_.is_leader()) catch_up();
 }
 
@@ -37,7 +40,8 @@ void OrchestratorLoop::leader_changed() {
 void OrchestratorLoop::catch_up() {
   replica_.read([this, alive = lifetime_.watch()](const Status& status) {
     if (alive.ended() || stopped_ || !replica_.is_leader()) return;
-    if (status) {
+    if (status &&
+        (clock_.now() >= reports_due_ || !awaits_reports(replica_.store(), replica_.wall()))) {
       core_.become_leader();
       return turn_soon();
     }

@@ -39,6 +39,7 @@ class OrchestratorLoop {
   Orchestrator core_;
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> catch_up_timer_;
+  Instant reports_due_;
   health::Source health_;
   std::vector<HealthWarning> warnings_;  // that health_ has
   uint64_t warnings_version_ = 0;

@@ -113,6 +113,15 @@ std::optional<HealthWarning> recovery_warning(const Store& store, const Service&
                            node + ", or reboot that host"};
 }
 
+bool awaits_reports(const Store& store, WallTime now) {
+  return std::ranges::any_of(store.recovering_nodes(), [&](const NodeId& id) {
+    const Node& node = *store.node(id);
+    return now < node.recovery.awaited_since + kMaxReportWait &&
+           node.status.state != NodeState::kDown &&
+           node.description.state_version >= kRecoveryVersion;
+  });
+}
+
 void RecoveryWaits::load() {
   warnings_.clear();
   if (store_.recovering_nodes().empty()) return;

@@ -30,6 +30,12 @@ bool has_waiting_slots(const Service& service, const SummarizeContainer& summari
 // Returns why a service with waiting slots must start no task now, or nothing.
 std::optional<HealthWarning> recovery_warning(const Store& store, const Service& service);
 
+// Reports name the addresses that the lost changes gave out, so no task is placed before they have
+// arrived. Unlike the wait of a service, this one ends with time.
+inline constexpr Duration kMaxReportWait = std::chrono::seconds(10);
+// Returns true while that wait lasts for a node that is up and new enough to report.
+bool awaits_reports(const Store& store, WallTime now);
+
 // RecoveryWaits keeps the result of recovery_warning() for all services.
 class RecoveryWaits {
  public:

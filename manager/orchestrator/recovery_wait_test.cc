@@ -142,6 +142,19 @@ TEST_F(RecoveryWaitTest, AReleaseDoesNotCoverALaterRecovery) {
   EXPECT_THAT(again.remedy, HasSubstr(recovery_token(store_) + "," + recovery_token(later)));
 }
 
+TEST_F(RecoveryWaitTest, PlacementAwaitsOnlyNodesThatCanReportAndOnlyForAWhile) {
+  start(false);
+  EXPECT_FALSE(awaits_reports(store_, now_));
+  const WallTime recovered_at = now_;
+  recover();
+  EXPECT_FALSE(awaits_reports(store_, recovered_at + kMaxReportWait));
+  set_state("h1", NodeState::kDown);
+  set_version("h2", kRecoveryVersion - 1);
+  EXPECT_TRUE(awaits_reports(store_, recovered_at));
+  set("h3", {.stopping = {"web"}});
+  EXPECT_FALSE(awaits_reports(store_, recovered_at));
+}
+
 TEST_F(RecoveryWaitTest, TheWarningNamesAnOlderNode) {
   start(true);
   set_version("h2", kRecoveryVersion - 1);
