@@ -46,15 +46,15 @@ class LoginGuard {
                    "make the registry serve its files itself, or from another domain");
   }
 
-  // The registry refuses skopeo for the same reason as curl, and skopeo's error names the cause.
-  Status check_upload(const std::string& digest, const std::string& file) {
+  // Returns false if the registry refuses. It then refuses skopeo too, whose error names the cause.
+  Result<bool> check_upload(const std::string& digest, const std::string& file) {
     std::string url = SHOAL_TRY(upload_step({.path = "blobs/uploads/", .method = "POST"}));
-    if (url.empty()) return ok_status();
+    if (url.empty()) return false;
     url = SHOAL_TRY(upload_step({.path = "", .method = "PATCH", .url = url, .upload = file}));
-    if (url.empty()) return ok_status();
+    if (url.empty()) return false;
     url.append(url.find('?') == std::string::npos ? "?" : "&").append("digest=").append(digest);
     SHOAL_TRY(send({.path = "", .method = "PUT", .url = url}));
-    return check_redirect({.path = "blobs/" + digest, .head = true});
+    return true;
   }
 
  private:
@@ -126,13 +126,17 @@ Status check_read_keeps_login(const RegistrySettings& settings, const ImageRefer
   return ok_status();
 }
 
-Status check_push_keeps_login(const RegistrySettings& settings, const ImageReference& image,
-                              const RegistryAccess& access, const std::string& digest,
-                              const std::string& file) {
-  if (image.registry == kDockerHub) return ok_status();
+Result<Pusher> check_push_keeps_login(const RegistrySettings& settings, const ImageReference& image,
+                                      const RegistryAccess& access, const std::string& digest,
+                                      const std::string& file) {
+  if (image.registry == kDockerHub) return Pusher::kSkopeo;
   LoginGuard guard(settings, image, access);
   SHOAL_TRY(guard.check_challenge());
-  return guard.check_upload(digest, file);
+  if (!SHOAL_TRY(guard.check_upload(digest, file))) return Pusher::kSkopeo;
+  const Status kept = guard.check_redirect({.path = "blobs/" + digest, .head = true});
+  if (kept) return Pusher::kSkopeo;
+  if (kept.error().code == ErrorClass::kPermissionDenied) return Pusher::kCurl;
+  return kept.error();
 }
 
 }  // namespace shoal::worker

@@ -21,9 +21,11 @@ Status check_read_keeps_login(const RegistrySettings& settings, const ImageRefer
                               const RegistryAccess& access,
                               const std::vector<std::string>& blobs = {});
 
-// Checks a push by uploading one of its blobs, which is in `file`.
-Status check_push_keeps_login(const RegistrySettings& settings, const ImageReference& image,
-                              const RegistryAccess& access, const std::string& digest,
-                              const std::string& file);
+// Checks a push by uploading one of its blobs, which is in `file`. A redirect of that blob to a
+// subdomain is no error, because curl can make such a push.
+enum class Pusher { kSkopeo, kCurl };
+Result<Pusher> check_push_keeps_login(const RegistrySettings& settings, const ImageReference& image,
+                                      const RegistryAccess& access, const std::string& digest,
+                                      const std::string& file);
 
 }  // namespace shoal::worker

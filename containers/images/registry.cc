@@ -17,6 +17,7 @@
 #include "containers/images/login_guard.h"
 #include "containers/images/registry_errors.h"
 #include "containers/images/registry_rules.h"
+#include "containers/images/registry_upload.h"
 #include "containers/oci/image_limits.h"
 #include "model/container/image_name.h"
 
@@ -226,8 +227,8 @@ Result<std::string> Registries::upload(const std::string& directory, const std::
   const std::string digest_file = directory + "/pushed";
   const std::vector<std::string> arguments = {"copy", "--quiet", "--digestfile=" + digest_file,
                                               "dir:" + directory, skopeo_source(image)};
-  const auto guard = [&]() -> Status {
-    if (!has_credentials(credentials_for(image.registry, access))) return ok_status();
+  const auto pusher = [&]() -> Result<Pusher> {
+    if (!has_credentials(credentials_for(image.registry, access))) return Pusher::kSkopeo;
     if (host_reroutes_registry(image.registry)) {
       // Only skopeo knows whether the registry is blocked, and the check must not upload to one.
       const auto listed = skopeo(image.registry, {"list-tags", "docker://" + image.repository},
@@ -238,7 +239,13 @@ Result<std::string> Registries::upload(const std::string& directory, const std::
     const std::string id = SHOAL_TRY(parse_image_manifest(text)).config.digest;
     return check_push_keeps_login(settings_, image, access, id,
                                   directory + "/" + id.substr(id.find(':') + 1));
-  };
+  }();
+  if (pusher && *pusher == Pusher::kCurl) {
+    RegistryAccess own = access;
+    own.insecure = own.insecure || host_declares_insecure(image.registry);
+    return upload_with_curl(settings_, image, own, directory);
+  }
+  const auto guard = [&] { return pusher ? ok_status() : Status(pusher.error()); };
   SHOAL_TRY(skopeo(image.registry, arguments, access, guard));
   return read_file(digest_file);
 }

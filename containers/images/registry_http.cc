@@ -72,8 +72,9 @@ std::string absolute_location(const std::string& url, const std::string& locatio
 std::string upload_options(const RegistryRequest& request) {
   if (request.method.empty()) return "";
   return curl_option("request", request.method) + curl_option("header", "Expect:") +
-         curl_option("header", "Content-Type: application/octet-stream") +
-         curl_option("data-binary", request.upload.empty() ? "" : "@" + request.upload);
+         curl_option("header", "Content-Type: " + request.upload_type) +
+         (request.upload.empty() ? curl_option("data-binary", "")
+                                 : curl_option("upload-file", request.upload));
 }
 
 std::string challenge_parameter(const std::string& challenge, const std::string& name) {
@@ -245,7 +246,9 @@ class RegistryHttp::Call {
     config += curl_option("url", url) + curl_option("proxy", proxy) + curl_option("noproxy", "");
     config += "silent\nshow-error\ngloboff\nsuppress-connect-headers\nconnect-timeout = 10\n";
     config += request.head ? "head\n" : curl_option("dump-header", "-");
-    if (request.file.empty()) {
+    if (!request.upload.empty()) {
+      config += "speed-limit = 1\nspeed-time = 120\n";
+    } else if (request.file.empty()) {
       config += "max-time = 20\n";
     } else {
       config += curl_option("output", request.file);

@@ -1,4 +1,4 @@
-// RegistryHttp reads from one repository with curl, by the OCI distribution specification and
+// RegistryHttp talks to one repository with curl, by the OCI distribution specification and
 // Docker's token authentication. skopeo can neither send a HEAD request nor download a blob without
 // fetching its manifest again, and Docker Hub meters every GET of a manifest.
 //
@@ -35,6 +35,7 @@ struct RegistryRequest {
   std::string method{};
   std::string url{};     // replaces `path`
   std::string upload{};  // a file with the body
+  std::string upload_type = "application/octet-stream";
 };
 
 struct RegistryAnswer {

@@ -106,8 +106,8 @@ class Registries(RegistryTest):
         pulled = self.api.request("POST", "/images/create", None, LOGIN,
                                   fromImage="localhost:5001/app:1").body.decode()
         self.assert_login_reached_only("localhost:5001")
-        for output in (pushed, pulled):
-            self.assertIn("only to its own registry", output)
+        self.assertIn("1: digest: sha256:", pushed)
+        self.assertIn("only to its own registry", pulled)
 
     @slow
     def test_neither_a_token_nor_a_stored_login_follows_a_redirect_to_a_subdomain(self):
@@ -117,7 +117,12 @@ class Registries(RegistryTest):
         self.push("app:1", "redirected")
         self.steer("storage", "files.localhost:5001")
         self.steer("tokens", f"{USER}:{PASSWORD}")
-        self.assertIn("only to its own registry", self.upload("localhost:5001/sub"))
+        pushed = self.upload("localhost:5001/by-token")
+        self.assertIn("1: digest: sha256:", pushed)
+        self.shoal("rmi", "localhost:5001/by-token:1")
+        self.shoal("pull", f"{self.registry.address}/by-token:1")
+        self.assertEqual(self.version(f"{self.registry.address}/by-token:1"),
+                         "localhost:5001/by-token")
         self.assertNotIn("files.localhost", (self.files / "logins").read_text())
 
         (self.files / "tokens").unlink()
