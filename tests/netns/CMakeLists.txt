@@ -13,11 +13,13 @@ add_library(no_egress_hook MODULE no_egress_hook.cc)
 target_compile_options(no_egress_hook PRIVATE -fno-sanitize=all)
 target_link_options(no_egress_hook PRIVATE -fno-sanitize=all)
 set_target_properties(no_egress_hook PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-add_test(NAME netns_ingress_old_kernel_test COMMAND netns_test --gtest_filter=Ingress*)
-set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns COST 100
-  TIMEOUT ${SHOAL_TEST_TIMEOUT}
-  ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
-  ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
+foreach(shard RANGE 3)
+  add_test(NAME netns_ingress_old_kernel_${shard} COMMAND netns_test --gtest_filter=Ingress*)
+  set_tests_properties(netns_ingress_old_kernel_${shard} PROPERTIES LABELS netns COST 25
+    TIMEOUT ${SHOAL_TEST_TIMEOUT}
+    ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>;GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard}"
+    ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
+endforeach()
 
 # The tests mostly wait, so they run side by side, each in namespaces of its own. These run alone:
 # given_files compares the host's mounts, and the crowded ones keep the kernel's lock on all network

@@ -3,7 +3,13 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_test(NAME structure
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py --root ${CMAKE_SOURCE_DIR}
-          --cache ${CMAKE_CURRENT_BINARY_DIR}/format.cache)
+          --no-format)
+foreach(shard RANGE 7)
+  add_test(NAME structure_format_${shard}
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py --root ${CMAKE_SOURCE_DIR}
+            --cache ${CMAKE_CURRENT_BINARY_DIR}/format-${shard}.cache --format-shard ${shard} 8)
+  set_tests_properties(structure_format_${shard} PROPERTIES LABELS style TIMEOUT 120)
+endforeach()
 add_test(NAME structure_self_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_test.py)
 add_test(NAME docs_self_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docs_test.py)
 add_test(NAME layer_link_self_test

@@ -2,6 +2,9 @@
 """Checks the rules of the source tree and prints every violation with its reason.
 
 usage: check.py [--root DIR] [--cache FILE]   exit code 1 if a rule is broken
+       check.py [--root DIR] --no-format      check everything but the format
+       check.py [--root DIR] [--cache FILE] --format-shard I N   check only the format, of share I
+                                                                 (from 0) of N shares of the files
        check.py [--root DIR] --lone-headers   list the headers that the build must compile alone
 """
 import argparse
@@ -42,6 +45,8 @@ def main():
     parser.add_argument("--root", default=Path(__file__).resolve().parents[2])
     parser.add_argument("--cache")
     parser.add_argument("--lone-headers", action="store_true")
+    parser.add_argument("--no-format", action="store_true")
+    parser.add_argument("--format-shard", type=int, nargs=2)
     arguments = parser.parse_args()
     if arguments.lone_headers:
         print("\n".join(layering.lone_headers(source_tree.load(arguments.root))))
@@ -49,9 +54,15 @@ def main():
     begun = time.monotonic()
     # Other versions lay out the same code differently.
     formatting = "version 14." in subprocess.check_output(["clang-format", "--version"], text=True)
-    if not formatting:
+    if not formatting and not arguments.no_format:
         print("format (structure.format) ... skipped 'needs clang-format 14, as in Debian 12'")
-    found = violations(arguments.root, arguments.cache, formatting)
+    if not arguments.format_shard:
+        found = violations(arguments.root, arguments.cache, formatting and not arguments.no_format)
+    elif formatting:
+        found = list(text_rules.check_format(source_tree.load(arguments.root), arguments.cache,
+                                             *arguments.format_shard))
+    else:
+        found = []
     for violation in found:
         print(violation)
     print(f"{len(found)} violations, {time.monotonic() - begun:.2f} s")

@@ -341,6 +341,13 @@ class Planted(unittest.TestCase):
             self.assertEqual([(v.path, v.rule) for v in found],
                              [("raft/core/core.h", "not formatted")])
 
+    def test_exactly_one_shard_checks_the_format_of_a_file(self):
+        self.plant("raft/core/core.h", "#pragma once\nint  a( );\n")
+        tree = check.source_tree.load(self.root)
+        found = [each.path for shard in range(8)
+                 for each in check.text_rules.check_format(tree, None, shard, 8)]
+        self.assertEqual(found, ["raft/core/core.h"])
+
     def test_symbols(self):
         source, archive = self.root / "a.cc", self.root / "a.a"
         for call, sound in (

@@ -4,6 +4,7 @@ import hashlib
 import os
 import re
 import subprocess
+import zlib
 from pathlib import Path
 
 from tree import Violation
@@ -145,14 +146,16 @@ def _check_readmes(tree, ratchet, used):
                                 "purpose, who may use it, in what order to read it: no more")
 
 
-def check_format(tree, cache):
+def check_format(tree, cache, shard=0, shards=1):
     """clang-format of what has changed since it was last seen right; `cache`: a file, or None."""
     style = tree.text(".clang-format") if ".clang-format" in tree.files else ""
-    digest = {p: hashlib.sha256((style + tree.text(p)).encode()).hexdigest() for p in tree.cpp()}
+    # A file stays in its shard when others are added, so the shard's cache stays useful.
+    files = [p for p in tree.cpp() if zlib.crc32(p.encode()) % shards == shard]
+    digest = {p: hashlib.sha256((style + tree.text(p)).encode()).hexdigest() for p in files}
     known = set()
     if cache and os.path.exists(cache):
         known = set(Path(cache).read_text(encoding="ascii").split())
-    changed = [p for p in tree.cpp() if digest[p] not in known]
+    changed = [p for p in files if digest[p] not in known]
 
     def misformatted(paths):
         done = subprocess.run(["clang-format", "--style=file", "--dry-run", *paths],
@@ -164,7 +167,7 @@ def check_format(tree, cache):
     with concurrent.futures.ThreadPoolExecutor(workers) as pool:
         bad = {path for paths in pool.map(misformatted, chunks) for path in paths}
     if cache:
-        good = sorted({digest[p] for p in tree.cpp() if p not in bad})
+        good = sorted({digest[p] for p in files if p not in bad})
         Path(cache).write_text("\n".join(good), encoding="ascii")
     for path in sorted(bad):
         yield Violation(path, 1, "not formatted", "run: clang-format -i " + path)
