@@ -335,12 +335,17 @@ TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
   };
   const auto cost = [&] {
     // The first round applies all the services, and a kernel notification can add to another.
+    // Adding a task and removing one differ in cost, so a round has both.
     std::vector<uint64_t> rounds;
-    for (int i = 0; i < 101; ++i) {
-      state_.services.put(service(0, 10 + i % 2));
-      const uint64_t before = allocated_bytes();
-      EXPECT_TRUE(set(1, state_of(1)).failures().empty());
-      rounds.push_back(allocated_bytes() - before);
+    for (int i = 0; i < 51; ++i) {
+      uint64_t bytes = 0;
+      for (const int tasks : {11, 10}) {
+        state_.services.put(service(0, tasks));
+        const uint64_t before = allocated_bytes();
+        EXPECT_TRUE(set(1, state_of(1)).failures().empty());
+        bytes += allocated_bytes() - before;
+      }
+      rounds.push_back(bytes);
     }
     std::sort(rounds.begin(), rounds.end());
     return rounds[rounds.size() / 2];
