@@ -110,9 +110,10 @@ class Builder {
     auto [list, list_command] = leaf<ListCommand>("ps", "List containers");
     list->add_flag("-a,--all", list_command->all,
                    "Show all containers (default: only running ones)");
-    add_repeatable(list, "-f,--filter", list_command->filters,
-                   "Filter by KEY=VALUE (keys: ancestor, before, exited, expose, health, id, "
-                   "is-task, label, name, network, publish, since, status, volume); repeatable");
+    add_repeatable(
+        list, "-f,--filter", list_command->filters,
+        "Filter by KEY=VALUE (keys: ancestor, before, exited, expose, health, id, "
+        "is-task, isolation, label, name, network, publish, since, status, volume); repeatable");
     list->add_option("-n,--last", list_command->last,
                      "Show only this many of the newest containers, in any state")
         ->excludes(list->add_flag("-l,--latest", list_command->latest,
