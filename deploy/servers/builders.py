@@ -38,7 +38,7 @@ def can_build(machine: str, archs: list[str]) -> bool:
 class LocalBuilder:
     def check(self, archs: list[str]) -> None:
         if not shutil.which("apt-get") or not os.path.exists("/etc/debian_version"):
-            raise Failure(f"only Debian and Ubuntu can build the package: {OTHER_WAYS}")
+            raise Failure(f"the package is built on Debian: {OTHER_WAYS}")
         machine = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
         if not can_build(machine, archs):
             raise Failure(f"this {machine} machine cannot build for {archs[0]}: {OTHER_WAYS}")
