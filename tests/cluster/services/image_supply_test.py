@@ -60,8 +60,10 @@ class Supply(SupplyTest):
             name = Registry(self.lab, host, self.addCleanup).push(
                 f"docker-archive:{self.archive('y:1', 'pushed')}", "mixed:1")
         self.shoal("load", "-i", self.archive(name, "own"), host="h3")
+        own = self.shoal("image", "inspect", "-f", "{{.Id}}", name, host="h3").stdout.strip()
         self.create("mixed", name, "--mode", "global", "--no-resolve-image")
         self.expect_release("mixed", "pushed", *self.hosts)
+        self.assertIn(own, self.shoal("images", "-q", "--no-trunc", host="h3").stdout)
 
     def test_a_service_that_is_pinned_to_an_id_keeps_its_image_through_prunes(self):
         old = self.load("app", "old")
