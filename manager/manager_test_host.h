@@ -12,6 +12,7 @@
 #include <future>
 #include <thread>
 
+#include "base/rpc/callback_threads.h"
 #include "base/rpc/listener.h"
 #include "base/runtime/files.h"
 #include "base/runtime/strand.h"
@@ -72,6 +73,7 @@ inline void set_deadline(grpc::ClientContext& context, int seconds = 20) {
 
 struct Host {
   explicit Host(const std::string& base, const std::string& name) : dir(base + "/" + name) {
+    keep_callback_queue();
     std::filesystem::create_directories(dir);
     files = {dir + "/crt", dir + "/key", dir + "/root"};
   }
