@@ -29,13 +29,33 @@ Status check_no_new_owner(const Store& store, const AttachEndpoint& attach, Wall
   return ok_status();
 }
 
+// A restored backup may list the same container under the ID that its host had before it joined
+// again. That node never reports, so until one does, its leases are no proof of another owner.
+const Endpoint* unconfirmed_namesake(const Store& store, std::string_view network,
+                                     const NodeId& node, const std::string& name) {
+  const Result<const Network*> found = store.find_network(network);
+  if (!found || store.recovering_nodes().empty()) return nullptr;
+  for (const Endpoint* other : store.endpoints_of((*found)->id)) {
+    const Node* const owner = store.node(other->node_id);
+    if (owner != nullptr && owner->id != node && owner->recovery.awaited_since != WallTime() &&
+        folded(other->spec.name) == folded(name)) {
+      return other;
+    }
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 Result<Command> attach_returning(const Store& store, EndpointId id, std::string_view network,
                                  const NodeId& node, EndpointSpec spec,
                                  const PreviousLease& previous, Draw draw) {
   // A node that left without reaching a manager is still listed, and so are its leases.
-  if (const Endpoint* const old = store.endpoint(previous.replaces)) {
+  const Endpoint* old = store.endpoint(previous.replaces);
+  if (old == nullptr && !previous.replaces.empty()) {
+    old = unconfirmed_namesake(store, network, node, spec.name);
+  }
+  if (old != nullptr) {
     const std::string owner = old->node_id.str();
     return conflict("its previous lease still belongs to node " + owner +
                     "; if that node has left, run `shoal node rm " + owner + "` on a manager");

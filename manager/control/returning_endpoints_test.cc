@@ -62,6 +62,21 @@ TEST_F(ReturningEndpointTest, ItsOwnEarlierLeaseIsNoOtherOwner) {
   EXPECT_EQ(come_back({{}, old.id, now_}).error().code, ErrorClass::kConflict);
 }
 
+TEST_F(ReturningEndpointTest, ANamesakeInABackupCountsOnlyOnceItsNodeHasReported) {
+  set_versions(kRecoveryVersion);
+  attach("net", "h3", "main");
+  const PreviousLease lost{{}, id_of<EndpointId>("newer"), now_};
+  ASSERT_EQ(refusal(RecoverNode{id_of<NodeId>("h3"), NodeRecovery{.awaited_since = now_}}), "");
+  const Result<Command> waiting = come_back(lost);
+  ASSERT_FALSE(waiting.ok());
+  EXPECT_EQ(waiting.error().code, ErrorClass::kConflict);
+  ASSERT_EQ(refusal(RecoverNode{id_of<NodeId>("h3"), NodeRecovery{}}), "");
+  const Result<Command> refused = come_back(lost);
+  const Error error =
+      refused ? store_.apply(store_.applied_index() + 1, *refused).answer.error() : refused.error();
+  EXPECT_EQ(error.code, ErrorClass::kAlreadyExists);
+}
+
 TEST_F(ReturningEndpointTest, ALeaseThatWasReleasedByForceIsNotReplaced) {
   set_versions(kForcedReleaseVersion);
   const Endpoint old = attach("net", "h3", "main");
