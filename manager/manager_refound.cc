@@ -67,10 +67,7 @@ void ManagerImpl::require_no_quorum(Done done) {
 
 std::unique_ptr<Succession> ManagerImpl::make_succession() {
   Succession::Ports ports;
-  ports.quorum_is_lost = [this] {
-    const std::optional<QuorumView> now = quorum_without_leader();
-    return now && now->lost();
-  };
+  ports.quorum_without_leader = [this] { return quorum_without_leader(); };
   ports.last_index = [this] { return driver()->status().last_index; };
   ports.applied_index = [this] { return driver()->status().applied; };
   ports.yield = [this] {

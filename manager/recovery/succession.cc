@@ -5,7 +5,6 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "manager/quorum.h"
 #include "manager/state_layout.h"
 
 namespace shoal::manager {
@@ -15,6 +14,8 @@ constexpr Duration kSuccessionPeriod = std::chrono::milliseconds(500);
 constexpr Duration kRivalPeriod = std::chrono::seconds(2);
 // Former managers repeat their report every period, so a longer silence means that it is over.
 constexpr Duration kSplitReportLifetime = std::chrono::seconds(5);
+// A majority that answers but elects no leader for this long, as with a hung disk, is no quorum.
+constexpr Duration kMaxElection = std::chrono::seconds(20);
 // Former managers that missed more generations than this are compared with the newest baseline.
 constexpr int kKeptBaselines = 4;
 constexpr size_t kMaxReportedChanges = 1024;  // bytes
@@ -289,7 +290,14 @@ void Succession::deliberate() {
     return health_.raise(split_warning(replica_.store().node_name(replica_.self()),
                                        successor_.address(), successor_.changes()));
   }
-  if (!ports_.quorum_is_lost()) {
+  const std::optional<QuorumView> quorum = ports_.quorum_without_leader();
+  if (!quorum || !quorum->follower.empty()) {
+    no_leader_since_.reset();
+  } else if (!no_leader_since_) {
+    no_leader_since_ = clock_.now();
+  }
+  const bool cannot_elect = no_leader_since_ && clock_.now() - *no_leader_since_ >= kMaxElection;
+  if (!cannot_elect && !(quorum && quorum->lost())) {
     no_quorum_since_.reset();
   } else if (!no_quorum_since_) {
     no_quorum_since_ = clock_.now();

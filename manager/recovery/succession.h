@@ -22,6 +22,7 @@
 #include "base/runtime/strand.h"
 #include "base/types/lifetime.h"
 #include "manager/api/replica.h"
+#include "manager/quorum.h"
 #include "manager/recovery/baseline.h"
 #include "manager/recovery/verdict.h"
 #include "proto/ca.pb.h"
@@ -34,7 +35,8 @@ class Succession {
   static constexpr std::chrono::seconds kCompareTimeout{2};
 
   struct Ports {
-    std::function<bool()> quorum_is_lost;     // and each reachable manager was asked
+    // Returns nothing while this manager has a leader, or has not yet asked the others.
+    std::function<std::optional<QuorumView>()> quorum_without_leader;
     std::function<uint64_t()> last_index;     // of this manager's raft log
     std::function<uint64_t()> applied_index;  // of the same log
     std::function<void()> yield;              // called at most once
@@ -94,7 +96,8 @@ class Succession {
   std::set<std::string> asking_;  // addresses with a call in progress
   std::set<std::string> moved_on_;
   std::optional<Instant> no_quorum_since_;
-  std::optional<Instant> split_reported_;  // by former managers that hold their state
+  std::optional<Instant> no_leader_since_;  // No manager in reach has had one since then.
+  std::optional<Instant> split_reported_;   // by former managers that hold their state
   health::Source health_;
   bool running_ = false;
   bool reading_ = false;

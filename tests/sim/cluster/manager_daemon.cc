@@ -68,10 +68,7 @@ manager::Assembly::Hooks ManagerDaemon::hooks() {
 manager::Succession::Ports ManagerDaemon::succession_ports() {
   using Response = ca::CompareGenerationsResponse;
   manager::Succession::Ports out;
-  out.quorum_is_lost = [this] {
-    const std::optional<manager::QuorumView> quorum = quorum_without_leader();
-    return quorum && quorum->lost();
-  };
+  out.quorum_without_leader = [this] { return quorum_without_leader(); };
   out.last_index = [this] { return raft_status().last_index; };
   out.applied_index = [this] { return raft_status().applied; };
   out.yield = [this] {

@@ -148,6 +148,17 @@ Report loser_boots_without_a_manager(World& world) {
   return run_plan(world, plan);
 }
 
+// h2 and h3 are a majority of the former managers, but h2 can store no vote.
+Report former_managers_cannot_elect(World& world) {
+  RunPlan plan{.hosts = 4, .managers = 3};
+  plan.steps = {{.number = 1, .action = Action::kBackup, .at = 9s}};
+  add(plan, {.action = Action::kHungDisk, .at = 14s, .lasts = 240s, .host = {.host = 1}});
+  add(plan, {.action = Action::kLeave, .at = 25400ms});
+  add(plan, {.action = Action::kManagersAway, .at = 43s, .lasts = 50200ms});
+  add(plan, {.action = Action::kRestore, .at = 60500ms, .host = {.host = 3}});
+  return run_plan(world, plan);
+}
+
 }  // namespace
 
 std::vector<Scenario> saved_plans_scenarios() {
@@ -162,6 +173,7 @@ std::vector<Scenario> saved_plans_scenarios() {
       {"restart-keeps-a-withdrawal", restart_keeps_a_withdrawal},
       {"job-completes-on-a-cut-off-node", job_completes_on_a_cut_off_node},
       {"loser-boots-without-a-manager", loser_boots_without_a_manager, nullptr, 1377},
+      {"former-managers-cannot-elect", former_managers_cannot_elect},
   };
 }
 
