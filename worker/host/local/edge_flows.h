@@ -16,6 +16,7 @@
 #include "base/types/id.h"
 #include "base/types/result.h"
 #include "base/types/time.h"
+#include "model/objects.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/host/publish/publish.h"
 
@@ -23,9 +24,9 @@ namespace shoal::worker {
 
 // The workload or the service whose policy judged a flow.
 struct EdgeOwner {
-  ServiceId service;    // empty for a standalone container
-  EndpointId endpoint;  // one of the workload's endpoints; empty for the routing mesh
-  std::string name;     // the endpoint's name, or the service's for the routing mesh
+  manager::ServiceId service;  // empty for a standalone container
+  EndpointId endpoint;         // one of the workload's endpoints; empty for the routing mesh
+  std::string name;            // the endpoint's name, or the service's for the routing mesh
   std::vector<PortBinding> ports;
 
   friend bool operator==(const EdgeOwner&, const EdgeOwner&) = default;
@@ -47,7 +48,7 @@ struct EdgeFlow {
 
   Direction direction = Direction::kOut;
   Verdict verdict = Verdict::kAllowed;
-  ServiceId service;  // These three are the owner's.
+  manager::ServiceId service;  // These three are the owner's.
   EndpointId endpoint;
   std::string name;
   Ip peer;               // the destination for kOut, and the client for kPublished
