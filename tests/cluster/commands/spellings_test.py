@@ -149,7 +149,7 @@ class OneHost(Tutorial):
     def test_completion(self):
         script = self.out("completion bash") + """
             COMP_WORDS=(shoal container ls --a) COMP_CWORD=3; _shoal; echo "${COMPREPLY[@]}" """
-        self.assertEqual(run("bash", "-c", script).stdout, "--all\n")
+        self.assertEqual(run("bash", "-c", script).stdout, "--all --all-nodes\n")
 
     def test_lists_are_sorted_and_tab_completes_their_names(self):
         names = ["tab1", "tab2", "tab10"]
