@@ -97,8 +97,8 @@ class StateFiles(ContainerdTest):
             (self.state / directory / endpoint["EndpointID"]).write_bytes(b"garbage")
         self.lab("start", "h2")
         self.assertIn("connect the container again", self.lab.log("h2", 100))
-        wait_until(lambda: "app" not in self.lab.endpoint_names("h1", "shop"), "it is released")
-        self.shoal("network", "connect", "shop", "app")
+        wait_until(lambda: "reconnected a container" in self.lab.log("h2", 100), "it is back")
+        self.assertIn("app", self.lab.endpoint_names("h1", "shop"))
         self.wait_for_service()
 
     def test_3_a_task_whose_endpoint_is_lost_is_replaced(self):
