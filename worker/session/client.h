@@ -20,6 +20,7 @@
 #include "worker/session/manager_calls.h"
 #include "worker/session/manager_channel.h"
 #include "worker/session/session.h"
+#include "worker/types/tunnel_path.h"
 
 namespace shoal::rpc {
 class Handler;

@@ -4,6 +4,7 @@
 
 #include "base/runtime/log.h"
 #include "containers/engine/containers.h"
+#include "model/container/image_name.h"
 
 namespace shoal::worker {
 namespace {

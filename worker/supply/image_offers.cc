@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "containers/containerd/timestamps.h"
+#include "model/container/image_name.h"
 #include "model/needed_images.h"
 #include "worker/supply/supply_rules.h"
 

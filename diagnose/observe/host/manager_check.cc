@@ -6,6 +6,7 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/live_swarm.h"
+#include "model/security/x509.h"
 #include "vxlan/crypt/node_tunnel.h"
 
 namespace shoal::diagnose::host_check {

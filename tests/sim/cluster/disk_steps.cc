@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "manager/state_layout.h"
+#include "node/membership/member.h"
 #include "tests/sim/cluster/data_plane.h"
 #include "vxlan/crypt/noise.h"
 
