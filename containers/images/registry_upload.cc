@@ -4,6 +4,7 @@
 
 #include "base/codec/json.h"
 #include "base/runtime/files.h"
+#include "containers/images/registry_errors.h"
 #include "containers/images/registry_http.h"
 #include "containers/oci/image_config.h"
 #include "model/quote.h"
@@ -39,6 +40,9 @@ class CurlUpload {
   Result<RegistryAnswer> send(const RegistryRequest& request) {
     RegistryAnswer answer = SHOAL_TRY(http_.probe(request, time_left(), access_.stop));
     if (answer.status / 100 == 2) return answer;
+    if (answer.status == kHttpTooManyRequests) {
+      return registry_error("toomanyrequests: status 429", image_.registry, {});
+    }
     const std::string text = "registry " + image_.registry + " answered an upload with status " +
                              std::to_string(answer.status) + ": " + quote_input(answer.body);
     return answer.status >= kHttpServerError ? unavailable(text) : permission_denied(text);

@@ -12,7 +12,7 @@ each request with credentials, and DIRECTORY/ranges each Range. Other files ther
               of the file, and sends it as Retry-After.
     hold      While it exists, such a download pauses halfway, and the proxy creates `held`.
     damage    Such a blob has a wrong byte.
-    spent     A GET of a manifest has status 429, as when Docker Hub's quota is used up.
+    spent     A GET or PUT of a manifest has status 429, as when Docker Hub's quota is used up.
     no-head   A HEAD request has status 405.
     away      Once `cut` is gone, every request has status 503.
     password  A request needs a password. If the file names a host, blobs are redirected to it.
@@ -105,7 +105,7 @@ class Handler(BaseHTTPRequestHandler):
             return self.answer(307, Location=f"http://{storage}/storage{self.path}")
         if self.command == "HEAD" and steered("no-head"):
             return self.answer(405)
-        if self.command == "GET" and "/manifests/" in self.path and steered("spent"):
+        if self.command in ("GET", "PUT") and "/manifests/" in self.path and steered("spent"):
             return self.answer(429, {"errors": [{"code": "TOOMANYREQUESTS",
                                                  "message": "the quota is used up"}]})
         return self.forward(self.path)

@@ -110,6 +110,15 @@ class Registries(RegistryTest):
         self.assertIn("only to its own registry", pulled)
 
     @slow
+    def test_a_push_through_curl_reports_a_rate_limit(self):
+        (self.files / "hosts").write_text("127.0.0.1 localhost files.localhost\n")
+        self.lab.on("h1", "mount", "--bind", self.files / "hosts", "/etc/hosts")
+        self.addCleanup(self.lab.on, "h1", "umount", "/etc/hosts")
+        self.steer("password", "files.localhost:5001")
+        self.steer("spent")
+        self.assertIn("limits the rate of requests", self.upload("localhost:5001/limited"))
+
+    @slow
     def test_neither_a_token_nor_a_stored_login_follows_a_redirect_to_a_subdomain(self):
         (self.files / "hosts").write_text("127.0.0.1 localhost files.localhost\n")
         self.lab.on("h1", "mount", "--bind", self.files / "hosts", "/etc/hosts")
