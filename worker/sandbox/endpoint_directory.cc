@@ -62,8 +62,9 @@ Status repair_record(const std::filesystem::path& file) {
   if (repaired || repaired.error().code != ErrorClass::kDataLoss) return status_of(repaired);
   std::error_code error;
   if (std::filesystem::file_size(file, error) != 0) {
-    return set_aside(
-        file, "its endpoint is detached, so connect the container again or replace the task");
+    return set_aside(file,
+                     "its endpoint is detached. Shoal reconnects its own standalone containers. "
+                     "Replace a task, and attach anything else again");
   }
   log::warn("sandbox", "removing an endpoint record that a power failure emptied file={}",
             file.string());

@@ -96,7 +96,7 @@ class StateFiles(ContainerdTest):
         for directory in ("overlay_endpoints", "overlay_endpoints.copy"):
             (self.state / directory / endpoint["EndpointID"]).write_bytes(b"garbage")
         self.lab("start", "h2")
-        self.assertIn("connect the container again", self.lab.log("h2", 100))
+        self.assertIn("Shoal reconnects its own standalone containers", self.lab.log("h2", 100))
         wait_until(lambda: "reconnected a container" in self.lab.log("h2", 100), "it is back")
         self.assertIn("app", self.lab.endpoint_names("h1", "shop"))
         self.wait_for_service()
@@ -129,7 +129,8 @@ class StateFiles(ContainerdTest):
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
         self.shoal("join", "--token", token, self.lab.env("h1")["ADDRESS"] + ":2377")
         self.lab.shoal("h1", "node", "rm", "--force", old)
-        self.shoal("network", "connect", "shop", "app")
+        wait_until(lambda: "app" in self.lab.endpoint_names("h1", "shop"), "it is reconnected",
+                   deadline=90)
         self.wait_for_service()
 
     def test_7_the_remedies_for_the_options_of_a_device(self):
