@@ -75,6 +75,7 @@ void Succession::stop() {
   lifetime_.end();
   timer_->cancel();
   health_.clear();
+  rival_health_.clear();
 }
 
 void Succession::wake_in(Duration delay) {
@@ -136,9 +137,13 @@ void Succession::tell_rival() {
   self.set_generation(generation().value_or(0));
   self.set_address(address_.str());
   self.set_verdict(ca::Successor::YIELD);
-  send(rival, &self, 0, [this, rival](bool delivered) {
+  send(rival, &self, 0, [this, rival](const grpc::Status& status) {
     asking_.erase(rival);
-    if (!delivered) return;
+    if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
+      return rival_health_.raise(refused_choice_warning(rival));
+    }
+    rival_health_.clear();
+    if (!status.ok()) return;
     baselines_.clear_rival();
     if (const Status saved = save_baselines(); !saved) {
       log::warn("manager", "cannot update the baselines error={}", saved.error().message);
@@ -196,7 +201,7 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
 // The former managers' side.
 
 void Succession::send(const std::string& address, const ca::Successor* news, uint64_t claimed,
-                      std::function<void(bool)> done) {
+                      std::function<void(const grpc::Status&)> done) {
   ca::CompareGenerationsRequest request;
   request.set_generation(generation().value_or(0));
   if (news != nullptr) *request.mutable_successor() = *news;
@@ -216,7 +221,7 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
     }
     found.set_address(address);
     learn(std::move(found));
-    done(status.ok());
+    done(status);
   };
   ports_.compare(address, request, lifetime_.guard(finish));
 }
@@ -230,7 +235,8 @@ void Succession::ask(const HostPort& address, uint64_t claimed) {
   }
   const std::string target = address.str();
   if (!asking_.insert(target).second) return;
-  send(target, successor(), claimed, [this, target](bool) { asking_.erase(target); });
+  send(target, successor(), claimed,
+       [this, target](const grpc::Status&) { asking_.erase(target); });
 }
 
 void Succession::learn(ca::Successor news) {
@@ -342,7 +348,7 @@ Status Succession::yield() {
 void Succession::announce_and_yield(const std::vector<Replica::Peer>& peers) {
   yielding_ = true;
   const auto open = std::make_shared<size_t>(peers.size() + 1);
-  const auto count_down = [this, open](bool) {
+  const auto count_down = [this, open](const grpc::Status&) {
     if (--*open != 0) return;
     log::warn("manager", "demoting this manager to a worker of the new cluster address={}",
               successor_.address());
@@ -350,7 +356,7 @@ void Succession::announce_and_yield(const std::vector<Replica::Peer>& peers) {
     ports_.yield();
   };
   for (const Replica::Peer& peer : peers) send(peer.address.str(), &successor_, 0, count_down);
-  count_down(true);
+  count_down(grpc::Status::OK);
 }
 
 }  // namespace shoal::manager

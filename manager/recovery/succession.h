@@ -74,7 +74,7 @@ class Succession {
  private:
   std::optional<uint64_t> generation() const;
   void send(const std::string& address, const ca::Successor* news, uint64_t claimed,
-            std::function<void(bool delivered)> done);
+            std::function<void(const grpc::Status&)> done);
   void learn(ca::Successor news);
   void tick();
   void deliberate();
@@ -99,6 +99,7 @@ class Succession {
   std::optional<Instant> no_leader_since_;  // No manager in reach has had one since then.
   std::optional<Instant> split_reported_;   // by former managers that hold their state
   health::Source health_;
+  health::Source rival_health_;
   bool running_ = false;
   bool reading_ = false;
   bool yielding_ = false;

@@ -28,4 +28,11 @@ HealthWarning split_warning(const std::string& holder, const std::string& succes
               "To keep the new cluster's state, run `shoal raft yield` there"};
 }
 
+HealthWarning refused_choice_warning(const std::string& rival) {
+  return {Code::kClusterSplit,
+          "the cluster is still split: the manager at " + rival +
+              " does not yield, because its state does not list this node as a manager",
+          "run `shoal leave --force` on each manager of that side, and join those hosts again"};
+}
+
 }  // namespace shoal::manager

@@ -41,5 +41,7 @@ bool is_status_report(const Operation& operation);
 // `holder` names a former manager, `successor` the new cluster's, and `changes` what that lacks.
 HealthWarning split_warning(const std::string& holder, const std::string& successor,
                             const std::string& changes);
+// `rival` is the address of the side that the operator did not choose.
+HealthWarning refused_choice_warning(const std::string& rival);
 
 }  // namespace shoal::manager

@@ -169,6 +169,37 @@ class Restored(SplitTest):
         self.assert_kept("h1", "left", {"common", "former"})
 
 
+class PromotedAfterTheBackup(SplitTest):
+    def setUp(self):
+        self.address = self.lab.env("h1")["ADDRESS"]
+        self.lab.shoal("h1", "init", "--advertise-addr", self.address)
+        token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
+        for host in ("h2", "h3", "h4"):
+            self.lab.shoal(host, "join", "--token", token, self.address)
+
+    def test_the_restored_cluster_cannot_be_told_to_yield(self):
+        backup = Path(self.lab.env("h1")["STATE_DIR"]).parent / "cluster.bak"
+        self.lab.shoal("h1", "backup", backup)
+        self.lab.shoal("h1", "node", "promote", "h2")
+        wait_until(lambda: self.lab.json("h1", "raft", "status", "--json")["Voters"] == 2,
+                   "h2 votes")
+        self.lab.shoal("h1", "node", "demote", "h1")
+        self.create("h2", "former")
+        wait_until(lambda: self.lab.shoal("h1", "leave", check=False).returncode == 0, "h1 leaves")
+        self.lab.shoal("h2", "node", "rm", "--force", "h1")
+        self.lab("kill", "h2")
+        self.lab.shoal("h1", "restore", backup, "--advertise-addr", self.address)
+        wait_until(lambda: self.leader_of("h4") == "h1", "h4 has moved", deadline=YIELD_SECONDS)
+        self.lab("start", "h2")
+        advice = remedy(self.lab, "h2", "cluster-split")
+        follow(self.lab, "h2", next(part for part in advice.split(". ") if "former" in part))
+
+        follow(self.lab, "h1", remedy(self.lab, "h2", "cluster-split"))
+        token = self.lab.shoal("h2", "join-token", "worker", "-q").stdout.strip()
+        self.lab.shoal("h1", "join", "--token", token, self.lab.env("h2")["ADDRESS"])
+        self.assert_one_cluster("h2", {"former"})
+
+
 class Damaged(ClusterTest):
     HOSTS = 2
     JOIN = False
