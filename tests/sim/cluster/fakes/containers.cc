@@ -55,6 +55,11 @@ void FakeContainers::when_adopted(const Done& done) {
                         });
 }
 
+const containers::Container* FakeContainers::find(const std::string& id) const {
+  const auto found = drivers_.find(id);
+  return found == drivers_.end() ? nullptr : &found->second.record();
+}
+
 void FakeContainers::adopt() {
   std::vector<containers::Container> records;
   std::vector<worker::StoredLease> held;

@@ -31,6 +31,9 @@ class FakeContainers {
   // Returns all containers, and reports each later change to `listener`.
   std::vector<worker::ContainerNews> follow(worker::ContainerTable::Listener listener);
 
+  // Returns the record in memory, or null.
+  const containers::Container* find(const std::string& id) const;
+
   void create(const std::string& id, containers::ContainerSpec spec, const Done& done);
   // See ContainerDriver::request().
   void request(const std::string& id, const worker::lifecycle::Request::Command& command,

@@ -134,6 +134,16 @@ std::map<NetworkId, worker::LocalEndpoint> ContainerTruth::interfaces(
   return out;
 }
 
+// A full disk keeps the stored record behind the daemon's.
+bool ContainerTruth::is_listed_as_restarting(const Standalone& container) const {
+  WorkerDaemon* const worker = truth_.cluster().worker(container.host);
+  const containers::Container* const live =
+      worker != nullptr ? worker->containers().find(container.id) : nullptr;
+  if (live != nullptr) return live->status().state() == containers::ContainerStatus::RESTARTING;
+  const Container* const found = stored(container);
+  return found != nullptr && found->is_listed_as_restarting();
+}
+
 bool ContainerTruth::is_restarting(const Standalone& container) const {
   return std::ranges::any_of(container.requests, [this](const ContainerRequest& request) {
     return request.kind == Kind::kRestart && request.ended >= truth_.now() - kSettleTime;

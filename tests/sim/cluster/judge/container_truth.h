@@ -46,6 +46,7 @@ class ContainerTruth {
   const Standalone* owner_of(HostIndex host, const worker::LocalEndpoint& interface) const;
   const Container* stored(const Standalone& container) const;
   bool runs(const Standalone& container) const;
+  bool is_listed_as_restarting(const Standalone& container) const;
   std::map<NetworkId, worker::LocalEndpoint> interfaces(const Standalone& container) const;
   // Whether a `restart` is under way, or has just ended.
   bool is_restarting(const Standalone& container) const;

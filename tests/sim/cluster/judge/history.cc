@@ -36,6 +36,9 @@ void History::recover(const manager::Store& store) {
     task.rewound |= kept == nullptr || task.deleted || kept->desired != task.stored.desired ||
                     kept->node_id != task.stored.node_id;
     if (kept == nullptr) note(task.stored, true);
+    if (kept != nullptr && !task.wanted() && kept->desired <= manager::TaskState::kRunning) {
+      task.revived = world_.now();
+    }
   }
   for (const auto& [id, service] : services_) {
     if (store.service(id) == nullptr && !service.removed) note(service.stored, true);

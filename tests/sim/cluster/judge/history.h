@@ -42,8 +42,9 @@ struct TaskFacts {
   bool reported = false;               // The managers knew that it ran when they told it to stop.
   bool extra = false;                  // It was told to start beside a wanted task on a down node.
   bool deleted = false;
-  bool rewound = false;  // A recovered state lacks it, or has an earlier decision about it.
-  bool astray = false;   // Former managers started it after a recovery.
+  bool rewound = false;        // A recovered state lacks it, or has an earlier decision about it.
+  bool astray = false;         // Former managers started it after a recovery.
+  Instant revived = kLongAgo;  // A recovery took back the decision to stop it.
   // Its replica left these nodes during a hold, and they were still away when it was placed.
   std::set<NodeId> stands_in_for;
 

@@ -45,7 +45,7 @@ void LeasesLast::released(const ContainerFacts& facts, const manager::Endpoint& 
   // A restore has brought back a lease that the container had given up.
   const auto kept = facts.kept.find(lease.network_id);
   if (truth_.history().is_rewound(lease.id) &&
-      (kept == facts.kept.end() || kept->second.id != lease.id)) {
+      (kept == facts.kept.end() || kept->second.id != lease.id || replaced_.contains(lease.id))) {
     return;
   }
   if (!was_forced(lease)) {
@@ -70,6 +70,7 @@ void LeasesLast::allocated(const ContainerFacts& facts, const manager::Endpoint&
     verdicts_.violation("lease/not-the-fixed-address", container.id + " gets " + address.str());
   }
   if (const auto kept = facts.kept.find(lease.network_id); kept != facts.kept.end()) {
+    if (kept->second.id != lease.id) replaced_.insert(kept->second.id);
     // Its node may or may not have saved the addresses that came after the last settled run.
     std::set<Ip> remembered{kept->second.addresses.front().ip};
     for (const auto& [earlier, when] : past.addresses) {
@@ -207,7 +208,8 @@ void LeasesLast::check_left_over(const ContainerFacts& facts, const manager::End
   const Standalone& container = *facts.asked;
   const HostTruth& host = truth_.host(container.host);
   const Container* const stored = containers_.stored(container);
-  const bool active = stored != nullptr && (stored->runs() || stored->is_listed_as_restarting());
+  const bool active =
+      stored != nullptr && (stored->runs() || containers_.is_listed_as_restarting(container));
   if (active || std::ranges::any_of(container.requests, &ContainerRequest::is_open)) return;
   // A node that has left keeps its leases until it is removed.
   if (lease.node_id != host.node->stored.id) return;

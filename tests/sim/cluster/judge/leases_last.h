@@ -56,6 +56,7 @@ class LeasesLast {
   Verdicts& verdicts_;
   std::map<std::pair<std::string, NetworkId>, Past> pasts_;
   std::set<EndpointId> known_;
+  std::set<EndpointId> replaced_;  // Their containers have got other leases since.
   // These leases should have had another address, which matters once a container uses them.
   std::map<EndpointId, Ip> displaced_;
   std::map<std::string, uint64_t> boots_;  // of each container's host at its latest start

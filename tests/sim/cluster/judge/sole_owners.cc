@@ -98,6 +98,10 @@ void SoleOwners::compare_namesakes(const Life& old, const Life& young) {
 
 void SoleOwners::share_address(const Life& old, const Life& young) {
   if (old.task->astray || young.task->astray) return verdicts_.excuse(Exception::kSplitCluster);
+  // The side that started the old task still leads, and its node has not left that side.
+  if (old.task->rewound && truth_.split().holds() && !truth_.host(old.host).session.holds()) {
+    return verdicts_.excuse(Exception::kSplitCluster);
+  }
   if (old.node->removed() != young.node->removed()) {
     return verdicts_.excuse(Exception::kRemovedOwner);
   }

@@ -86,6 +86,10 @@ void StopsHaveReasons::stopping(const Life& life, const Container& container) {
   };
   if (task.astray) return verdicts_.excuse(Exception::kSplitCluster);
   if (task.rewound && task.deleted) return verdicts_.excuse(Exception::kNewerTask);
+  // The node carries out an order from before the recovery, of which it has not heard yet.
+  if (task.revived > truth_.host(life.host).session.began) {
+    return verdicts_.excuse(Exception::kNewerTask);
+  }
   if (const char* const reason = plain_reason(life)) return accept(reason);
   if (truth_.split().ended >= truth_.now() - kAftermath) {
     return verdicts_.excuse(Exception::kSplitCluster);
