@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <set>
+#include <utility>
 
 #include "base/ports/ports.h"
 
