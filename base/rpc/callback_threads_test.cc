@@ -9,7 +9,9 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <latch>
 #include <string>
+#include <vector>
 
 namespace shoal {
 namespace {
@@ -65,6 +67,24 @@ std::string where_callbacks_run() {
   return name.get_future().get();
 }
 
+// Holds all of gRPC's threads, and releases them together, so that their timeouts begin together.
+void bring_into_step() {
+  struct Call {
+    grpc::ClientContext context;
+    grpc::ByteBuffer response;
+  };
+  grpc::GenericStub stub(grpc::CreateChannel("", nullptr));
+  const grpc::Slice nothing;
+  const grpc::ByteBuffer request(&nothing, 1);
+  std::vector<Call> calls(static_cast<size_t>(look("nexting_thread").count));
+  const auto held = std::make_shared<std::latch>(std::ssize(calls));
+  for (Call& call : calls) {
+    stub.UnaryCall(&call.context, "/a/b", grpc::StubOptions(), &request, &call.response,
+                   [held](const grpc::Status&) { held->arrive_and_wait(); });
+  }
+  held->wait();
+}
+
 TEST(CallbackThreads, WithoutThemGrpcsSleep) {
 #ifdef SHOAL_THREAD_SANITIZER
   GTEST_SKIP() << "suppressed reports delay gRPC's threads, so they no longer sleep in step";
@@ -72,7 +92,8 @@ TEST(CallbackThreads, WithoutThemGrpcsSleep) {
   keep_callback_queue();
   EXPECT_EQ(where_callbacks_run(), "nexting_thread");
   int all_slept = 0;
-  for (int i = 0; i < 500 && all_slept == 0; ++i) {
+  for (int i = 0; i < 1500 && all_slept == 0; ++i) {
+    if (i % 500 == 0) bring_into_step();
     pause(5);
     const Threads theirs = look("nexting_thread");
     if (theirs.count > 0 && theirs.asleep == theirs.count) ++all_slept;
