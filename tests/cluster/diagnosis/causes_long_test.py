@@ -94,9 +94,10 @@ class Causes(ContainerdTest):
             return [report["Cause"]] if report["Cause"] else []
         return [each for each in report["Findings"] if each["Severity"] != "note"]
 
-    def wait_until_healthy(self):
+    def wait_until_healthy(self, remembered=()):
         def healthy():
-            if findings := self.ask(doctor("")) or self.ask(why("", path=CLIENT_TO_SERVER)):
+            current = [each for each in self.ask(doctor("")) if each["Code"] not in remembered]
+            if findings := current or self.ask(why("", path=CLIENT_TO_SERVER)):
                 raise Refused(findings)
             return True
         wait_until(healthy, "the cluster has recovered", RECOVERY_SECONDS)
@@ -134,8 +135,13 @@ class Causes(ContainerdTest):
         if "packet-loss" in {*(answer.code for answer in fault.answers), *fault.also}:
             # A measurement that began under this fault must not be counted against the next one.
             time.sleep(MEASUREMENT_SECONDS)
-        self.wait_until_healthy()
-        return missing, seen + self.warnings_since(began)
+        remembered = {"link-flapping"} & set(fault.also)
+        self.wait_until_healthy(remembered)
+        seen += self.warnings_since(began)
+        if remembered:  # The daemons would report the outages for five minutes.
+            self.lab("restart", "all")
+            self.wait_until_healthy()
+        return missing, seen
 
     def test_no_answer_names_a_wrong_cause(self):
         outside = self.lab.env("h1")["ADDRESS"].rsplit(".", 1)[0] + ".250"

@@ -314,4 +314,4 @@ class PlantedFaults:
         yield Fault("a killed daemon", (self.killed("h3"),), (doctor("node-down", "h3"),), CUT_OFF)
         yield Fault("a duplicate host address", (self.paths.duplicate_address("h3"),),
                     (doctor("address-conflict", "h3", host="h3"),
-                     doctor("address-conflict", "h3")), CUT_OFF)
+                     doctor("address-conflict", "h3")), (*CUT_OFF, "link-flapping"))
