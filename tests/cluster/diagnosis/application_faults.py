@@ -168,7 +168,8 @@ class ApplicationFaults:
         yield Fault("app: an overlay's subnet hides a server",
                     (self.step("h1", f"ip a add {unused} dev lo", f"ip a del {unused}/32 dev lo"),
                      self.step("h2", f"ip route add {route}", f"ip route del {route}")),
-                    (why("subnet-hides-server", unused, path=("client", f"{unused}:2377")),))
+                    (why("subnet-hides-server", unused, path=("client", f"{unused}:2377")),),
+                    ("route-overlap",))  # The server's address is also one of node h1.
         yield Fault("app: the switch drops a floating IP",
                     (self.service("-p", "8090:80", "-l", f"shoal.floating={self.floating}", *WEB),
                      self.strict_switch()),
