@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/error_reason.h"
+#include "containers/images/helper_login.h"
 #include "containers/images/registry_http.h"
 #include "model/quote.h"
 
@@ -112,14 +113,18 @@ class LoginGuard {
 Status check_read_keeps_login(const RegistrySettings& settings, const ImageReference& image,
                               const RegistryAccess& access, const std::vector<std::string>& blobs) {
   const std::string& host = image.registry;
-  const bool is_given = has_credentials(credentials_for(host, access));
   // A host that uses mirrors or blocks the registry may be unable or forbidden to reach it.
-  if ((!is_given && !host_has_login(host)) || host == kDockerHub || host_reroutes_registry(host)) {
-    return ok_status();
+  if (host == kDockerHub || host_reroutes_registry(host)) return ok_status();
+  RegistryAccess checked = access;
+  checked.auth = credentials_for(host, access);
+  if (!has_credentials(checked.auth)) {
+    checked.auth = SHOAL_TRY(helper_login(image, access.timeout, access.stop));
   }
-  LoginGuard guard(settings, image, access);
+  const bool is_known = has_credentials(checked.auth);
+  if (!is_known && !host_has_login(host)) return ok_status();
+  LoginGuard guard(settings, image, checked);
   SHOAL_TRY(guard.check_challenge());
-  if (!is_given && host_login(image.repository).empty()) return ok_status();
+  if (!is_known && host_login(image.repository).empty()) return ok_status();
   const std::string& manifest = image.digest.empty() ? image.tag : image.digest;
   SHOAL_TRY(guard.check_redirect({.path = "manifests/" + manifest, .head = true}));
   for (const std::string& blob : blobs) SHOAL_TRY(guard.check_redirect({.path = "blobs/" + blob}));

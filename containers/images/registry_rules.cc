@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <cstdlib>
 #include <filesystem>
+#include <iterator>
 #include <sstream>
 #include <vector>
 
@@ -237,6 +238,50 @@ std::string host_login(const std::string& repository) {
     if (text.find(host) != text.npos) return login_in_auth_file(text, repository);
   }
   return "";
+}
+
+std::vector<std::string> helpers_in_registries_conf(std::string_view conf) {
+  std::istringstream lines{std::string(conf)};
+  std::string list;
+  for (std::string line; list.find(']') == list.npos && std::getline(lines >> std::ws, line);) {
+    if (!list.empty() || line.starts_with("credential-helpers")) {
+      list += line.substr(0, line.find('#'));
+    }
+  }
+  std::ranges::replace(list, '\'', '"');
+  std::istringstream parts(list);
+  std::vector<std::string> names;
+  for (std::string name; std::getline(parts, name, '"') && std::getline(parts, name, '"');) {
+    names.push_back(name);
+  }
+  return names;
+}
+
+std::vector<std::string> host_credential_helpers(const std::string& repository) {
+  constexpr std::string_view kAuthFiles = "containers-auth.json";  // stands for the files
+  std::vector<std::string> sources;
+  for (const std::string& path : registries_conf_paths()) {
+    std::ranges::move(helpers_in_registries_conf(text_or_nothing(path)),
+                      std::back_inserter(sources));
+  }
+  if (sources.empty()) sources.emplace_back(kAuthFiles);
+  const std::string host = repository.substr(0, repository.find('/'));
+  std::vector<std::string> helpers;
+  for (const std::string& source : sources) {
+    if (source != kAuthFiles) {
+      helpers.push_back(source);
+      continue;
+    }
+    for (const std::string& path : auth_file_paths()) {
+      const std::string text = text_or_nothing(path);
+      if (!login_in_auth_file(text, repository).empty()) return helpers;
+      const Result<boost::json::value> file = parse_json(text);
+      const auto* const name =
+          rule_member(rule_member(file ? &*file : nullptr, "credHelpers"), host);
+      if (name != nullptr && name->is_string()) helpers.emplace_back(name->get_string());
+    }
+  }
+  return helpers;
 }
 
 RegistryCertificates host_certificates(const std::string& host) {

@@ -7,6 +7,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "model/container/image_name.h"
 
@@ -31,6 +32,10 @@ bool host_has_login(const std::string& host);
 // The result is also empty if a credential helper may have the login.
 std::string host_login(const std::string& repository);
 std::string login_in_auth_file(std::string_view text, const std::string& repository);
+// Returns the credential helpers that skopeo asks for a repository's login, in its order.
+std::vector<std::string> host_credential_helpers(const std::string& repository);
+// Returns the list `credential-helpers` of a containers-registries.conf(5).
+std::vector<std::string> helpers_in_registries_conf(std::string_view conf);
 
 // The paths are empty if the host has no such file for the registry (containers-certs.d(5)).
 struct RegistryCertificates {

@@ -265,6 +265,15 @@ TEST(ProgramOptions, InputsAreReadableAndTheCallerCanEndTheProgram) {
             ErrorClass::kDeadlineExceeded);
 }
 
+TEST(RegistryRules, CredentialHelpersAreListedInOrder) {
+  using Names = std::vector<std::string>;
+  EXPECT_EQ(helpers_in_registries_conf("credential-helpers = ['b', \"a\"]\nother = ['c']"),
+            (Names{"b", "a"}));
+  EXPECT_EQ(helpers_in_registries_conf(" credential-helpers = [\r\n 'a', # 'x']\r\n 'b',\r\n]\r\n"),
+            (Names{"a", "b"}));
+  EXPECT_EQ(helpers_in_registries_conf("# credential-helpers = ['a']\nother = ['c']"), Names{});
+}
+
 TEST(RegistryRules, TheMostSpecificStoredLoginApplies) {
   const std::string file = R"({"credHelpers": {"helped.example": "pass"}, "auths": {
       "r.example": {"auth": "YTox"}, "r.example/team": {"auth": "Yjoy"},

@@ -1,5 +1,6 @@
 """Registries whose tags move, that restart, or that name other hosts."""
 import base64
+import contextlib
 import json
 import time
 
@@ -145,6 +146,39 @@ class Registries(RegistryTest):
         self.shoal("pull", "localhost:5001/app:1")
         self.assertNotIn("files.localhost", (self.files / "logins").read_text())
         self.assertEqual(self.version("localhost:5001/app:1"), "redirected")
+
+    @slow
+    def test_a_credential_helpers_login_does_not_follow_a_redirect_to_a_subdomain(self):
+        (self.files / "hosts").write_text("127.0.0.1 localhost files.localhost\n")
+        helper = self.files / "sbin/docker-credential-vault"
+        helper.parent.mkdir()
+        answer = json.dumps({"Username": USER, "Secret": PASSWORD})
+        helper.write_text(f"#!/bin/sh\ngrep -qx localhost:5001 && exec echo '{answer}'\n"
+                          "echo credentials not found in native keychain; exit 1\n")
+        helper.chmod(0o755)
+        for name, path in (("hosts", "/etc/hosts"), ("sbin", "/usr/local/sbin")):
+            self.lab.on("h1", "mount", "--bind", self.files / name, path)
+            self.addCleanup(self.lab.on, "h1", "umount", path)
+        settings = {
+            "/run/containers/0/auth.json": '{"credHelpers": {"localhost:5001": "vault"}}',
+            "/etc/containers/registries.conf.d/helper.conf": 'credential-helpers = ["vault"]\n'}
+        self.steer("password")
+        for number, (path, text) in enumerate(settings.items()):
+            with self.subTest(path), contextlib.ExitStack() as stack:
+                (self.files / "setting").write_text(text)
+                self.lab.on("h1", "install", "-D", self.files / "setting", path)
+                stack.callback(self.lab.on, "h1", "rm", path)
+                self.push(f"direct:{number}", f"direct{number}")
+                self.shoal("pull", f"localhost:5001/direct:{number}")
+
+                self.push(f"moved:{number}", f"moved{number}")
+                self.steer("storage", "files.localhost:5001")
+                stack.callback((self.files / "storage").unlink)
+                self.steer("logins")
+                pulled = self.api.request("POST", "/images/create",
+                                          fromImage=f"localhost:5001/moved:{number}")
+                self.assert_login_reached_only("localhost:5001")
+                self.assertIn("only to its own registry", pulled.body.decode())
 
     @slow
     def test_a_blocked_registry_gets_no_upload(self):
