@@ -7,8 +7,8 @@
 
 #include <cstdio>
 
-#include "manager/api/replica.h"
 #include "manager/manager_test_fixture.h"
+#include "manager/store/store.h"
 #include "tests/bench/tasks/simulated_worker.h"
 
 namespace shoal::bench {
@@ -117,9 +117,7 @@ class Cluster : public manager::test::ManagerTest {
 
   template <typename Look>
   std::invoke_result_t<Look, const manager::Store&> on_strand(Look look) {
-    return leader_->strand->call([this, look] {
-      return look(dynamic_cast<const manager::Replica&>(*leader_->manager).store());
-    });
+    return leader_->strand->call([this, look] { return look(leader_->manager->store()); });
   }
 
   double processor_ms() {
