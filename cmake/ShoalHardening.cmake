@@ -5,7 +5,7 @@
 add_compile_options(-fstack-protector-strong -Wformat-security)
 add_link_options(LINKER:-z,relro,-z,now)
 
-# These assertions check indexes and empty optionals. docs/benchmarks.md has their cost.
+# These assertions check indexes and empty optionals.
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
 
 # The checked libc calls need optimization, so tests do not get them, and they would bypass the
