@@ -36,7 +36,7 @@ def programs(cluster: Cluster) -> Path:
             all((place / name).exists() for name in PROGRAMS) for place in cluster.bin_places()):
         if (cluster.root / "bin_dir").exists() and cluster.bin_places()[0] != cluster.BUILDS[0]:
             return cluster.bin_dir()  # A build would not replace what the user chose.
-        say("Building Shoal. The first build takes over 20 minutes on two cores.")
+        say("Building Shoal. The first build can take 25 minutes on two cores.")
         run_visibly("deploy/build")
     directory = cluster.bin_dir()
     run(directory / "shoald", "--version")  # This names a missing library before anything boots.
@@ -62,7 +62,7 @@ def make_package(output: Path) -> Path:
         say("Packaging Shoal")
         run(SOURCE / "deploy/package", "--output", output, "--build-dir", build)
     else:
-        say("Building Shoal's package. The first build takes over 20 minutes on two cores.")
+        say("Building Shoal's package. The first build can take 25 minutes on two cores.")
         run_visibly("deploy/package", "--output", output)
     deb, = output.glob("shoal_*.deb")
     return deb
