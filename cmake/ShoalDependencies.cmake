@@ -39,6 +39,8 @@ set(plain $<BOOL:$<TARGET_PROPERTY:SHOAL_PLAIN_GRPC>>)
 target_link_libraries(shoal_grpc INTERFACE
   "-Wl,-Bstatic" "-Wl,--start-group" "$<IF:${plain},${plain_flags},${grpc_flags}>" "-Wl,--end-group"
   "-Wl,-Bdynamic" "$<$<NOT:${plain}>:OpenSSL::SSL;OpenSSL::Crypto>" Threads::Threads ${CMAKE_DL_LIBS})
+# Debian 12's Abseil includes <ciso646>, which has a #warning in newer versions of libstdc++.
+target_compile_options(shoal_grpc INTERFACE -Wno-cpp)
 # Messages without calls: the command line has no gRPC, which takes longer to start than most commands.
 find_library(SHOAL_PROTOBUF libprotobuf.a REQUIRED)
 add_library(shoal_protobuf INTERFACE)

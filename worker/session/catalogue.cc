@@ -243,7 +243,8 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
   if (reference.empty()) return invalid_argument("a network name or ID is required");
   const auto exact = networks_.find(NetworkId(reference));
   if (exact != networks_.end()) return *exact->second;
-  const std::set<NetworkId>& named = members_of(networks_by_name_, std::string(reference));
+  const std::string name(reference);
+  const std::set<NetworkId>& named = members_of(networks_by_name_, name);
   if (!named.empty()) return *networks_.at(*named.begin());
   const manager::Network* by_prefix = nullptr;
   size_t prefixes = 0;

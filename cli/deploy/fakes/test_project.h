@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <string_view>
+
 #include "base/runtime/files.h"
 #include "cli/deploy/plan/plan.h"
 #include "model/slot_record.h"
@@ -63,7 +65,7 @@ inline Facts empty_cluster(const Project& project) {
   return facts;
 }
 
-inline const Service& service_in(const Stack& stack, const std::string& key) {
+inline const Service& service_in(const Stack& stack, std::string_view key) {
   const auto found = std::ranges::find(stack.services, key, &Service::key);
   SHOAL_CHECK(found != stack.services.end(), "the test names a service of its project");
   return *found;
