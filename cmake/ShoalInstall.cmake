@@ -12,10 +12,25 @@ set_target_properties(shoald PROPERTIES
 file(REAL_PATH "${SHOAL_PROMETHEUS}" prometheus_file)
 execute_process(COMMAND ${CMAKE_COMMAND} -E env LC_ALL=C ${CMAKE_READELF} --dynamic "${prometheus_file}"
                 OUTPUT_VARIABLE prometheus_dynamic COMMAND_ERROR_IS_FATAL ANY)
+cmake_path(SET private_libraries NORMALIZE "${CMAKE_INSTALL_BINDIR}/../lib/shoal")
 if(prometheus_dynamic MATCHES "soname: \\[([^]]+)\\]")
-  cmake_path(SET private_libraries NORMALIZE "${CMAKE_INSTALL_BINDIR}/../lib/shoal")
   install(FILES "${prometheus_file}" DESTINATION "${private_libraries}" RENAME "${CMAKE_MATCH_1}"
     COMPONENT shoal)
+endif()
+
+# A GCC that is not the distribution's needs its own libstdc++, which other hosts lack, so that goes
+# into lib/shoal too. Linking it statically would give shoald two copies, because prometheus-cpp,
+# Snappy and jemalloc load the shared one.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
+                OUTPUT_VARIABLE libstdcxx OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+if(IS_ABSOLUTE "${libstdcxx}" AND NOT CMAKE_CROSSCOMPILING)
+  file(REAL_PATH "${libstdcxx}" libstdcxx)
+  if(NOT libstdcxx MATCHES "^(/usr)?/lib")
+    set(stripped ${CMAKE_BINARY_DIR}/libstdc++.so.6)
+    execute_process(COMMAND ${CMAKE_STRIP} --strip-unneeded -o "${stripped}" "${libstdcxx}"
+                    COMMAND_ERROR_IS_FATAL ANY)
+    install(FILES "${stripped}" DESTINATION "${private_libraries}" COMPONENT shoal)
+  endif()
 endif()
 
 # Podman searches lib/cni below /usr and /usr/local, and Debian keeps its CNI plugins there. The

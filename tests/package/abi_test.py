@@ -13,7 +13,7 @@ import unittest
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from built import BIN, PRIVATE_LIBRARY, PROGRAMS, ROOT, main, run
+from built import BIN, BUILD, CXX_RUNTIME, PRIVATE_LIBRARY, PROGRAMS, ROOT, main, run
 
 # Every symbol of these packages carries the version of the release that added it.
 FULLY_VERSIONED = {"libc6", "libgcc-s1", "libstdc++6"}
@@ -65,9 +65,11 @@ def read_imports(program):
 def without_library(imports, library):
     """Removes the imports that a library in the package satisfies."""
     text = run("readelf", "--wide", "--dyn-syms", library)
-    defined = set(re.findall(r" DEFAULT +(?:\[\w+\] +)?\d+ ([^@\s]+)$", text, re.M))
+    defined = set(re.findall(r" DEFAULT +(?:\[\w+\] +)?\d+ ([^@\s]+)(?:@+(\S+))?$", text, re.M))
+    defined |= {(name, "") for name, _ in defined}  # An import without a version accepts any.
     return Imports([soname for soname in imports.sonames if soname != library.name],
-                   [symbol for symbol in imports.symbols if symbol[0] not in defined or symbol[1]])
+                   [(name, version, soname) for name, version, soname in imports.symbols
+                    if (name, version or "") not in defined])
 
 
 @functools.cache
@@ -125,16 +127,19 @@ class Programs(unittest.TestCase):
     def setUpClass(cls):
         directory = BIN
         private = Path(run("g++", f"-print-file-name={PRIVATE_LIBRARY}").strip())
+        runtime = BUILD / CXX_RUNTIME
         control = (ROOT / "deploy/packaging/debian/control").read_text()
         if package := os.environ.get("SHOAL_PACKAGE"):
             unpacked = cls.enterClassContext(tempfile.TemporaryDirectory())
             run("dpkg-deb", "--extract", package, unpacked)
             directory, control = Path(unpacked, "usr/bin"), run("dpkg-deb", "--field", package)
             private = Path(unpacked, "usr/lib/shoal", PRIVATE_LIBRARY)
+            runtime = private.with_name(CXX_RUNTIME)
         cls.imports = {name: read_imports(directory / name) for name in PROGRAMS}
-        for name in ("shoald", "shoal-state"):
-            cls.imports[name] = without_library(cls.imports[name], private)
-        cls.imports[PRIVATE_LIBRARY] = read_imports(private)
+        for library in [private, runtime] if runtime.exists() else [private]:
+            for name in ("shoald", "shoal-state"):
+                cls.imports[name] = without_library(cls.imports[name], library)
+            cls.imports[library.name] = read_imports(library)
         cls.depends = re.search(r"^Depends:(.*(\n .*)*)", control, re.M)[1]
 
     def test_the_daemons_imports_are_read(self):

@@ -12,6 +12,8 @@ PROGRAMS = ("shoal", "shoald", "shoal-dataplane", "shoal-log", "shoal-state")
 CNI_PLUGIN = "lib/cni/shoal-cni"  # relative to the prefix
 # shoald loads this library from lib/shoal.
 PRIVATE_LIBRARY = "libprometheus-cpp-core.so.1.0"
+# This one is there too, unless the compiler is the distribution's.
+CXX_RUNTIME = "libstdc++.so.6"
 
 
 def attempt(*command, env=None, **options):

@@ -13,7 +13,8 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-from built import BIN, BUILD, CNI_PLUGIN, PRIVATE_LIBRARY, PROGRAMS, ROOT, attempt, main, run
+from built import (BIN, BUILD, CNI_PLUGIN, CXX_RUNTIME, PRIVATE_LIBRARY, PROGRAMS, ROOT, attempt,
+                   main, run)
 from private_apt import write_script
 
 # Relative to the prefix.
@@ -70,6 +71,18 @@ class Package(Case):
     def test_prometheus_cpp_is_shipped_with_its_licence(self):
         self.assert_loads_its_own_library(self.root / "usr")
         self.assert_files(self.root, ["usr/share/doc/shoal/third-party/prometheus-cpp-dev.gz"])
+
+    def test_the_daemon_starts_on_a_host_with_debians_libstdcxx(self):
+        """On this host, the default library may be the newer one of another GCC."""
+        listed = run("dpkg-query", "--listfiles", "libstdc++6").split()
+        debians, = (name for name in listed if f"/{CXX_RUNTIME}." in name and name[-1].isdigit())
+        (self.scratch / CXX_RUNTIME).symlink_to(debians)
+        program = self.root / "usr/bin/shoald"
+        loader = re.search(r"interpreter: (.*)\]", run("readelf", "--segments", program))[1]
+        # The directories have the same order as on such a host: RUNPATH, and then the system's.
+        self.assertEqual(run(loader, "--library-path",
+                             f"{self.root}/usr/lib/shoal:{self.scratch}", program, "--version"),
+                         run(BIN / "shoald", "--version"))
 
     def test_programs_are_stripped(self):
         for name in PROGRAMS:
@@ -364,7 +377,7 @@ class DebugPackage(FakeBuild):
     def test_it_keeps_the_line_numbers(self):
         (self.scratch / "program.cc").write_text("\n\nint main() {}\n")
         program = self.scratch / "program"
-        run("g++", "-g1", "-o", program, "program.cc", cwd=self.scratch)
+        run("g++", "-g1", "-Wl,--build-id", "-o", program, "program.cc", cwd=self.scratch)
         for path in (self.build / "bin").iterdir():
             shutil.copy(program, path)
         address = re.search(r"(?m)^(\w+) T main$", run("nm", program))[1]
