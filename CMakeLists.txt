@@ -1,14 +1,17 @@
-cmake_minimum_required(VERSION 3.25)
+# Shoal is developed with GCC 16 and CMake 4.4. It must also build with Debian 12's own packages,
+# which are GCC 12 and CMake 3.25.
+cmake_minimum_required(VERSION 3.25...4.4)
 project(shoal VERSION 0.6.0 LANGUAGES C CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS ON)  # SHOAL_TRY is a statement expression
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Shoal has no modules, and a scan would disable unity builds.
 set(CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 
 # The presets turn both on. A plain `cmake -B DIR` builds only what is installed.
 option(SHOAL_TESTS "Build the tests, which need GoogleTest and ldns" OFF)
-option(SHOAL_WERROR "Treat the warnings of GCC 12 as errors" OFF)
+option(SHOAL_WERROR "Treat the warnings of GCC 16 and 12 as errors" OFF)
 
 include(ShoalToolchain)
 include(ShoalHardening)

@@ -67,14 +67,16 @@ if(megabytes_per_compiler GREATER_EQUAL 3800)
 endif()
 
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
-# The source is kept free of warnings only for Debian 12's compiler.
-if(SHOAL_WERROR AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION MATCHES "^12")
+# The source is kept free of warnings only for the current GCC and for Debian 12's.
+if(SHOAL_WERROR AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION MATCHES "^(16|12)")
   add_compile_options(-Werror)
 endif()
 # Unity builds include sources by absolute path. Without this option, that path would reach __FILE__,
 # and a checkout in another directory would miss the cache.
 add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 add_link_options(-Wl,--as-needed)
+# shoal-dbgsym finds a program's symbols by its build ID, which not every GCC adds by default.
+add_link_options(-Wl,--build-id)
 set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize takes them")
 if(SHOAL_SANITIZE)
   add_compile_options(-fsanitize=${SHOAL_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)

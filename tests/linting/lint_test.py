@@ -44,7 +44,7 @@ class Repository(unittest.TestCase):
         """Writes what CMake writes for a unity build with a precompiled header."""
         unity = self.write("build/release/Unity/unity_0_cxx.cxx",
                            f'#include "{self.root}/base/new.cc"\n')
-        command = (f"g++ -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized -std=gnu++20 "
+        command = (f"g++ -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized -std=gnu++23 "
                    f"-Winvalid-pch -include {self.root}/build/cmake_pch.hxx -c {unity}")
         self.write("build/release/compile_commands.json",
                    json.dumps([{"file": str(unity), "command": command}]))

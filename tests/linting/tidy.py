@@ -39,7 +39,9 @@ def portable_flags(command):
     for word in words:
         if word == "-isystem":
             flags.append(word + next(words))
-        elif word.startswith(("-D", "-I", "-std=")):
+        elif word.startswith("-std="):
+            flags.append(word.replace("++23", "++2b"))  # clang 14 knows only the draft's name.
+        elif word.startswith(("-D", "-I")):
             flags.append(word)
     return flags
 
@@ -166,7 +168,7 @@ class Tidy:
         if crashed or "Running without flags" in done.stderr:
             raise LintError(f"clang-tidy failed on {name} with exit code {done.returncode}:\n"
                             f"{output}{done.stderr}")
-        # GCC decides what compiles. Clang 14 rejects some valid C++20, such as a lambda that
+        # GCC decides what compiles. Clang 14 rejects some valid C++23, such as a lambda that
         # captures a structured binding, and still runs its checks on the rest of the file.
         ends = [match.start() for match in matches[1:]] + [len(output)]
         return [(os.path.normpath(match["path"]), output[match.start():end].rstrip())

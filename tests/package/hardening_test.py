@@ -17,7 +17,7 @@ class Hardening(unittest.TestCase):
     def test_every_source_of_the_programs_is_compiled_with_the_checks(self):
         commands = [command for command in
                     run("ninja", "-C", BUILD, "-t", "commands", "programs").splitlines()
-                    if " -std=gnu++20 " in command]
+                    if " -std=gnu++23 " in command]
         self.assertGreater(len(commands), 100)
         for command in commands:
             with self.subTest(command.split()[-1]):

@@ -42,8 +42,8 @@ foreach(header IN LISTS headers)
   string(MAKE_C_IDENTIFIER ${header} name)
   set(stamp ${CMAKE_CURRENT_BINARY_DIR}/${name}.stamp)
   add_custom_command(OUTPUT ${stamp}
-    COMMAND ${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER} -std=gnu++20 -w -I${CMAKE_SOURCE_DIR}
-            -I${CMAKE_BINARY_DIR} ${system_includes} -MD -MF ${stamp}.d -MT ${stamp}
+    COMMAND ${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER} -std=gnu++${CMAKE_CXX_STANDARD} -w
+            -I${CMAKE_SOURCE_DIR} -I${CMAKE_BINARY_DIR} ${system_includes} -MD -MF ${stamp}.d -MT ${stamp}
             -x c++ -c ${CMAKE_SOURCE_DIR}/${header} -o ${stamp}
     DEPENDS ${CMAKE_SOURCE_DIR}/${header} DEPFILE ${stamp}.d COMMENT "Header alone: ${header}" VERBATIM)
   list(APPEND stamps ${stamp})
