@@ -28,12 +28,19 @@ namespace shoal::cluster_sim {
 
 using manager::Store;
 
+// A pointer to a method marks a virtual one with an odd value, so its hook needs an even address.
+#define SHOAL_METHOD [[gnu::aligned(2)]]
+
 // A method's first parameter is its object. The names are the mangled names of the originals.
 void strand_post(Strand* strand, Job work) asm("__wrap__ZN5shoal6Strand4postESt8functionIFvvEE");
-void strand_post(Strand* strand, Job work) { Process::of(*strand).post(std::move(work)); }
+SHOAL_METHOD void strand_post(Strand* strand, Job work) {
+  Process::of(*strand).post(std::move(work));
+}
 
 std::unique_ptr<Timer> strand_timer(Strand* strand) asm("__wrap__ZN5shoal6Strand10make_timerEv");
-std::unique_ptr<Timer> strand_timer(Strand* strand) { return Process::of(*strand).make_timer(); }
+SHOAL_METHOD std::unique_ptr<Timer> strand_timer(Strand* strand) {
+  return Process::of(*strand).make_timer();
+}
 
 bool log_enabled(log::Level level) asm("__wrap__ZN5shoal3log7enabledENS0_5LevelE");
 bool log_enabled(log::Level /*level*/) {
@@ -54,7 +61,7 @@ void log_line(log::Level level, std::string_view component, fmt::string_view for
 
 void set_health(health::Source*, std::vector<HealthWarning>) asm(
     "__wrap__ZN5shoal6health6Source3setESt6vectorINS_13HealthWarningESaIS3_EE");
-void set_health(health::Source* source, std::vector<HealthWarning> warnings) {
+SHOAL_METHOD void set_health(health::Source* source, std::vector<HealthWarning> warnings) {
   if (Process* const process = Process::running())
     process->set_warnings(source, std::move(warnings));
 }
@@ -141,7 +148,7 @@ const manager::Task* real_task(const Store*, const manager::TaskId&) asm(
     "__real__ZNK5shoal7manager5Store4taskERKNS_8StrongIdINS0_7TaskTagEEE");
 const manager::Task* wrap_task(const Store*, const manager::TaskId&) asm(
     "__wrap__ZNK5shoal7manager5Store4taskERKNS_8StrongIdINS0_7TaskTagEEE");
-const manager::Task* wrap_task(const Store* store, const manager::TaskId& id) {
+SHOAL_METHOD const manager::Task* wrap_task(const Store* store, const manager::TaskId& id) {
   Process::charge(Work::kTaskVisit);
   return real_task(store, id);
 }
@@ -156,12 +163,14 @@ List charged(List list) {
 #define SHOAL_CHARGE_ALL(Item, name, symbol)                                \
   std::vector<const Item*> real_##name(const Store*) asm("__real_" symbol); \
   std::vector<const Item*> wrap_##name(const Store*) asm("__wrap_" symbol); \
-  std::vector<const Item*> wrap_##name(const Store* store) { return charged(real_##name(store)); }
-#define SHOAL_CHARGE_SOME(Item, name, Key, symbol)                                      \
-  std::vector<const Item*> real_##name(const Store*, const Key&) asm("__real_" symbol); \
-  std::vector<const Item*> wrap_##name(const Store*, const Key&) asm("__wrap_" symbol); \
-  std::vector<const Item*> wrap_##name(const Store* store, const Key& key) {            \
-    return charged(real_##name(store, key));                                            \
+  SHOAL_METHOD std::vector<const Item*> wrap_##name(const Store* store) {   \
+    return charged(real_##name(store));                                     \
+  }
+#define SHOAL_CHARGE_SOME(Item, name, Key, symbol)                                        \
+  std::vector<const Item*> real_##name(const Store*, const Key&) asm("__real_" symbol);   \
+  std::vector<const Item*> wrap_##name(const Store*, const Key&) asm("__wrap_" symbol);   \
+  SHOAL_METHOD std::vector<const Item*> wrap_##name(const Store* store, const Key& key) { \
+    return charged(real_##name(store, key));                                              \
   }
 // NOLINTEND(bugprone-macro-parentheses)
 
