@@ -4,7 +4,7 @@ shoal_library(cli SHELL FOLDERS . EXCEPT main.cc
 shoal_executable(shoal SOURCES main.cc DEPS cli)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal PRIVATE -static-pie)
+  shoal_link_statically(shoal)
 endif()
 
 shoal_test(cli_test FOLDERS . DEPS cli)

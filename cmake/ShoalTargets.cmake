@@ -86,6 +86,18 @@ function(shoal_executable name)
   endif()
 endfunction()
 
+# A GCC that was built for a glibc before 2.34 refers to these functions weakly. A static link takes
+# nothing from an archive for a weak reference, so calling one of them would crash.
+function(shoal_link_statically name)
+  set(functions __pthread_key_create pthread_cond_broadcast pthread_cond_destroy pthread_cond_signal
+    pthread_cond_wait pthread_create pthread_detach pthread_getspecific pthread_join
+    pthread_key_create pthread_key_delete pthread_mutex_lock pthread_mutex_unlock pthread_once
+    pthread_rwlock_rdlock pthread_rwlock_unlock pthread_rwlock_wrlock pthread_setspecific
+    __cxa_thread_atexit_impl sched_yield strfromf128 strtof128)
+  list(TRANSFORM functions PREPEND LINKER:--undefined=)
+  target_link_options(${name} PRIVATE -static-pie ${functions})
+endfunction()
+
 function(shoal_benchmark name)
   shoal_executable(${name} HOT ${ARGN})
   set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)

@@ -14,6 +14,7 @@ shoal_library(cni_plugin SHELL FOLDERS . EXCEPT main.cc DEPS cni_messages proto_
 shoal_executable(shoal-cni SOURCES main.cc DEPS cni_plugin base_process)
 # Runtimes copy plugins to other directories and hosts, so this one needs no library.
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal-cni PRIVATE -static-pie -Wl,--gc-sections)
+  shoal_link_statically(shoal-cni)
+  target_link_options(shoal-cni PRIVATE -Wl,--gc-sections)
 endif()
 shoal_test(cni_test FOLDERS . DEPS cni_plugin)

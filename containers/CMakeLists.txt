@@ -24,7 +24,8 @@ shoal_library(containers_engine SHELL FOLDERS . EXCEPT logs/log_main.cc
 # What every container has beside it: small, and soon there.
 shoal_executable(shoal-log SOURCES logs/log_main.cc DEPS containers_log_files)
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal-log PRIVATE -static-pie -Wl,--gc-sections)
+  shoal_link_statically(shoal-log)
+  target_link_options(shoal-log PRIVATE -Wl,--gc-sections)
 endif()
 
 # The whole archive is linked, which proves that the engine needs nothing of worker/.

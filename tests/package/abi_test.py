@@ -159,6 +159,20 @@ class Programs(unittest.TestCase):
         self.assertEqual(declared, needed)
 
 
+class StaticPrograms(unittest.TestCase):
+    def test_every_function_that_libstdcxx_calls_is_linked(self):
+        """A weak reference that nothing defines links without an error, and crashes when called."""
+        archive = run("g++", "-print-file-name=libstdc++.a").strip()
+        weak = set(re.findall(r" w (\S+)", run("nm", archive)))
+        weak = {name for name in weak if not name.startswith(("_ITM_", "_ZGTt", "__cxa_pure_"))}
+        for name in ("shoal", "shoal-cni", "shoal-log"):
+            with self.subTest(name):
+                text = run("readelf", "--wide", "--syms", BIN / name)
+                unresolved = set(re.findall(r"(?m)^ *\d+: 0+ .* (\S+)$", text))
+                self.assertIn("__gmon_start__", unresolved)  # The search finds such symbols.
+                self.assertEqual(weak & unresolved, set())
+
+
 class Checker(unittest.TestCase):
     """Imports that work on Debian 12 but not on Ubuntu 22.04 must be reported."""
 
