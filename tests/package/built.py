@@ -1,4 +1,4 @@
-"""The build that contents_test.py and abi_test.py check: the parent of SHOAL_BIN_DIR."""
+"""The build that the tests of the package check: the parent of SHOAL_BIN_DIR."""
 import os
 import subprocess
 import sys
