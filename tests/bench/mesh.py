@@ -13,7 +13,9 @@ import subprocess
 import tarfile
 import tempfile
 
+import boxes  # noqa: F401 (It adds the fixtures of tests/cluster to the search path.)
 import docker_programs
+from libraries import add_libraries
 from measure import REPO, Place, Series, ratio, run, say, wait_until
 
 VM = REPO / "deploy" / "vm"
@@ -71,10 +73,8 @@ class Fabric(Place):
 
 def image(load, path):
     """A root file system with the server and its libraries."""
-    shown = run("ldd", load).split()
     with tarfile.open(path, "w", dereference=True) as tar:
-        for library in (word for word in shown if word.startswith("/")):
-            tar.add(library, library)
+        add_libraries(tar, load)
         tar.add(load, "/connect_load")
 
 

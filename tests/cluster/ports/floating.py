@@ -4,7 +4,8 @@ import tarfile
 from pathlib import Path
 
 from containers import ContainerdTest, root_file_system
-from lab import SETTLE_SECONDS, SOURCE, run, wait_until
+from lab import SETTLE_SECONDS, SOURCE, wait_until
+from libraries import add_libraries
 from workload import Workload
 
 KEEPALIVED = Path("/var/cache/shoal-tests/packages/keepalived/usr/sbin/keepalived")
@@ -145,8 +146,7 @@ class FloatingTest(ContainerdTest):
         root_file_system(path)
         with tarfile.open(path, "a", dereference=True) as tar:
             tar.add(KEEPALIVED, "bin/keepalived")
-            for library in re.findall(r"(/\S+) \(0x", run("ldd", KEEPALIVED).stdout):
-                tar.add(library)
+            add_libraries(tar, KEEPALIVED)
         for host in hosts:
             self.lab.shoal(host, "import", path, "keepalived")
 

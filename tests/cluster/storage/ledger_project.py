@@ -1,12 +1,11 @@
 """The ledger server's image, and the Compose project that runs it."""
 import json
-import re
 import shutil
 import tarfile
 from dataclasses import dataclass
 
 from containers import root_file_system, saved_image
-from lab import run
+from libraries import add_libraries
 
 IMAGE = "localhost/ledger:1"
 MIGRATION = "migration-"  # begins the row of a migration, and the release follows
@@ -51,8 +50,7 @@ def write_image(directory):
     flock = shutil.which("flock")
     with tarfile.open(root, "a", dereference=True) as tar:
         tar.add(flock, "bin/flock")
-        for library in re.findall(r"/\S+", run("ldd", flock).stdout):
-            tar.add(library)
+        add_libraries(tar, flock)
         for name, text in PROGRAMS.items():
             script.write_text(text)
             script.chmod(0o755)
