@@ -103,7 +103,8 @@ std::optional<worker::CachedCluster> WorkerFiles::load_cache() const {
   if (cache.empty()) return std::nullopt;
   Result<worker::CachedCluster> loaded = worker::decode_cache(cache, "the cache");
   SHOAL_CHECK(loaded.ok(), "the assignment cache does not load");
-  worker::apply_cache_changes(worker::decode_cache_log(cache_log, cache), loaded->cluster,
+  const Bytes log(cache_log.begin(), cache_log.end());
+  worker::apply_cache_changes(worker::decode_cache_log(log, cache), loaded->cluster,
                               loaded->assignments);
   return std::move(*loaded);
 }
@@ -188,7 +189,8 @@ void WorkerDisk::save_cluster(worker::ClusterInfo cluster, worker::Catalogue::Co
       [this, cache = worker::encode_cache(cluster, content, [] {})] {
         files_.whole_cache_bytes += cache.size();
         files_.cache = cache;
-        files_.cache_log = worker::begin_cache_log(cache);
+        const Bytes header = worker::begin_cache_log(cache);
+        files_.cache_log.assign(header.begin(), header.end());
       },
       std::move(done));
 }

@@ -2,6 +2,7 @@
 // synced go on while it hangs.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -42,7 +43,8 @@ struct WorkerFiles {
   // These are encoded as on a real disk, which also keeps a large cluster small.
   Bytes cache;
   uint64_t whole_cache_bytes = 0;  // written so far
-  Bytes cache_log;
+  // As with a real file, an append must not copy the earlier bytes: its instructions are counted.
+  std::deque<uint8_t> cache_log;
 };
 
 // The Raft tests' log store, whose operations complete when the disk says so.
