@@ -31,8 +31,10 @@ UP_SECONDS = 600
 SETTINGS = "/etc/shoal/shoald.toml"  # a machine's own, gone with its power
 SEALED = (".7947: UDP", "ESP(spi=")  # in tcpdump's lines
 # Managers and gossip; that nobody listens for gossip or the tunnel; the echoes by which hosts find
-# their path's MTU; neighbours and groups.
+# their path's MTU; neighbours and groups. A kernel that has not loaded its ESP module yet answers
+# "protocol unreachable", and quotes the ESP packet, which is still encrypted.
 OWN_TALK = ("tcp port 2377 or port 7946 or "
+            "(icmp[0] == 3 and icmp[1] == 2 and icmp[17] == 50) or "
             "(icmp[0] == 3 and (icmp[30:2] == 7946 or icmp[30:2] == 7947)) or "
             "((icmp[0] == 0 or icmp[0] == 8) and src and dst net 192.168.90.0/24) or "
             "arp or igmp or dst net ff02::/16 or icmp6[0] == 135 or icmp6[0] == 136")
