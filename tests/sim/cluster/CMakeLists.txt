@@ -67,6 +67,8 @@ foreach(patch IN LISTS patches)
   add_executable(${program} EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${mutant}.cc
     $<TARGET_OBJECTS:cluster_sim>)
   shoal_precompiled_headers(${program} shell)
+  # A planted bug may leave a variable unused, or draw another warning.
+  target_compile_options(${program} PRIVATE -w)
   target_link_libraries(${program} PRIVATE cluster_sim_runs)
   target_link_options(${program} PRIVATE LINKER:--allow-multiple-definition)
   set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})

@@ -20,6 +20,8 @@ foreach(patch IN LISTS patches)
     DEPENDS ${source} ${patch} COMMENT "Planting ${mutant}" VERBATIM)
   set(program lifecycle_mutant_${mutant})
   add_executable(${program} EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${mutant}.cc)
+  # A planted bug may leave a variable unused, or draw another warning.
+  target_compile_options(${program} PRIVATE -w)
   target_link_libraries(${program} PRIVATE lifecycle_mutant_test)
   set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   add_dependencies(mutants ${program})

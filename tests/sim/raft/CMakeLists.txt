@@ -45,6 +45,8 @@ foreach(patch IN LISTS patches)
   shoal_executable(raft_mutant_${mutant} HOT
     ALONE ${copy} OBJECTS $<TARGET_OBJECTS:raft_sim_objects>
     DEPS raft_unmutated model manager_tables lin_checker base_crypto base_types)
+  # A planted bug may leave a variable unused, or draw another warning.
+  target_compile_options(raft_mutant_${mutant} PRIVATE -w)
   set_target_properties(raft_mutant_${mutant} PROPERTIES EXCLUDE_FROM_ALL TRUE
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/mutants)
   set_property(DIRECTORY APPEND PROPERTY SHOAL_MUTANTS raft_mutant_${mutant})
