@@ -1,7 +1,11 @@
 #include "base/runtime/program.h"
 
 #include <gtest/gtest.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <array>
 #include <thread>
 
 namespace shoal::worker {
@@ -18,7 +22,23 @@ TEST(Program, WhatItPrintsOrWhyItFailed) {
   const auto of_go = run_program(
       {"sh", "-c", R"(echo 'time="now" level=fatal msg="no \"x\""' >&2; exit 1)"}, kTime, never);
   EXPECT_EQ(of_go.error().message, "sh: no \"x\"");
-  EXPECT_EQ(run_program({"shoal-has-no-such-program"}, kTime, never).error().code,
+}
+
+// qemu-user runs vfork as fork, so the child cannot pass its errno back and exits with 127.
+bool posix_spawn_reports_errors() {
+  std::string path = "/dev/null/missing";
+  const std::array<char*, 2> arguments{path.data(), nullptr};
+  pid_t pid = 0;
+  if (posix_spawn(&pid, path.c_str(), nullptr, nullptr, arguments.data(), environ) != 0) {
+    return true;
+  }
+  waitpid(pid, nullptr, 0);
+  return false;
+}
+
+TEST(Program, AMissingProgramIsNotFound) {
+  if (!posix_spawn_reports_errors()) GTEST_SKIP() << "posix_spawn reports no errors here";
+  EXPECT_EQ(run_program({"shoal-has-no-such-program"}, kTime, {}).error().code,
             ErrorClass::kNotFound);
 }
 
