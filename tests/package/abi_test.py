@@ -161,16 +161,18 @@ class Programs(unittest.TestCase):
 
 class StaticPrograms(unittest.TestCase):
     def test_every_function_that_libstdcxx_calls_is_linked(self):
-        """A weak reference that nothing defines links without an error, and crashes when called."""
-        archive = run("g++", "-print-file-name=libstdc++.a").strip()
+        """A weak reference that nothing defines links without an error, and crashes when called.
+
+        GNU ld leaves such a reference out of the symbol table, so the test looks for definitions.
+        """
+        archive = run(os.environ.get("SHOAL_CXX", "g++"), "-print-file-name=libstdc++.a").strip()
         weak = set(re.findall(r" w (\S+)", run("nm", archive)))
-        weak = {name for name in weak if not name.startswith(("_ITM_", "_ZGTt", "__cxa_pure_"))}
+        never_called = {name for name in weak if name.startswith(("_ITM_", "_ZGTt", "__cxa_pure_"))}
         for name in ("shoal", "shoal-cni", "shoal-log"):
             with self.subTest(name):
-                text = run("readelf", "--wide", "--syms", BIN / name)
-                unresolved = set(re.findall(r"(?m)^ *\d+: 0+ .* (\S+)$", text))
-                self.assertIn("__gmon_start__", unresolved)  # The search finds such symbols.
-                self.assertEqual(weak & unresolved, set())
+                missing = weak - set(run("nm", "--defined-only", BIN / name).split())
+                self.assertIn("_ITM_RU1", missing)  # The search finds such symbols.
+                self.assertEqual(missing - never_called, set())
 
 
 class Checker(unittest.TestCase):
