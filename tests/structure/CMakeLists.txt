@@ -36,7 +36,10 @@ execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/che
   OUTPUT_VARIABLE headers OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
 string(REPLACE "\n" ";" headers "${headers}")
 foreach(directory IN LISTS NL_INCLUDE_DIRS SODIUM_INCLUDE_DIRS)
-  list(APPEND system_includes -isystem ${directory})
+  # -isystem would move a default directory before libstdc++'s, where #include_next cannot find it.
+  if(NOT directory IN_LIST CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES)
+    list(APPEND system_includes -isystem ${directory})
+  endif()
 endforeach()
 foreach(header IN LISTS headers)
   string(MAKE_C_IDENTIFIER ${header} name)
