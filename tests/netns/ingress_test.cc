@@ -334,8 +334,12 @@ TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {
     return out;
   };
   const auto cost = [&] {
-    // The first round applies all the services, and a kernel notification can add to another.
-    // Adding a task and removing one differ in cost, so a round has both.
+    // The loopback relay takes the new ports on its own thread, after the pass has returned.
+    EXPECT_TRUE(set(1, state_of(1)).failures().empty());
+    const std::string ports = std::to_string(state_.services.size()) + "\n";
+    EXPECT_TRUE(eventually([&] { return lab_.in("h1", "ss -Hltn6 | wc -l") == ports; }));
+    // A kernel notification can add to a round. Adding a task and removing one differ in cost, so
+    // a round has both.
     std::vector<uint64_t> rounds;
     for (int i = 0; i < 51; ++i) {
       uint64_t bytes = 0;
