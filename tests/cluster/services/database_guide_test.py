@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 import unittest
+from dataclasses import replace
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -76,6 +77,7 @@ class DatabaseGuide(ContainerdTest, TranscriptTest):
         self.shoal(remedy)
         self.shoal("node activate h2")
         self.assertEqual((self.node(), self.rows()), (remedy[-2:], 1000))
+        self.follow([replace(step, host="h2") for step in clean])
 
     def node(self):
         return self.shoal("service ps --filter desired-state=running --format {{.Node}} "
@@ -106,10 +108,12 @@ class DatabaseStack(DatabaseGuide):
 
         self.move()
         self.deploy()
+        # The released slot then goes to h2, where an outdated copy would otherwise be reused.
+        self.shoal("node drain " + ("h1" if self.node() == "h3" else "h3"))
         release, = (command for command in self.drain(self.node())[1:]
                     if "shoal.release" in command)
         self.shoal(release)
-        self.assertEqual(self.rows(), 0)
+        self.assertEqual((self.rows(), self.node()), (0, "h2"))
         self.follow([save, restore, count])
 
 
