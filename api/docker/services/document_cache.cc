@@ -21,10 +21,12 @@ void DocumentCache::store(const std::string& id, std::string source, std::string
   entries_.emplace(id, std::move(entry));
 }
 
-void DocumentCache::retain(const std::set<std::string>& ids) {
+void DocumentCache::end_listing(const std::set<std::string>& ids, bool is_complete) {
   const std::lock_guard lock(mutex_);
+  for (auto& [id, entry] : entries_) entry.omissions = ids.contains(id) ? 0 : entry.omissions + 1;
+  const size_t limit = is_complete ? 1 : kMaxOmissions;
   std::erase_if(entries_, [&](const auto& each) {
-    if (ids.contains(each.first)) return false;
+    if (each.second.omissions < limit) return false;
     bytes_ -= each.second.bytes();
     return true;
   });

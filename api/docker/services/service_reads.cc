@@ -103,7 +103,7 @@ Status list_services(Exchange& exchange, DocumentCache& cache) {
     SHOAL_TRY(append_service(state, with_status, networks, cache, body));
     ids.insert(state.service().id());
   }
-  if (is_complete) cache.retain(ids);
+  cache.end_listing(ids, is_complete);
   return exchange.respond(200, "application/json", body.append("]\n"));
 }
 
