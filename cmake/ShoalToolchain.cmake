@@ -11,11 +11,17 @@ find_program(SHOAL_CCACHE ccache)
 if(SHOAL_CCACHE)
   # Relative paths and no directory in the hash: checkouts side by side share one cache.
   # ccache caches precompiled headers only with pch_defines and time_macros, and the two
-  # include_file settings let it cache a checkout that was made a moment ago. A compiler is known
-  # by its content, and the locale is fixed, so that a build root shares the cache with its host.
-  list(APPEND launcher CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
-    CCACHE_COMPILERCHECK=content LANG=C.UTF-8
-    CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${SHOAL_CCACHE})
+  # include_file settings let it cache a checkout that was made a moment ago. The locale is fixed,
+  # so that a build root shares the cache with its host.
+  list(APPEND launcher CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 LANG=C.UTF-8
+    CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+  # `c++` may be a script, from which ccache can tell neither the compiler's version nor its type.
+  # Unless it knows that the compiler is GCC, it shares no precompiled header between checkouts.
+  list(APPEND launcher "CCACHE_COMPILERCHECK=%compiler% --version")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+    list(APPEND launcher CCACHE_COMPILERTYPE=gcc)
+  endif()
+  list(APPEND launcher ${SHOAL_CCACHE})
 endif()
 set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
 set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})

@@ -17,6 +17,9 @@ add_test(NAME layer_link_self_test
           ${CMAKE_SOURCE_DIR}/cmake ${CMAKE_CXX_COMPILER})
 add_test(NAME unity_self_test
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/unity_test.py ${CMAKE_CXX_COMPILER})
+add_test(NAME compiler_cache
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/compiler_cache_test.py ${CMAKE_CXX_COMPILER})
+set_tests_properties(compiler_cache PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
 add_test(NAME link_check_self_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/link_check_test.py)
 set_tests_properties(link_check_self_test PROPERTIES LABELS unit TIMEOUT 300)
 # The faults that tests/faults plants are found by the text of what they take away.
