@@ -150,11 +150,13 @@ class Tidy:
         return INCLUDE.sub(lambda line: line[0] if Path(line[1]).resolve() in files else "", unity)
 
     def analyze(self, unit, files, flags):
-        # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing.
+        # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing. With C++20's
+        # modules turned on, it preprocesses every header twice.
         done = subprocess.run(
             ["nice", "clang-tidy", "--quiet", "--header-filter=.*", f"--load={self.plugin}",
              f"--config-file={self.root / '.clang-tidy'}", unit, "--", "-x", "c++", "-w",
-             "-ferror-limit=0", *flags, f"-I{self.root}", f"-isystem{self.build}"],
+             "-Xclang", "-fno-cxx-modules", "-ferror-limit=0", *flags, f"-I{self.root}",
+             f"-isystem{self.build}"],
             cwd=self.root, stdin=subprocess.DEVNULL, capture_output=True, text=True,
             errors="replace", check=False)
         output = done.stdout.replace(f"{self.root}/", "")
