@@ -8,6 +8,7 @@ endfunction()
 shoal_compat_test(surface unit 300)
 shoal_compat_test(fixture cluster 900)
 set_property(TEST compat_fixture APPEND PROPERTY ENVIRONMENT SHOAL_QUICK=1)
+set_tests_properties(compat_fixture PROPERTIES COST 200)  # The longest test of its part begins first.
 add_test(NAME compat_fixture_slow
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/fixture_test.py -v -k LargeStoredData)
 set_tests_properties(compat_fixture_slow PROPERTIES LABELS upgrade TIMEOUT 1800 SKIP_RETURN_CODE 77

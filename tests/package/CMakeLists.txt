@@ -7,6 +7,7 @@ if(NOT SHOAL_SANITIZE)
     set_tests_properties(package_${name} PROPERTIES LABELS package TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_CXX=${CMAKE_CXX_COMPILER}")
   endforeach()
+  set_tests_properties(package_contents PROPERTIES COST 100)  # It is long, so it begins first.
 endif()
 if(CMAKE_CROSSCOMPILING)
   set_tests_properties(package_abi PROPERTIES LABELS arm64)
