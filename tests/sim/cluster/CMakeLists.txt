@@ -50,7 +50,7 @@ if(NOT SHOAL_SANITIZE)
                  --callgrind-out-file=growth.%p)
   add_test(NAME cluster_sim_instructions
     COMMAND ${run_growth} $<TARGET_FILE:cluster_sim> --scenario growth)
-  set_tests_properties(cluster_sim_instructions PROPERTIES LABELS unit TIMEOUT 900)
+  set_tests_properties(cluster_sim_instructions PROPERTIES LABELS slow TIMEOUT 900)
 endif()
 
 # The simulator is built once more for each bug in mutants/. The patched copy of a source comes
