@@ -26,14 +26,6 @@ std::optional<int> unit_shift(std::string_view unit) {
 
 }  // namespace
 
-std::string to_lowercase(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
-
 std::vector<std::string> split_at(std::string_view text, char separator) {
   std::vector<std::string> out;
   while (true) {

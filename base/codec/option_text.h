@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "base/types/strings.h"
 
 namespace shoal {
 
-std::string to_lowercase(std::string_view text);
 std::vector<std::string> split_at(std::string_view text, char separator);
 
 // Accepts "true", "t", "1", "false", "f" and "0" in any case. Errors name `key`.

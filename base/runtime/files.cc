@@ -9,6 +9,9 @@
 #include <cstring>
 #include <utility>
 
+#include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
+
 namespace shoal {
 namespace {
 
@@ -21,18 +24,6 @@ Error system_error(const std::string& what, const std::string& path) {
   if (code == EACCES || code == EPERM || code == EROFS) return permission_denied(message);
   if (code == ENOSPC || code == EDQUOT) return resource_exhausted(message);
   return internal_error(message);
-}
-
-Status write_all(int fd, std::string_view content, const std::string& path) {
-  while (!content.empty()) {
-    const ssize_t written = write(fd, content.data(), content.size());
-    if (written < 0) {
-      if (errno == EINTR) continue;
-      return system_error("cannot write", path);
-    }
-    content.remove_prefix(static_cast<size_t>(written));
-  }
-  return ok_status();
 }
 
 // Part by part to the disk: another file's fsync would wait for all that is on its way there.
@@ -68,28 +59,37 @@ Status append_to_file(const std::string& path, std::string_view content) {
   return done;
 }
 
-Result<std::string> read_file(const std::string& path, size_t max_size) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return system_error("cannot open", path);
+Status write_all(int fd, std::string_view content, const std::string& name) {
+  while (!content.empty()) {
+    const ssize_t written = write(fd, content.data(), content.size());
+    if (written < 0) {
+      if (errno == EINTR) continue;
+      return system_error("cannot write", name);
+    }
+    content.remove_prefix(static_cast<size_t>(written));
+  }
+  return ok_status();
+}
+
+Result<std::string> read_all(int fd, const std::string& name, size_t max_size) {
   std::string content;
   char buffer[16384];
   while (true) {
     const ssize_t got = read(fd, buffer, sizeof buffer);
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) {
-      const Error error = system_error("cannot read", path);
-      close(fd);
-      return error;
-    }
-    if (got == 0) break;
+    if (got < 0) return system_error("cannot read", name);
+    if (got == 0) return content;
     content.append(buffer, static_cast<size_t>(got));
     if (content.size() > max_size) {
-      close(fd);
-      return invalid_argument(path + " is larger than " + std::to_string(max_size) + " bytes");
+      return invalid_argument(format("{} is larger than {} bytes", name, max_size));
     }
   }
-  close(fd);
-  return content;
+}
+
+Result<std::string> read_file(const std::string& path, size_t max_size) {
+  const UniqueFd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return system_error("cannot open", path);
+  return read_all(file.get(), path, max_size);
 }
 
 Status write_file_atomic(const std::string& path, std::string_view content, unsigned mode,

@@ -7,8 +7,15 @@
 
 namespace shoal {
 
+inline constexpr size_t kMaxFileSize = 16U << 20;
+
 // The whole file; kNotFound when absent, kInvalidArgument beyond `max_size` bytes.
-Result<std::string> read_file(const std::string& path, size_t max_size = 16U << 20);
+Result<std::string> read_file(const std::string& path, size_t max_size = kMaxFileSize);
+
+// These two work on a blocking descriptor, and retry after a signal. Their errors mention `name`,
+// and leave errno as the failed call set it.
+Result<std::string> read_all(int fd, const std::string& name, size_t max_size = kMaxFileSize);
+Status write_all(int fd, std::string_view content, const std::string& name);
 
 // What a written file outlives. The process: nothing is fsynced, and after a power loss the file
 // may be an older one, or empty. The power: file and directory are fsynced.
