@@ -18,10 +18,8 @@ shoal_library(base_http SHELL FOLDERS http DEPS base_types Boost::headers)
 shoal_library(base_tar SHELL FOLDERS tar ALONE tar/decompress.cc DEPS base_types shoal_libarchive)
 shoal_library(base_runtime SHELL HOT FOLDERS . EXCEPT rpc runtime/thread_start_hook.cc
   DEPS base_crypto base_process base_template Boost::headers Threads::Threads)
-# Only the log compiles fmt's implementation. Its callers need just the declarations.
-target_link_libraries(base_runtime PRIVATE shoal_spdlog)
 shoal_library(base_rpc SHELL FOLDERS rpc DEPS base_runtime shoal_grpc)
 
 shoal_test(base_test FOLDERS .
   EMULATED "types/|codec/|crypto/|runtime/"
-  DEPS base_http base_rpc base_tar shoal_spdlog)
+  DEPS base_http base_rpc base_tar)

@@ -1,14 +1,14 @@
 #include "base/runtime/log.h"
 
-#include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/base_sink.h>
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <ctime>
 #include <deque>
 #include <mutex>
+#include <utility>
 
 #include "base/codec/unicode.h"
 #include "base/runtime/daemon_log.h"
@@ -22,6 +22,11 @@ namespace {
 // One long line must not displace all other recent lines.
 constexpr size_t kMaxRecentLine = 2048;
 
+constexpr std::array<std::string_view, 4> kLevelNames = {"debug", "info", "warning", "error"};
+// The journal takes a line's priority from this prefix, which it removes.
+constexpr std::array<std::string_view, 4> kJournalPriorities = {"<7>", "<6>", "<4>", "<3>"};
+
+std::atomic<Level> lowest_level = Level::kInfo;
 bool json_format = false;
 
 struct RecentLines {
@@ -44,66 +49,35 @@ void remember(std::string line) {
   for (; all.bytes > kMaxRecentBytes; all.lines.pop_front()) all.bytes -= all.lines.front().size();
 }
 
-// The journal takes a line's priority from the prefix "<N>", which it removes.
-class JournalPriority : public spdlog::custom_flag_formatter {
- public:
-  void format(const spdlog::details::log_msg& line, const std::tm& /*time*/,
-              spdlog::memory_buf_t& out) override {
-    const std::string_view prefix = line.level >= spdlog::level::err    ? "<3>"
-                                    : line.level == spdlog::level::warn ? "<4>"
-                                    : line.level == spdlog::level::info ? "<6>"
-                                                                        : "<7>";
-    out.append(prefix.data(), prefix.data() + prefix.size());
-  }
-  std::unique_ptr<custom_flag_formatter> clone() const override {
-    return std::make_unique<JournalPriority>();
-  }
-};
-
-class StderrSink final : public spdlog::sinks::base_sink<std::mutex> {
-  void sink_it_(const spdlog::details::log_msg& line) override {
-    spdlog::memory_buf_t text;
-    formatter_->format(line, text);
-    write_raw({text.data(), text.size()});
-  }
-  void flush_() override {}
-};
-
-void set_pattern(spdlog::logger& logger, const std::string& pattern) {
-  auto formatter = std::make_unique<spdlog::pattern_formatter>();
-  formatter->add_flag<JournalPriority>('*');
-  formatter->set_pattern((is_stderr_the_journal() ? "%*" : "") + pattern);
-  logger.set_formatter(std::move(formatter));
-}
-
-// It is never destroyed either.
-spdlog::logger& logger() {
-  static spdlog::logger* const instance = [] {
-    auto* const made = new spdlog::logger("shoal", std::make_shared<StderrSink>());
-    set_pattern(*made, "%Y-%m-%dT%H:%M:%S.%e%z %l %v");
-    made->set_level(spdlog::level::info);
-    return made;
-  }();
-  return *instance;
-}
-
-std::string current_time() {
+WallTime wall_time() {
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  return to_rfc3339({std::chrono::duration_cast<Duration>(since_1970).count()});
+  return {std::chrono::duration_cast<Duration>(since_1970).count()};
 }
 
-spdlog::level::level_enum spdlog_level(Level level) {
-  switch (level) {
-    case Level::kDebug:
-      return spdlog::level::debug;
-    case Level::kInfo:
-      return spdlog::level::info;
-    case Level::kWarn:
-      return spdlog::level::warn;
-    case Level::kError:
-      return spdlog::level::err;
+// Returns a time such as "2026-03-01T14:05:09.042+01:00".
+std::string local_time_text(WallTime time) {
+  const std::time_t seconds = time.nanoseconds / 1'000'000'000;
+  std::tm parts{};
+  localtime_r(&seconds, &parts);
+  const long offset_minutes = std::abs(parts.tm_gmtoff) / 60;
+  return format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}{}{:02}:{:02}", parts.tm_year + 1900,
+                parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
+                time.nanoseconds / 1'000'000 % 1000, parts.tm_gmtoff < 0 ? '-' : '+',
+                offset_minutes / 60, offset_minutes % 60);
+}
+
+// `message` is the formatted pattern. A JSON line takes its fields from the pattern instead.
+void write_line(WallTime time, Level level, std::string_view component, std::string_view message,
+                std::string_view pattern, std::format_args arguments) {
+  static const bool to_journal = is_stderr_the_journal();
+  const std::string_view priority = to_journal ? kJournalPriorities[std::to_underlying(level)] : "";
+  const std::string_view name = kLevelNames[std::to_underlying(level)];
+  if (json_format) {
+    write_raw(format("{}{}\n", priority,
+                     json_line(to_rfc3339(time), name, component, pattern, arguments)));
+  } else {
+    write_raw(format("{}{} {} {} {}\n", priority, local_time_text(time), name, component, message));
   }
-  return spdlog::level::err;
 }
 
 }  // namespace
@@ -112,45 +86,35 @@ spdlog::level::level_enum spdlog_level(Level level) {
 // variable even if its stderr is redirected.
 bool is_stderr_the_journal() {
   const char* const stream = std::getenv("JOURNAL_STREAM");
-  struct stat found {};
+  struct stat found{};
   return stream != nullptr && fstat(2, &found) == 0 &&
-         stream == fmt::format("{}:{}", found.st_dev, found.st_ino);
+         stream == format("{}:{}", found.st_dev, found.st_ino);
 }
 
-void set_level(Level level) { logger().set_level(spdlog_level(level)); }
+void set_level(Level level) { lowest_level = level; }
 
-bool enabled(Level level) { return logger().should_log(spdlog_level(level)); }
+bool enabled(Level level) { return level >= lowest_level; }
 
 void write(Level level, std::string_view component, std::string_view message) {
-  write_formatted(level, component, "{}", fmt::make_format_args(message));
+  write_formatted(level, component, "{}", std::make_format_args(message));
 }
 
-void write_formatted(Level level, std::string_view component, fmt::string_view format,
-                     fmt::format_args arguments) {
+void write_formatted(Level level, std::string_view component, std::string_view pattern,
+                     std::format_args arguments) {
   if (!enabled(level)) return;
-  const std::string message = escape_line(fmt::vformat(format, arguments));
-  const std::string time = current_time();
-  const auto name = spdlog::level::to_string_view(spdlog_level(level));
-  remember(
-      fmt::format("{} {} {} {}\n", time, name, component, utf8_prefix(message, kMaxRecentLine)));
-  if (!json_format) return logger().log(spdlog_level(level), "{} {}", component, message);
-  logger().log(spdlog_level(level), "{}",
-               json_line(time, {name.data(), name.size()}, component,
-                         {format.data(), format.size()}, arguments));
+  const std::string message = escape_line(format_arguments(pattern, arguments));
+  const WallTime time = wall_time();
+  remember(format("{} {} {} {}\n", to_rfc3339(time), kLevelNames[std::to_underlying(level)],
+                  component, utf8_prefix(message, kMaxRecentLine)));
+  write_line(time, level, component, message, pattern, arguments);
 }
 
-void write_audit(fmt::string_view format, fmt::format_args arguments) {
-  const std::string line = json_format ? json_line(current_time(), "info", "audit",
-                                                   {format.data(), format.size()}, arguments)
-                                       : "audit " + escape_line(fmt::vformat(format, arguments));
-  logger().sinks().front()->log(
-      spdlog::details::log_msg(logger().name(), spdlog::level::info, line));
+void write_audit(std::string_view pattern, std::format_args arguments) {
+  const std::string message = escape_line(format_arguments(pattern, arguments));
+  write_line(wall_time(), Level::kInfo, "audit", message, pattern, arguments);
 }
 
-void use_json() {
-  json_format = true;
-  set_pattern(logger(), "%v");
-}
+void use_json() { json_format = true; }
 
 bool uses_json() { return json_format; }
 

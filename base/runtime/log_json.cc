@@ -1,11 +1,10 @@
 #include "base/runtime/log_json.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <vector>
 
 #include "base/template/value.h"
+#include "base/types/format.h"
 
 namespace shoal::log {
 namespace {
@@ -32,27 +31,27 @@ void append_structure(std::vector<Field>& fields, std::string_view text) {
   }
 }
 
-// The first field is the fixed message. The compiler has checked the syntax of `format`.
-std::vector<Field> split_fields(std::string_view format, fmt::format_args arguments) {
+// The first field is the fixed message. The compiler has checked the syntax of `pattern`.
+std::vector<Field> split_fields(std::string_view pattern, std::format_args arguments) {
   std::vector<Field> fields{{"msg", "", false}};
   size_t next_argument = 0;
-  while (!format.empty()) {
-    const size_t brace = std::min(format.find_first_of("{}"), format.size());
-    const std::string_view literal = format.substr(0, brace);
+  while (!pattern.empty()) {
+    const size_t brace = std::min(pattern.find_first_of("{}"), pattern.size());
+    const std::string_view literal = pattern.substr(0, brace);
     append_structure(fields, literal);
-    format.remove_prefix(brace);
-    if (format.empty()) break;
-    if (format.starts_with("{{") || format.starts_with("}}")) {
-      fields.back().value += format.front();
-      format.remove_prefix(2);
+    pattern.remove_prefix(brace);
+    if (pattern.empty()) break;
+    if (pattern.starts_with("{{") || pattern.starts_with("}}")) {
+      fields.back().value += pattern.front();
+      pattern.remove_prefix(2);
       continue;
     }
-    std::string placeholder(format.substr(0, format.find('}') + 1));
-    format.remove_prefix(placeholder.size());
+    std::string placeholder(pattern.substr(0, pattern.find('}') + 1));
+    pattern.remove_prefix(placeholder.size());
     if (placeholder[1] == '}' || placeholder[1] == ':') {
       placeholder.insert(1, std::to_string(next_argument++));
     }
-    const std::string value = fmt::vformat(placeholder, arguments);
+    const std::string value = format_arguments(placeholder, arguments);
     // An argument that stands alone after a field is a list of further fields.
     if (literal == " " && fields.size() > 1 && !fields.back().quoted) {
       fields.back().value.pop_back();
@@ -67,11 +66,11 @@ std::vector<Field> split_fields(std::string_view format, fmt::format_args argume
 }  // namespace
 
 std::string json_line(std::string_view time, std::string_view level, std::string_view component,
-                      std::string_view format, fmt::format_args arguments) {
+                      std::string_view pattern, std::format_args arguments) {
   gotemplate::Value line = gotemplate::Value::object({{"time", std::string(time)},
                                                       {"level", std::string(level)},
                                                       {"component", std::string(component)}});
-  for (Field& field : split_fields(format, arguments)) {
+  for (Field& field : split_fields(pattern, arguments)) {
     if (field.quoted && field.value.ends_with('"')) field.value.pop_back();
     while (line.find(field.key) != nullptr) field.key.insert(0, "fields.");
     line.set(std::move(field.key), std::move(field.value));

@@ -4,8 +4,7 @@
 // " level=" therefore stays one value.
 #pragma once
 
-#include <fmt/core.h>
-
+#include <format>
 #include <string>
 #include <string_view>
 
@@ -14,6 +13,6 @@ namespace shoal::log {
 // Returns valid JSON for any bytes. A field whose key is taken gets the prefix "fields.", as in
 // Docker's log.
 std::string json_line(std::string_view time, std::string_view level, std::string_view component,
-                      std::string_view format, fmt::format_args arguments);
+                      std::string_view pattern, std::format_args arguments);
 
 }  // namespace shoal::log

@@ -1,6 +1,5 @@
 #include "base/runtime/log_json.h"
 
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "base/codec/json.h"
@@ -10,8 +9,9 @@ namespace {
 
 // Returns the members after time, level and component.
 template <typename... Args>
-std::string members(std::string_view format, const Args&... arguments) {
-  const std::string line = json_line("T", "info", "c", format, fmt::make_format_args(arguments...));
+std::string members(std::string_view pattern, const Args&... arguments) {
+  const std::string line =
+      json_line("T", "info", "c", pattern, std::make_format_args(arguments...));
   EXPECT_TRUE(parse_json(line).ok()) << line;
   return line.substr(line.find("\"msg\""));
 }

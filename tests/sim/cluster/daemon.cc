@@ -1,7 +1,5 @@
 #include "tests/sim/cluster/daemon.h"
 
-#include <fmt/args.h>
-
 #include <algorithm>
 #include <deque>
 #include <string>
@@ -180,10 +178,8 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
     if (force) canceled = {&context.join_work, &context.role_work};
     preempt(canceled, [this, force, done = std::move(done)] { done(member.leave(force)); });
   }
-  void log(Level /*level*/, const std::string& format, const Values& values) override {
-    fmt::dynamic_format_arg_store<fmt::format_context> arguments;
-    for (const std::string& value : values) arguments.push_back(value);
-    log::write_formatted(log::Level::kInfo, "node", format, arguments);
+  void log(Level /*level*/, const std::string& pattern, const Values& values) override {
+    log::write_values(log::Level::kInfo, "node", pattern, values);
   }
   void set_move_warning(std::optional<HealthWarning> /*warning*/) override {}
   Error locked_error() override { return manager::locked_error(); }

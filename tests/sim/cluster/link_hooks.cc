@@ -47,16 +47,15 @@ bool log_enabled(log::Level /*level*/) {
   return Process::running() != nullptr && Process::running()->world().tracing();
 }
 
-void log_line(log::Level, std::string_view, fmt::string_view, fmt::format_args) asm(
+void log_line(log::Level, std::string_view, std::string_view, std::format_args) asm(
     "__wrap__ZN5shoal3log15write_formattedENS0_5LevelESt17basic_string_viewIcSt11char_traitsIcEE"
-    "N3fmt2v917basic_string_viewIcEENS7_17basic_format_argsINS7_20basic_format_context"
-    "INS7_8appenderEcEEEE");
-void log_line(log::Level level, std::string_view component, fmt::string_view format,
-              fmt::format_args arguments) {
+    "S5_St17basic_format_argsISt20basic_format_contextINSt8__format10_Sink_iterIcEEcEE");
+void log_line(log::Level level, std::string_view component, std::string_view pattern,
+              std::format_args arguments) {
   if (!log_enabled(level)) return;
   const Process& process = *Process::running();
   process.world().trace(process.name(),
-                        std::string(component) + " " + fmt::vformat(format, arguments));
+                        format("{} {}", component, format_arguments(pattern, arguments)));
 }
 
 void set_health(health::Source*, std::vector<HealthWarning>) asm(
