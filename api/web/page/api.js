@@ -14,7 +14,7 @@ export function adoptToken() {
   try {
     if (given) sessionStorage.setItem(TOKEN_KEY, given);
     token = token || sessionStorage.getItem(TOKEN_KEY) || '';
-  } catch (error) {
+  } catch {
     // Without storage, the token lasts until a reload.
   }
 }
@@ -37,7 +37,7 @@ export async function get(path, timeoutMs) {
     text = await response.text();
   } catch (error) {
     throw new Error(abort.signal.aborted ? `no answer within ${timeoutMs / 1000} seconds` :
-      '`shoal ui` does not answer: check that it is still running');
+      '`shoal ui` does not answer: check that it is still running', {cause: error});
   } finally {
     clearTimeout(timer);
   }

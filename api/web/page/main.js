@@ -200,7 +200,7 @@ function changeTheme(step) {
     const theme = after(dataset.theme || localStorage.getItem(THEME_KEY));
     localStorage.setItem(THEME_KEY, theme);
     dataset.theme = theme;
-  } catch (error) {
+  } catch {
     dataset.theme = after(dataset.theme);  // The browser refuses storage.
   }
   element('theme').setAttribute('aria-label', `Change the theme; it is now ${dataset.theme}`);

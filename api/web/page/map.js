@@ -50,7 +50,7 @@ function shapeOf(item) {
 }
 
 /**
- * @param {Item[]} all @param {Scene} scene @param {keyof MAX_DOTS} size
+ * @param {Item[]} all @param {Scene} scene @param {keyof typeof MAX_DOTS} size
  */
 function workloadsView(all, scene, size) {
   const named = size === 'roomy' &&
@@ -116,7 +116,7 @@ function routesNote(node, routes) {
 
 /**
  * @param {Item & {kind: 'node'}} node @param {Scene} scene @param {Item} tabStop
- * @param {keyof MAX_DOTS} size @param {import('./model.js').Route[]} routes
+ * @param {keyof typeof MAX_DOTS} size @param {import('./model.js').Route[]} routes
  */
 function nodeView(node, scene, tabStop, size, routes) {
   const {data} = node;

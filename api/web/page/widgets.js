@@ -12,7 +12,7 @@ const ICONS = {
   theme: 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2v12M10 3.5v9M12 5v6',
 };
 
-/** @param {keyof ICONS} name */
+/** @param {keyof typeof ICONS} name */
 export function icon(name) {
   return h('svg', {class: `icon ${name}`, viewBox: '0 0 16 16', 'aria-hidden': 'true'},
     h('path', {d: ICONS[name]}));
