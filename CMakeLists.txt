@@ -1,7 +1,19 @@
-# Shoal is developed with GCC 16 and CMake 4.4. It must also build with Debian 12's own packages,
-# which are GCC 12 and CMake 3.25.
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)  # `deploy/toolchain --help` says how to install it.
 project(shoal VERSION 0.6.0 LANGUAGES C CXX)
+
+# libFuzzer is part of clang, so only that build has another compiler than GCC.
+if(NOT SHOAL_FUZZ)
+  set(check ${CMAKE_SOURCE_DIR}/deploy/toolchain compiler)
+  if(CMAKE_CROSSCOMPILING)
+    list(APPEND check --cross)
+  endif()
+  execute_process(COMMAND env CXX=${CMAKE_CXX_COMPILER} CC=${CMAKE_C_COMPILER} ${check}
+    RESULT_VARIABLE refused OUTPUT_QUIET)
+  if(refused)
+    message(FATAL_ERROR "The compiler is unsuitable, as explained above. The build directory keeps "
+                        "its first compiler, so delete ${CMAKE_BINARY_DIR} before you try again.")
+  endif()
+endif()
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -11,7 +23,7 @@ set(CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 
 # The presets turn both on. A plain `cmake -B DIR` builds only what is installed.
 option(SHOAL_TESTS "Build the tests, which need GoogleTest and ldns" OFF)
-option(SHOAL_WERROR "Treat the warnings of GCC 16 and 12 as errors" OFF)
+option(SHOAL_WERROR "Treat the warnings of GCC 16 as errors" OFF)
 
 include(ShoalToolchain)
 include(ShoalHardening)

@@ -30,12 +30,26 @@ def install_packages(systemd: bool) -> None:
                     *(["systems", "package"] if systemd else ["run"]))
 
 
+def must_build_programs(cluster: Cluster) -> bool:
+    places = cluster.bin_places()
+    # A build would not replace programs that the user has chosen.
+    return not os.environ.get("SHOAL_BIN_DIR") and places[0] == cluster.BUILDS[0] and not any(
+        all((place / name).exists() for name in PROGRAMS) for place in places)
+
+
+def check_toolchain(cluster: Cluster, programs: bool, package: bool) -> None:
+    """Fails if the programs or the package that `up` needs must be compiled, and cannot be."""
+    if (programs and must_build_programs(cluster) or
+            package and not os.environ.get("SHOAL_BIN_DIR")):
+        done = subprocess.run([SOURCE / "deploy/toolchain", "path"], capture_output=True, text=True,
+                              check=False)
+        if done.returncode:
+            raise Failure(done.stderr.strip())
+
+
 def programs(cluster: Cluster) -> Path:
     """Returns the directory that light machines run. It builds Shoal if no build is complete."""
-    if not os.environ.get("SHOAL_BIN_DIR") and not any(
-            all((place / name).exists() for name in PROGRAMS) for place in cluster.bin_places()):
-        if (cluster.root / "bin_dir").exists() and cluster.bin_places()[0] != cluster.BUILDS[0]:
-            return cluster.bin_dir()  # A build would not replace what the user chose.
+    if must_build_programs(cluster):
         say("Building Shoal. The first build can take 25 minutes on two cores.")
         run_visibly("deploy/build")
     directory = cluster.bin_dir()

@@ -141,18 +141,21 @@ def up(cluster: Cluster, arguments: list[str]) -> None:
     new = plan.new_machines()
     wanted = [new.get(name) or Machine(cluster, name).settings for name in plan.names]
     new_servers = any(settings.systemd for settings in new.values())
+    needs_programs = not all(settings.systemd for settings in wanted)
+    needs_package = new_servers and not plan.package and not cluster.package.exists()
+    requirements.check_toolchain(cluster, needs_programs, needs_package)
     if plan.package:
         requirements.check_package(plan.package)
     if any(settings.systemd for settings in wanted):
         requirements.install_packages(systemd=True)
-    if any(not settings.systemd for settings in wanted):
+    if needs_programs:
         requirements.install_packages(systemd=False)
     for settings in new.values():
         kernels.find(settings.kernel)
-    programs = None if all(each.systemd for each in wanted) else requirements.programs(cluster)
+    programs = requirements.programs(cluster) if needs_programs else None
     with tempfile.TemporaryDirectory() as name:
         scratch, package = Path(name), plan.package
-        if new_servers and not package and not cluster.package.exists():
+        if needs_package:
             package = requirements.make_package(scratch)
         with cluster.lock():
             there, made = cluster.machines(), []

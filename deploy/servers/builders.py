@@ -18,6 +18,7 @@ DIRECTORY = "/var/cache/shoal-build"
 MEMORY_MEGABYTES = 1500  # An idle server with 2 GB has more than this available.
 DISK_MEGABYTES = 4000
 DURATION = "That can take half an hour on two cores."
+TOOL_VARIABLES = ("CXX", "CC", "SHOAL_TOOLCHAIN_DIR")
 OTHER_WAYS = "build on a server with --build-on USER@HOST, or name a package with --package"
 
 # The space of a directory that an earlier build left behind becomes free.
@@ -35,6 +36,10 @@ def can_build(machine: str, archs: list[str]) -> bool:
     return machine == "amd64" or archs == [machine]
 
 
+def cross_option(machine: str, arch: str) -> list[str]:
+    return [] if arch == machine else ["--cross"]
+
+
 class LocalBuilder:
     def check(self, archs: list[str]) -> None:
         if not shutil.which("apt-get") or not os.path.exists("/etc/debian_version"):
@@ -44,11 +49,19 @@ class LocalBuilder:
             raise Failure(f"this {machine} machine cannot build for {archs[0]}: {OTHER_WAYS}")
         if os.geteuid() and not shutil.which("sudo"):
             raise Failure(f"a build on this machine needs root or sudo: {OTHER_WAYS}")
+        for arch in archs:
+            done = subprocess.run([str(DEPLOY / "toolchain"), "path", *cross_option(machine, arch)],
+                                  capture_output=True, text=True, check=False)
+            if done.returncode:
+                raise Failure(f"{done.stderr}No host was changed. You can also {OTHER_WAYS}.")
 
     def build(self, arch: str) -> None:
         say(f"Building the package for {arch}. {DURATION}")
-        if subprocess.call([*(["sudo"] if os.geteuid() else []), str(DEPLOY / "package"),
-                            "--arch", arch]):
+        # sudo would drop the variables by which the check has found the tools.
+        kept = [f"PATH={os.environ['PATH']}:/usr/sbin:/sbin",
+                *(f"{name}={os.environ[name]}" for name in TOOL_VARIABLES if name in os.environ)]
+        sudo = ["sudo", "env", *kept] if os.geteuid() else []
+        if subprocess.call([*sudo, str(DEPLOY / "package"), "--arch", arch]):
             raise Failure(f"the build failed with the error above. You can also {OTHER_WAYS}.")
 
 
@@ -60,9 +73,21 @@ class RemoteBuilder(Connection):
         if not os.access(existing, os.W_OK):
             raise Failure(f"cannot save the package in {existing}: make yourself its owner")
         self.log_in()
-        if problems := self._problems(self.read_values(FACTS, DIRECTORY), archs):
+        facts = self.read_values(FACTS, DIRECTORY)
+        if problems := self._problems(facts, archs) or self._lacking_tools(facts["arch"], archs):
             raise Failure("\n".join([*(f"{self.name} {problem}" for problem in problems),
                                      "No host was changed. --build-on can name another server."]))
+
+    def _lacking_tools(self, machine: str, archs: list[str]) -> list[str]:
+        for arch in archs:
+            # The user's own PATH is not that of a command over SSH, so the hint on sudo is wrong.
+            code, _, errors = self.attempt(
+                'unset SUDO_USER; exec bash -c "$@"', (DEPLOY / "toolchain").read_text(),
+                "deploy/toolchain", "files", *cross_option(machine, arch))
+            if code:
+                return [f"cannot build the package. {errors}\nRun that on {self.name}, with a copy "
+                        "of deploy/toolchain, which needs no other file."]
+        return []
 
     @staticmethod
     def _problems(facts: dict[str, str], archs: list[str]) -> list[str]:

@@ -2,7 +2,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # A sanitized build is never packaged.
 if(NOT SHOAL_SANITIZE)
-  foreach(name IN ITEMS contents script abi hardening apt_locks)
+  foreach(name IN ITEMS contents script abi hardening apt_locks toolchain)
     add_test(NAME package_${name} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
     set_tests_properties(package_${name} PROPERTIES LABELS package TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_CXX=${CMAKE_CXX_COMPILER}")

@@ -127,7 +127,7 @@ class Programs(unittest.TestCase):
     def setUpClass(cls):
         directory = BIN
         private = Path(run("g++", f"-print-file-name={PRIVATE_LIBRARY}").strip())
-        runtime = BUILD / CXX_RUNTIME
+        runtime = BUILD / "lib/shoal" / CXX_RUNTIME
         control = (ROOT / "deploy/packaging/debian/control").read_text()
         if package := os.environ.get("SHOAL_PACKAGE"):
             unpacked = cls.enterClassContext(tempfile.TemporaryDirectory())
@@ -136,7 +136,7 @@ class Programs(unittest.TestCase):
             private = Path(unpacked, "usr/lib/shoal", PRIVATE_LIBRARY)
             runtime = private.with_name(CXX_RUNTIME)
         cls.imports = {name: read_imports(directory / name) for name in PROGRAMS}
-        for library in [private, runtime] if runtime.exists() else [private]:
+        for library in private, runtime:
             for name in ("shoald", "shoal-state"):
                 cls.imports[name] = without_library(cls.imports[name], library)
             cls.imports[library.name] = read_imports(library)

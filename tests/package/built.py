@@ -10,9 +10,8 @@ BIN = Path(os.environ.get("SHOAL_BIN_DIR", ROOT / "build/release/bin")).resolve(
 BUILD = BIN.parent
 PROGRAMS = ("shoal", "shoald", "shoal-dataplane", "shoal-log", "shoal-state")
 CNI_PLUGIN = "lib/cni/shoal-cni"  # relative to the prefix
-# shoald loads this library from lib/shoal.
+# shoald loads these libraries from lib/shoal.
 PRIVATE_LIBRARY = "libprometheus-cpp-core.so.1.0"
-# This one is there too, unless the compiler is the distribution's.
 CXX_RUNTIME = "libstdc++.so.6"
 
 

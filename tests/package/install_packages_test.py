@@ -78,9 +78,10 @@ class Debian12(ScratchTest):
 
         self.run_in(INSTALL, "demo", "build")
         self.assert_system_unchanged(services)
-        self.assertLessEqual({"g++", "containerd", "libboost1.81-dev"}, self.installed())
+        self.assertLessEqual({"libc6-dev", "containerd", "libboost1.81-dev"}, self.installed())
         self.assertEqual(self.installed() & {"libgtest-dev", "libldns-dev", "qemu-system-x86",
-                                             "tshark", "docker-registry", "apparmor"}, set())
+                                             "tshark", "docker-registry", "apparmor", "g++",
+                                             "cmake"}, set())
 
         self.run_in(INSTALL)
         self.assert_system_unchanged(services)

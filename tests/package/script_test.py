@@ -176,6 +176,7 @@ class Script(FakeBuild):
         deploy = self.scratch / "deploy"
         shutil.copy(ROOT / "deploy/release", deploy)
         write_script(deploy / "install-packages", "")
+        write_script(deploy / "toolchain", 'echo "$PATH"')
         for name in ("build", "cross-build", "cmake"):
             write_script(deploy / name, f'echo {name} "$@"; exit 1')
         path = {"PATH": f"{deploy}:{os.environ['PATH']}"}

@@ -14,7 +14,7 @@ EXTENDED = {"package", "cluster", "vm-short", "lint"}
 LONG = {"headers", "slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13",
         "install-packages", "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn",
         "soak", "chaos", "load", "swarm", "tsan-daemon", "ssh", "restarts"}
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(sample NONE)
 enable_testing()
 add_custom_target(programs ALL COMMAND touch programs.built)
@@ -75,6 +75,9 @@ class Run(unittest.TestCase):
         (self.root / "deploy").mkdir()
         for name in ("install-packages", "lab", "package"):
             (self.root / "deploy" / name).symlink_to(shutil.which("true"))
+        toolchain = self.root / "deploy/toolchain"
+        toolchain.write_text('#!/bin/sh\n[ -e "refuses$2" ] && exit 1\necho "$PATH"\n')
+        toolchain.chmod(0o755)
         cross_build = self.root / "deploy/cross-build"
         cross_build.write_text("#!/bin/sh\ncmake --preset release -B build/arm64\n")
         cross_build.chmod(0o755)
@@ -171,6 +174,11 @@ class Run(unittest.TestCase):
         self.assertEqual(self.ran(), {"vm", "unit", "soak"})
         self.assertIn('unknown part "unit netns"', self.run_script(2, "unit netns"))
 
+    def test_arm64_is_skipped_without_a_cross_compiler(self):
+        (self.root / "refuses--cross").touch()
+        self.assertIn("arm64: needs a cross compiler", self.run_script(0, "arm64", "unit"))
+        self.assertEqual(self.last_line, "1 passed, 0 failed, 1 skipped")
+
     def test_a_report_of_the_sanitized_daemon_fails_its_test(self):
         # The stand-in needs the other build's program beside it, and writes like the sanitizer.
         daemon = ('#!/bin/sh\n"${0%/*}/shoal-log" || exit\n'
@@ -193,6 +201,7 @@ class Run(unittest.TestCase):
         self.run_script(0, "--build-only")
         self.assertEqual(self.ran(), set())
         (self.root / "build/release/programs.built").unlink()
+        (self.root / "refuses").touch()  # Without a build, the compiler does not matter.
         self.run_script(0, "--no-build")
         self.assertEqual((self.ran(), self.built()), (DEFAULT, set()))
 

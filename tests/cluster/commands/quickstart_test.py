@@ -129,7 +129,7 @@ class PrivateContainerd(unittest.TestCase):
 
 
 class Build(unittest.TestCase):
-    """Runs a copy of the script, with stand-ins for cmake and deploy/install-packages."""
+    """Runs a copy of the script, with stand-ins for the tools and deploy/install-packages."""
 
     def check_progress(self, reader, writer):
         self.addCleanup(os.close, reader)
@@ -137,7 +137,7 @@ class Build(unittest.TestCase):
         (tree / "deploy").mkdir()
         for name in ("quickstart", "build"):
             shutil.copy(SOURCE / "deploy" / name, tree / "deploy")
-        for name, text in (("cmake", CMAKE),
+        for name, text in (("cmake", CMAKE), ("deploy/toolchain", '#!/bin/sh\necho "$PATH"\n'),
                            ("deploy/install-packages", '#!/bin/sh\necho "install $*" >>calls\n')):
             (tree / name).write_text(text)
             (tree / name).chmod(0o755)
