@@ -93,7 +93,7 @@ class Cluster:
     def shared(self):
         """What light machines see of this one: programs, libraries, the build, its tests."""
         system = [Path("/", name) for name in ("usr", "bin", "sbin", "lib", "lib64")]
-        libraries = self.bin_dir().parent / "lib/shoal"  # of an unpacked package
+        libraries = self.bin_dir().parent / "lib/shoal"  # shoald's private libraries
         paths = [path for path in (*system, TEST_PACKAGES, libraries, SOURCE / "tests")
                  if path.is_dir() and not path.is_symlink()]
         return paths + [SOURCE / "deploy", self.bin_dir()]

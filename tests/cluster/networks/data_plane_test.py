@@ -27,6 +27,7 @@ class DataPlaneTest(ClusterTest):
     @classmethod
     def setUpClass(cls):
         cls.scratch = Path(cls.enterClassContext(tempfile.TemporaryDirectory(dir=SOURCE / "build")))
+        (cls.scratch / "lib").symlink_to(BIN.resolve().parent / "lib")  # for copies of shoald
         config = cls.scratch / "shoald.toml"
         config.write_text(cls.CONFIG)
         cls.enterClassContext(mock.patch.dict(os.environ, SHOAL_LAB_CONFIG=str(config)))

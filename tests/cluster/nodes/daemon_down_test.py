@@ -122,8 +122,10 @@ class Names(Outages):
         Yields the future of `lab start`.
         """
         env = self.lab.env("h2")
-        upgraded = self.enterContext(tempfile.TemporaryDirectory(dir=SOURCE / "build"))
+        prefix = self.enterContext(tempfile.TemporaryDirectory(dir=SOURCE / "build"))
+        upgraded = tempfile.mkdtemp(dir=prefix)
         daemon = Path(f"/proc/{env['PID']}/exe").resolve()
+        Path(prefix, "lib").symlink_to(daemon.parents[1] / "lib")
         shutil.copy(daemon, upgraded)
         Path(upgraded, "shoal").symlink_to(daemon.with_name("shoal"))
         shutil.copy(f"/proc/{env['DATA_PLANE']}/exe", f"{upgraded}/shoal-dataplane")
