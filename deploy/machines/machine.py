@@ -126,8 +126,7 @@ class Machine:
         if pid := self.pid():
             with open(os.pidfd_open(pid), "rb", buffering=0) as process:
                 try:
-                    if self.daemon("poweroff"):  # An older agent only reports the daemon's PID.
-                        raise Failure("an older deploy/vm has booted it")
+                    self.daemon("poweroff")
                     reason = f"it is still on after {COMMAND_SECONDS} s"
                     patience = COMMAND_SECONDS
                 except Failure as failure:  # It may have gone off before it could answer.
