@@ -352,18 +352,7 @@ Status Attachments::check_policy(const worker::AttachRequest& request,
   // The attach reports an unknown network, and the leader checks an overlay again.
   if (!network && !swarm_scoped) return ok_status();
   const manager::NetworkSpec& spec = network ? network->spec : swarm_scoped->spec;
-  SHOAL_TRY(policy::refuse(policy::network_problem(text, spec)));
-  if (spec.driver != "overlay" || parts_.worker == nullptr) return ok_status();
-  // An older leader would accept the endpoint. It is known by sending no node's version.
-  std::string managers;
-  for (const auto& [id, node] : parts_.worker->catalogue().nodes()) {
-    if (node.description.state_version != 0) return ok_status();
-    if (node.spec.role != manager::Role::kManager) continue;
-    managers.append(managers.empty() ? "" : " or ").append(node.description.hostname);
-  }
-  if (managers.empty()) return ok_status();
-  return unimplemented("cannot use label " + policy::first_label(text) + ", because manager " +
-                       managers + " runs an older shoald: upgrade it first");
+  return policy::refuse(policy::network_problem(text, spec));
 }
 
 bool Attachments::is_local(const std::string& network) const {

@@ -3,9 +3,10 @@
 #include <atomic>
 
 #include "api/backend/audit_rules.h"
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::api {
 namespace {
@@ -19,13 +20,15 @@ constexpr std::chrono::seconds kCallerLife{1};
 
 std::vector<std::string> lines_of_file(const std::string& path) {
   const Result<std::string> text = read_file(path);
-  return text ? split_at(*text, '\n') : std::vector<std::string>();
+  if (!text) return {};
+  const std::vector<std::string_view> lines = split(*text, '\n');
+  return {lines.begin(), lines.end()};
 }
 
 // A directory service could hang, so only local users get their names.
 std::string local_user_name(const std::string& uid) {
   for (const std::string& line : lines_of_file("/etc/passwd")) {
-    const std::vector<std::string> fields = split_at(line, ':');
+    const std::vector<std::string_view> fields = split(line, ':');
     if (fields.size() > 2 && fields[2] == uid) return audit_word(fields[0]);
   }
   return audit_word(uid);
@@ -35,8 +38,8 @@ std::string read_caller(const LocalPeer& peer) {
   const std::string process = "/proc/" + std::to_string(peer.pid);
   const std::vector<std::string> name = lines_of_file(process + "/comm");
   std::string out =
-      fmt::format("user={} uid={} pid={} process={}", local_user_name(std::to_string(peer.uid)),
-                  peer.uid, peer.pid, name.empty() ? "-" : audit_word(name[0]));
+      format("user={} uid={} pid={} process={}", local_user_name(std::to_string(peer.uid)),
+             peer.uid, peer.pid, name.empty() ? "-" : audit_word(name[0]));
   // This is the user who logged in, also after sudo.
   const std::vector<std::string> login = lines_of_file(process + "/loginuid");
   if (!login.empty() && login[0] != std::to_string(UINT32_MAX))

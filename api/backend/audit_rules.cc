@@ -1,9 +1,8 @@
 #include "api/backend/audit_rules.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "proto/agent_migration.pb.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
@@ -147,7 +146,7 @@ std::string audit_word(std::string_view text) {
   std::string out;
   for (const char c : text.substr(0, kMaxAuditedWord)) {
     const bool plain = c > ' ' && c <= '~' && std::string_view("\"%,=\\").find(c) == text.npos;
-    out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    out += plain ? std::string(1, c) : format("%{:02X}", static_cast<unsigned char>(c));
   }
   return out;
 }

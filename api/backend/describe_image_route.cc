@@ -1,8 +1,7 @@
 // The route of DescribeImage. It runs on the runtime's thread pool because it blocks.
-#include <sstream>
-
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "base/types/strings.h"
 #include "containers/engine/containers.h"
 #include "proto/resources.pb.h"
 
@@ -27,9 +26,9 @@ Result<resources::ImageDescription> describe_image(worker::Images& images,
   resources::ImageDescription out;
   *out.mutable_image() = found.image;
   // The platform is OS/ARCHITECTURE[/VARIANT], or empty if it was not recorded.
-  std::istringstream platform(found.image.platform());
-  std::getline(platform, *out.mutable_os(), '/');
-  std::getline(platform, *out.mutable_architecture(), '/');
+  const std::vector<std::string_view> platform = split(found.image.platform(), '/');
+  out.set_os(std::string(platform[0]));
+  if (platform.size() > 1) out.set_architecture(std::string(platform[1]));
   for (containers::Image& name : SHOAL_TRY(images.list())) {
     if (name.id() == found.image.id()) *out.add_names() = std::move(name);
   }

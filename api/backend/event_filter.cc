@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/codec/unicode.h"
+#include "base/types/strings.h"
 
 namespace shoal::api {
 namespace {
@@ -68,8 +69,7 @@ constexpr std::pair<std::string_view, EventMatch> kEventKeys[] = {
 
 Error unknown_event_filter(const std::string& key) {
   constexpr size_t kMaxQuoted = 64;
-  std::string known;
-  for (const auto& [name, match] : kEventKeys) known.append(known.empty() ? "" : ", ").append(name);
+  const std::string known = join(kEventKeys, ", ", [](const auto& each) { return each.first; });
   return invalid_argument("invalid filter '" + escape_line(utf8_prefix(key, kMaxQuoted)) +
                           "': valid filters for events are " + known);
 }

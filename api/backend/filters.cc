@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <memory>
 #include <span>
 #include <string>
@@ -17,6 +16,8 @@
 #include "api/view/network_view.h"
 #include "api/view/service_view.h"
 #include "base/runtime/until.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/port.h"
 
 namespace shoal::api {
@@ -116,10 +117,10 @@ Status parse_task_state(Term& term) {
 }
 
 Status parse_exit_code(Term& term) {
-  const char* const end = term.text.data() + term.text.size();
-  const auto parsed = std::from_chars(term.text.data(), end, term.number);
-  if (parsed.ec == std::errc() && parsed.ptr == end) return ok_status();
-  return invalid_term(term, "an exit code");
+  const auto code = parse_number<decltype(term.number)>(term.text);
+  if (!code) return invalid_term(term, "an exit code");
+  term.number = *code;
+  return ok_status();
 }
 
 Status parse_time(Term& term) {
@@ -128,9 +129,10 @@ Status parse_time(Term& term) {
 }
 
 Status parse_nanoseconds(Term& term) {
-  const char* const end = term.text.data() + term.text.size();
-  const auto parsed = std::from_chars(term.text.data(), end, term.time.nanoseconds);
-  return parsed.ec == std::errc() && parsed.ptr == end ? ok_status() : invalid_term(term, "a time");
+  const auto nanoseconds = parse_number<int64_t>(term.text);
+  if (!nanoseconds) return invalid_term(term, "a time");
+  term.time = {*nanoseconds};
+  return ok_status();
 }
 
 Status parse_ports(Term& term) {
@@ -354,8 +356,7 @@ Result<Predicate<T>> compile(std::span<const Key<T>> keys, const Filters& filter
   for (const resources::Filter& filter : filters) {
     const auto key = std::ranges::find(keys, filter.key(), &Key<T>::name);
     if (key == keys.end()) {
-      std::string valid;
-      for (const Key<T>& each : keys) valid.append(valid.empty() ? "" : ", ").append(each.name);
+      const std::string valid = join(keys, ", ", &Key<T>::name);
       return invalid_argument("invalid filter " + excerpt(filter.key()) + "; valid keys: " + valid);
     }
     Term term{key->name, filter.value(), now};

@@ -6,6 +6,7 @@
 #include <initializer_list>
 
 #include "base/runtime/until.h"
+#include "base/types/strings.h"
 
 namespace shoal::api {
 namespace {
@@ -22,9 +23,7 @@ Status check_image_filter_keys(const Filters& filters,
   }
   for (const resources::Filter& filter : filters) {
     if (std::ranges::count(keys, std::string_view(filter.key())) != 0) continue;
-    std::string valid;
-    for (const std::string_view key : keys) valid.append(valid.empty() ? "" : ", ").append(key);
-    return invalid_image_filter(filter.key(), "the valid keys are " + valid);
+    return invalid_image_filter(filter.key(), "the valid keys are " + join(keys, ", "));
   }
   return ok_status();
 }

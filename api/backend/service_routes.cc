@@ -2,16 +2,9 @@
 
 #include <algorithm>
 
-#include "model/command.h"
 #include "model/container/image_name.h"
-#include "model/needed_images.h"
-#include "model/placement/runtime.h"
 #include "model/registry.h"
-#include "model/settings/extensions.h"
-#include "model/settings/message_labels.h"
-#include "model/spec/mount_rules.h"
 #include "model/wire/registry_wire.h"
-#include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api {
@@ -55,50 +48,6 @@ void drop_stale_pin(const services::TaskSpec& stored, services::TaskSpec& task) 
   }
 }
 
-// Returns the hostname of a node, or of a manager, that is older than `version`. By default, that
-// is one that knows neither pins nor credentials.
-std::optional<std::string> older_node(const control::ListNodesResponse& list, bool managers_only,
-                                      uint32_t version = manager::kRegistryVersion) {
-  for (const common::Node& node : list.nodes()) {
-    if (node.description().state_version() >= version) continue;
-    if (!managers_only || node.manager().raft_id() != 0) return node.description().hostname();
-  }
-  return std::nullopt;
-}
-
-// Returns whether the tasks have settings that a 0.1.0 node would ignore and that matter for
-// security or for data.
-bool has_newer_settings(const services::TaskSpec& task) {
-  containers::ContainerSpec container;
-  if (!container.ParseFromString(task.container())) return false;
-  const auto has_options = [](const containers::Mount& mount) {
-    return !mount.volume_options().empty() || !mount.bind_recursive().empty();
-  };
-  return !container.security_options().empty() || !container.group_add().empty() ||
-         std::ranges::any_of(container.mounts(), has_options);
-}
-
-// An older node would mount the whole volume, or a local volume in place of the plugin's.
-bool has_subpaths_or_plugins(const services::TaskSpec& task) {
-  containers::ContainerSpec container;
-  if (!container.ParseFromString(task.container())) return false;
-  return std::ranges::any_of(container.mounts(), [](const containers::Mount& mount) {
-    return !mount.subpath().empty() || names_volume_plugin(mount.volume_driver());
-  });
-}
-
-Status check_nodes_know_extensions(const control::ListNodesResponse& nodes,
-                                   const services::TaskSpec& task) {
-  const auto old_manager = older_node(nodes, true, settings::kExtensionsManagerVersion);
-  const auto old_worker = older_node(nodes, false, settings::kExtensionsWorkerVersion);
-  if (!old_manager && !old_worker) return ok_status();
-  const std::vector<std::string> names = settings::extensions_in(task);
-  if (names.empty()) return ok_status();
-  return unimplemented("cannot use the setting " + names.front() + " in a service, because " +
-                       (old_manager ? "manager " + *old_manager : "node " + *old_worker) +
-                       " runs an older shoald: upgrade it first");
-}
-
 // One create or update. Each step starts the next, and the pending callback keeps the object alive.
 template <typename Request, typename Response>
 class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, Response>> {
@@ -111,10 +60,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
         request_(std::move(request)),
         reply_(std::move(reply)) {}
 
-  void create() { check_nodes(may_resolve()); }
+  void create() { prepare(may_resolve()); }
 
   void update() {
-    if (request_.rollback() || pinned_by_client()) return check_nodes(false);
+    if (request_.rollback() || pinned_by_client()) return prepare(false);
     control::InspectServiceRequest inspect;
     inspect.set_service(request_.service());
     cluster_.call(rpc::kInspectService, std::move(inspect), reply_.deadline(),
@@ -133,16 +82,6 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     return request_.resolve_image() != control::RESOLVE_IMAGE_NEVER && !pinned_by_client();
   }
 
-  // Returns a label that an older leader would accept and ignore, or "".
-  std::string newer_label() const {
-    const manager::ServiceLabels labels = settings::service_labels_of(request_.spec());
-    return labels.stable ? manager::kStableLabel : manager::first_label_for_newer_nodes(labels);
-  }
-
-  bool has_runtime_label() const {
-    return request_.spec().labels().contains(manager::kRuntimeLabel);
-  }
-
   void compare_with(const services::Service& service) {
     const services::TaskSpec& stored = service.spec().task();
     service_ = manager::ServiceId(service.id());
@@ -151,80 +90,18 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     if (same_image) earlier_pin_ = pin_of(stored);
     // The nodes of a service that is not pinned ask the registry themselves when it is forced.
     const bool forced = task().force() > stored.force() && !stored.image_digest().empty();
-    check_nodes(request_.resolve_image() == control::RESOLVE_IMAGE_ALWAYS ||
-                (may_resolve() && (!same_image || forced)));
+    prepare(request_.resolve_image() == control::RESOLVE_IMAGE_ALWAYS ||
+            (may_resolve() && (!same_image || forced)));
   }
 
-  void check_nodes(bool resolve) {
+  void prepare(bool resolve) {
     resolve = resolve && names_a_repository(task().image());
     if (pinned_by_client() && request_.has_registry_credentials() &&
         request_.registry_credentials().registry().empty()) {
       request_.mutable_registry_credentials()->set_registry(
           manager::image_registry(task().image()));
     }
-    const bool depends_on_versions =
-        manager::is_image_id(task().image()) || !newer_label().empty() ||
-        has_subpaths_or_plugins(task()) || !task().generic_resources().empty() ||
-        !settings::extensions_in(task()).empty() || has_runtime_label() ||
-        (pinned_by_client() &&
-         (!task().placement().platforms().empty() || has_newer_settings(task())));
-    if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
-    cluster_.call(rpc::kListNodes, {}, reply_.deadline(),
-                  [self = this->shared_from_this(), resolve](const auto& list, const std::string&) {
-                    if (!list) return self->reply_(list.error());
-                    self->check_versions(*list, resolve);
-                  });
-  }
-
-  // An older leader would silently drop the credentials, and an older manager would keep a pin
-  // when the image changes.
-  void check_versions(const control::ListNodesResponse& nodes, bool resolve) {
-    // An older leader would accept the label, and then leave the service open, or move its tasks
-    // away from their data.
-    const auto unstable = older_node(nodes, true, manager::kStableSlotsVersion);
-    if (const std::string label = unstable ? newer_label() : ""; !label.empty()) {
-      return reply_(unimplemented("cannot use label " + label + ", because manager " + *unstable +
-                                  " runs an older shoald: upgrade it first"));
-    }
-    const auto without_runtimes = older_node(nodes, true, manager::kRuntimesVersion);
-    if (without_runtimes && has_runtime_label()) {
-      return reply_(unimplemented(std::string("cannot use label ") + manager::kRuntimeLabel +
-                                  ", because manager " + *without_runtimes +
-                                  " runs an older shoald: upgrade it first"));
-    }
-    const auto without_plugins = older_node(nodes, false, manager::kStableSlotsVersion);
-    if (without_plugins && has_subpaths_or_plugins(task())) {
-      return reply_(
-          unimplemented("cannot use a volume's subpath or a volume plugin, because node " +
-                        *without_plugins + " runs an older shoald: upgrade it first"));
-    }
-    if (unstable && !task().generic_resources().empty()) {
-      return reply_(unimplemented("cannot reserve generic resources, because manager " + *unstable +
-                                  " runs an older shoald: upgrade it first"));
-    }
-    if (const Status known = check_nodes_know_extensions(nodes, task()); !known) {
-      return reply_(known.error());
-    }
-    const auto without_supply = older_node(nodes, false, manager::kImageSupplyVersion);
-    if (without_supply && manager::is_image_id(task().image())) {
-      warnings_.push_back("node " + *without_supply +
-                          " runs an older shoald, which neither supplies nor receives images: "
-                          "upgrade it, or run `shoal load` there");
-    }
-    const auto older_manager = older_node(nodes, true);
-    if (request_.has_registry_credentials()) {
-      if (older_manager) {
-        return reply_(unimplemented("cannot store registry credentials, because manager " +
-                                    *older_manager + " runs an older shoald: upgrade it first"));
-      }
-      if (const auto older = older_node(nodes, false)) {
-        warnings_.push_back("node " + *older +
-                            " runs an older shoald and will pull without the registry "
-                            "credentials: upgrade it");
-      }
-    }
-    if (pinned_by_client()) adapt_to_older_nodes(nodes);
-    if (!resolve || older_manager) return submit();
+    if (!resolve) return submit();
     const auto given = manager::wire::credentials_in(request_);
     if (!given) return reply_(given.error());
     if (*given || service_.empty()) return ask_registry(*given);
@@ -232,21 +109,6 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
                               [self = this->shared_from_this()](const Credentials& stored) {
                                 self->ask_registry(stored);
                               });
-  }
-
-  // Docker's clients add the image's platforms unasked, so these must not fail the request.
-  void adapt_to_older_nodes(const control::ListNodesResponse& nodes) {
-    const auto older_manager = older_node(nodes, true);
-    if (older_manager && !task().placement().platforms().empty()) {
-      task().mutable_placement()->clear_platforms();
-      warnings_.push_back("the image's platforms are ignored, because manager " + *older_manager +
-                          " runs an older shoald: upgrade it");
-    }
-    const auto older = older_node(nodes, false);
-    if (!older || !has_newer_settings(task())) return;
-    warnings_.push_back("node " + *older +
-                        " runs an older shoald, which ignores privileges, groups and mount "
-                        "options: upgrade it, or exclude it with a constraint");
   }
 
   void ask_registry(Credentials credentials) {

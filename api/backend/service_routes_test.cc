@@ -4,9 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/command.h"
 #include "model/wire/registry_wire.h"
-#include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api {
@@ -27,9 +25,7 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
   };
 
   ServiceRoutes() {
-    add_node("manager", 1, manager::kRegistryVersion);
     stored_.set_id(std::string(kIdLength, 's'));
-    cluster_.routes.add(rpc::kListNodes, [this](const auto&, const auto& reply) { reply(nodes_); });
     cluster_.routes.add(rpc::kInspectService, [this](const auto&, const auto& reply) {
       control::InspectServiceResponse response;
       *response.mutable_service()->mutable_service() = stored_;
@@ -55,12 +51,6 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
   void open(StreamPtr) override {}
   void after(std::function<void()> work) override { work(); }
 
-  void add_node(const std::string& name, uint64_t raft_id, uint32_t version) {
-    common::Node& node = *nodes_.add_nodes();
-    node.mutable_manager()->set_raft_id(raft_id);
-    node.mutable_description()->set_hostname(name);
-    node.mutable_description()->set_state_version(version);
-  }
   // Returns the warnings, or the error.
   template <typename Request, typename Response>
   std::string send(const rpc::Method<Request, Response>& method, Request request) {
@@ -96,7 +86,6 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
 
   Cluster cluster_;
   Routes routes_;
-  control::ListNodesResponse nodes_;
   services::Service stored_;
   Result<ImagePin> registry_ = ImagePin{"one", {"linux/amd64"}};
   std::vector<std::string> asked_;
@@ -104,45 +93,6 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
   ServiceImagePorts::Credentials login_;
   ServiceImagePorts::Credentials stored_login_;
 };
-
-TEST_F(ServiceRoutes, AStableServiceDoesNotReachAnOlderManager) {
-  control::CreateServiceRequest request;
-  (*request.mutable_spec()->mutable_labels())["shoal.stable"] = "true";
-  EXPECT_THAT(send(rpc::kCreateService, request), HasSubstr("manager manager runs an older"));
-}
-
-TEST_F(ServiceRoutes, ASubpathOrAVolumePluginDoesNotReachAnOlderNode) {
-  const auto create_with = [this](const std::string& subpath, const std::string& driver) {
-    containers::ContainerSpec container;
-    container.add_mounts()->set_subpath(subpath);
-    container.mutable_mounts(0)->set_volume_driver(driver);
-    control::CreateServiceRequest request;
-    request.mutable_spec()->mutable_task()->set_container(container.SerializeAsString());
-    return send(rpc::kCreateService, request);
-  };
-  nodes_.Clear();
-  add_node("manager", 1, manager::kStableSlotsVersion);
-  EXPECT_EQ(create_with("a", "store"), "");
-  add_node("w", 0, manager::kStableSlotsVersion - 1);
-  EXPECT_EQ(create_with("", "local"), "");
-  EXPECT_THAT(create_with("a", ""), HasSubstr("because node w runs an older shoald"));
-  EXPECT_THAT(create_with("", "store"), HasSubstr("because node w runs an older shoald"));
-}
-
-TEST_F(ServiceRoutes, ASettingThatSwarmLacksDoesNotReachANodeThatWouldIgnoreIt) {
-  containers::ContainerSpec container;
-  container.set_pid_mode("host");
-  control::CreateServiceRequest request;
-  request.mutable_spec()->mutable_task()->set_container(container.SerializeAsString());
-  nodes_.Clear();
-  add_node("new", 1, manager::state_version());
-  add_node("of-0.2", 0, manager::kDockerApiVersion);
-  EXPECT_EQ(send(rpc::kCreateService, request), "");
-  add_node("of-0.1", 0, manager::kDockerApiVersion - 1);
-  EXPECT_THAT(send(rpc::kCreateService, request), HasSubstr("because node of-0.1 runs an older"));
-  add_node("of-0.3", 2, manager::kStableSlotsVersion);
-  EXPECT_THAT(update("web"), HasSubstr("PidMode in a service, because manager of-0.3 runs"));
-}
 
 TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
   EXPECT_EQ(create("web"), "");
@@ -197,27 +147,12 @@ TEST_F(ServiceRoutes, TheRegistrySeesOnlyItsOwnCredentials) {
   EXPECT_THAT(asked_, ElementsAre("hub.test/web:1 as given", "hub.test/web:2 as stored"));
 }
 
-TEST_F(ServiceRoutes, OlderNodesAreNamed) {
-  login_ = manager::RegistryCredentials{"docker.io", "user", "x", ""};
-  add_node("w", 0, manager::kRegistryVersion - 1);
-  EXPECT_THAT(create("web"), HasSubstr("node w runs an older shoald"));
-  EXPECT_EQ(pin(), "one linux/amd64");
-  add_node("m", 2, manager::kRegistryVersion - 1);
-  EXPECT_THAT(create("web"), HasSubstr("error: cannot store registry credentials"));
-  login_.reset();
-  EXPECT_EQ(create("web"), "");
-  EXPECT_EQ(pin(), "");
-}
-
-TEST_F(ServiceRoutes, AClientsOwnPinIsKeptUnlessAManagerIsOlder) {
+TEST_F(ServiceRoutes, AClientsOwnPinIsKept) {
   create("web");
   when_ = control::RESOLVE_IMAGE_BY_CLIENT;
   EXPECT_EQ(update("web:2"), "");
   EXPECT_EQ(pin(), "one linux/amd64");
   EXPECT_THAT(asked_, ElementsAre("web"));
-  add_node("m", 2, manager::kRegistryVersion - 1);
-  EXPECT_THAT(update("web:3"), HasSubstr("platforms are ignored, because manager m"));
-  EXPECT_EQ(pin(), "one");
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 // The routes that list and remove volumes. A prune spares the volumes that services need, and the
 // managers learn of each removal. `volume rm` sets `with_plugins`, and a prune sets `measure`.
-// Older clients send neither, both for `volume rm` and for a prune that they run themselves. Such a
-// request is refused only if the leader answers that a service needs the volume.
+// A request with neither is refused only if the leader answers that a service needs the volume.
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,12 +20,10 @@ using NeededVolumes = worker::ServiceVolumes::Answer;
 // Returns the notice of a prune that keeps volumes because the leader did not answer. Docker's
 // client cannot show a notice, so the log gets a line too.
 std::string warn_of_kept_volumes(const Error& error) {
-  const bool older = error.code == ErrorClass::kUnimplemented;
-  const std::string reason = older ? "the leader runs an older shoald" : "no leader answers";
   log::warn("volumes", "named volumes are kept by a prune without a leader error={}",
             error.message);
-  return "warning: cannot ask the managers which volumes services need (" + reason +
-         "), so named volumes are kept: prune again later, or delete a volume and its data with "
+  return "warning: cannot ask the managers which volumes services need (no leader answers), so "
+         "named volumes are kept: prune again later, or delete a volume and its data with "
          "`shoal volume rm NAME`";
 }
 

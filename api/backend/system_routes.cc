@@ -5,10 +5,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <fstream>
 #include <set>
 
 #include "api/backend/routes.h"
+#include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::api {
@@ -19,9 +21,11 @@ using resources::SystemDescription;
 // `key` ends with "=".
 std::string os_release(std::string_view key, const char* if_missing) {
   for (const char* path : {"/etc/os-release", "/usr/lib/os-release"}) {
-    std::ifstream file(path);
-    for (std::string line; std::getline(file, line);) {
-      if (!line.starts_with(key)) continue;
+    const Result<std::string> file = read_file(path);
+    if (!file) continue;
+    for (const std::string_view text : split(*file, '\n')) {
+      if (!text.starts_with(key)) continue;
+      std::string line(text);
       // A string field must be UTF-8, which the file does not guarantee.
       std::erase_if(line, [](unsigned char c) { return c == '"' || c < ' ' || c > '~'; });
       return line.substr(key.size());
@@ -31,7 +35,8 @@ std::string os_release(std::string_view key, const char* if_missing) {
 }
 
 bool is_sysctl_on(const char* name) {
-  return std::ifstream(std::string("/proc/sys/") + name).get() == '1';
+  const Result<std::string> value = read_file(format("/proc/sys/{}", name));
+  return value && value->starts_with('1');
 }
 
 void describe_kernel(SystemDescription& system) {

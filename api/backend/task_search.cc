@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <memory>
 
 namespace shoal::api {
 namespace {
@@ -75,34 +74,6 @@ void select_tasks(const TaskQuery& query, TaskList& list) {
   tasks.erase(std::remove_if(tasks.begin(), tasks.end(), is_unwanted), tasks.end());
 }
 
-void add_endpoints_to_tasks(const control::ListEndpointsResponse& endpoints, TaskList& list) {
-  std::map<std::string, control::ListedTask*> tasks;
-  for (control::ListedTask& each : *list.mutable_tasks()) tasks.emplace(each.task().id(), &each);
-  for (const common::Endpoint& endpoint : endpoints.endpoints()) {
-    const auto found = tasks.find(endpoint.task_id());
-    if (found != tasks.end()) *found->second->add_endpoints() = endpoint;
-  }
-}
-
-// Collects the details that a 0.1.0 leader does not include in its list.
-void fetch_task_details(rpc::Handler& backend, const std::shared_ptr<TaskList>& list,
-                        rpc::Deadline deadline, const std::function<void(const Status&)>& done) {
-  const auto take_endpoints = [list, done](const Result<control::ListEndpointsResponse>& all,
-                                           const std::string&) {
-    if (!all) return done(all.error());
-    add_endpoints_to_tasks(*all, *list);
-    list->set_details(true);
-    done(ok_status());
-  };
-  backend.call(rpc::kListServices, {}, deadline,
-               [&backend, list, deadline, done, take_endpoints](
-                   const Result<control::ListServicesResponse>& all, const std::string&) {
-                 if (!all) return done(all.error());
-                 for (const auto& state : all->services()) *list->add_services() = state.service();
-                 backend.call(rpc::kListEndpoints, {}, deadline, take_endpoints);
-               });
-}
-
 }  // namespace
 
 void search_tasks(rpc::Handler& backend, control::ListTasksRequest list, const Filters& filters,
@@ -114,19 +85,11 @@ void search_tasks(rpc::Handler& backend, control::ListTasksRequest list, const F
     list.set_service(query->services.front());
     query->services.clear();
   }
-  const bool details = list.details() || query->needs_services();
-  list.set_details(details);
-  const auto listed = [&backend, details, reply, query = std::move(*query)](
-                          Result<TaskList> result, const std::string& notice) {
-    if (!result) return reply(result.error(), notice);
-    const auto tasks = std::make_shared<TaskList>(std::move(*result));
-    const auto finish = [tasks, query, reply, notice](const Status& status) {
-      if (!status) return reply(status.error());
-      select_tasks(query, *tasks);
-      reply(std::move(*tasks), notice);
-    };
-    if (!details || tasks->details()) return finish(ok_status());
-    fetch_task_details(backend, tasks, reply.deadline(), finish);
+  if (query->needs_services()) list.set_details(true);
+  const auto listed = [reply, query = std::move(*query)](Result<TaskList> result,
+                                                         const std::string& notice) {
+    if (result) select_tasks(query, *result);
+    reply(std::move(result), notice);
   };
   backend.call(rpc::kListTasks, std::move(list), reply.deadline(), listed);
 }

@@ -8,8 +8,7 @@
 namespace shoal::api {
 
 // Accepts the keys of task_filter(), and "service", "label" (of the service) and "_up-to-date". The
-// response has the details if `list` asks for them, even from a 0.1.0 leader; such a leader omits
-// the services' former revisions. The number of calls does not depend on the number of tasks.
+// response has the details if `list` asks for them.
 void search_tasks(rpc::Handler& backend, control::ListTasksRequest list, const Filters& filters,
                   const Reply<control::ListTasksResponse>& reply);
 

@@ -1,4 +1,4 @@
-// Task filters, against a fake leader of this version and one of 0.1.0.
+// Task filters, against a fake leader.
 #include "api/backend/task_search.h"
 
 #include <gmock/gmock.h>
@@ -7,8 +7,7 @@
 namespace shoal::api {
 namespace {
 
-// The parameter says whether the leader knows `details`.
-class TaskSearch : public testing::TestWithParam<bool>, public rpc::Handler {
+class TaskSearch : public testing::Test, public rpc::Handler {
  protected:
   TaskSearch() {
     add_service("web", "shop", {1, 2});
@@ -17,21 +16,11 @@ class TaskSearch : public testing::TestWithParam<bool>, public rpc::Handler {
     add_resource_routes(routes_, *this);
     routes_.add(rpc::kListTasks, [this](const auto& request, const auto& reply) {
       control::ListTasksResponse list = all_;
-      list.set_details(GetParam() && request.details());
+      list.set_details(request.details());
       if (!list.details()) {
         list.clear_services();
         for (control::ListedTask& task : *list.mutable_tasks()) task.clear_endpoints();
       }
-      reply(list);
-    });
-    routes_.add(rpc::kListServices, [this](const auto&, const auto& reply) {
-      control::ListServicesResponse list;
-      for (const auto& service : all_.services()) *list.add_services()->mutable_service() = service;
-      reply(list);
-    });
-    routes_.add(rpc::kListEndpoints, [this](const auto&, const auto& reply) {
-      control::ListEndpointsResponse list;
-      for (const auto& task : all_.tasks()) *list.add_endpoints() = task.endpoints(0);
       reply(list);
     });
   }
@@ -81,7 +70,7 @@ class TaskSearch : public testing::TestWithParam<bool>, public rpc::Handler {
   control::ListTasksResponse all_;
 };
 
-TEST_P(TaskSearch, SelectsByTheTasksService) {
+TEST_F(TaskSearch, SelectsByTheTasksService) {
   EXPECT_EQ(search({}), "web1 web2 db1 blog1 ");
   EXPECT_EQ(search({{"label", "stack=shop"}}), "web1 web2 db1 ");
   EXPECT_EQ(search({{"label", "stack=shop"}, {"_up-to-date", "true"}}), "web2 db1 ");
@@ -89,8 +78,6 @@ TEST_P(TaskSearch, SelectsByTheTasksService) {
   EXPECT_EQ(search({{"label", "stack"}, {"id", "web"}}), "web1 web2 ");
   EXPECT_THAT(search({{"colour", "red"}}), testing::HasSubstr("invalid filter \"colour\""));
 }
-
-INSTANTIATE_TEST_SUITE_P(Leaders, TaskSearch, testing::Bool());
 
 }  // namespace
 }  // namespace shoal::api

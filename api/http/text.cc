@@ -1,9 +1,9 @@
 #include "api/http/text.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
 
 namespace shoal::api::http {
 namespace {
@@ -28,13 +28,11 @@ Result<std::string> percent_decode(std::string_view text, bool plus_is_space) {
       continue;
     }
     const std::string_view digits = text.substr(i + 1, 2);
-    unsigned char byte = 0;
-    if (std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16).ptr -
-            digits.data() !=
-        2) {
+    const auto byte = parse_number<unsigned char>(digits, 16);
+    if (!byte || digits.size() != 2) {
       return invalid_argument("invalid URL escape \"%" + excerpt(digits) + "\"");
     }
-    out.push_back(static_cast<char>(byte));
+    out.push_back(static_cast<char>(*byte));
     i += 2;
   }
   if (!is_utf8(out) || out.find('\0') != std::string::npos) {

@@ -11,13 +11,14 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
-#include <sstream>
 
 #include "api/docker/http/connection.h"
 #include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal::api::libnetwork {
 namespace {
@@ -85,31 +86,27 @@ Result<UniqueFd> connect_to(const Dockerd& dockerd) {
 }  // namespace
 
 std::string instance_of(int pid) {
-  constexpr int kFieldsToStartTime = 20;  // counted from the end of the command's name
+  constexpr size_t kFieldsToStartTime = 20;  // counted from the end of the command's name
   constexpr size_t kBootIdDigits = 8;
   const Result<std::string> stat = read_file(proc_path(pid, "stat"));
   if (!stat) return {};
-  std::istringstream fields(stat->substr(stat->rfind(')') + 1));
-  std::string state, start_time;
-  fields >> state;
-  if (state == "Z") return {};
-  for (int i = 1; i < kFieldsToStartTime; ++i) fields >> start_time;
+  const auto fields = split_words(std::string_view(*stat).substr(stat->rfind(')') + 1));
+  if (fields.size() < kFieldsToStartTime || fields[0] == "Z") return {};
   const Result<std::string> boot = read_file("/proc/sys/kernel/random/boot_id");
-  return (boot ? boot->substr(0, kBootIdDigits) : "") + "-" + std::to_string(pid) + "-" +
-         start_time;
+  return format("{}-{}-{}", boot ? boot->substr(0, kBootIdDigits) : "", pid,
+                fields[kFieldsToStartTime - 1]);
 }
 
 std::optional<std::string> choose_api_socket(const std::string& table,
                                              const std::set<std::string>& inodes) {
   std::optional<std::string> chosen;
-  std::istringstream lines(table);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream fields(line);
-    std::string skipped, flags, inode, path;
-    fields >> skipped >> skipped >> skipped >> flags >> skipped >> skipped >> inode >> std::ws;
-    std::getline(fields, path);
-    const bool listens = flags == "00010000";
-    if (!listens || !inodes.contains(inode) || path.empty() || path.starts_with('@')) continue;
+  for (const std::string_view line : split(table, '\n')) {
+    // The columns are Num, RefCount, Protocol, Flags, Type, St, Inode and Path.
+    const std::vector<std::string_view> fields = split_words(line);
+    const bool listens = fields.size() > 7 && fields[3] == "00010000";
+    if (!listens || !inodes.contains(std::string(fields[6]))) continue;
+    const std::string path(fields[7].begin(), line.end());  // It may have spaces.
+    if (path.starts_with('@')) continue;
     if (path.ends_with("/docker.sock")) return path;
     // dockerd's other sockets are below its --exec-root.
     const std::string directory = fs::path(path).parent_path().filename();
@@ -149,12 +146,11 @@ std::vector<int> running_dockerds() {
   const std::string own = link_target("/proc/self/ns/net");
   std::vector<int> pids;
   for (const fs::path& entry : list_directory("/proc")) {
-    const std::string name = entry.filename();
-    int pid = 0;
-    if (std::from_chars(name.data(), name.data() + name.size(), pid).ec != std::errc()) continue;
+    const auto pid = parse_number<int>(entry.filename().native());
+    if (!pid) continue;
     const Result<std::string> command = read_file(entry / "comm");
     if (command && command->starts_with("dockerd") && link_target(entry / "ns/net") == own) {
-      pids.push_back(pid);
+      pids.push_back(*pid);
     }
   }
   return pids;

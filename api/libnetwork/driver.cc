@@ -90,8 +90,7 @@ Result<Value> Driver::answer(const std::string& method, const JsonInput& request
   if (method == "NetworkDriver.GetCapabilities") {
     return Value::object({{"Scope", "local"}, {"ConnectivityScope", "global"}});
   }
-  // With RequiresMACAddress, Docker would choose every MAC address, which a cluster with an older
-  // manager cannot accept.
+  // With RequiresMACAddress, Docker would choose every MAC address itself.
   if (method == "IpamDriver.GetCapabilities") {
     return Value::object({{"RequiresMACAddress", false}, {"RequiresRequestReplay", false}});
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::api::libnetwork {
 namespace {
@@ -114,8 +115,7 @@ Status check_overlay(const DockerNetwork& network, const external::CheckExternal
     return invalid_argument(name + " has the driver " + overlay.driver() +
                             ": Docker's containers can join only overlays");
   }
-  std::string all;
-  for (const std::string& subnet : overlay.subnets()) all += (all.empty() ? "" : ", ") + subnet;
+  const std::string all = join(overlay.subnets(), ", ");
   const auto is_foreign = [&](const std::string& subnet) {
     return std::ranges::count(overlay.subnets(), subnet) == 0;
   };

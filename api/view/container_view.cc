@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <vector>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/needed_images.h"
 
 namespace shoal::cli {
@@ -21,13 +22,6 @@ std::string abbreviated_image(const std::string& image) {
 
 constexpr size_t kShortId = 12;
 constexpr size_t kShortCommand = 20;
-
-template <typename List>
-std::string joined(const List& list, const char* separator) {
-  std::string out;
-  for (const auto& item : list) out += (out.empty() ? "" : separator) + std::string(item);
-  return out;
-}
 
 // "0.0.0.0:8080->80/tcp", of "0.0.0.0:8080:80/tcp".
 std::string port_text(const std::string& port) {
@@ -103,14 +97,15 @@ std::string rough_size(uint64_t bytes) {
     size /= 1000;
     ++unit;
   }
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.3g%s", size, kUnits[unit]);
-  return text.data();
+  return format("{:.3g}{}", size, kUnits[unit]);
 }
 
 Value container_row(const containers::Container& container, WallTime now, bool full) {
   const containers::ContainerSpec& spec = container.spec();
-  std::string command = joined(container.status().command(), " ");
+  std::string command;
+  for (const std::string& word : container.status().command()) {
+    command.append(command.empty() ? "" : " ").append(word);
+  }
   if (!full && command.size() > kShortCommand) {
     command = command.substr(0, kShortCommand - 3) + "...";
   }
@@ -132,10 +127,10 @@ Value container_row(const containers::Container& container, WallTime now, bool f
        {"RunningFor", rough_duration(now - WallTime{container.created_at()}) + " ago"},
        {"Status", status_text(container, now)},
        {"State", state_text(container)},
-       {"Ports", joined(ports, ", ")},
+       {"Ports", join(ports, ", ")},
        {"Names", spec.name()},
-       {"Labels", joined(labels, ",")},
-       {"Networks", joined(networks, ",")}});
+       {"Labels", join(labels, ",")},
+       {"Networks", join(networks, ",")}});
 }
 
 }  // namespace shoal::cli

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/values.h"
+#include "base/types/strings.h"
 #include "base/types/time.h"
 
 namespace shoal::cli {
@@ -176,9 +177,8 @@ const char* scope_of(const common::NetworkSpec& spec) {
 
 Value network_row(const common::Network& network, bool full) {
   const auto& spec = network.spec();
-  std::string subnets;
-  for (const auto& subnet : subnets_of(network))
-    subnets += (subnets.empty() ? "" : ",") + subnet.subnet();
+  const std::string subnets =
+      join(subnets_of(network), ",", [](const auto& each) { return each.subnet(); });
   return Value::object({{"ID", shown_id(network.id(), full)},
                         {"Name", spec.name()},
                         {"Driver", spec.driver()},

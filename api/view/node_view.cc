@@ -1,13 +1,12 @@
 #include "api/view/node_view.h"
 
 #include <algorithm>
-#include <array>
-#include <cctype>
-#include <cstdio>
 
 #include "api/view/swarm_view.h"
 #include "api/view/values.h"
 #include "base/codec/unicode.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "base/types/time.h"
 #include "model/settings/generic_resource_codec.h"
 
@@ -43,7 +42,7 @@ std::string manager_text(const common::Node& node) {
 }
 
 std::string with_capital(std::string text) {
-  if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  if (!text.empty()) text[0] = to_uppercase(text[0]);
   return text;
 }
 
@@ -119,9 +118,7 @@ Value driver_names() {
 }
 
 std::string gibibytes(uint64_t bytes) {
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.4gGiB", static_cast<double>(bytes) / (1U << 30));
-  return text.data();
+  return format("{:.4g}GiB", static_cast<double>(bytes) / (1U << 30));
 }
 
 Value docker_node_document(const common::Node& node,
@@ -239,9 +236,7 @@ std::string node_text(const common::Node& node) {
     out.append("  - ").append(escape_line(unit.kind() + "=" + value)) += "\n";
   }
   line("Engine Version", host.version());
-  std::string runtimes;
-  for (const std::string& name : host.runtimes()) runtimes += (runtimes.empty() ? "" : ", ") + name;
-  if (!runtimes.empty()) line("Runtimes", runtimes);
+  if (!host.runtimes().empty()) line("Runtimes", join(host.runtimes(), ", "));
   out += labels_text("Engine Labels", map_value(host.engine_labels()));
   return out;
 }

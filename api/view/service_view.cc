@@ -6,6 +6,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
+#include "base/types/strings.h"
 #include "model/container/image_name.h"
 #include "model/needed_images.h"
 #include "model/registry.h"
@@ -42,11 +43,11 @@ std::string service_image_text(const ServiceSpec& spec, bool full) {
 }
 
 std::string capitalised(std::string text) {
-  if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  if (!text.empty()) text[0] = to_uppercase(text[0]);
   return text;
 }
 std::string lowered(std::string text) {
-  if (!text.empty()) text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
+  if (!text.empty()) text[0] = to_lowercase(text[0]);
   return text;
 }
 

@@ -1,10 +1,10 @@
 #include "api/view/spec_form.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 
 #include "api/view/service_view.h"
+#include "base/types/number.h"
 #include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
 
@@ -16,7 +16,7 @@ using settings::put_member;
 using settings::take_member;
 using Override = services::DockerForm::Override;
 
-// A 0.1.0 manager keeps at most 16 KiB of fields that it does not know.
+// The managers decode a form of at most 15 KiB.
 constexpr size_t kMaxFormBytes = 14U << 10;
 
 // Docker omits a health check and a log driver that were not configured.
@@ -99,8 +99,7 @@ class OverrideFinder {
 Value* child_of(Value* parent, const std::string& step) {
   Value::Array* const items = parent == nullptr ? nullptr : parent->mutable_array();
   if (items == nullptr) return member_of(parent, step);
-  size_t index = items->size();
-  std::from_chars(step.data(), step.data() + step.size(), index);
+  const size_t index = leading_number<size_t>(step).value_or(items->size());
   return index < items->size() ? &(*items)[index] : nullptr;
 }
 

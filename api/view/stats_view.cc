@@ -1,18 +1,16 @@
 #include "api/view/stats_view.h"
 
 #include <array>
-#include <cstdio>
 #include <map>
 
 #include "api/view/container_view.h"
+#include "base/types/format.h"
 
 namespace shoal::cli {
 namespace {
 
 std::string percentage(double part, double whole) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%.2f%%", whole > 0 ? part / whole * 100 : 0.0);
-  return text.data();
+  return format("{:.2f}%", whole > 0 ? part / whole * 100 : 0.0);
 }
 
 std::string binary_size(uint64_t bytes) {
@@ -20,9 +18,7 @@ std::string binary_size(uint64_t bytes) {
   auto size = static_cast<double>(bytes);
   size_t unit = 0;
   for (; size >= 1024 && unit + 1 < kBinaryUnits.size(); ++unit) size /= 1024;
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.4g%s", size, kBinaryUnits[unit]);
-  return text.data();
+  return format("{:.4g}{}", size, kBinaryUnits[unit]);
 }
 
 std::string cpu_percentage(const containers::ContainerStats::Cpu& now,

@@ -4,6 +4,7 @@
 #include "api/docker/containers/lookup.h"
 #include "api/view/network_view.h"
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "model/settings/container_json.h"
 
 namespace shoal::api::docker {
@@ -165,10 +166,8 @@ Status create_network(Exchange& exchange) {
   if (!created) return network_create_error(exchange, spec, created.error());
   std::vector<std::string> warnings(created->warnings().begin(), created->warnings().end());
   settings::warn_of_unread(body, warnings);
-  std::string warning;
-  for (const std::string& each : warnings) warning.append(warning.empty() ? "" : "; ").append(each);
   return exchange.respond(
-      201, Value::object({{"Id", created->network().id()}, {"Warning", std::move(warning)}}));
+      201, Value::object({{"Id", created->network().id()}, {"Warning", join(warnings, "; ")}}));
 }
 
 Status remove_network(Exchange& exchange) {

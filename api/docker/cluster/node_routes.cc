@@ -1,10 +1,9 @@
 // The routes under /nodes.
-#include <cctype>
-
 #include "api/docker/cluster/common.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/cluster/swarm_input.h"
 #include "api/view/node_view.h"
+#include "base/types/strings.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -48,8 +47,7 @@ Status update_node(Exchange& exchange) {
   common::NodeSpec& spec = *request.mutable_spec();
   spec.set_name(body["Name"].string());
   read_string_map(body["Labels"], *spec.mutable_labels());
-  std::string role = body["Role"].string();
-  for (char& c : role) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string role = to_lowercase(body["Role"].string());
   if (role != "manager" && role != "worker") body["Role"].reject("expected manager or worker");
   spec.set_role(role == "manager" ? common::ROLE_MANAGER : common::ROLE_WORKER);
   // The spec is replaced whole, so a missing value must not make a drained node active.
@@ -59,7 +57,6 @@ Status update_node(Exchange& exchange) {
   request.set_version(SHOAL_TRY(version_in_query(exchange, "node")));
 
   const common::Node node = SHOAL_TRY(find_node(exchange));
-  // An older leader does not check the version, and does not know names.
   if (!has_spec_of(node, request.version())) return out_of_sequence("node");
   if (spec.name() != node.spec().name()) request.add_fields("name");
   for (const char* field : {"role", "availability", "labels"}) request.add_fields(field);

@@ -1,8 +1,7 @@
 #include "api/docker/cluster/on_manager.h"
 
-#include <charconv>
-
 #include "base/types/error_reason.h"
+#include "base/types/number.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api::docker {
@@ -49,10 +48,7 @@ Handler on_manager(Handler handler) {
 
 Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view noun) {
   const std::string text = exchange.query("version");
-  const char* const end = text.data() + text.size();
-  uint64_t version = 0;
-  const auto [stop, error] = std::from_chars(text.data(), end, version);
-  if (error == std::errc() && stop == end) return version;
+  if (const auto version = parse_number<uint64_t>(text)) return *version;
   return invalid_argument("invalid " + std::string(noun) + " version '" + text.substr(0, 64) +
                           "': expected the Version.Index that inspect returned");
 }

@@ -21,12 +21,10 @@ Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view nou
 // The error for an update that was made from another version of the object.
 Error out_of_sequence(std::string_view noun);
 
-// Returns whether the spec of a node or of the cluster is still that of the version `read`. An
-// older leader reports no spec version.
+// Returns whether the spec of a node or of the cluster is still that of the version `read`.
 template <typename Object>
 bool has_spec_of(const Object& object, uint64_t read) {
-  return read <= object.version() &&
-         read >= (object.spec_version() != 0 ? object.spec_version() : object.version());
+  return object.spec_version() <= read && read <= object.version();
 }
 
 // Repeats `update` a few times while it is out of sequence. Shoal may change an object's status

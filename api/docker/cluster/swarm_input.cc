@@ -1,12 +1,12 @@
 #include "api/docker/cluster/swarm_input.h"
 
 #include <algorithm>
-#include <cctype>
 #include <limits>
 
 #include "api/docker/cluster/common.h"
 #include "api/view/swarm_view.h"
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -87,8 +87,7 @@ SwarmSpec read_swarm_spec(const JsonInput& in) {
 }
 
 common::Availability read_availability(const JsonInput& in) {
-  std::string text = in.string();
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string text = to_lowercase(in.string());
   if (text == "pause") return common::AVAILABILITY_PAUSE;
   if (text == "drain") return common::AVAILABILITY_DRAIN;
   if (!text.empty() && text != "active") in.reject("expected active, pause or drain");

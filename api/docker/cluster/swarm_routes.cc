@@ -135,8 +135,7 @@ Status inspect_swarm(Exchange& exchange) {
   return exchange.respond(200, cli::docker_swarm_document(cluster));
 }
 
-// This call also makes a concurrent update from the same version fail. While older managers are in
-// the cluster, only the heartbeat can change, through the call that they know.
+// This call also makes a concurrent update from the same version fail.
 Status update_swarm_settings(Exchange& exchange, const control::InspectClusterResponse& cluster,
                              const SwarmSpec& spec) {
   control::UpdateSettingsRequest request;
@@ -148,17 +147,7 @@ Status update_swarm_settings(Exchange& exchange, const control::InspectClusterRe
   if (spec.cert_expiry_seconds != cluster.ca().cert_expiry_seconds()) {
     request.set_cert_expiry_seconds(spec.cert_expiry_seconds);
   }
-  const auto updated = exchange.call(rpc::kUpdateSettings, request);
-  if (updated) return ok_status();
-  if (updated.error().code != ErrorClass::kUnimplemented || request.cert_expiry_seconds() != 0 ||
-      !is_same(request.settings(), cluster.settings())) {
-    return updated.error();
-  }
-  if (request.dispatcher_heartbeat_ms() == 0) return ok_status();
-  control::UpdateClusterRequest heartbeat;
-  heartbeat.add_fields("dispatcher_heartbeat");
-  heartbeat.set_dispatcher_heartbeat_ms(request.dispatcher_heartbeat_ms());
-  SHOAL_TRY(exchange.call(rpc::kUpdateCluster, heartbeat));
+  SHOAL_TRY(exchange.call(rpc::kUpdateSettings, request));
   return ok_status();
 }
 

@@ -4,8 +4,9 @@
 #include <map>
 
 #include "api/view/values.h"
-#include "base/codec/option_text.h"
 #include "base/codec/text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/settings/container_json.h"
 #include "model/settings/spec_schema.h"
 
@@ -28,10 +29,9 @@ Status migrate_interface_sysctls(int api_version, containers::ContainerSpec& spe
   if (!spec.network_mode().empty()) return ok_status();
   const std::map<std::string, std::string> sorted(spec.sysctls().begin(), spec.sysctls().end());
   for (const auto& [key, value] : sorted) {
-    const std::vector<std::string> parts = split_at(key, '.');
+    const std::vector<std::string_view> parts = split(key, '.');
     if (parts.size() != 5 || parts[0] != "net" || !parts[3].starts_with("eth")) continue;
-    std::string moved = "net." + parts[1] + "." + parts[2] + ".IFNAME." + parts[4];
-    moved.append("=").append(value);
+    const std::string moved = format("net.{}.{}.IFNAME.{}={}", parts[1], parts[2], parts[4], value);
     if (api_version >= kNoSysctlMigrationVersion || parts[3] != "eth0") {
       return invalid_argument("interface specific sysctl setting " + quoted_text(key) +
                               " must be supplied using driver option '" + kEndpointSysctls +

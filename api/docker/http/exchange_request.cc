@@ -12,6 +12,7 @@
 #include "api/http/text.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
+#include "base/types/number.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::api::docker {
@@ -142,7 +143,7 @@ bool Exchange::query_bool(std::string_view name, bool if_missing) const {
 Result<int64_t> Exchange::query_int(std::string_view name, int64_t if_missing) const {
   const std::string text = query(name);
   if (text.empty()) return if_missing;
-  if (const std::optional<int64_t> number = parse_query_int(text)) return *number;
+  if (const std::optional<int64_t> number = parse_number<int64_t>(text)) return *number;
   return invalid_parameter(name, text, "an integer");
 }
 

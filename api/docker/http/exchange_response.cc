@@ -2,12 +2,12 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <ctime>
 #include <utility>
 
 #include "api/docker/http/exchange_state.h"
 #include "api/http/status_codes.h"
 #include "api/http/text.h"
+#include "base/types/format.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -23,11 +23,8 @@ void append_header(std::string& head, std::string_view name, std::string_view va
 }
 
 std::string http_date() {
-  const time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  tm parts{};
-  gmtime_r(&now, &parts);
-  std::array<char, 40> text{};
-  return {text.data(), strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &parts)};
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  return format("{:%a, %d %b %Y %T} GMT", now);
 }
 
 // Returns the status line and the headers, except for those of the body's length and the

@@ -1,11 +1,11 @@
 #include "api/docker/http/parameters.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "api/docker/json_input.h"
 #include "api/http/text.h"
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
 
 namespace shoal::api::docker {
 
@@ -16,19 +16,11 @@ bool parse_query_bool(std::string_view text) {
       [word](std::string_view no) { return equal_ignoring_case(word, no); });
 }
 
-std::optional<int64_t> parse_query_int(std::string_view text) {
-  int64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || stop != end) return std::nullopt;
-  return number;
-}
-
 std::optional<int64_t> parse_query_time(std::string_view text) {
   constexpr int64_t kSecond = 1'000'000'000;
   constexpr size_t kFractionDigits = 9;
   const size_t point = text.find('.');
-  const std::optional<int64_t> seconds = parse_query_int(text.substr(0, point));
+  const std::optional<int64_t> seconds = parse_number<int64_t>(text.substr(0, point));
   std::string fraction(point == std::string_view::npos ? "" : text.substr(point + 1));
   if (!seconds || fraction.find_first_not_of("0123456789") != std::string::npos) {
     return std::nullopt;
@@ -37,7 +29,7 @@ std::optional<int64_t> parse_query_time(std::string_view text) {
   // Go clients write a time that is not set as the year 1.
   if (*seconds <= INT64_MIN / kSecond) return 0;
   fraction.resize(kFractionDigits, '0');
-  return *seconds * kSecond + parse_query_int(fraction).value_or(0);
+  return *seconds * kSecond + parse_number<int64_t>(fraction).value_or(0);
 }
 
 Result<std::vector<std::pair<std::string, std::string>>> parse_filters(std::string_view text) {

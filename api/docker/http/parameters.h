@@ -13,7 +13,6 @@
 namespace shoal::api::docker {
 
 bool parse_query_bool(std::string_view text);
-std::optional<int64_t> parse_query_int(std::string_view text);
 // Converts "SECONDS[.FRACTION]" to nanoseconds. Times beyond the range of the result saturate.
 std::optional<int64_t> parse_query_time(std::string_view text);
 

@@ -1,11 +1,11 @@
 #include "api/docker/http/target.h"
 
 #include <algorithm>
-#include <charconv>
 #include <climits>
 
 #include "api/docker/exchange.h"
 #include "api/http/text.h"
+#include "base/types/number.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -15,9 +15,7 @@ using http::take_until;
 
 int take_version_number(std::string_view& version) {
   const std::string_view digits = take_until(version, '.');
-  int number = 0;
-  const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  return parsed.ec == std::errc::result_out_of_range ? INT_MAX : number;
+  return digits.empty() ? 0 : parse_number<int>(digits).value_or(INT_MAX);
 }
 
 // Removes the version prefix from `path`.

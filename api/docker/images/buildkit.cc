@@ -5,9 +5,9 @@
 
 #include <array>
 #include <cerrno>
-#include <sstream>
 
 #include "base/runtime/files.h"
+#include "base/types/strings.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -24,10 +24,9 @@ bool exports_its_build(int pid) {
       command->find("/compose-build-metadataFile-") != std::string::npos) {
     return true;
   }
-  std::istringstream words(*command);
-  for (std::string word; std::getline(words, word, '\0');) {
+  for (const std::string_view word : split(*command, '\0')) {
     if (word.ends_with("=false")) continue;
-    const std::string flag = word.substr(0, word.find('='));
+    const std::string_view flag = word.substr(0, word.find('='));
     if (flag == "--load" || flag == "--push" || flag == "--output" || flag == "-o") return true;
   }
   return false;

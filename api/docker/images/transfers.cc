@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <boost/json/object.hpp>
-#include <sstream>
 #include <utility>
 
 #include "api/docker/images/names.h"
 #include "api/view/container_view.h"
 #include "base/codec/json.h"
 #include "base/codec/text.h"
+#include "base/types/strings.h"
 #include "proto/images.pb.h"
 
 namespace shoal::api::docker {
@@ -168,8 +168,10 @@ Status report_transfer_error(Exchange& exchange, const Error& error) {
 std::vector<std::string> requested_changes(const Exchange& exchange) {
   std::vector<std::string> out;
   for (const std::string& changes : exchange.query_all("changes")) {
-    std::istringstream lines(changes);
-    for (std::string line; std::getline(lines >> std::ws, line);) out.push_back(line);
+    for (const std::string_view line : split(changes, '\n')) {
+      const size_t start = line.find_first_not_of(kAsciiSpaces);
+      if (start != line.npos) out.emplace_back(line.substr(start));
+    }
   }
   return out;
 }

@@ -69,11 +69,8 @@ class ServiceLogWriter {
     for (const services::LogPosition& task : piece.tasks()) {
       details.push_back(format_.details ? details_[task.task_id()] : "");
       const auto own = piece.details().find(task.task_id());
-      const auto tag = piece.tags().find(task.task_id());  // An older node sends only the tag.
       if (own != piece.details().end()) {
         details.back() += (details.back().empty() ? "" : ",") + own->second;
-      } else if (tag != piece.tags().end()) {
-        append_log_detail(details.back(), "tag", tag->second);
       }
     }
     std::string out;

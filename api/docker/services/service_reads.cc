@@ -1,6 +1,5 @@
 // Lists and inspects services.
 #include <algorithm>
-#include <map>
 #include <set>
 
 #include "api/docker/services/handlers.h"
@@ -38,20 +37,6 @@ Status append_service(const control::ServiceState& state, bool with_status,
   if (!with_status) return ok_status();
   body.back() = ',';  // It was the document's closing brace.
   body.append(R"("ServiceStatus":)").append(cli::docker_service_status(state).json()).append("}");
-  return ok_status();
-}
-
-// A 0.1.0 leader lists services without their virtual IPs.
-Status add_missing_vips(Exchange& exchange, control::ListServicesResponse& list) {
-  std::map<std::string, control::ServiceState*> by_id;
-  for (control::ServiceState& state : *list.mutable_services()) {
-    by_id.emplace(state.service().id(), &state);
-  }
-  const control::ListEndpointsResponse all = SHOAL_TRY(exchange.call(rpc::kListEndpoints, {}));
-  for (const common::Endpoint& endpoint : all.endpoints()) {
-    const auto found = by_id.find(endpoint.service_id());
-    if (found != by_id.end() && endpoint.task_id().empty()) *found->second->add_vips() = endpoint;
-  }
   return ok_status();
 }
 
@@ -93,7 +78,6 @@ Status list_services(Exchange& exchange, DocumentCache& cache) {
   control::ListServicesResponse list =
       SHOAL_TRY(exchange.call(rpc::kFindServices, std::move(request)));
   if (!containers) list.clear_services();
-  if (!list.details()) SHOAL_TRY(add_missing_vips(exchange, list));
   const bool with_status = exchange.query_bool("status");
   NetworkDirectory networks(exchange);
   std::string body = "[";

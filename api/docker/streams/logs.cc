@@ -1,9 +1,8 @@
 // The route of a container's log.
-#include <charconv>
-
 #include "api/docker/containers/lookup.h"
 #include "api/docker/streams/frames.h"
 #include "api/docker/streams/handlers.h"
+#include "base/types/number.h"
 
 namespace shoal::api::docker {
 
@@ -18,10 +17,7 @@ Status send_container_logs(Exchange& exchange) {
   request.set_since(SHOAL_TRY(exchange.query_time("since")));
   request.set_until(SHOAL_TRY(exchange.query_time("until")));
   // As in Docker, everything but a count means "all".
-  const std::string tail = exchange.query("tail");
-  uint64_t count = 0;
-  const auto [end, error] = std::from_chars(tail.data(), tail.data() + tail.size(), count);
-  if (error == std::errc() && end == tail.data() + tail.size()) request.set_tail(count);
+  if (const auto count = parse_number<uint64_t>(exchange.query("tail"))) request.set_tail(*count);
 
   const containers::Container container = SHOAL_TRY(find_container(exchange));
   request.set_container(container.id());
