@@ -13,7 +13,7 @@ Node peer_view(const Node& node) {
   out.spec.role = node.spec.role;
   out.description.hostname = node.description.hostname;
   out.description.tunnel_key = node.description.tunnel_key;
-  out.description.state_version = node.description.state_version;
+  out.description.state_version = node.description.state_version;  // Nodes of 0.6.0 read it.
   if (const auto relay = node.spec.labels.find(kRelayLabel); relay != node.spec.labels.end()) {
     out.spec.labels.insert(*relay);
   }

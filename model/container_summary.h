@@ -17,8 +17,6 @@ struct ContainerSummary {
   bool writes_data = false;             // to one of `data_paths`, or to a volume of any kind
   Labels labels;
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
-  std::string log_driver;            // Empty unless it sends to a collector.
-  bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
   std::string network_mode;          // "host" or "none"; empty: the task has networks.
   // A device of the host counts as a writable bind mount in the next two members.
   bool has_bind_mounts = false;

@@ -1,10 +1,10 @@
 #include "model/cron.h"
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
-#include "base/codec/option_text.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 
 namespace shoal::manager {
@@ -32,11 +32,8 @@ Result<uint32_t> parse_cron_value(const CronField& field, std::string_view text)
   for (size_t at = 0; at < field.words.size(); at += 3) {
     if (field.words.substr(at, 3) == text) return field.min + static_cast<uint32_t>(at / 3);
   }
-  uint32_t value = 0;
-  const auto [stop, error] = std::from_chars(text.begin(), text.end(), value);
-  if (error == std::errc() && stop == text.end() && value >= field.min && value <= field.max) {
-    return value;
-  }
+  const auto value = parse_number<uint32_t>(text);
+  if (value && *value >= field.min && *value <= field.max) return *value;
   return invalid_argument(std::string("the ") + field.name + " " + quote_input(text) +
                           " is not a number from " + std::to_string(field.min) + " to " +
                           std::to_string(field.max));
@@ -73,10 +70,8 @@ Result<uint64_t> parse_cron_item(const CronField& field, std::string_view item) 
 
 Result<uint64_t> parse_cron_field(const CronField& field, std::string_view text) {
   uint64_t set = 0;
-  for (size_t start = 0; start <= text.size();) {
-    const std::string_view item = text.substr(start, text.find(',', start) - start);
+  for (const std::string_view item : split(text, ',')) {
     set |= SHOAL_TRY(parse_cron_item(field, item));
-    start += item.size() + 1;
   }
   return set;
 }
@@ -84,13 +79,10 @@ Result<uint64_t> parse_cron_field(const CronField& field, std::string_view text)
 }  // namespace
 
 Result<Cron> Cron::parse(std::string_view text) {
-  std::string line = to_lowercase(text);
-  std::ranges::replace_if(
-      line, [](char c) { return c == '\t' || c == '\r' || c == '\n'; }, ' ');
-  std::vector<std::string> fields = split_at(line, ' ');
-  std::erase(fields, "");
+  const std::string line = to_lowercase(text);
+  std::vector<std::string_view> fields = split_words(line, " \t\r\n");
   for (const auto& [macro, meaning] : kCronMacros) {
-    if (fields.size() == 1 && fields[0] == macro) fields = split_at(meaning, ' ');
+    if (fields.size() == 1 && fields[0] == macro) fields = split(meaning, ' ');
   }
   if (!fields.empty() && fields[0].starts_with('@')) {
     return invalid_argument(quote_input(text) +

@@ -1,9 +1,10 @@
 #include "model/generic_resources.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 
 namespace shoal::manager {
@@ -13,11 +14,6 @@ constexpr size_t kMaxResourceText = 128;  // of a kind or a name, in bytes
 // The scheduler adds up the units of all tasks on a node.
 constexpr int64_t kMaxResourceUnits = int64_t{1} << 48;
 constexpr size_t kMaxRequestedKinds = 16;
-
-std::string_view without_spaces(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  return text.substr(0, text.find_last_not_of(' ') + 1);
-}
 
 Error invalid_resource(std::string_view text, const std::string& why) {
   return invalid_argument("invalid generic resource " + quote_input(text) + ": " + why);
@@ -45,12 +41,12 @@ Status check_resource(const GenericResource& resource) {
 Result<GenericResource> parse_generic_resource(std::string_view text) {
   const size_t equals = text.find('=');
   const std::string_view value =
-      equals == std::string_view::npos ? "" : without_spaces(text.substr(equals + 1));
+      equals == std::string_view::npos ? "" : trim(text.substr(equals + 1), " ");
   if (value.empty()) return invalid_resource(text, "expected KIND=VALUE, such as gpu=2");
-  GenericResource out{std::string(without_spaces(text.substr(0, equals)))};
-  const char* const last = value.data() + value.size();
-  const auto [end, error] = std::from_chars(value.data(), last, out.count);
-  if (error != std::errc() || end != last) out = {out.kind, 0, std::string(value)};
+  GenericResource out{std::string(trim(text.substr(0, equals), " "))};
+  const auto count = parse_number<int64_t>(value);
+  out.count = count.value_or(0);
+  if (!count) out.name = value;
   SHOAL_TRY(check_resource(out));
   return out;
 }
@@ -104,9 +100,7 @@ int64_t units_of(const GenericResources& resources, std::string_view kind) {
 std::vector<std::string> resource_variables(const GenericResources& assigned) {
   std::map<std::string, std::string> values;
   for (const GenericResource& resource : assigned) {
-    std::string kind = resource.kind;
-    for (char& c : kind) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    std::string& value = values[kind];
+    std::string& value = values[to_uppercase(resource.kind)];
     if (!value.empty()) value += ',';
     value += resource.name.empty() ? std::to_string(resource.count) : resource.name;
   }

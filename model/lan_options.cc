@@ -1,7 +1,6 @@
 #include "model/lan_options.h"
 
-#include <charconv>
-
+#include "base/types/number.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -14,10 +13,8 @@ Error invalid_option(const std::string& key, const std::string& value,
 }
 
 Result<uint32_t> parse_multicast_rate(const std::string& text) {
-  uint32_t rate = 0;
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), rate);
-  const bool number = code == std::errc() && end == text.data() + text.size();
-  if (number && rate >= 1 && rate <= LanOptions::kMaxMulticastRate) return rate;
+  const auto rate = parse_number<uint32_t>(text);
+  if (rate && *rate >= 1 && *rate <= LanOptions::kMaxMulticastRate) return *rate;
   return invalid_option(
       kMulticastRateOption, text,
       "1 to " + std::to_string(LanOptions::kMaxMulticastRate) + " packets per second");

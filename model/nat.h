@@ -48,13 +48,8 @@ inline std::optional<HostPort> gossip_address_of(const NodeAddresses& addresses)
                   addresses.gossip->port};
 }
 
-// A node that has never registered does not count, because its join may have been given up.
-inline bool predates_relays(const Node& node) {
-  return node.addresses.gossip && node.description.state_version < kNatVersion;
-}
-
 inline bool is_relay(const Node& node) {
-  if (is_behind_nat(node) || node.description.state_version < kNatVersion) return false;
+  if (is_behind_nat(node)) return false;
   const auto label = node.spec.labels.find(kRelayLabel);
   if (label != node.spec.labels.end() && label->second == "true") return true;
   if (label != node.spec.labels.end() && label->second == "false") return false;

@@ -1,9 +1,9 @@
 #include "model/network_protections.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
+#include "base/types/number.h"
 #include "model/container/ipv6_option.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/lan_options.h"
@@ -116,8 +116,7 @@ bool binding_is_met(const std::string& asked, const std::string& present) {
 
 bool multicast_limit_is_met(const NetworkSpec& spec, const std::string& asked) {
   const Result<LanOptions> present = parse_lan_options(spec.options);
-  uint32_t limit = 0;
-  std::from_chars(asked.data(), asked.data() + asked.size(), limit);
+  const uint32_t limit = leading_number<uint32_t>(asked).value_or(0);
   return present && (!present->multicast || limit >= present->multicast_rate);
 }
 

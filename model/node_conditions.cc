@@ -21,8 +21,8 @@ struct ConditionRow {
   std::optional<Code> warning_code = {};  // It is empty if nodes do not report the condition.
 };
 
-// The first row that applies gives the message. Older releases decide by that message, so keep the
-// sentences and their order, and add new rows at the end.
+// The first row that applies gives the message. Stored statuses may have only that message
+// (released_sentences.h), so keep the sentences and their order, and add new rows at the end.
 constexpr ConditionRow kConditionRows[] = {
     {NodeCondition::kHeld, "most nodes fell silent together, so its tasks are held until ",
      kNamesEnd},

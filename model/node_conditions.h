@@ -1,6 +1,6 @@
 // Conditions of a node that NodeState does not express. The leader stores all that apply in
 // NodeStatus::conditions, so they survive an election. NodeStatus::message describes the most
-// important one, for users and for older releases (released_sentences.h).
+// important one, for users.
 //
 // A new condition needs a value here and a row in node_conditions.cc.
 #pragma once

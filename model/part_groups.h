@@ -44,7 +44,7 @@ class PartGroups {
     std::variant<NetworkId, ServiceId> owner;
     TaskId task{};  // of a backend
 
-    friend auto operator<=>(const Key&, const Key&) = default;  // NOLINT
+    friend auto operator<=>(const Key&, const Key&) = default;
   };
   struct Member {
     PartDigest digest{};

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 
 namespace shoal::manager {
@@ -30,21 +31,12 @@ constexpr size_t kLongestSpec = 128;  // "[" 45 "]:" 11 ":" 11 "/sctp", and gene
 constexpr std::array<PortProtocol, 3> kProtocols = {PortProtocol::kTcp, PortProtocol::kUdp,
                                                     PortProtocol::kSctp};
 
-// As Go's ParseUint: digits alone.
-std::optional<uint32_t> parse_number(std::string_view text) {
-  uint32_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, code] = std::from_chars(text.data(), end, number);
-  if (text.empty() || code != std::errc() || stop != end) return {};
-  return number;
-}
-
 // `what`: "the published" or "the target" port.
 Result<PortRange> parse_range(std::string_view spec, std::string_view text, const char* what) {
   const size_t dash = text.find('-');
-  const std::optional<uint32_t> first = parse_number(text.substr(0, dash));
+  const std::optional<uint32_t> first = parse_number<uint32_t>(text.substr(0, dash));
   const std::optional<uint32_t> last =
-      dash == text.npos ? first : parse_number(text.substr(dash + 1));
+      dash == text.npos ? first : parse_number<uint32_t>(text.substr(dash + 1));
   if (!first || !last || *first == 0 || *last == 0 || *first > 65535 || *last > 65535) {
     return invalid_port(spec, std::string(what) + " port " + quote_input(text) +
                                   " must be a number from 1 to 65535, or a range of such numbers");
@@ -56,15 +48,9 @@ Result<PortRange> parse_range(std::string_view spec, std::string_view text, cons
   return PortRange{static_cast<uint16_t>(*first), static_cast<uint16_t>(*last)};
 }
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
 Result<PortProtocol> parse_protocol(std::string_view spec, std::string_view text) {
   for (const PortProtocol protocol : kProtocols) {
-    const std::string_view name = to_string(protocol);
-    if (std::equal(text.begin(), text.end(), name.begin(), name.end(),
-                   [](char a, char b) { return lower(a) == b; })) {
-      return protocol;
-    }
+    if (to_lowercase(text) == to_string(protocol)) return protocol;
   }
   return invalid_port(spec,
                       "unknown protocol " + quote_input(text) + ": expected tcp, udp or sctp");

@@ -39,7 +39,7 @@ struct PortRange {
   size_t size() const { return last - first + 1U; }
   std::string str() const;  // "8000-8009", or "80"
 
-  friend auto operator<=>(const PortRange&, const PortRange&) = default;  // NOLINT
+  friend auto operator<=>(const PortRange&, const PortRange&) = default;
 };
 
 struct PortSpec {

@@ -1,7 +1,6 @@
 #include "model/project_services.h"
 
-#include <charconv>
-
+#include "base/types/number.h"
 #include "model/container/project.h"
 
 namespace shoal::manager {
@@ -27,9 +26,7 @@ Duration update_grace(const Service& service) {
   const std::string& text = label->second;
   const auto earlier = service.previous->labels.find(label->first);
   if (earlier != service.previous->labels.end() && earlier->second == text) return {};
-  uint16_t seconds = 0;
-  (void)std::from_chars(text.data(), text.data() + text.size(), seconds);
-  return std::chrono::seconds(seconds);
+  return std::chrono::seconds(leading_number<uint16_t>(text).value_or(0));
 }
 
 }  // namespace shoal::manager

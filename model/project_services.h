@@ -1,5 +1,5 @@
 // Defines how the services of `shoal deploy` differ from those of a stack file, for the command and
-// for the daemons. The labels have no prefix "shoal.", because older managers would warn of them.
+// for the daemons.
 #pragma once
 
 #include <string>

@@ -1,9 +1,9 @@
 #include "model/released_sentences.h"
 
-#include <charconv>
 #include <chrono>
 #include <utility>
 
+#include "base/types/number.h"
 #include "model/node_conditions.h"
 #include "model/task_conditions.h"
 
@@ -35,10 +35,9 @@ WallTime time_in_sentence(std::string_view time) {
   if (time.size() != kLength) return {};
   bool valid = true;
   const auto field = [&](size_t at, size_t digits) {
-    unsigned value = 0;
-    const char* const end = time.data() + at + digits;
-    valid = std::from_chars(time.data() + at, end, value).ptr == end && valid;
-    return value;
+    const auto value = parse_number<unsigned>(time.substr(at, digits));
+    valid = valid && value.has_value();
+    return value.value_or(0);
   };
   const std::chrono::year_month_day date{std::chrono::year(static_cast<int>(field(0, 4))),
                                          std::chrono::month(field(5, 2)),

@@ -1,9 +1,8 @@
-// Release 0.4.0 writes or passes on these sentences. Never change one to make a test pass.
+// Release 0.4.0 has stored these sentences. Never change one to make a test pass.
 #include "model/released_sentences.h"
 
 #include <gtest/gtest.h>
 
-#include "model/command.h"
 #include "model/node_conditions.h"
 #include "model/task_conditions.h"
 #include "model/wire/common_wire.h"
@@ -12,14 +11,13 @@
 namespace shoal::manager {
 namespace {
 
-// 0.4.0 sends the sentence without the conditions.
+// 0.4.0 stored the sentence without the conditions.
 void expect_as_released(const NodeStatus& status, const std::string& sentence) {
   SCOPED_TRACE(sentence);
   common::NodeStatus released;
   released.set_state(wire::to_wire(status.state));
   released.set_message(sentence);
   EXPECT_EQ(*wire::from_wire(released), status);
-  EXPECT_EQ(version_of(UpdateNode{.status = status}), 1U);
 }
 
 TEST(ReleasedSentences, ADownNodeIsWrittenAndReadAsBefore) {
@@ -69,7 +67,6 @@ TEST(ReleasedSentences, ADamagedTimeLeavesTheConditionWithoutAnEnd) {
 TEST(ReleasedSentences, ATaskWithoutAReasonGetsThatOfItsSentence) {
   const auto read = [](TaskState state, const char* sentence) {
     const TaskStatus status = *wire::from_wire(wire::to_wire(TaskStatus{state, {}, {}, sentence}));
-    EXPECT_LT(version_of(ReportTasks{{}, {{{}, status}}}), kConditionsVersion);
     return status.reason;
   };
   const std::tuple<TaskState, TaskReason, const char*> rows[] = {
@@ -102,13 +99,11 @@ TEST(ReleasedSentences, TypesOutrankTheSentenceEvenIfOnlyALaterReleaseKnowsThem)
                         {{NodeCondition::kDiskFull, {}}, {NodeCondition{999}, {5}}}};
   EXPECT_EQ(*wire::from_wire(wire::to_wire(node)), node);
   EXPECT_FALSE(is_hung(node));
-  EXPECT_EQ(version_of(UpdateNode{.status = node}), kConditionsVersion);
   const TaskStatus task{.state = TaskState::kRejected,
                         .message = "the node gave up the task",
                         .reason = TaskReason{999}};
   EXPECT_EQ(*wire::from_wire(wire::to_wire(task)), task);
   EXPECT_FALSE(is_given_up(task));
-  EXPECT_EQ(version_of(ReportTasks{{}, {{{}, task}}}), kConditionsVersion);
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "model/releases.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
+#include "base/types/number.h"
 #include "model/needed_images.h"
 
 namespace shoal::manager {
@@ -11,10 +11,8 @@ namespace shoal::manager {
 uint64_t changed_in(const Labels& service_labels) {
   const auto label = service_labels.find(kChangedInLabel);
   if (label == service_labels.end()) return 0;
-  const std::string& text = label->second;
-  uint32_t number = 0;  // Anyone can edit the label, and the next number must not overflow.
-  (void)std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  // Anyone can edit the label, and the next number must not overflow.
+  return leading_number<uint32_t>(label->second).value_or(0);
 }
 
 ServiceCode code_of(const ServiceSpec& spec) {

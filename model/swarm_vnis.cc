@@ -25,9 +25,8 @@ Status check_no_swarm_vnis(const Cluster& cluster, std::span<const Network* cons
       "this host is in a Docker Swarm, which may use the same VXLAN IDs as these networks of the "
       "cluster: " +
       names +
-      ". Both would lose traffic. Networks that are created after all managers are upgraded get "
-      "other IDs. If Swarm uses other IDs or another port, pass --gossip-port 17946 to skip this "
-      "check");
+      ". Both would lose traffic. New networks get other IDs. If Swarm uses other IDs or another "
+      "port, pass --gossip-port 17946 to skip this check");
 }
 
 }  // namespace shoal::manager

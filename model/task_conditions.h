@@ -8,8 +8,8 @@
 
 namespace shoal::manager {
 
-// Why a task is in its state. A reason exists only if some code branches on it. Older releases
-// decide by the message, so keep the sentences that released_sentences.cc lists.
+// Why a task is in its state. A reason exists only if some code branches on it. Stored statuses
+// may have only the message, so keep the sentences that released_sentences.cc lists.
 //
 // The numbers are stored: never change or reuse one. An unknown number is kept, and has no effect.
 enum class TaskReason : uint32_t {
@@ -17,7 +17,7 @@ enum class TaskReason : uint32_t {
 
   // The managers keep the task pending.
   kNoAddress = 1,    // One of its networks is full.
-  kOlderDaemon = 2,  // Its node cannot prepare a task without starting it.
+  kOlderDaemon = 2,  // Only stored statuses have it: its node could not prepare a task.
   kSlotWaits = 3,    // The node of its stable slot is unsuitable.
   kHomeHung = 4,     // The node with its data hangs.
 
@@ -33,8 +33,7 @@ inline bool already_says(const TaskStatus& status, TaskReason reason, std::strin
   return status.reason == reason && status.message == message;
 }
 
-// A node reports this exit code while it stops a task on its own initiative. No process exits with
-// it, and older managers store it unchanged.
+// A node reports this exit code while it stops a task on its own initiative. No process has it.
 inline constexpr int32_t kStoppingExitCode = -1;
 
 // The task must get no more connections, but its container still runs and holds the slot.

@@ -2,10 +2,10 @@
 // Tasks of a service are alike and their hosts are not, so it is a label of the node.
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <string>
 
+#include "base/types/number.h"
 #include "base/types/result.h"
 #include "model/objects.h"
 
@@ -19,11 +19,8 @@ inline constexpr uint32_t kMostWeight = 16;
 inline Result<uint32_t> weight_of(const Labels& node_labels) {
   const auto label = node_labels.find(kWeightLabel);
   if (label == node_labels.end()) return 1U;
-  const std::string& text = label->second;
-  const char* const end = text.data() + text.size();
-  uint32_t weight = 0;
-  const auto [at, error] = std::from_chars(text.data(), end, weight);
-  if (error == std::errc() && at == end && weight >= 1 && weight <= kMostWeight) return weight;
+  const uint32_t weight = parse_number<uint32_t>(label->second).value_or(0);
+  if (weight >= 1 && weight <= kMostWeight) return weight;
   return invalid_argument(std::string("the label ") + kWeightLabel +
                           " must be a whole number from 1 to " + std::to_string(kMostWeight) +
                           "; to send no connections to a node, drain it");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
 #include "model/container/long_names.h"
 #include "model/quote.h"
 
@@ -33,10 +34,8 @@ Status check_count(const char* what, const List& list) {
 bool is_host_name(std::string_view text) {
   if (text.ends_with('.')) text.remove_suffix(1);
   if (text.size() > kMaxDnsName || text.starts_with('-')) return false;
-  for (size_t start = 0; start <= text.size();) {
-    const size_t end = std::min(text.find('.', start), text.size());
-    if (end == start || end - start > kMaxDnsLabel) return false;
-    start = end + 1;
+  for (const std::string_view label : split(text, '.')) {
+    if (label.empty() || label.size() > kMaxDnsLabel) return false;
   }
   return std::all_of(text.begin(), text.end(), is_name_char);
 }

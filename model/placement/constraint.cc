@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/types/strings.h"
 #include "model/placement/platform.h"
 #include "model/rules/rules.h"
 
@@ -16,12 +17,6 @@ constexpr std::array<std::string_view, 6> kKeys = {
 constexpr std::string_view kPossible =
     "expected KEY==VALUE or KEY!=VALUE, where KEY is node.id, node.hostname, node.role, node.ip, "
     "node.platform.os, node.platform.arch, node.labels.NAME or engine.labels.NAME";
-
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-  while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-  return text;
-}
 
 // Keys ignore case, but the name of a label does not.
 std::string normalized_key(std::string_view key) {
@@ -58,10 +53,6 @@ std::string NodeLabel::group_of(const Node& node) const {
   return values.empty() ? "" : std::string(values.front());
 }
 
-bool names_engine_label(std::string_view text) {
-  return folded(trimmed(text)).starts_with(kEngineLabelPrefix);
-}
-
 Result<Constraint> Constraint::parse(std::string_view text) {
   const auto refuse = [&](const std::string& why) {
     return invalid_argument("invalid constraint \"" + printable(text) + "\": " + why + "; " +
@@ -70,9 +61,9 @@ Result<Constraint> Constraint::parse(std::string_view text) {
   const size_t at = std::min(text.find("=="), text.find("!="));
   if (at == std::string_view::npos) return refuse("missing operator");
   Constraint out;
-  out.key_ = normalized_key(trimmed(text.substr(0, at)));
+  out.key_ = normalized_key(trim(text.substr(0, at), " "));
   out.equal_ = text[at] == '=';
-  const std::string_view value = trimmed(text.substr(at + 2));
+  const std::string_view value = trim(text.substr(at + 2), " ");
   out.label_ = label_of(out.key_);
   if (!out.label_ && std::find(kKeys.begin(), kKeys.end(), out.key_) == kKeys.end()) {
     return refuse("unknown key");
@@ -118,7 +109,7 @@ bool Constraint::allows(const Node& node) const {
 std::string Constraint::str() const { return key_ + (equal_ ? "==" : "!=") + value_; }
 
 Result<NodeLabel> spread_label(std::string_view text) {
-  if (auto label = label_of(normalized_key(trimmed(text)))) return *std::move(label);
+  if (auto label = label_of(normalized_key(trim(text, " ")))) return *std::move(label);
   return invalid_argument("invalid placement preference: cannot spread over \"" + printable(text) +
                           "\"; expected node.labels.NAME or engine.labels.NAME");
 }

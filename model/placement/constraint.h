@@ -44,9 +44,6 @@ class Constraint {
   std::optional<NodeLabel> label_;
 };
 
-// Returns whether a constraint or a preference begins with "engine.labels.".
-bool names_engine_label(std::string_view text);
-
 // Parses a placement preference. kInvalidArgument when nodes cannot be spread over it.
 Result<NodeLabel> spread_label(std::string_view text);
 

@@ -58,8 +58,6 @@ TEST(ConstraintTest, NodeLabelsStillCountAsEngineLabels) {
   EXPECT_FALSE(allows("engine.labels.disk==ssd"));
   EXPECT_TRUE(allows("engine.labels.disk!=ssd"));
   EXPECT_EQ(spread_label("engine.labels.zone")->group_of(node()), "East");
-  EXPECT_TRUE(names_engine_label(" ENGINE.labels.zone==east"));
-  EXPECT_FALSE(names_engine_label("node.labels.engine.labels.zone==east"));
 }
 
 TEST(ConstraintTest, EngineLabelsComeFromTheDescription) {

@@ -82,11 +82,6 @@ std::string with_lowercase_protocols(std::string text) {
   return text;
 }
 
-bool needs_newer_parser(const std::string& key, const std::string& value) {
-  if (key == manager::kFloatingLabel) return value.find_first_of("\t\r\n") != std::string::npos;
-  return is_like_policy_key(key) && with_lowercase_protocols(value) != value;
-}
-
 std::optional<manager::LabelProblem> find_misread_rules(const std::string& key,
                                                         const std::string& value) {
   const std::string text = with_lowercase_protocols(value);

@@ -16,9 +16,6 @@ bool is_like_policy_key(std::string_view key);
 // Returns the list for the parser, which needs its protocols in lower case.
 std::string with_lowercase_protocols(std::string text);
 
-// Returns whether a leader of 0.3.0 would ignore a label because of its case or white space.
-bool needs_newer_parser(const std::string& key, const std::string& value);
-
 // Finds rules that are valid but do not mean what they appear to, such as the second rule of
 // "api:80,443". A stored label keeps the meaning that the parser gives it.
 std::optional<manager::LabelProblem> find_misread_rules(const std::string& key,

@@ -1,8 +1,9 @@
 #include "model/policy/rules.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/container/long_names.h"
 #include "model/quote.h"
 
@@ -13,17 +14,9 @@ constexpr size_t kNowhere = std::string_view::npos;
 constexpr std::string_view kBlanks = " \t\r\n";
 constexpr std::string_view kContainerPrefix = "container:";
 
-std::string_view without_blanks(std::string_view text) {
-  const size_t first = text.find_first_not_of(kBlanks);
-  if (first == kNowhere) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
-
 std::optional<uint16_t> parse_rule_port(std::string_view text) {
-  uint16_t port = 0;
-  const auto [stop, code] = std::from_chars(text.begin(), text.end(), port);
-  if (code != std::errc() || stop != text.end() || port == 0) return std::nullopt;
-  return port;
+  const auto port = parse_number<uint16_t>(text);
+  return port == 0 ? std::nullopt : port;
 }
 
 // `text` is what follows the peer: nothing, or ":PORT[-PORT][/PROTOCOL]".
@@ -144,15 +137,13 @@ Result<std::vector<Rule>> parse_rule_list(std::string_view text,
                             " bytes, and the limit is " + std::to_string(manager::kMaxPolicyText));
   }
   std::vector<Rule> out;
-  if (without_blanks(text) == "none") return out;
+  if (trim(text, kBlanks) == "none") return out;
   // An empty value is usually an unset variable in a stack file, so it has no meaning of its own.
-  if (without_blanks(text).empty()) {
+  if (trim(text, kBlanks).empty()) {
     return invalid_argument("the list is empty; the word none allows nothing");
   }
-  for (size_t start = 0; start <= text.size();) {
-    const size_t end = std::min(text.find(',', start), text.size());
-    const std::string_view item = without_blanks(text.substr(start, end - start));
-    start = end + 1;
+  for (const std::string_view typed : split(text, ',')) {
+    const std::string_view item = trim(typed, kBlanks);
     if (item.empty()) return invalid_argument("the list has a comma without a rule");
     if (out.size() == kMaxRules) {
       return invalid_argument("the list has more than " + std::to_string(kMaxRules) + " rules");
@@ -201,9 +192,8 @@ std::string port_suffix(const std::optional<Ports>& ports) {
 
 template <typename Rule>
 std::string rule_list_text(std::span<const Rule> rules) {
-  std::string out;
-  for (const Rule& rule : rules) out.append(out.empty() ? "" : ", ").append(to_string(rule));
-  return out.empty() ? "none" : out;
+  if (rules.empty()) return "none";
+  return join(rules, ", ", [](const Rule& rule) { return to_string(rule); });
 }
 
 }  // namespace

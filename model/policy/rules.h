@@ -29,7 +29,7 @@ struct Ports {
   PortRange range;
   PortProtocol protocol = PortProtocol::kTcp;  // TCP or UDP
 
-  friend auto operator<=>(const Ports&, const Ports&) = default;  // NOLINT
+  friend auto operator<=>(const Ports&, const Ports&) = default;
 };
 
 enum class PeerKind : uint8_t { kService, kSelf, kContainer };
@@ -40,7 +40,7 @@ struct PeerRule {
   std::string name;            // `*` matches any characters; empty for kSelf
   std::optional<Ports> ports;  // absent: every port of every protocol
 
-  friend auto operator<=>(const PeerRule&, const PeerRule&) = default;  // NOLINT
+  friend auto operator<=>(const PeerRule&, const PeerRule&) = default;
 };
 
 // A rule of shoal.allow.out, or of shoal.allow.published, whose ports are the published ones.
@@ -48,7 +48,7 @@ struct AddressRule {
   std::optional<Prefix> prefix;  // without host bits; absent: `internet`, which only `out` has
   std::optional<Ports> ports;    // absent: every port of every protocol
 
-  friend auto operator<=>(const AddressRule&, const AddressRule&) = default;  // NOLINT
+  friend auto operator<=>(const AddressRule&, const AddressRule&) = default;
 };
 
 // The rules keep the order of the text. They can repeat and overlap.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/types/strings.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -25,11 +26,8 @@ bool is_file_name(std::string_view name) {
 bool is_target(std::string_view path) {
   if (path.size() < 2 || path.size() > kMaxTarget || path.front() != '/') return false;
   if (std::any_of(path.begin(), path.end(), [](unsigned char c) { return c < ' '; })) return false;
-  for (size_t start = 1; start <= path.size();) {
-    const size_t end = std::min(path.find('/', start), path.size());
-    const std::string_view name = path.substr(start, end - start);
+  for (const std::string_view name : split(path.substr(1), '/')) {
     if (name.empty() || name == "." || name == "..") return false;
-    start = end + 1;
   }
   return true;
 }

@@ -1,9 +1,10 @@
 #include "model/rules/rules.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/container/long_names.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/policy/rules.h"
@@ -26,14 +27,14 @@ bool is_name_char(char c) { return is_alnum(c) || c == '_' || c == '.' || c == '
 std::string quote_printable(std::string_view text) { return "\"" + printable(text) + "\""; }
 
 Status check_alias(std::string_view alias) {
-  bool good = !alias.empty() && alias.size() <= kMaxAliasLength && is_alnum(alias.front()) &&
-              std::all_of(alias.begin(), alias.end(), is_name_char);
-  for (size_t start = 0; good && start <= alias.size();) {
-    const size_t end = std::min(alias.find('.', start), alias.size());
-    good = end > start && end - start <= kMaxNameLength;
-    start = end + 1;
+  const auto is_label = [](std::string_view label) {
+    return !label.empty() && label.size() <= kMaxNameLength;
+  };
+  if (!alias.empty() && alias.size() <= kMaxAliasLength && is_alnum(alias.front()) &&
+      std::ranges::all_of(alias, is_name_char) &&
+      std::ranges::all_of(split(alias, '.'), is_label)) {
+    return ok_status();
   }
-  if (good) return ok_status();
   return invalid_argument(
       "invalid alias " + quote_printable(alias) +
       ": expected dot-separated labels of at most 63 letters, digits, \"_\" and \"-\", at most 253 "
@@ -67,13 +68,7 @@ std::string printable(std::string_view text) {
   return printable_text(text, kMaxNameLength, "\"") + (text.size() > kMaxNameLength ? "..." : "");
 }
 
-std::string folded(std::string_view name) {
-  std::string result(name);
-  for (char& c : result) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return result;
-}
+std::string folded(std::string_view name) { return to_lowercase(name); }
 
 Status check_name(std::string_view noun, std::string_view name) {
   const bool good = !name.empty() && name.size() <= kMaxNameLength && is_alnum(name.front()) &&
@@ -172,9 +167,8 @@ Result<std::optional<Vni>> requested_vni(const NetworkSpec& spec) {
   const auto option = spec.options.find(std::string(kVniOption));
   if (option == spec.options.end()) return std::optional<Vni>();
   const std::string& text = option->second;
-  uint32_t value = 0;
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (code != std::errc() || end != text.data() + text.size() || value == 0 || value > Vni::kMax) {
+  const uint32_t value = parse_number<uint32_t>(text).value_or(0);
+  if (value == 0 || value > Vni::kMax) {
     return invalid_argument("invalid option " + std::string(kVniOption) + "=" +
                             quote_printable(text) +
                             ": expected a single VXLAN ID from 1 to 16777215");

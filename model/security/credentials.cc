@@ -6,12 +6,11 @@
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
 
-#include <fstream>
 #include <list>
 #include <mutex>
-#include <sstream>
 #include <unordered_map>
 
+#include "base/runtime/files.h"
 #include "base/types/check.h"
 #include "model/security/x509.h"
 
@@ -83,9 +82,8 @@ std::shared_ptr<grpc::Channel> channel_with(const TlsChannelCredentialsOptions& 
 }
 
 std::string content_of(const std::string& path) {
-  std::ostringstream content;
-  content << std::ifstream(path).rdbuf();
-  return content.str();
+  const Result<std::string> content = read_file(path);
+  return content ? *content : "";
 }
 
 // The identity of one listening port. gRPC calls fetch() before each handshake, one at a time.

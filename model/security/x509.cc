@@ -15,6 +15,8 @@
 #include <memory>
 #include <vector>
 
+#include "base/types/format.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -429,11 +431,8 @@ std::string roots_digest(std::string_view roots) {
 }
 
 std::string date_text(WallTime time) {
-  const auto seconds = static_cast<time_t>(time.nanoseconds / 1'000'000'000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+  const std::chrono::seconds seconds(time.nanoseconds / 1'000'000'000);
+  return format("{:%FT%TZ}", std::chrono::sys_seconds(seconds));
 }
 
 }  // namespace shoal::manager

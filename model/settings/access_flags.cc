@@ -8,24 +8,25 @@
 
 #include "base/codec/json.h"
 #include "base/runtime/standard_streams.h"
+#include "base/types/strings.h"
 #include "model/settings/option_values.h"
 #include "model/spec/security_options.h"
 
 namespace shoal {
 
 Result<containers::Device> parse_device(const std::string& text) {
-  std::vector<std::string> parts = split_at(text, ':');
+  std::vector<std::string_view> parts = split(text, ':');
   if (parts.size() > 3 || parts.back().empty()) {
     return invalid_argument("invalid device specification \"" + text +
                             "\": expected HOST_PATH[:CONTAINER_PATH][:PERMISSIONS]");
   }
   if (parts.size() == 1 || (parts.size() == 2 && parts[1].find('/') == std::string::npos)) {
-    parts.insert(parts.begin(), std::string(parts[0]));
+    parts.insert(parts.begin(), std::string_view(parts[0]));
   }
   containers::Device device;
-  device.set_host_path(parts[0]);
-  device.set_container_path(parts[1]);
-  device.set_permissions(parts.size() == 3 ? parts[2] : "rwm");
+  device.set_host_path(std::string(parts[0]));
+  device.set_container_path(std::string(parts[1]));
+  device.set_permissions(std::string(parts.size() == 3 ? parts[2] : "rwm"));
   return device;
 }
 

@@ -1,23 +1,22 @@
 #include "model/settings/container_values.h"
 
-#include <charconv>
 #include <cstdlib>
 #include <unordered_set>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/settings/option_values.h"
 
 namespace shoal {
 
 Result<containers::Ulimit> parse_ulimit(const std::string& text) {
   const size_t equals = text.find('=');
-  const std::vector<std::string> numbers =
-      split_at(equals == text.npos ? "" : std::string_view(text).substr(equals + 1), ':');
+  const std::vector<std::string_view> numbers =
+      split(equals == text.npos ? "" : std::string_view(text).substr(equals + 1), ':');
   std::vector<int64_t> limits;
-  for (const std::string& number : numbers) {
-    int64_t limit = 0;
-    const auto [end, error] = std::from_chars(number.data(), number.data() + number.size(), limit);
-    if (error == std::errc() && end == number.data() + number.size()) limits.push_back(limit);
+  for (const std::string_view number : numbers) {
+    if (const auto limit = parse_number<int64_t>(number)) limits.push_back(*limit);
   }
   if (limits.size() != numbers.size() || limits.size() > 2) {
     return invalid_argument("invalid ulimit argument: " + text +
@@ -32,7 +31,7 @@ Result<containers::Ulimit> parse_ulimit(const std::string& text) {
 
 Status add_restart(const std::string& text, containers::ContainerSpec& spec) {
   containers::RestartPolicy& policy = *spec.mutable_restart();
-  const std::vector<std::string> parts = split_at(text, ':');
+  const std::vector<std::string_view> parts = split(text, ':');
   if (text.empty() || text == "no") return ok_status();
   if (text == "always") {
     policy.set_condition(containers::RestartPolicy::ALWAYS);

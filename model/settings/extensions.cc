@@ -1,7 +1,6 @@
 #include "model/settings/extensions.h"
 
 #include "model/settings/container_table.h"
-#include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::settings {
@@ -31,14 +30,6 @@ std::vector<std::string> extensions_in(Value spec) {
     if (value != nullptr && !is_zero(*value)) names.emplace_back(path.substr(path.rfind('.') + 1));
   }
   return names;
-}
-
-std::vector<std::string> extensions_in(const services::TaskSpec& task) {
-  const Result<containers::ContainerSpec> container = container_of(task);
-  if (!container) return {};
-  Value spec;
-  container_table().write(Form::kService, *container, spec);
-  return extensions_in(std::move(spec));
 }
 
 void keep_omitted_extensions(const JsonInput& body, int api_version, Value stored, Value& sent) {

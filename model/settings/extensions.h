@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "model/settings/json_input.h"
-#include "proto/services.pb.h"
 
 namespace shoal::settings {
 
@@ -19,9 +18,8 @@ inline constexpr uint32_t kExtensionsManagerVersion = 11;
 // A worker of this version or later applies all extensions, because its containers have them.
 inline constexpr uint32_t kExtensionsWorkerVersion = 9;
 
-// These return the JSON names of the extensions that are set, such as "Devices".
+// Returns the JSON names of the extensions that are set, such as "Devices".
 std::vector<std::string> extensions_in(gotemplate::Value spec);
-std::vector<std::string> extensions_in(const services::TaskSpec& task);
 
 // Copies each extension that the request's `body` omits from `stored` into `sent`. Both are
 // normalized specs. Before version 44 of the API, clients also lack three members of Privileges.

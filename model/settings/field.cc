@@ -5,8 +5,8 @@
 
 #include <map>
 
-#include "base/codec/option_text.h"
 #include "base/types/check.h"
+#include "base/types/strings.h"
 
 namespace shoal::settings {
 namespace {
@@ -52,8 +52,9 @@ void set_repeated_field(Message& message, const FieldDescriptor* field, const Va
 
 Field::Field(const google::protobuf::Descriptor& root, std::string_view name) {
   const google::protobuf::Descriptor* type = &root;
-  for (const std::string& step : split_at(name, '.')) {
-    const FieldDescriptor* const field = type == nullptr ? nullptr : type->FindFieldByName(step);
+  for (const std::string_view step : split(name, '.')) {
+    const FieldDescriptor* const field =
+        type == nullptr ? nullptr : type->FindFieldByName(std::string(step));
     SHOAL_CHECK(field != nullptr, "a setting names a field that its message lacks");
     path_.push_back(field);
     type = field->message_type();

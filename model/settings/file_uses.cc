@@ -1,8 +1,8 @@
 #include "model/settings/file_uses.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/types/number.h"
 #include "model/settings/option_values.h"
 #include "model/settings/service_codecs.h"
 
@@ -13,10 +13,7 @@ constexpr uint32_t kMode = 0444;  // Docker's
 constexpr std::string_view kSecretDirectory = "/run/secrets/";
 
 Result<uint32_t> number(std::string_view key, const std::string& text, int base) {
-  uint32_t out = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, out, base);
-  if (!text.empty() && end == last && error == std::errc()) return out;
+  if (const auto out = parse_number<uint32_t>(text, base)) return *out;
   return invalid_argument("invalid value \"" + text + "\" for " + std::string(key) +
                           (base == 8 ? ": expected an octal number such as 0440"
                                      : ": expected a numeric ID, not a name"));
@@ -72,11 +69,9 @@ Status change_files(const ListFlag& flag, Message& message) {
 
 uint32_t read_owner(const JsonInput& in) {
   const std::string text = in.string();
-  const char* const end = text.data() + text.size();
-  uint32_t id = 0;
-  const auto [stop, error] = std::from_chars(text.data(), end, id);
-  if (!text.empty() && (error != std::errc() || stop != end)) in.reject("expected a numeric ID");
-  return id;
+  const auto id = parse_number<uint32_t>(text);
+  if (!text.empty() && !id) in.reject("expected a numeric ID");
+  return id.value_or(0);
 }
 
 template <services::FileKind Kind>

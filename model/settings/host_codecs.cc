@@ -1,5 +1,5 @@
 // The codecs of a container's limits, and of its access to the host.
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "model/container/protected_paths.h"
 #include "model/placement/runtime.h"
 #include "model/settings/access_flags.h"

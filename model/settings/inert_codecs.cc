@@ -1,6 +1,6 @@
 // The codecs of the settings that have no effect in Shoal. Templates and scripts expect their
 // members, and tools such as Ansible recreate a container if a value does not read back.
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "model/settings/container_codecs.h"
 
 namespace shoal::settings {
@@ -16,7 +16,7 @@ std::string recorded_key(const Setting& row) {
 bool record_text(const Setting& row, const std::string& text, Message& message) {
   if (text.empty()) return true;
   (*spec_of(message).mutable_client_settings())[recorded_key(row)] = text;
-  return row.choices == nullptr || std::ranges::count(split_at(row.choices, ' '), text) != 0;
+  return row.choices == nullptr || std::ranges::contains(split(row.choices, ' '), text);
 }
 
 Status read_recorded(const Reading& reading) {

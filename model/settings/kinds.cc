@@ -3,11 +3,13 @@
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 
 #include "base/codec/text.h"
 #include "base/runtime/duration.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/settings/option_values.h"
 
 namespace shoal::settings {
@@ -78,12 +80,12 @@ Status read_chosen(const Reading& reading) {
 Value write_chosen(const Writing& writing) {
   const Value value = write_plain(writing);
   const auto index = static_cast<size_t>(value.as<bool>() ? !is_zero(value) : integer_of(value));
-  const std::vector<std::string> words = split_at(writing.setting.choices, ' ');
-  return words[index < words.size() ? index : 0];
+  const std::vector<std::string_view> words = split(writing.setting.choices, ' ');
+  return std::string(words[index < words.size() ? index : 0]);
 }
 
 Status set_flag_choice(const FlagValue& value) {
-  const std::vector<std::string> words = split_at(value.setting.choices, ' ');
+  const std::vector<std::string_view> words = split(value.setting.choices, ' ');
   const auto word = std::ranges::find(words, value.text);
   if (word != words.end()) return store_flag(value, word - words.begin());
   return invalid_argument("invalid value \"" + excerpt(value.text) + "\" for " + value.flag +
@@ -123,16 +125,14 @@ Status set_flag_bool(const FlagValue& value) { return store_flag(value, value.te
 Status set_flag_text(const FlagValue& value) { return store_flag(value, value.text); }
 
 Status set_flag_integer(const FlagValue& value) {
-  int64_t number = 0;
-  const char* const end = value.text.data() + value.text.size();
-  const auto [stop, error] = std::from_chars(value.text.data(), end, number);
-  if (error != std::errc() || stop != end) {
+  const auto number = parse_number<int64_t>(value.text);
+  if (!number) {
     return invalid_argument("invalid value \"" + excerpt(value.text) + "\" for " + value.flag +
                             ": expected an integer");
   }
   const bool narrow =
       value.field.descriptor().cpp_type() == google::protobuf::FieldDescriptor::CPPTYPE_INT32;
-  return store_flag(value, narrow ? std::clamp<int64_t>(number, INT32_MIN, INT32_MAX) : number);
+  return store_flag(value, narrow ? std::clamp<int64_t>(*number, INT32_MIN, INT32_MAX) : *number);
 }
 
 Status set_flag_count(const FlagValue& value) {
@@ -163,13 +163,12 @@ Status remove_flag_entry(const FlagValue& value) {
 
 int read_choice(const JsonInput& in, std::string_view choices) {
   const std::string text = in.string();
-  std::string expected;
-  int index = 0;
-  for (const std::string& choice : split_at(choices, ' ')) {
-    if (equal_ignoring_case(text, choice)) return index;
-    expected.append(index++ == 0 ? "" : ", ").append(choice);
+  const std::vector<std::string_view> words = split(choices, ' ');
+  for (size_t index = 0; index < words.size(); ++index) {
+    if (equal_ignoring_case(text, words[index])) return static_cast<int>(index);
   }
-  if (!text.empty()) in.reject("invalid value \"" + excerpt(text) + "\": expected " + expected);
+  if (text.empty()) return 0;
+  in.reject(format("invalid value \"{}\": expected {}", excerpt(text), join(words, ", ")));
   return 0;
 }
 

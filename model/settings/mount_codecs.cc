@@ -1,9 +1,8 @@
 // The codecs of a container's mounts. Docker lists --volume under Binds, --tmpfs under Tmpfs and
 // --mount under Mounts.
-#include <array>
-#include <charconv>
 #include <set>
 
+#include "base/types/format.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_json.h"
 #include "model/settings/mount_flags.h"
@@ -308,11 +307,7 @@ std::string short_mount_options(const containers::Mount& mount) {
   if (mount.no_copy()) out += ",nocopy";
   if (!mount.propagation().empty()) out += "," + mount.propagation();
   if (mount.tmpfs_bytes() != 0) out += ",size=" + exact_size(mount.tmpfs_bytes());
-  if (mount.tmpfs_mode() != 0) {
-    std::array<char, 16> octal{};
-    char* end = std::to_chars(octal.begin(), octal.end(), mount.tmpfs_mode(), 8).ptr;
-    out += ",mode=" + std::string(octal.data(), end);
-  }
+  if (mount.tmpfs_mode() != 0) out += format(",mode={:o}", mount.tmpfs_mode());
   for (const std::string& option : mount.tmpfs_options()) out += "," + option;
   return out.empty() ? out : out.substr(1);
 }

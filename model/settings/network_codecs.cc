@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "model/port.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_json.h"

@@ -7,6 +7,7 @@
 
 #include "base/codec/unicode.h"
 #include "base/runtime/standard_streams.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 #include "model/settings/option_values.h"
 
@@ -22,7 +23,7 @@ Result<std::vector<std::string>> parse_pair_file(std::string_view bytes) {
   const std::string text = SHOAL_TRY(decode_text_file(bytes));
   std::vector<std::string> pairs;
   size_t number = 0;
-  for (const std::string& typed : split_at(text, '\n')) {
+  for (const std::string_view typed : split(text, '\n')) {
     ++number;
     const std::string_view line = skip_space(typed);
     if (line.empty() || line.starts_with('#')) continue;

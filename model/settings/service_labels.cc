@@ -1,10 +1,11 @@
 #include "model/settings/service_labels.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/near_miss.h"
 #include "model/placement/runtime.h"
 #include "model/policy/label_text.h"
@@ -32,24 +33,18 @@ constexpr std::string_view kBindSuffix = ".ip";
 constexpr size_t kMaxFloatingAddresses = 16;
 
 // A YAML block scalar has line breaks around the items of a list.
-std::string_view trimmed_item(std::string_view item) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  item.remove_prefix(std::min(item.find_first_not_of(kSpace), item.size()));
-  return item.substr(0, item.find_last_not_of(kSpace) + 1);
-}
+std::string_view trimmed_item(std::string_view item) { return trim(item, " \t\r\n"); }
 
 std::optional<std::vector<std::string>> parse_task_prefixes(std::string_view text) {
   std::vector<std::string> out;
-  while (true) {
-    const size_t comma = text.find(',');
-    const std::string_view item = trimmed_item(text.substr(0, comma));
+  for (const std::string_view typed : split(text, ',')) {
+    const std::string_view item = trimmed_item(typed);
     const bool plain =
         item.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz") == std::string_view::npos;
     if (!plain || item.size() < kShortTaskId || item.size() > kIdLength) return std::nullopt;
     out.emplace_back(item);
-    if (comma == std::string_view::npos) return out;
-    text.remove_prefix(comma + 1);
   }
+  return out;
 }
 
 bool is_job_spec(const ServiceSpec& spec) {
@@ -90,13 +85,10 @@ Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) 
 // Parses "1=VALUE,2=VALUE".
 Result<std::map<uint32_t, std::string>> parse_slot_values(std::string_view text) {
   std::map<uint32_t, std::string> values;
-  for (size_t start = 0; start <= text.size();) {
-    const std::string_view item = text.substr(start, text.find(',', start) - start);
-    uint32_t slot = 0;
-    const std::string_view rest(std::from_chars(item.begin(), item.end(), slot).ptr, item.end());
+  for (std::string_view rest : split(text, ',')) {
+    const uint32_t slot = consume_number<uint32_t>(rest).value_or(0);
     SHOAL_TRY(valid_if(slot != 0 && slot <= kMostReplicas && rest.starts_with('=')));
     SHOAL_TRY(valid_if(values.emplace(slot, rest.substr(1)).second));
-    start += item.size() + 1;
   }
   return values;
 }
@@ -157,16 +149,13 @@ bool is_floating_candidate(const Ip& address) {
 
 Status read_floating(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
   std::vector<Ip> addresses;
-  const std::string& text = label.second;
-  for (size_t start = 0; start <= text.size();) {
-    const size_t end = std::min(text.find(',', start), text.size());
-    const std::string_view item = trimmed_item(std::string_view(text).substr(start, end - start));
+  for (const std::string_view typed : split(label.second, ',')) {
+    const std::string_view item = trimmed_item(typed);
     const Result<Ip> address = Ip::parse(item);
     if (!address || !is_floating_candidate(*address)) {
       return invalid_argument(quote_input(item) + " is not a unicast address for a LAN");
     }
     addresses.push_back(*address);
-    start = end + 1;
   }
   std::ranges::sort(addresses);
   addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
@@ -206,9 +195,9 @@ std::optional<LabelProblem> check_balanced(const Label& label, const ServiceSpec
 uint16_t port_of_bind_label(std::string_view key) {
   if (!key.starts_with(kBindPrefix)) return 0;
   key.remove_prefix(kBindPrefix.size());
-  uint16_t port = 0;
-  const char* const stop = std::from_chars(key.begin(), key.end(), port).ptr;
-  return !key.starts_with('0') && std::string_view(stop, key.end()) == kBindSuffix ? port : 0;
+  if (key.starts_with('0')) return 0;
+  const uint16_t port = consume_number<uint16_t>(key).value_or(0);
+  return key == kBindSuffix ? port : 0;
 }
 
 std::optional<LabelProblem> check_bind(const Label& label, const ServiceSpec& spec) {
@@ -324,9 +313,7 @@ LabelProblem unknown_label(const std::string& key) {
     return {"label " + key + " has no effect on a service", "set it on the secret or config",
             false};
   }
-  std::string valid;
-  for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
-  LabelProblem out = unknown_label(key, valid);
+  LabelProblem out = unknown_label(key, join(kLabelRows, ", ", &LabelRow::key));
   out.refused = is_like_protective_key(key) || key.starts_with(kBindPrefix);
   return out;
 }
@@ -388,17 +375,6 @@ std::optional<Cron> parse_schedule(const ServiceSpec& spec) {
   if (!is_job_spec(spec) || label == spec.labels.end()) return std::nullopt;
   const Result<Cron> cron = Cron::parse(label->second);
   return cron ? std::optional(*cron) : std::nullopt;
-}
-
-std::string first_label_for_newer_nodes(const ServiceLabels& labels) {
-  if (!labels.policy.empty()) return policy::first_label(labels.policy);
-  if (!labels.floating.empty()) return kFloatingLabel;
-  if (labels.prefers_local) return kTrafficLabel;
-  if (labels.client_affinity) return kAffinityLabel;
-  if (labels.bind_addresses.empty()) return {};
-  return std::string(kBindPrefix)
-      .append(std::to_string(labels.bind_addresses.begin()->first))
-      .append(kBindSuffix);
 }
 
 std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,

@@ -59,9 +59,6 @@ std::string labelled_hostname(const ServiceSpec& spec, uint32_t slot);
 // Returns nothing unless the service is a job with a valid shoal.schedule.
 std::optional<Cron> parse_schedule(const ServiceSpec& spec);
 
-// Returns the first label with an effect that a node older than kPolicyVersion ignores, or "".
-std::string first_label_for_newer_nodes(const ServiceLabels& labels);
-
 // Returns `ports` with the bind addresses and the locality that the labels give them. The stored
 // spec and ports stay as they were sent, so that removing a label undoes its effect.
 std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,

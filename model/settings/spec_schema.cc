@@ -7,8 +7,8 @@
 #include <list>
 #include <map>
 
-#include "base/codec/option_text.h"
 #include "base/codec/text.h"
+#include "base/types/strings.h"
 #include "model/settings/container_table.h"
 #include "model/settings/service_spec.h"
 #include "model/settings/service_table.h"
@@ -98,7 +98,7 @@ class SpecSchema {
     }
     for (const auto& [object, names] : kMemberOrder) {
       if (object != parent) continue;
-      const std::vector<std::string> order = split_at(names, ' ');
+      const std::vector<std::string_view> order = split(names, ' ');
       std::ranges::stable_sort(out, {}, [&order](const Shape& each) {
         return std::ranges::find(order, each.name) - order.begin();
       });

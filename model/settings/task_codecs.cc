@@ -1,9 +1,10 @@
 // The codecs of the container settings whose JSON in a service is unlike that of a container.
 #include <chrono>
-#include <sstream>
 
 #include "base/codec/text.h"
 #include "base/runtime/duration.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 #include "model/settings/access_flags.h"
 #include "model/settings/container_codecs.h"
@@ -146,12 +147,9 @@ Status read_host_lines(const Reading& reading) {
   const JsonInput& in = reading.in;
   common::NameSettings& names = *spec_of(reading.message).mutable_names();
   for (const std::string& line : in.strings()) {
-    std::istringstream words(line);
-    std::string address;
-    words >> address;
-    const int before = names.hosts_size();
-    for (std::string name; words >> name;) names.add_hosts(name.append(":").append(address));
-    if (names.hosts_size() != before) continue;
+    const std::vector<std::string_view> words = split_words(line);
+    for (size_t i = 1; i < words.size(); ++i) names.add_hosts(format("{}:{}", words[i], words[0]));
+    if (words.size() > 1) continue;
     in.reject("invalid entry \"" + line.substr(0, 64) + "\": expected \"ADDRESS NAME [ALIAS...]\"");
   }
   return ok_status();

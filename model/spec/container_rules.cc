@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <csignal>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/container/capabilities.h"
 #include "model/container/image_name.h"
 #include "model/container/log_tag.h"
@@ -247,16 +248,9 @@ Status check_resources(const containers::Resources& limits) {
 }
 
 Result<uint32_t> parse_signal(const std::string& text) {
-  uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && end == text.data() + text.size() && number > 0 &&
-      number <= kHighestSignal) {
-    return number;
-  }
-  std::string name = text;
-  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  });
+  const uint32_t number = parse_number<uint32_t>(text).value_or(0);
+  if (number > 0 && number <= kHighestSignal) return number;
+  std::string name = to_uppercase(text);
   if (name.starts_with("SIG")) name = name.substr(3);
   for (const auto& [known, signal] : kSignals) {
     if (known == name) return static_cast<uint32_t>(signal);

@@ -1,12 +1,13 @@
 #include "model/spec/log_config.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/codec/option_text.h"
 #include "base/codec/text.h"
 #include "base/runtime/duration.h"
 #include "base/types/ip.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/quote.h"
 #include "model/settings/container_codecs.h"
 
@@ -73,7 +74,7 @@ constexpr std::string_view kSyslogFacilities =
 constexpr size_t kMaxSocketPathBytes = 107;
 
 bool has_log_word(std::string_view words, std::string_view word) {
-  return std::ranges::count(split_at(words, ' '), word) != 0;
+  return std::ranges::contains(split(words, ' '), word);
 }
 
 Error bad_log_option(std::string_view key, const std::string& text, const std::string& expected) {
@@ -101,16 +102,12 @@ Result<std::string> decode_log_value(const LogOption& row, const std::string& te
     return std::to_string(std::chrono::ceil<std::chrono::milliseconds>(*time).count());
   }
   if (row.kind == LogValue::kFacility) {
-    const std::vector<std::string> names = split_at(kSyslogFacilities, ' ');
+    const std::vector<std::string_view> names = split(kSyslogFacilities, ' ');
     const auto name = std::ranges::find(names, text);
     if (name != names.end()) return std::to_string(name - names.begin());
   }
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && end == text.data() + text.size() && number >= row.min &&
-      number <= row.max) {
-    return text;
-  }
+  const auto number = parse_number<int64_t>(text);
+  if (number && *number >= row.min && *number <= row.max) return text;
   return bad_log_option(
       row.key, text,
       row.kind == LogValue::kFacility

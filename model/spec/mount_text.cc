@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/spec/mount_rules.h"
 
 namespace shoal {
@@ -68,7 +70,7 @@ Result<uint32_t> parse_tmpfs_mode(const std::string& key, const std::string& val
 }
 
 Result<containers::Mount> parse_volume_text(const std::string& text) {
-  std::vector<std::string> parts = split_at(text, ':');
+  std::vector<std::string_view> parts = split(text, ':');
   if (parts.size() > 3 || parts[0].empty()) {
     return invalid_argument("invalid volume specification: '" + text +
                             "': expected TARGET, SOURCE:TARGET or SOURCE:TARGET:OPTIONS");
@@ -78,17 +80,16 @@ Result<containers::Mount> parse_volume_text(const std::string& text) {
   const bool is_path = parts[0].starts_with('.') || parts[0].find('/') != std::string::npos;
   containers::Mount mount;
   mount.set_type(is_path ? "bind" : "volume");
-  mount.set_source(parts[0]);
-  mount.set_target(parts[1]);
+  mount.set_source(std::string(parts[0]));
+  mount.set_target(std::string(parts[1]));
   mount.set_make_source(is_path);
   mount.set_short_form(true);
   if (parts.size() < 3) return mount;
   std::set<std::string_view> kinds;
-  for (const std::string& option : split_at(parts[2], ',')) {
-    const std::string_view kind = SHOAL_TRY(set_volume_mode(option, mount));
+  for (const std::string_view option : split(parts[2], ',')) {
+    const std::string_view kind = SHOAL_TRY(set_volume_mode(std::string(option), mount));
     if (kinds.insert(kind).second) continue;
-    return invalid_argument("invalid mode: " + parts[2] + ": give only one " + std::string(kind) +
-                            " option");
+    return invalid_argument(format("invalid mode: {}: give only one {} option", parts[2], kind));
   }
   return mount;
 }
@@ -99,8 +100,8 @@ Result<containers::Mount> parse_tmpfs_text(const std::string& target, const std:
   mount.set_short_form(true);
   mount.set_target(target);
   if (options.empty()) return mount;
-  for (const std::string& option : split_at(options, ',')) {
-    SHOAL_TRY(set_tmpfs_option(option, mount));
+  for (const std::string_view option : split(options, ',')) {
+    SHOAL_TRY(set_tmpfs_option(std::string(option), mount));
   }
   return mount;
 }

@@ -3,9 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/command.h"
-#include "model/placement/runtime.h"
-
 namespace shoal {
 namespace {
 
@@ -33,13 +30,6 @@ TEST(TaskRuntime, ComesFromTheSettingOrTheLabel) {
   EXPECT_EQ(chosen_runtime("crun", "crun"), "crun");
   EXPECT_THAT(chosen_runtime("crun", "nvidia"), testing::HasSubstr("conflicts with label"));
   EXPECT_THAT(chosen_runtime("/bin/sh", ""), testing::HasSubstr("invalid runtime name"));
-}
-
-TEST(TaskRuntime, NeedsManagersThatKnowIt) {
-  manager::CreateService create;
-  EXPECT_LT(manager::version_of(create), manager::kRuntimesVersion);
-  create.spec.task.runtime = "crun";
-  EXPECT_EQ(manager::version_of(create), manager::kRuntimesVersion);
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "model/spec/security_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
+#include "base/types/number.h"
 #include "model/container/gpu_remedy.h"
 #include "model/quote.h"
 #include "model/spec/container_checks.h"
@@ -79,10 +79,9 @@ bool take_device_number(std::string_view& rest, char end, int64_t& number) {
   const std::string_view text = rest.substr(0, size);
   rest.remove_prefix(size + 1);
   if (text == "*") return true;
-  uint32_t parsed = 0;
-  const auto [last, error] = std::from_chars(text.data(), text.data() + size, parsed);
-  number = parsed;
-  return error == std::errc() && last == text.data() + size;
+  const auto parsed = parse_number<uint32_t>(text);
+  if (parsed) number = *parsed;
+  return parsed.has_value();
 }
 
 Status check_protected_paths(const containers::PathList& list) {

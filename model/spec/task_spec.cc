@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/template/characters.h"
+#include "base/codec/unicode.h"
 #include "base/template/template.h"
 #include "model/data_ties.h"
 #include "model/port.h"
@@ -43,7 +43,7 @@ using gotemplate::Value;
 // A container's record is a protobuf message, which cannot be read back with invalid UTF-8 in it.
 bool is_protobuf_text(std::string_view text) {
   while (!text.empty()) {
-    const size_t length = gotemplate::utf8_length(text);
+    const size_t length = utf8_length(text);
     if (length == 0 || text[0] == '\0') return false;
     text.remove_prefix(length);
   }
@@ -209,8 +209,6 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   out.labels.insert(spec.labels().begin(), spec.labels().end());
   out.network_mode = spec.network_mode();
   out.ignored = settings::ignored_settings(spec, true);
-  if (is_collector_driver(spec.log_driver())) out.log_driver = spec.log_driver();
-  out.has_log_options = !log_setting_since_0_3("", log_options_of(spec)).empty();
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;

@@ -7,7 +7,9 @@
 #include "api/view/spec_form.h"
 #include "cli/client/services/service_spec.h"
 #include "cli/commands/test_flags.h"
+#include "model/settings/container_table.h"
 #include "model/settings/extensions.h"
+#include "model/settings/service_spec.h"
 #include "model/settings/service_table.h"
 #include "model/settings/spec_schema.h"
 #include "tests/settings/both_doors.h"
@@ -26,6 +28,12 @@ constexpr char kAllExtensions[] =
 constexpr char kNoExtensions[] =
     R"("Devices":[],"Privileged":false,"ShmSize":0,"SecurityOpt":[],"PidMode":"","IpcMode":"",
        "Runtime":"",)";
+
+std::vector<std::string> stored_extensions(const services::TaskSpec& task) {
+  Value spec;
+  container_table().write(Form::kService, *container_of(task), spec);
+  return extensions_in(std::move(spec));
+}
 
 class ServiceExtensions : public testing::Test {
  protected:
@@ -72,7 +80,7 @@ TEST_F(ServiceExtensions, AnUpdateThatOmitsThemKeepsThem) {
   EXPECT_EQ(send(R"("Privileged":null,)"), "kept");
   EXPECT_EQ(cli::restore_spec(spec()).json(), before);
   EXPECT_EQ(send(R"("User":"u","Privileges":{"NoNewPrivileges":true},)"), "replaced");
-  EXPECT_THAT(extensions_in(spec().task()),
+  EXPECT_THAT(stored_extensions(spec().task()),
               ElementsAre("ShmSize", "Privileged", "Devices", "SecurityOpt", "PidMode", "IpcMode",
                           "Runtime"));
   EXPECT_EQ(shown("SecurityOpt"), R"(["systempaths:unconfined"])");
@@ -126,7 +134,7 @@ TEST_F(ServiceExtensions, FlagsAddReplaceAndRemoveThem) {
             R"([{"PathOnHost":"/dev/null","PathInContainer":"/dev/z","CgroupPermissions":"rwm"}])");
   type({"--device-rm=/dev/z", "--privileged=false", "--shm-size=0", "--pid=private", "--ipc", "",
         "--security-opt-rm=apparmor", "--runtime", ""});
-  EXPECT_THAT(extensions_in(spec().task()), IsEmpty());
+  EXPECT_THAT(stored_extensions(spec().task()), IsEmpty());
   EXPECT_THAT(extensions_in(cli::restore_spec(spec())), IsEmpty());
 }
 
