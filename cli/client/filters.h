@@ -14,8 +14,7 @@ using Filters = google::protobuf::RepeatedPtrField<resources::Filter>;
 // Splits each text at its first "=". Returns kInvalidArgument for a text without one.
 Result<Filters> parse_filters(const std::vector<std::string>& texts);
 
-// Lists the objects that match `filters`. Without filters it calls `list`, which daemons of every
-// version serve. With filters it calls `find`, which an older daemon refuses.
+// Lists the objects that match `filters`. It calls `find` if there are any, and `list` otherwise.
 template <typename Request, typename FindRequest, typename Response>
 Result<Response> list_filtered(Client& client, const Method<Request, Response>& list,
                                const Method<FindRequest, Response>& find,

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/types/strings.h"
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/setting_flags.h"
@@ -251,8 +252,7 @@ void add_service_exec(CLI::App& service, Output& output,
 bool add_container_command(CLI::App& app, const std::string& name, Output& output,
                            const std::function<void(ContainerCommand)>& take) {
   for (const ContainerSection& section : kContainerSections) {
-    const std::vector<std::string> names = split_at(section.names, ' ');
-    if (std::ranges::find(names, name) == names.end()) continue;
+    if (!std::ranges::contains(split(section.names, ' '), name)) continue;
     (Builder(app, output, take).*section.add)();
     return true;
   }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli {
 namespace {
@@ -90,12 +90,12 @@ std::string placeholder_of(const CLI::Option& option) {
   std::string type = option.get_type_name().substr(0, option.get_type_name().find(':'));
   const bool number = type == "INT" || type == "UINT" || type == "FLOAT";
   if (!number && !type.empty() && type != "TEXT") return type;
-  std::vector<std::string> words = split_at(option.get_name(), '-');
+  const std::string name = option.get_name();
+  std::vector<std::string_view> words = split(name, '-');
   if (words.back() == "add" || words.back() == "rm") words.pop_back();
   if (number) return words.back() == "port" ? "PORT" : "NUMBER";
   for (const auto& [placeholder, endings] : kPlaceholders) {
-    if (std::ranges::count(split_at(endings, ' '), words.back()) != 0)
-      return std::string(placeholder);
+    if (std::ranges::contains(split(endings, ' '), words.back())) return std::string(placeholder);
   }
   return "VALUE";
 }
@@ -163,7 +163,7 @@ class HelpFormatter final : public CLI::Formatter {
     for (const auto& [title, names] : kHelpGroups) {
       if (app->get_parent() != nullptr) break;
       out.append("\n").append(title).append(" Commands:\n");
-      for (const std::string& name : split_at(names, ' ')) {
+      for (const std::string_view name : split(names, ' ')) {
         const auto command = std::ranges::find(rest, name, &CLI::App::get_name);
         if (command == rest.end()) continue;
         out += make_subcommand(*command);

@@ -3,7 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/codec/option_text.h"
+#include <ranges>
+
+#include "base/types/strings.h"
 #include "cli/commands/invocation.h"
 #include "cli/render/wrap_help.h"
 
@@ -14,13 +16,13 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 
 std::string printed_for(const std::string& line) {
-  const auto parsed = parse(split_at(line, ' '));
+  const auto parsed = parse(std::ranges::to<std::vector<std::string>>(split(line, ' ')));
   return std::holds_alternative<Message>(parsed) ? std::get<Message>(parsed).text : "";
 }
 
 Invocation invocation_for(const std::string& line) {
   EXPECT_EQ(printed_for(line), "") << line;
-  return std::get<Invocation>(parse(split_at(line, ' ')));
+  return std::get<Invocation>(parse(std::ranges::to<std::vector<std::string>>(split(line, ' '))));
 }
 
 // `path` is empty or ends with a space.
@@ -35,11 +37,11 @@ void check_help(const std::string& path, bool common) {
   };
   for (const size_t width : {40U, 80U}) {
     const std::string wrapped = wrap_help(text, width);
-    for (const std::string& line : split_at(wrapped, '\n')) EXPECT_LE(line.size(), width) << line;
+    for (const std::string_view line : split(wrapped, '\n')) EXPECT_LE(line.size(), width) << line;
     EXPECT_EQ(letters(wrapped), letters(text));
   }
   std::string section;
-  for (const std::string& line : split_at(text, '\n')) {
+  for (const std::string& line : std::ranges::to<std::vector<std::string>>(split(text, '\n'))) {
     if (!line.starts_with("  ")) {
       section = line;
     } else if (section == "Examples:") {

@@ -1,9 +1,9 @@
 #include "cli/commands/service_parse.h"
 
-#include <charconv>
 #include <memory>
 #include <utility>
 
+#include "base/types/number.h"
 #include "cli/commands/maintenance_parse.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/setting_flags.h"
@@ -144,15 +144,12 @@ class Builder {
 
   static std::pair<std::string, uint32_t> scale_of(const std::string& text) {
     const size_t equals = text.rfind('=');
-    uint32_t replicas = 0;
-    const char* const last = text.data() + text.size();
-    const char* const first = equals == text.npos ? last : text.data() + equals + 1;
-    const auto [end, error] = std::from_chars(first, last, replicas);
-    if (equals == 0 || first == last || end != last || error != std::errc()) {
+    const auto replicas = parse_number<uint32_t>(text.substr(equals + 1));
+    if (equals == 0 || equals == text.npos || !replicas) {
       throw CLI::ValidationError("scale",
                                  "\"" + text + "\" is not SERVICE=REPLICAS, such as web=5");
     }
-    return {text.substr(0, equals), replicas};
+    return {text.substr(0, equals), *replicas};
   }
 
   static void check_alone(const CLI::App& update) {

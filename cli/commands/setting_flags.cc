@@ -2,7 +2,9 @@
 
 #include <array>
 #include <charconv>
+#include <ranges>
 
+#include "base/types/strings.h"
 #include "cli/commands/option_kinds.h"
 
 namespace shoal::cli {
@@ -16,7 +18,7 @@ std::string setting_help(const settings::Setting& row) {
 void add_setting_list(CLI::App* app, const settings::Setting& row, settings::TypedFlags& flags) {
   using settings::ListFlag;
   const std::string key = row.long_flag(flags.scope);
-  const auto add = [&](const std::string& names, std::vector<std::string> ListFlag::*list,
+  const auto add = [&](const std::string& names, std::vector<std::string> ListFlag::* list,
                        const std::string& help) {
     const auto store = [&flags, key, list](const std::vector<std::string>& texts) {
       flags.values[key].*list = texts;
@@ -75,7 +77,10 @@ void add_setting_flag(CLI::App* app, const settings::Setting& row, settings::Typ
     case FlagKind::kValue: {
       CLI::Option* const option =
           app->add_option_function<std::string>(names, store_text, setting_help(row));
-      if (row.choices != nullptr) option->check(CLI::IsMember(split_at(row.choices, ' ')));
+      if (row.choices != nullptr) {
+        option->check(
+            CLI::IsMember(std::ranges::to<std::vector<std::string>>(split(row.choices, ' '))));
+      }
       break;
     }
     case FlagKind::kInteger:

@@ -5,6 +5,7 @@
 #include <cctype>
 #include <string_view>
 
+#include "base/types/strings.h"
 #include "cli/commands/suggestions.h"
 #include "model/settings/option_values.h"
 
@@ -31,8 +32,8 @@ constexpr CommandGroup kCommandGroups[] = {
 // Returns the name and the target of each command in `group`.
 std::vector<std::pair<std::string, std::string>> placeholders_in(const CommandGroup& group) {
   std::vector<std::pair<std::string, std::string>> out;
-  for (const std::string& entry : split_at(group.commands, ' ')) {
-    const std::vector<std::string> names = split_at(entry, '=');
+  for (const std::string_view entry : split(group.commands, ' ')) {
+    const std::vector<std::string_view> names = split(entry, '=');
     out.emplace_back(names.front(), names.back());
   }
   return out;

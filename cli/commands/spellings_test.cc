@@ -2,6 +2,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <ranges>
+
+#include "base/types/strings.h"
 #include "cli/client/containers/container_spec.h"
 #include "cli/commands/invocation.h"
 #include "model/settings/option_values.h"
@@ -13,7 +16,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 
 Invocation invocation_of(const std::string& line) {
-  auto parsed = parse(split_at(line, ' '));
+  auto parsed = parse(std::ranges::to<std::vector<std::string>>(split(line, ' ')));
   if (const auto* message = std::get_if<Message>(&parsed)) {
     ADD_FAILURE() << line << ": " << message->text;
     return {};
@@ -32,7 +35,7 @@ T container_command(const std::string& line) {
 }
 
 Message message_of(const std::string& line) {
-  auto parsed = parse(split_at(line, ' '));
+  auto parsed = parse(std::ranges::to<std::vector<std::string>>(split(line, ' ')));
   const auto* message = std::get_if<Message>(&parsed);
   return message != nullptr ? *message : Message{"accepted", -1};
 }
@@ -47,10 +50,10 @@ std::string error_of(const std::string& line) {
 
 // `shoal COMMAND` builds only a part of the command tree, and the other spellings build all of it.
 TEST(Spellings, APartOfTheCommandTreeParsesLikeTheWhole) {
-  for (const std::string& name :
-       split_at("run create exec start stop restart kill rm wait ps inspect logs images load "
-                "import pull rmi attach detach",
-                ' ')) {
+  const std::string_view names =
+      "run create exec start stop restart kill rm wait ps inspect logs images load import pull rmi "
+      "attach detach";
+  for (const std::string& name : std::ranges::to<std::vector<std::string>>(split(names, ' '))) {
     const Message whole = message_of("help " + name);
     EXPECT_THAT(whole.text, HasSubstr("Usage: shoal " + name));
     EXPECT_EQ(message_of(name + " --help").text, whole.text);

@@ -1,10 +1,12 @@
 #include "cli/commands/suggestions.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <string_view>
 #include <vector>
 
 #include "base/codec/nearest.h"
+#include "base/types/strings.h"
 #include "model/container/gpu_remedy.h"
 #include "model/settings/option_values.h"
 
@@ -33,8 +35,7 @@ bool is_docker_only(const CLI::App& command, const std::string& word) {
       command.get_parent() != nullptr && command.get_parent()->get_parent() != nullptr;
   for (const auto& [parent, words] : kDockerOnly) {
     if (nested || parent != command.get_name()) continue;
-    const std::vector<std::string> known = split_at(words, ' ');
-    return std::ranges::find(known, word) != known.end();
+    return std::ranges::contains(split(words, ' '), word);
   }
   return false;
 }

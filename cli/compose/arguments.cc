@@ -1,9 +1,11 @@
 #include "cli/compose/arguments.h"
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 
 #include "base/codec/option_text.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli::compose {
 namespace {
@@ -43,8 +45,7 @@ constexpr VerbRow kReplacements[] = {
 
 std::string text_for(std::span<const VerbRow> rows, std::string_view verb) {
   for (const auto& [verbs, text] : rows) {
-    if (verbs == verb || std::ranges::count(split_at(verbs, ' '), verb) != 0)
-      return std::string(text);
+    if (verbs == verb || std::ranges::contains(split(verbs, ' '), verb)) return std::string(text);
   }
   return "";
 }
@@ -52,7 +53,7 @@ std::string text_for(std::span<const VerbRow> rows, std::string_view verb) {
 class FlagReader {
  public:
   FlagReader(std::string_view verb, const Words& words)
-      : forms_(split_at(text_for(kVerbFlags, verb) + " dry-run h,help", ' ')),
+      : forms_(std::ranges::to<Words>(split(text_for(kVerbFlags, verb) + " dry-run h,help", ' '))),
         words_(words),
         has_program_(verb.empty() || verb == "exec" || verb == "run") {}
 

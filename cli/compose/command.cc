@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/client/services/service_exec.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/compose/goal_wait.h"
@@ -26,7 +27,7 @@ Result<Words> wanted_states(const Arguments& arguments) {
   Words states = arguments.all("status");
   for (const std::string& filter : arguments.all("filter")) {
     if (!filter.starts_with("status="))
-      return invalid_argument(joined({"invalid filter \"", filter, "\": expected status=STATE"}));
+      return invalid_argument(format("invalid filter \"{}\": expected status=STATE", filter));
     states.push_back(filter.substr(filter.find('=') + 1));
   }
   return states;
@@ -76,7 +77,7 @@ Status exec_in_replica(const Context& context, int& code) {
   const services::Service& service = context.deployment.services.at(words[0]).state.service();
   if (service.stopped()) {
     return conflict(
-        joined({"service ", words[0], " is stopped: run `shoal compose start ", words[0], "`"}));
+        format("service {} is stopped: run `shoal compose start {}`", words[0], words[0]));
   }
   const uint32_t index = SHOAL_TRY(arguments.number("index"));
   containers::ExecRequest request;
@@ -120,23 +121,23 @@ class DeployedCommand {
     const std::string& name = deployment_.project.name;
     if (guessed_name_) {
       return invalid_argument(
-          joined({"cannot read the project's files (", files_.error().message,
-                  "): to use the deployed project without them, pass -p ", name}));
+          format("cannot read the project's files ({}): to use the deployed project without them, "
+                 "pass -p {}",
+                 files_.error().message, name));
     }
     const std::string subject = "project " + name + " is deployed on the cluster";
     if (const std::string other = replacement_of(verb_, name); !other.empty()) {
-      return conflict(joined({subject, ", so `compose ", verb_, "` has done nothing: ", other}));
+      return conflict(format("{}, so `compose {}` has done nothing: {}", subject, verb_, other));
     }
     migrate::append(arguments_.unknown, own_.unknown);
     if (!arguments_.unknown.empty()) {
-      return invalid_argument(joined(
-          {"unknown flag ", arguments_.unknown[0], ": see `shoal compose ", verb_, " --help`"}));
+      return invalid_argument(
+          format("unknown flag {}: see `shoal compose {} --help`", arguments_.unknown[0], verb_));
     }
     if (!managers_ && verb_ != "run") return managers_.error().wrap(subject);
     if (managers_ && (verb_ == "ps" || verb_ == "run")) SHOAL_TRY(read_tasks());
     if (managers_ && verb_ != "exec" && verb_ != "logs" && verb_ != "stop") {
-      deployment_.history =
-          SHOAL_TRY(deploy::read_history(client_, name)).value_or(manager::ProjectHistory());
+      deployment_.history = SHOAL_TRY(deploy::read_history(client_, name));
     }
     if (managers_ && verb_ == "run") SHOAL_TRY(read_homes());
     const Context context{client_, *fleet_, *cluster_, deployment_, arguments_};
@@ -207,8 +208,8 @@ class DeployedCommand {
   Status read_containers() {
     const auto list = [&](const char* all, const char* label) {
       const std::string filter =
-          migrate::filter_query("label", joined({label, "=", deployment_.project.name}));
-      return fleet_->shoal().get(joined({"/containers/json?all=", all, "&", filter}));
+          migrate::filter_query("label", format("{}={}", label, deployment_.project.name));
+      return fleet_->shoal().get(format("/containers/json?all={}&{}", all, filter));
     };
     const Value running = SHOAL_TRY(list("0", kComposeProjectLabel));
     for (const Value& container : items_at(running, "")) {

@@ -1,7 +1,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/codec/option_text.h"
+#include <ranges>
+
+#include "base/types/strings.h"
 #include "cli/compose/one_off.h"
 #include "cli/compose/progress.h"
 #include "cli/compose/project_log.h"
@@ -13,7 +15,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 
 Arguments typed(const char* verb, const char* line) {
-  return *parse_arguments(verb, split_at(line, ' '));
+  return *parse_arguments(verb, std::ranges::to<Words>(split(line, ' ')));
 }
 
 Deployment shop() {

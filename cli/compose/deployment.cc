@@ -1,10 +1,13 @@
 #include "cli/compose/deployment.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "api/view/container_view.h"
 #include "api/view/service_view.h"
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/container/project.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_ports.h"
@@ -24,7 +27,7 @@ std::string label_of(const services::ServiceSpec& spec, const char* key) {
 void describe_state(const ListedTask& task, bool replaced, bool checked, WallTime now, Value& row) {
   const services::TaskStatus& status = task.task().status();
   const std::string age = rough_duration(now - WallTime{status.at()});
-  const std::string exit = joined({" (", std::to_string(status.exit_code()), ") ", age, " ago"});
+  const std::string exit = format(" ({}) {} ago", status.exit_code(), age);
   const auto set = [&row](const char* state, const std::string& text, const char* health = "") {
     put(row, "State", state);
     put(row, "Status", text);
@@ -72,9 +75,9 @@ void describe_ports(const Observation& seen, const ListedTask& task, Value& row)
 Value replica_row(const Observation& seen, const ListedTask& task, bool replaced, WallTime now) {
   const services::Service& service = seen.state.service();
   const containers::ContainerSpec container = readable_container(service.spec().task());
-  std::string command;
-  for (const std::string& word : container.command())
-    command += (command.empty() ? "" : " ") + word;
+  // An empty entrypoint is an empty first word.
+  const std::string command =
+      join(container.command() | std::views::drop_while(&std::string::empty), " ");
   const WallTime created{task.task().created_at()};
   const bool current = task.image() == service.spec().task().image();
   Value row = Value::object(
@@ -112,8 +115,8 @@ Result<Names> Deployment::select(const Words& keys) const {
   for (const std::string& key : keys) {
     if (services.contains(key)) continue;
     return not_found(
-        joined({"project ", project.name, " has no deployed service \"", key, "\": choose from ",
-                deploy::shortened(known), ", or run `shoal deploy`"}));
+        format("project {} has no deployed service \"{}\": choose from {}, or run `shoal deploy`",
+               project.name, key, deploy::shortened(known)));
   }
   const Words& chosen = keys.empty() ? known : keys;
   return Names(chosen.begin(), chosen.end());

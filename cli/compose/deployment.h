@@ -16,7 +16,6 @@ using deploy::at;
 using deploy::entry_at;
 using deploy::flag_at;
 using deploy::items_at;
-using deploy::joined;
 using deploy::members_at;
 using deploy::Observation;
 using deploy::put;

@@ -1,6 +1,7 @@
 #include "cli/compose/goal_wait.h"
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 
 namespace shoal::cli::compose {
 namespace {
@@ -46,9 +47,9 @@ Status await_goal(Client& client, deploy::Cluster& cluster, const std::string& s
     const services::Service& current = seen->state.service();
     if (goal == Goal::kStopped) limit = kStopMargin + std::chrono::seconds(grace_seconds(current));
     if (answered - began <= limit) continue;
-    return deadline_exceeded(joined({"it is not done after ", std::to_string(limit / 1s),
-                                     " seconds: see `shoal service ps ", current.spec().name(),
-                                     "` and `shoal doctor`"}));
+    return deadline_exceeded(
+        format("it is not done after {} seconds: see `shoal service ps {}` and `shoal doctor`",
+               limit / 1s, current.spec().name()));
   }
 }
 

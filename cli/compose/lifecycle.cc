@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/compose/goal_wait.h"
 #include "cli/compose/live_jobs.h"
@@ -25,8 +26,8 @@ Status check_timeout(const Context& context, const Names& keys) {
   const int64_t asked = SHOAL_TRY(context.arguments.number("timeout"));
   for (const std::string& key : keys) {
     const int64_t grace = grace_seconds(service_of(context, key));
-    const std::string text = joined({"--timeout cannot change the ", std::to_string(grace),
-                                     " seconds that ", key, " has to stop"});
+    const std::string text =
+        format("--timeout cannot change the {} seconds that {} has to stop", grace, key);
     if (asked > grace)
       return invalid_argument(text + ": raise its stop_grace_period, and run `shoal deploy`");
     if (asked < grace) std::cerr << "WARNING: " << text << "\n";
@@ -38,14 +39,12 @@ Status request_state(Client& client, const services::Service& service, bool stop
   control::UpdateServiceRequest request;
   request.set_service(service.id());
   request.set_run_state(stop ? control::RUN_STATE_STOP : control::RUN_STATE_START);
-  // An older leader sees an update that changes nothing.
+  // The daemon checks the spec of every update, and would look for its image.
   request.set_spec_version(service.spec_version());
   request.set_resolve_image(control::RESOLVE_IMAGE_NEVER);
   *request.mutable_spec() = service.spec();
-  const services::Service after = SHOAL_TRY(client.call(kUpdateService, request)).service();
-  if (stop ? after.stopped() : after.started_at() != 0) return ok_status();
-  return unimplemented(
-      "the leader runs an older shoald: upgrade all managers, or use `shoal service scale`");
+  SHOAL_TRY(client.call(kUpdateService, request));
+  return ok_status();
 }
 
 // Changes the services concurrently, and adds those that fail to `failed`.
@@ -106,11 +105,12 @@ Status start_in_order(const Context& context, const Names& keys, const Names& de
         continue;
       }
       if (const std::string other = dependent_that_left(deployment, key); !other.empty()) {
-        const std::string why = joined({"it belongs to a release that ", other, " has left"});
+        const std::string why = format("it belongs to a release that {} has left", other);
         std::cerr << " Service " << key << " Skipped, because " << why << "\n";
         if (std::ranges::count(context.arguments.operands, key) == 0) continue;
-        failed.emplace(key, conflict(joined({"job ", key, " was not run, because ", why,
-                                             ": see `shoal compose ps`"})));
+        failed.emplace(
+            key,
+            conflict(format("job {} was not run, because {}: see `shoal compose ps`", key, why)));
         continue;
       }
       ready.insert(key);

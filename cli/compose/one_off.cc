@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 #include "model/data_ties.h"
 #include "model/registry.h"
 #include "model/settings/service_codecs.h"
@@ -35,8 +36,8 @@ Status check_location(const std::string& storage, const Locations& locations) {
   for (const auto& [known, nodes] : locations) {
     if (!manager::is_below(storage, known) || nodes.contains("")) continue;
     return conflict(
-        joined({storage.starts_with('/') ? "the data in " : "volume ", storage, " is on node ",
-                *nodes.begin(), ": run this command there, or use `shoal compose exec`"}));
+        format("{}{} is on node {}: run this command there, or use `shoal compose exec`",
+               storage.starts_with('/') ? "the data in " : "volume ", storage, *nodes.begin()));
   }
   return ok_status();
 }
@@ -52,9 +53,10 @@ Status check_binds(const Value& service, const Observation& seen) {
     if (!manager::is_data_path(mount.source()) ||
         clean_path(text_at(*own, "source")) == clean_path(mount.source()))
       continue;
-    return conflict(joined({"its deployed data is in ", mount.source(), ", but the file names ",
-                            text_at(*own, "source"),
-                            ": run this command where you deployed, or use `shoal compose exec`"}));
+    return conflict(
+        format("its deployed data is in {}, but the file names {}: run this command where you "
+               "deployed, or use `shoal compose exec`",
+               mount.source(), text_at(*own, "source")));
   }
   return ok_status();
 }
@@ -69,8 +71,8 @@ Status check_companions(const Deployment& deployment, const Arguments& run) {
   if (run.is_on("no-deps") || deployment.services.empty()) return ok_status();
   for (const auto& [other, how] : members_at(service, "depends_on")) {
     if (deployment.services.contains(other) || at(how, "required").text() == "false") continue;
-    return conflict(joined(
-        {"its dependency ", other, " is not deployed: run `shoal deploy`, or pass --no-deps"}));
+    return conflict(
+        format("its dependency {} is not deployed: run `shoal deploy`, or pass --no-deps", other));
   }
   return ok_status();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 #include "model/task_conditions.h"
 #include "model/wire/service_wire.h"
 
@@ -27,8 +28,9 @@ Result<bool> has_stopped(const Observation& seen, const Names& down_nodes) {
     }
   }
   if (unknown == nullptr) return true;
-  return unavailable(joined({"task ", task_name(*unknown), " may still run, because node ",
-                             unknown->node(), " is down; the task stops when the node returns"}));
+  return unavailable(
+      format("task {} may still run, because node {} is down; the task stops when the node returns",
+             task_name(*unknown), unknown->node()));
 }
 
 Result<bool> task_has_reached(Goal goal, const ListedTask& task, Duration waited) {
@@ -39,12 +41,12 @@ Result<bool> task_has_reached(Goal goal, const ListedTask& task, Duration waited
   if (goal == Goal::kStarted && status.exit_code() > 0) return true;
   const bool recovers = manager::wire::reason_of(status) == manager::TaskReason::kRecovering;
   if (recovers && goal != Goal::kStarted) {
-    return conflict(joined({"task ", task_name(task), " is ", status.message()}));
+    return conflict(format("task {} is {}", task_name(task), status.message()));
   }
   const bool blocked = state == TaskState::kPending || waits_for_storage(task);
   if (state > TaskState::kRunning || (blocked && waited > kPlacementTimeout)) {
-    return conflict(joined({"task ", task_name(task), " is in the state ",
-                            state_name(status.state()), ": ", status.message()}));
+    return conflict(format("task {} is in the state {}: {}", task_name(task),
+                           state_name(status.state()), status.message()));
   }
   return goal == Goal::kStarted && state == TaskState::kStarting && !blocked &&
          waited > kStartingTime;

@@ -9,6 +9,8 @@
 
 #include "base/codec/option_text.h"
 #include "base/runtime/program.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/compose.h"
 #include "model/spec/mount_rules.h"
 
@@ -77,7 +79,7 @@ Result<deploy::Project> read_files(const Arguments& own) {
     const int piped = name.ends_with("file") ? descriptor_named(value) : -1;
     std::string path = value;
     if (piped >= 0) path = options.add_input(SHOAL_TRY(read_and_restore(piped)));
-    flags.push_back(joined({"--", name, "=", path}));
+    flags.push_back(format("--{}={}", name, path));
   }
   if (!options.inputs.empty()) flags.push_back("--project-directory=" + directory_of(own));
   return deploy::read_project(SHOAL_TRY(print_model(flags, options)), "");

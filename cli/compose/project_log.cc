@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/unicode.h"
+#include "base/types/format.h"
 
 namespace shoal::cli::compose {
 
@@ -11,7 +12,7 @@ void ProjectLog::add(const std::string& key, const control::ServiceLogsResponse&
     const uint32_t slot = task.task().slot();
     if (options_.index != 0 && slot != options_.index) continue;
     std::string& name = replicas_[task.task().id()];
-    name = escape_line(joined({key, "-", slot == 0 ? task.node() : std::to_string(slot)}));
+    name = escape_line(format("{}-{}", key, slot == 0 ? task.node() : std::to_string(slot)));
     width_ = std::max(width_, name.size());
   }
   const services::LogPiece& piece = response.piece();

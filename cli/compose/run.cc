@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <iostream>
 
+#include "base/types/format.h"
 #include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/compose/one_off.h"
@@ -31,8 +32,9 @@ Result<Locations> locate_on_this_node(const Deployment& deployment, const Names&
     const bool has_files =
         each.starts_with('/') && !is_remote() && !std::filesystem::is_empty(each, error) && !error;
     if (locations.contains(each) || has_files) continue;
-    return conflict(joined({"no task on this node has ", each,
-                            ": run this command on a manager, which knows where it is"}));
+    return conflict(format(
+        "no task on this node has {}: run this command on a manager, which knows where it is",
+        each));
   }
   return locations;
 }
@@ -50,8 +52,8 @@ Status survey_storage(const Context& context, const deploy::Facts& facts, const 
       if (!name.starts_with('/')) {
         if (content == "files") locations[name].insert(here ? "" : facts.hostname(node));
       } else if (here && content == "missing") {
-        return conflict(joined({"node ", facts.hostname(node), " has no ", name,
-                                " to mount: use `shoal compose exec`"}));
+        return conflict(format("node {} has no {} to mount: use `shoal compose exec`",
+                               facts.hostname(node), name));
       }
     }
   }
@@ -172,7 +174,7 @@ Status run_one_off(const Context& context, const Arguments& own, const Words& wo
                    "--project-name=" + context.deployment.project.name};
   for (const auto& [name, value] : own.flags) {
     if (name != "file" && !name.starts_with("project-"))
-      command.push_back(joined({"--", name, "=", value}));
+      command.push_back(format("--{}={}", name, value));
   }
   command.emplace_back("run");
   // The containers of the services that the model omits are no orphans.

@@ -2,6 +2,7 @@
 
 #include <iostream>
 
+#include "base/types/format.h"
 #include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/client/terminal/painter.h"
@@ -47,7 +48,7 @@ class Deployment {
     print_text(plan_text(plan, false));
     if (!command_.yes) SHOAL_TRY(confirm_plan("deployment", plan));
     for (const VolumeCopy& copy : plan.copies) {
-      print_text(joined({"Copying volume ", copy.volume.name, "\n"}));
+      print_text(format("Copying volume {}\n", copy.volume.name));
       SHOAL_TRY(takeover_.copy(copy));
     }
     ReleaseLog releases(client_, project_.name);
@@ -98,8 +99,8 @@ class Deployment {
     // A risk often explains another refusal, such as a port that the first server has.
     if (cannot_ask || !plan.stack.refusals.empty()) {
       for (const DataRisk& risk : plan.risks) {
-        plan.stack.refusals.insert(joined(
-            {risk.cause, "; ", risk.remedy, "; with --yes, the deployment ", risk.consequence}));
+        plan.stack.refusals.insert(format("{}; {}; with --yes, the deployment {}", risk.cause,
+                                          risk.remedy, risk.consequence));
       }
     }
     if (cannot_ask) {
@@ -151,7 +152,7 @@ class Deployment {
                (rows.empty() ? ". It publishes no port.\n" : ":\n"));
     for (auto& [key, address] : rows) {
       key.resize(width, ' ');
-      print_text(joined({"  ", key, "  ", address, "\n"}));
+      print_text(format("  {}  {}\n", key, address));
     }
   }
 

@@ -10,11 +10,13 @@
 #include <cstring>
 #include <filesystem>
 #include <iostream>
+#include <ranges>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/spawn.h"
 #include "base/runtime/standard_streams.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/deploy_builds.h"
 
 namespace shoal::cli::deploy {
@@ -102,14 +104,14 @@ Result<Compose> Compose::find(const DeployCommand& command) {
   compose.command_ = command;
   std::string too_old;
   for (const char* words : {"docker compose", "docker-compose"}) {
-    compose.program_ = split_at(words, ' ');
+    compose.program_ = std::ranges::to<std::vector<std::string>>(split(words, ' '));
     Run run{compose.program_};
     migrate::append(run.arguments, {"version", "--short"});
     const Result<std::string> version = output_of(run);
     if (!version) continue;
     compose.version_ = last_line_of(*version);
     if (compose.version_.starts_with("1.")) {
-      too_old = joined({", and ", words, " is ", compose.version_});
+      too_old = format(", and {} is {}", words, compose.version_);
       continue;
     }
     if (std::ranges::count(command.files, "-") != 0) {
@@ -143,8 +145,7 @@ Result<Project> Compose::read() const {
 Result<std::set<std::string>> Compose::all_services() const {
   const std::string text =
       SHOAL_TRY(output_of({arguments({"--profile=*", "config", "--services"}), input_}));
-  const std::vector<std::string> lines = split_at(text, '\n');
-  return std::set<std::string>(lines.begin(), lines.end());
+  return std::ranges::to<std::set<std::string>>(split(text, '\n'));
 }
 
 std::string Compose::directory() const { return project_directory(command_.files); }
@@ -155,7 +156,7 @@ std::string project_directory(const std::vector<std::string>& files) {
   const char* const variable = getenv("COMPOSE_FILE");
   if (!files.empty()) return (here / files.front()).parent_path();
   if (variable != nullptr && *variable != '\0')
-    return (here / split_at(variable, ':')[0]).parent_path();
+    return (here / split(variable, ':')[0]).parent_path();
   for (fs::path above = here; above.has_relative_path(); above = above.parent_path()) {
     for (const char* name :
          {"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}) {
@@ -191,7 +192,7 @@ Status Compose::build(const Project& project, const std::vector<std::string>& se
                       const std::function<void(const std::string&)>& show) const {
   Run run{arguments({"build"}), input_, Run::Errors::kInOutput, kBuildTimeout};
   if (!project.has_buildkit) {
-    run.arguments.push_back(joined({"--build-arg=", kDeployBuildArgument, "=", project.name}));
+    run.arguments.push_back(format("--build-arg={}={}", kDeployBuildArgument, project.name));
   }
   run.arguments.emplace_back("--");
   migrate::append(run.arguments, services);

@@ -4,6 +4,7 @@
 
 #include "base/codec/option_text.h"
 #include "base/runtime/duration.h"
+#include "base/types/format.h"
 #include "cli/client/registries/image_pull.h"
 #include "cli/client/registries/registry_commands.h"
 #include "cli/deploy/plan/data_facts.h"
@@ -248,8 +249,9 @@ Status pull_images(Client& client, const Project& project, Facts& facts,
     Image image = SHOAL_TRY(finder.inspect());
     if (!image.inspected && !image.pending.empty()) {
       return not_found(
-          joined({"image ", project.image_of(key), " is not on this node, although it was ",
-                  image.pending, ": check the service's platform, or set its image"}));
+          format("image {} is not on this node, although it was {}: check the service's platform, "
+                 "or set its image",
+                 project.image_of(key), image.pending));
     }
     image.pending.clear();
     finder.add_platforms(image);

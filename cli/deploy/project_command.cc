@@ -4,6 +4,7 @@
 
 #include <iostream>
 
+#include "base/types/format.h"
 #include "cli/client/system/docker_client.h"
 #include "cli/compose/project_files.h"
 #include "cli/deploy/plan/release_document.h"
@@ -45,20 +46,20 @@ Result<std::string> choose_project(Client& client, std::string name) {
     const bool is_guess = !files && getenv("COMPOSE_PROJECT_NAME") == nullptr;
     // Files that cannot be read may give the project another name than that of its directory.
     if (is_guess && has_compose_file()) {
-      return invalid_argument(joined({"cannot read the project's files (", files.error().message,
-                                      "): name the project with -p"}));
+      return invalid_argument(format(
+          "cannot read the project's files ({}): name the project with -p", files.error().message));
     }
     if (is_guess && deployed.size() == 1) return *deployed.begin();
   }
   // An interrupted deployment may have removed the only service.
   if (deployed.contains(name)) return name;
-  const std::optional<ProjectHistory> history = SHOAL_TRY(read_history(client, name));
-  if (history && !history->releases.empty()) return name;
-  return not_found(joined(
-      {"project \"", name, "\" is not deployed",
-       deployed.empty()
-           ? ""
-           : ": choose from " + shortened({deployed.begin(), deployed.end()}) + " with -p"}));
+  const ProjectHistory history = SHOAL_TRY(read_history(client, name));
+  if (!history.releases.empty()) return name;
+  return not_found(
+      format("project \"{}\" is not deployed{}", name,
+             deployed.empty()
+                 ? ""
+                 : ": choose from " + shortened({deployed.begin(), deployed.end()}) + " with -p"));
 }
 
 class ProjectReleases {
@@ -97,9 +98,9 @@ class ProjectReleases {
     SHOAL_TRY(read_nodes(client_, *fleet_, project_, facts_));
     SHOAL_TRY(compare_versions(*release));
     const Plan plan = SHOAL_TRY(plan_return(project_.name, *release, facts_, command_.old_secrets));
-    const std::string subject = joined({project_.name, " to release ", std::to_string(number)});
-    print_text(joined(
-        {"Returning ", subject, release->is_good() ? "" : ", which has never succeeded", "\n"}));
+    const std::string subject = format("{} to release {}", project_.name, number);
+    print_text(format("Returning {}{}\n", subject,
+                      release->is_good() ? "" : ", which has never succeeded"));
     SHOAL_TRY(check_plan(plan));
     if (command_.dry_run) return ok_status();
     if (!command_.yes) SHOAL_TRY(confirm_plan("rollback", plan));
@@ -120,14 +121,7 @@ class ProjectReleases {
 
  private:
   Status read_releases(uint64_t with_document) {
-    std::optional<ProjectHistory> stored =
-        SHOAL_TRY(read_history(client_, project_.name, with_document));
-    if (!stored) {
-      return unimplemented(
-          "a manager runs an older shoald, which keeps no releases: upgrade all managers, or use "
-          "`shoal service rollback`");
-    }
-    history_ = *std::move(stored);
+    history_ = SHOAL_TRY(read_history(client_, project_.name, with_document));
     is_unrecorded_ = history_.releases.empty();
     if (!is_unrecorded_) return ok_status();
     history_.releases.push_back(adopted_release(facts_, {.name = project_.name}));
@@ -142,8 +136,8 @@ class ProjectReleases {
     const std::string missing = command_.release == 0
                                     ? "no good release before the live one"
                                     : "no release " + std::to_string(command_.release);
-    return not_found(joined({"project ", project_.name, " has ", missing,
-                             ": see `shoal project history -p ", project_.name, "`"}));
+    return not_found(format("project {} has {}: see `shoal project history -p {}`", project_.name,
+                            missing, project_.name));
   }
 
   Status compare_versions(const Release& release) {

@@ -11,18 +11,15 @@ using manager::ProjectHistory;
 using manager::Release;
 using StepKind = manager::RecordRelease::Kind;
 
-Result<std::optional<ProjectHistory>> read_history(Client& client, const std::string& project,
-                                                   uint64_t with_document) {
+Result<ProjectHistory> read_history(Client& client, const std::string& project,
+                                    uint64_t with_document) {
   control::GetReleasesRequest request;
   request.set_project(project);
   request.set_with_document(with_document);
-  const auto found = client.call(kGetReleases, request);
-  if (!found && found.error().code == ErrorClass::kUnimplemented)
-    return std::optional<ProjectHistory>();
-  if (!found) return found.error();
-  ProjectHistory history = SHOAL_TRY(manager::wire::from_wire(found->history()));
+  const auto found = SHOAL_TRY(client.call(kGetReleases, request));
+  ProjectHistory history = SHOAL_TRY(manager::wire::from_wire(found.history()));
   history.project = project;
-  return std::optional(std::move(history));
+  return history;
 }
 
 Status ReleaseLog::record(StepKind kind, Release release) {
@@ -37,20 +34,18 @@ Status ReleaseLog::record(StepKind kind, Release release) {
 }
 
 Result<std::string> ReleaseLog::begin_deployment(Plan& plan, const Facts& facts) {
-  std::optional<ProjectHistory> history = SHOAL_TRY(read_history(client_, project_));
-  if (!history) return std::string();
+  ProjectHistory history = SHOAL_TRY(read_history(client_, project_));
   const manager::ProjectCode running = running_code(facts, project_);
   Status stored = ok_status();
-  if (history->releases.empty() && !running.empty()) {
-    history->releases.push_back(adopted_release(facts, plan.stack));
-    history->target = history->releases.back().number;
-    stored = record(StepKind::kAdd, history->releases.back());
+  if (history.releases.empty() && !running.empty()) {
+    history.releases.push_back(adopted_release(facts, plan.stack));
+    history.target = history.releases.back().number;
+    stored = record(StepKind::kAdd, history.releases.back());
   }
-  Release next = planned_release(plan, facts, next_release_number(*history, running));
-  const Release* const live = history->live(running);
+  Release next = planned_release(plan, facts, next_release_number(history, running));
+  const Release* const live = history.live(running);
   if (stored && live != nullptr && live->services == next.services) {
-    const ProjectHistory again =
-        SHOAL_TRY(read_history(client_, project_, live->number)).value_or(ProjectHistory());
+    const ProjectHistory again = SHOAL_TRY(read_history(client_, project_, live->number));
     const Release* const whole = again.find(live->number);
     if (whole != nullptr && is_same_release(*whole, next)) {
       number_ = live->number;
@@ -94,7 +89,7 @@ Status ReleaseLog::end_deployment(bool succeeded) {
 std::string ReleaseLog::describe_after_failure() {
   const auto history = read_history(client_, project_);
   const auto list = client_.call(kListServices, control::ListServicesRequest());
-  if (!history || !*history || !list) return "";
+  if (!history || !list) return "";
   manager::ProjectCode running;
   for (const control::ServiceState& state : list->services()) {
     const services::ServiceSpec& spec = state.service().spec();
@@ -104,7 +99,7 @@ std::string ReleaseLog::describe_after_failure() {
       running[spec.name()] = code_of(spec);
     }
   }
-  return describe_failure(history->value_or(ProjectHistory()), running);
+  return describe_failure(*history, running);
 }
 
 }  // namespace shoal::cli::deploy

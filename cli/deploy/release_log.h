@@ -1,7 +1,6 @@
 // ReleaseLog: reads and writes the releases that the managers keep for one project.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "cli/client/client.h"
@@ -10,11 +9,9 @@
 
 namespace shoal::cli::deploy {
 
-// Returns nothing while a manager is too old to keep releases. Only the release with the number
-// `with_document` has its document.
-Result<std::optional<manager::ProjectHistory>> read_history(Client& client,
-                                                            const std::string& project,
-                                                            uint64_t with_document = 0);
+// Only the release with the number `with_document` has its document.
+Result<manager::ProjectHistory> read_history(Client& client, const std::string& project,
+                                             uint64_t with_document = 0);
 
 class ReleaseLog {
  public:

@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/data_facts.h"
 #include "cli/deploy/survey.h"
 #include "model/container/project.h"
@@ -75,14 +76,14 @@ void check_remote_binds(migrate::Fleet& fleet, const Facts& facts, Stack& stack)
       const bool is_missing = content == Content::kMissing;
       if ((is_missing || (in_project && content == Content::kUnknown)) &&
           !has_mount(facts.service(service.name), path)) {
-        stack.refusals.insert(joined(
-            {"services.", service.key, ".volumes: ", path,
-             is_missing ? " is missing on " : " cannot be checked on ", host,
-             ", and -H does not upload a bind; build the files into the image, use a named volume",
-             is_missing ? ", or copy them to the same path on " : ", or deploy on ", host}));
+        stack.refusals.insert(format(
+            "services.{}.volumes: {}{}{}, and -H does not upload a bind; build the files into the "
+            "image, use a named volume{}{}",
+            service.key, path, is_missing ? " is missing on " : " cannot be checked on ", host,
+            is_missing ? ", or copy them to the same path on " : ", or deploy on ", host));
       } else if (in_project) {
-        stack.warnings.insert(joined(
-            {service.key, ": it binds ", path, " of ", host, ", not the files of this machine"}));
+        stack.warnings.insert(format("{}: it binds {} of {}, not the files of this machine",
+                                     service.key, path, host));
       }
     }
   }

@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 #include "cli/client/filters.h"
 #include "cli/client/terminal/painter.h"
 
@@ -38,13 +39,13 @@ std::vector<std::string> fitted_to_terminal(std::vector<std::string> lines) {
 
 Status confirm_plan(const std::string& action, const Plan& plan) {
   const std::string policy =
-      joined({"This ", action, plan.returns ? " weakens" : " removes", " a network policy."});
+      format("This {}{} a network policy.", action, plan.returns ? " weakens" : " removes");
   if (!plan.lost_policies.empty() && !confirmed(policy.c_str())) {
     return conflict("the network policy stays, and nothing was changed");
   }
   std::set<std::string> asked;
   for (const DataRisk& risk : plan.risks) {
-    const std::string warning = joined({"This ", action, " ", risk.consequence, "."});
+    const std::string warning = format("This {} {}.", action, risk.consequence);
     if (asked.insert(warning).second && !confirmed(warning.c_str())) {
       return conflict("nothing was changed");
     }
@@ -81,7 +82,7 @@ Error report_failures(const std::string& action, const Plan& plan, const Outcome
   const std::string rest =
       outcome.held_back.empty() ? "" : ", so it did not get to " + shortened(outcome.held_back);
   return conflict(
-      joined({"the ", action, " of ", plan.stack.name, " failed at ", shortened(failed), rest}));
+      format("the {} of {} failed at {}{}", action, plan.stack.name, shortened(failed), rest));
 }
 
 }  // namespace shoal::cli::deploy

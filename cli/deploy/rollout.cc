@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/text.h"
+#include "base/types/format.h"
 #include "cli/deploy/plan/order.h"
 #include "cli/deploy/verify.h"
 #include "model/services.h"
@@ -48,7 +49,7 @@ class Writer {
       if (!created) return created.error().wrap("cannot create network " + name);
       network_ids_[name] = text_at(*created, "Id");
       const std::string warning = text_at(*created, "Warning");
-      if (!warning.empty()) warnings_.push_back(joined({"network ", name, ": ", warning}));
+      if (!warning.empty()) warnings_.push_back(format("network {}: {}", name, warning));
     }
     return ok_status();
   }
@@ -67,8 +68,8 @@ class Writer {
     } else if (step.action == Action::kUpdate) {
       // With the version that the plan saw, the managers refuse to undo a change made since then.
       const Value& deployed = facts_.service(service.name)->document;
-      path = joined({"/services/", text_at(deployed, "ID"),
-                     "/update?version=", at(deployed, "Version.Index").text()});
+      path = format("/services/{}/update?version={}", text_at(deployed, "ID"),
+                    at(deployed, "Version.Index").text());
       put(spec, "TaskTemplate.ForceUpdate",
           number_at(deployed, "Spec.TaskTemplate.ForceUpdate") + (step.force ? 1 : 0));
     }
@@ -96,13 +97,13 @@ class Writer {
   void remove_orphans() {
     std::optional<Instant> end;
     for (const Orphan& orphan : plan_.orphans) {
-      const std::string path = joined({"/", orphan.noun, "s/", orphan.id});
+      const std::string path = format("/{}s/{}", orphan.noun, orphan.id);
       Status removed = engine().remove(path);
       if (!end) end = cluster_.now() + kRemovalTimeout;
       for (; !removed && cluster_.now() < *end; cluster_.pause()) removed = engine().remove(path);
       if (removed) continue;
       warnings_.push_back(
-          joined({orphan.noun, " ", orphan.name, " stays: ", removed.error().message}));
+          format("{} {} stays: {}", orphan.noun, orphan.name, removed.error().message));
     }
   }
 
@@ -121,7 +122,7 @@ class Writer {
       const File& file = plan_.stack.files.at(name);
       Value spec = file.spec;
       put(spec, "Data", to_base64(as_bytes(file.data)));
-      const std::string route = joined({"/", name.first->section, "/"});
+      const std::string route = format("/{}/", name.first->section);
       if (action == Action::kCreate) {
         const Value created = SHOAL_TRY(engine().post(route + "create", spec));
         file_ids_[name] = text_at(created, "ID");
@@ -130,7 +131,7 @@ class Writer {
       } else {
         const std::string version = at(facts_.files.at(name), "Version.Index").text();
         SHOAL_TRY(
-            engine().post(joined({route, file_ids_[name], "/update?version=", version}), spec));
+            engine().post(format("{}{}/update?version={}", route, file_ids_[name], version), spec));
       }
       sent_files_.insert(name);
     }
@@ -308,7 +309,7 @@ class Rollout {
     for (const Service& service : plan_.stack.services) width = std::max(width, service.key.size());
     name.resize(width, ' ');
     lines_.resize(std::max(lines_.size(), line + 1));
-    lines_[line] = joined({"  ", name, "  ", text});
+    lines_[line] = format("  {}  {}", name, text);
   }
 
   const Plan& plan_;

@@ -159,7 +159,7 @@ TEST(DeployRollout, AClosedPortIsAWarningOnSomeNodesAndAFailureOnAll) {
               ElementsAre("192.0.2.2:80 (not on h1, h3)"));
 
   cluster.answers[node_id(2)] = NodeAnswer();
-  EXPECT_THAT(deploy().failures, IsEmpty()) << "h2 is too old to tell";
+  EXPECT_THAT(deploy().failures, IsEmpty()) << "h2 has not examined the port";
   cluster.answers[node_id(2)] = taken;
   EXPECT_THAT(deploy().failures["a"].text, HasSubstr("port 80/tcp on any node"));
 }

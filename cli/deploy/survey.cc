@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "base/types/format.h"
 #include "model/project_services.h"
 #include "model/rules/file_rules.h"
 #include "model/spec/mount_rules.h"
@@ -18,7 +19,7 @@ namespace {
 
 Result<HostFile> read_host_file(const std::string& path) {
   constexpr mode_t kPermissions = 0777;
-  struct stat status {};
+  struct stat status{};
   if (stat(path.c_str(), &status) != 0) {
     return not_found("cannot read " + path + ": " + std::strerror(errno));
   }
@@ -32,7 +33,7 @@ void read_edit_times(const Project& project, Facts& facts) {
   for (const auto& [key, service] : members_at(project.model, "services")) {
     for (const Value& item : items_at(service, "volumes")) {
       const std::string path = text_at(item, "source");
-      struct stat status {};
+      struct stat status{};
       if (!manager::is_data_path(path) || manager::is_below(path, "/var/log") ||
           path.ends_with(".log") || stat(path.c_str(), &status) != 0) {
         continue;
@@ -141,7 +142,7 @@ Status read_objects(Cluster& cluster, const Project& project, Facts& facts) {
   facts.networks = items_at(networks, "");
   facts.files.clear();
   for (const FileKind* kind : {&kSecret, &kConfig}) {
-    const Value files = SHOAL_TRY(engine.get(joined({"/", kind->section})));
+    const Value files = SHOAL_TRY(engine.get(format("/{}", kind->section)));
     for (const Value& file : items_at(files, ""))
       facts.files[{kind, text_at(file, "Spec.Name")}] = file;
   }
@@ -207,7 +208,6 @@ Status compare_files(Client& client, const Stack& stack, Facts& facts) {
     request.set_file(text_at(stored->second, "ID"));
     request.set_compare_with(file.data);
     const auto found = SHOAL_TRY(client.call(kInspectFile, request));
-    // An older leader does not compare. The file is then sent, and replaces no task if it is equal.
     facts.comparisons[name] = {
         found.same_data(), {found.outdated_services().begin(), found.outdated_services().end()}};
   }

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/docker_copies.h"
 #include "model/spec/mount_rules.h"
 
@@ -20,11 +21,11 @@ ProjectDirectory identify_directory(const std::string& path) {
        above.is_absolute() && above.has_relative_path(); above = above.parent_path()) {
     if (std::filesystem::equivalent(above, path, error)) directory.path = above;
   }
-  struct statx found {};
+  struct statx found{};
   if (statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &found) == 0) {
     // A new directory can get the inode of a removed one.
     const uint32_t born = (found.stx_mask & STATX_BTIME) != 0 ? found.stx_btime.tv_nsec : 0;
-    directory.identity = joined({std::to_string(found.stx_ino), "-", std::to_string(born)});
+    directory.identity = format("{}-{}", found.stx_ino, born);
   }
   return directory;
 }

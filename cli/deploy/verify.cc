@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/codes.h"
+#include "base/types/format.h"
 #include "model/settings/service_codecs.h"
 
 namespace shoal::cli::deploy {
@@ -93,7 +94,7 @@ class Verifier {
       if (finding.services().empty() || !keys_.contains(finding.services(0))) continue;
       settled = settled && finding.code() == Code::kBindReplaced;
       warnings.push_back(
-          joined({keys_.at(finding.services(0)), ": ", finding.summary(), " ", finding.remedy()}));
+          format("{}: {} {}", keys_.at(finding.services(0)), finding.summary(), finding.remedy()));
     }
     return settled;
   }

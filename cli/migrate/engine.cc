@@ -1,10 +1,10 @@
 #include "cli/migrate/engine.h"
 
 #include <cctype>
-#include <sstream>
 #include <thread>
 
 #include "base/codec/text.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli::migrate {
 
@@ -37,9 +37,9 @@ Status Engine::remove(const std::string& path) {
 }
 
 Result<Value> Engine::follow(const Request& request) {
-  std::istringstream lines(SHOAL_TRY(send(request)));
+  const std::string lines = SHOAL_TRY(send(request));
   Value last;
-  for (std::string line; std::getline(lines, line);) {
+  for (const std::string_view line : split(lines, '\n')) {
     Result<Value> report = parse_document(line);
     if (!report || report->is_null()) continue;
     for (const char* path : {"errorDetail.message", "error"}) {

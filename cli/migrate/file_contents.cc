@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/clusters.h"
 #include "cli/migrate/node/secret_reader.h"
 #include "cli/migrate/plan/review.h"
@@ -105,9 +106,9 @@ Result<std::vector<std::string>> check_file_contents(Migration& migration, const
     std::erase_if(files, [&](auto* file) { return chosen.contains(choice_name(kind, *file)); });
     const Result<Files> differing = differing_files(migration, kind, files);
     if (!differing) {
-      return differing.error().wrap(
-          joined({"cannot compare the ", kind.noun, "s (", back ? "--use-docker " : "--use-shoal ",
-                  kind.noun, ":NAME skips one)"}));
+      return differing.error().wrap(format("cannot compare the {}s ({}{}:NAME skips one)",
+                                           kind.noun, back ? "--use-docker " : "--use-shoal ",
+                                           kind.noun));
     }
     for (const Value* file : *differing) refusals.push_back(content_differs(kind, *file, back));
   }

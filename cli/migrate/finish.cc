@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "api/view/container_view.h"
+#include "base/types/format.h"
 #include "cli/migrate/clusters.h"
 #include "cli/migrate/file_contents.h"
 #include "cli/migrate/node/secret_reader.h"
@@ -79,7 +80,7 @@ Files dispensable_files(Migration& migration, const FileKind& kind) {
     }
   }
   const Result<Files> differing = differing_files(migration, kind, doubtful);
-  if (!differing) say(joined({"Cannot compare the ", kind.noun, "s: ", differing.error().message}));
+  if (!differing) say(format("Cannot compare the {}s: {}", kind.noun, differing.error().message));
   for (const Value* file : doubtful) {
     if (differing && std::ranges::count(*differing, file) == 0) proven.push_back(file);
   }
@@ -91,8 +92,8 @@ std::set<std::string> remove_copied_objects(Migration& migration) {
   std::set<std::string> copied;
   const auto remove = [&](const char* noun, const std::string& name, const std::string& id) {
     copied.insert(id);
-    if (!migration.swarm().remove(joined({"/", noun, "s/", id}))) return;
-    say(joined({"Removed ", noun, " ", name, " from Swarm"}));
+    if (!migration.swarm().remove(format("/{}s/{}", noun, id))) return;
+    say(format("Removed {} {} from Swarm", noun, name));
   };
   for (const FileKind& kind : {kConfigKind, kSecretKind}) {
     for (const Value* file : dispensable_files(migration, kind)) {
@@ -118,7 +119,7 @@ std::vector<std::string> objects_left(const Migration& migration,
       if (copied.contains(text_at(*file, "ID"))) continue;
       const std::string other = ": Shoal has another of that name. `--use-shoal " +
                                 choice_name(kind, *file) + "` deletes Swarm's.";
-      left.push_back(joined({kind.noun, " ", text_at(*file, "Spec.Name")}) +
+      left.push_back(format("{} {}", kind.noun, text_at(*file, "Spec.Name")) +
                      (migration.target().namesake(kind, *file) == nullptr ? kNotCopied : other));
     }
   }
@@ -150,8 +151,7 @@ std::string warning_before_finish(const Situation& situation, const Scope& scope
     if (images.empty()) continue;
     uint64_t bytes = 0;
     for (const Value& image : images) bytes += number_at(image, "Size");
-    text += joined({"\nImages to copy on ", host.name, ": ", std::to_string(images.size()), " (",
-                    rough_size(bytes), ")."});
+    text += format("\nImages to copy on {}: {} ({}).", host.name, images.size(), rough_size(bytes));
   }
   return text;
 }

@@ -71,7 +71,7 @@ class LiveFleet final : public Fleet {
   }
 
   Result<std::string> registry_auth(const std::string& image) override {
-    const auto login = SHOAL_TRY(login_for_service(client_, image));
+    const auto login = SHOAL_TRY(login_for_service(image));
     if (!login) return std::string();
     const Value auth = Value::object({{"serveraddress", login->registry()},
                                       {"username", login->username()},

@@ -4,6 +4,7 @@
 // SHOAL_MIGRATION_SEEDS=FIRST-LAST selects other seeds.
 #include <fstream>
 
+#include "base/types/format.h"
 #include "cli/migrate/fakes/fake_fleet.h"
 
 namespace shoal::cli::migrate {
@@ -74,9 +75,9 @@ class RandomMigration {
   bool one_in(size_t count) { return below(count) == 0; }
   bool printed(const char* text) const { return fleet_.printed.find(text) != std::string::npos; }
   bool is_lost(size_t host) const { return given_up_.contains(FakeCluster::hostname(host)); }
-  void note(std::initializer_list<std::string_view> parts) { history_ += joined(parts) + "\n"; }
+  void note(const std::string& line) { history_ += line + "\n"; }
   void require(bool holds, const char* complaint) {
-    if (!holds) note({"BROKEN: ", complaint});
+    if (!holds) note(format("BROKEN: {}", complaint));
     failed_ = failed_ || !holds;
   }
 
@@ -119,7 +120,8 @@ class RandomMigration {
   }
 
   void started(FakeCluster& cluster, size_t host, const FakeContainer& task) {
-    note({"  ", task.volume, " starts in ", cluster.name(), " on ", FakeCluster::hostname(host)});
+    note(format("  {} starts in {} on {}", task.volume, cluster.name(),
+                FakeCluster::hostname(host)));
     for (const FakeDaemon& daemon : (cluster.is_shoal ? swarm_ : shoal_).daemons) {
       require(std::ranges::count(daemon.containers, task.service, &FakeContainer::service) == 0,
               "a service runs in both clusters");
@@ -164,7 +166,7 @@ class RandomMigration {
     fs::last_write_time(directory / "rows", yesterday_ + std::chrono::seconds(last_row_));
     known_[{host, volume}].insert(last_row_);
     newest_[volume] = {host, last_row_};
-    note({"  write to ", volume, " in ", cluster.name(), " on ", FakeCluster::hostname(host)});
+    note(format("  write to {} in {} on {}", volume, cluster.name(), FakeCluster::hostname(host)));
   }
 
   // A nightly `docker run --rm` does this.
@@ -186,7 +188,7 @@ class RandomMigration {
     Value* const secret = cluster.find("secrets", "key");
     Value spec = Value::object({{"Name", "key"}, {"Data", std::to_string(++last_row_)}});
     good_secrets_ = {text_at(spec, "Data")};
-    note({"change the secret in ", cluster.name()});
+    note(format("change the secret in {}", cluster.name()));
     if (cluster.is_shoal) {
       put(spec, "Labels", at(*secret, "Spec.Labels"));
       return cluster.update(*secret, spec);
@@ -203,7 +205,7 @@ class RandomMigration {
     if (service == nullptr) return;
     // A slot that a killed command has not placed yet has no node to return to.
     if (has_constraint(at(*service, "Spec"), "node.labels.shoal.migration!=placing")) return;
-    note({"deploy ", name, " in ", cluster.name(), " with replicas: ", std::to_string(replicas)});
+    note(format("deploy {} in {} with replicas: {}", name, cluster.name(), replicas));
     put(*service, std::string("Spec.") + kReplicasPath, replicas);
     for (Value* object : {service, cluster.find("secrets", "key")}) {
       if (object == nullptr) continue;
@@ -214,7 +216,7 @@ class RandomMigration {
   }
 
   void prune(FakeCluster& cluster, size_t host) {
-    note({"prune ", cluster.name(), " on ", FakeCluster::hostname(host)});
+    note(format("prune {} on {}", cluster.name(), FakeCluster::hostname(host)));
     FakeDaemon& daemon = cluster.daemons[host];
     for (const std::string& name : daemon.volumes()) daemon.remove_volume(name);
     const bool has_moved = !own_service(swarm_, "db") && !own_service(swarm_, "shards");
@@ -223,7 +225,7 @@ class RandomMigration {
 
   void act_on_task(FakeCluster& cluster, size_t host, FakeContainer& task) {
     if (one_in(4)) {
-      note({"evict ", task.volume});
+      note(format("evict {}", task.volume));
       cluster.homes[task.service].erase(task.slot);
       task.stopping = evicting_ = true;
     } else if (task.service == "db" && one_in(4)) {
@@ -245,7 +247,7 @@ class RandomMigration {
     if (choice == 4 || choice == 5) prune(cluster, host);
     if (choice == 6) cluster.daemons[host].images["tool:1"] = "sha256:" + std::to_string(random_());
     if (const Value* db = shoal_.find("services", "db"); choice == 7 && db && one_in(2)) {
-      note({"remove db from shoal"});
+      note("remove db from shoal");
       shoal_.objects["services"].erase(text_at(*db, "ID"));
     }
     for (size_t each = 0; choice > 7 && each < FakeCluster::kHosts; ++each) {
@@ -265,7 +267,7 @@ class RandomMigration {
 
   void silence_a_node() {
     fleet_.silent.insert(FakeCluster::hostname(1 + below(2)));
-    note({"silent: ", listed(fleet_.silent)});
+    note(format("silent: {}", listed(fleet_.silent)));
   }
 
   void interfere(const std::string& step) {
@@ -285,7 +287,7 @@ class RandomMigration {
   }
 
   void give_up(const std::string& name) {
-    note({"give up ", name});
+    note(format("give up {}", name));
     given_up_.insert(name);
     for (FakeCluster* cluster : {&swarm_, &shoal_}) {
       FakeDaemon& daemon = cluster->daemons[static_cast<size_t>(name.back() - '1')];
@@ -326,9 +328,9 @@ class RandomMigration {
     command_ = command;
     for (; attempts > 0 && !failed_; --attempts) {
       command_.give_up = {given_up_.begin(), given_up_.end()};
-      note({"$ ", std::array{"", "run", "rollback", "finish"}[static_cast<size_t>(command.action)],
-            " ", listed(command.names), " docker: ", listed(command_.use_docker),
-            " shoal: ", listed(command_.use_shoal)});
+      note(format("$ {} {} docker: {} shoal: {}",
+                  std::array{"", "run", "rollback", "finish"}[static_cast<size_t>(command.action)],
+                  listed(command.names), listed(command_.use_docker), listed(command_.use_shoal)));
       in_command_ = true;
       (void)fleet_.execute(command_);
       in_command_ = false;

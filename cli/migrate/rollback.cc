@@ -1,6 +1,7 @@
 // `shoal migrate rollback`.
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/clusters.h"
 #include "cli/migrate/file_contents.h"
 #include "cli/migrate/plan/placement.h"
@@ -24,9 +25,9 @@ Status return_image_of(Migration& migration, const Service& service) {
         migration.run_step_on(*host, step_named("pull-image", {{"Image", image}, {"Back", true}}));
     if (pulled) continue;
     return refuse("Cannot return",
-                  {joined({"Docker no longer has the image of ", service.name, " (",
-                           pulled.error().message, "). Run `docker pull ", image, "` on ",
-                           host->name, ", or give the service another image in Swarm."})});
+                  {format("Docker no longer has the image of {} ({}). Run `docker pull {}` on {}, "
+                          "or give the service another image in Swarm.",
+                          service.name, pulled.error().message, image, host->name)});
   }
   return ok_status();
 }

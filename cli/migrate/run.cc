@@ -1,6 +1,8 @@
 // `shoal migrate run`.
 #include <algorithm>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/migrate/file_contents.h"
 #include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
@@ -35,16 +37,15 @@ void place_on_data(const Situation& situation, const Service& service, Start& st
   }
   start.running = std::min<uint64_t>(service.running, start.nodes.size());
   const std::vector<std::string> located = locate_data(service, situation);
-  std::string idle;
+  std::vector<std::string> idle;
   // A stable slot would otherwise wait for its node of an earlier trial.
   const bool stable = !entry_at(service.spec, "Labels", manager::kStableLabel).empty();
   const size_t first = stable ? 0 : service.nodes.size();
   for (size_t slot = first; slot < std::min(located.size(), first + kMaxDeclaredSlots); ++slot) {
     if (located[slot].empty() || !is_replicated(service.spec)) continue;
-    idle += joined({idle.empty() ? "" : ",", std::to_string(slot + 1), "=",
-                    situation.host_in_swarm(located[slot])->shoal_node});
+    idle.push_back(format("{}={}", slot + 1, situation.host_in_swarm(located[slot])->shoal_node));
   }
-  if (!idle.empty()) put_entry(start.spec, "Labels", manager::kDataNodesLabel, idle);
+  if (!idle.empty()) put_entry(start.spec, "Labels", manager::kDataNodesLabel, join(idle, ","));
   start.placing_spec = start.spec;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/compose/goal_wait.h"
 #include "cli/deploy/report.h"
@@ -12,7 +13,6 @@ namespace shoal::cli::moves {
 namespace {
 
 using control::MoveServiceRequest;
-using migrate::joined;
 using migrate::listed;
 
 // A failure is often an election, or the restart of a manager.
@@ -31,8 +31,8 @@ class ServiceMove {
     if (plan_.from().id() == plan_.to().id()) return stay();
     DataCopy preview(client_, plan_, say);
     SHOAL_TRY(preview.check());
-    say(joined({"Moving ", listed(plan_.services()), " from ", plan_.from().hostname(), " to ",
-                plan_.to().hostname()}));
+    say(format("Moving {} from {} to {}", listed(plan_.services()), plan_.from().hostname(),
+               plan_.to().hostname()));
     for (const std::string& note : plan_.notes()) say("Warning: " + note);
     if (command_.dry_run) {
       for (const auto& storage : plan_.storage()) say("  with " + storage_text(storage.source()));
@@ -43,10 +43,9 @@ class ServiceMove {
     DataCopy copy(client_, plan_, say);
     if (const Status moved = copy_and_switch(copy); !moved) return give_up(moved.error(), copy);
     SHOAL_TRY(await(SHOAL_TRY(start()).to_start(), compose::Goal::kHealthy));
-    say(joined({"Moved ", listed(plan_.services()), " to ", plan_.to().hostname(), ".",
-                plan_.storage().empty()
-                    ? ""
-                    : " The old data stays on " + plan_.from().hostname() + "."}));
+    say(format(
+        "Moved {} to {}.{}", listed(plan_.services()), plan_.to().hostname(),
+        plan_.storage().empty() ? "" : " The old data stays on " + plan_.from().hostname() + "."));
     return ok_status();
   }
 
@@ -65,7 +64,7 @@ class ServiceMove {
   // This ends a move that was interrupted after its switch, and undoes one from before.
   Status stay() {
     if (!command_.dry_run) SHOAL_TRY(await(SHOAL_TRY(start()).to_start(), compose::Goal::kHealthy));
-    say(joined({"The data of ", listed(plan_.services()), " is on ", plan_.to().hostname(), "."}));
+    say(format("The data of {} is on {}.", listed(plan_.services()), plan_.to().hostname()));
     return ok_status();
   }
 
@@ -87,7 +86,7 @@ class ServiceMove {
       if (!started)
         return started.error().wrap("the services stay stopped, so run the command again");
       if (!started->to_start().empty()) {
-        say(joined({"Starting ", listed(started->to_start()), " on ", started->from().hostname()}));
+        say(format("Starting {} on {}", listed(started->to_start()), started->from().hostname()));
       }
       return started;
     }
@@ -97,8 +96,8 @@ class ServiceMove {
     const Result<control::MovePlan> started = start();
     copy.discard();
     if (!started) return Error{cause.code, cause.message + "; " + started.error().message};
-    return Error{cause.code, joined({cause.message, "; the data of ", listed(plan_.services()),
-                                     " is on ", started->from().hostname()})};
+    return Error{cause.code, format("{}; the data of {} is on {}", cause.message,
+                                    listed(plan_.services()), started->from().hostname())};
   }
 
   Status await(const google::protobuf::RepeatedPtrField<std::string>& names, compose::Goal goal) {

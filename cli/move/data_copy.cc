@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "api/view/container_view.h"
+#include "base/types/format.h"
 #include "cli/migrate/fleet.h"
 #include "cli/migrate/remote_step.h"
 
@@ -11,7 +12,6 @@ namespace {
 
 using migrate::at;
 using migrate::items_at;
-using migrate::joined;
 using migrate::number_at;
 using migrate::RemoteStep;
 using migrate::step_named;
@@ -104,8 +104,8 @@ Status DataCopy::check_originals(const std::vector<Item>& items) {
         items_at(now, "Users").empty()) {
       continue;
     }
-    return conflict(joined({"another process on ", plan_.from().hostname(), " has used ",
-                            storage_text(item.storage->source()), " during the copy"}));
+    return conflict(format("another process on {} has used {} during the copy",
+                           plan_.from().hostname(), storage_text(item.storage->source())));
   }
   return ok_status();
 }
@@ -116,7 +116,7 @@ Status DataCopy::run() {
     if (!item.choice.note.empty()) say_(item.choice.note);
     if (!item.choice.copies) continue;
     const std::string what = storage_text(item.storage->source());
-    say_(joined({"Copying ", what, " (", rough_size(number_at(item.original, "Bytes")), ")"}));
+    say_(format("Copying {} ({})", what, rough_size(number_at(item.original, "Bytes"))));
     if (const Status sent = transfer(item); !sent) return sent.error().wrap("cannot copy " + what);
   }
   SHOAL_TRY(check_originals(items));

@@ -2,20 +2,16 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include "base/codec/unicode.h"
 #include "base/template/template.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli {
 namespace {
 
 constexpr size_t kGap = 3;
-
-std::string_view trim(std::string_view text) {
-  const size_t first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
 
 using gotemplate::Controls;
 using gotemplate::Template;
@@ -32,18 +28,6 @@ Result<std::string> fill(const Template& format, const Value& value, Controls co
   return format.execute(value, budget, controls);
 }
 
-std::vector<std::string> split(const std::string& text, char separator) {
-  std::vector<std::string> parts(1);
-  for (char c : text) {
-    if (c == separator) {
-      parts.emplace_back();
-    } else {
-      parts.back() += c;
-    }
-  }
-  return parts;
-}
-
 // "{{.NetworkID}}" -> "NETWORK ID": the heading of a column that a user wrote.
 std::string heading(std::string_view cell) {
   std::string out;
@@ -53,7 +37,7 @@ std::string heading(std::string_view cell) {
     const bool upper = c >= 'A' && c <= 'Z';
     const bool previous_lower = previous >= 'a' && previous <= 'z';
     if (upper && previous_lower) out += ' ';
-    out += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+    out += to_uppercase(c);
     previous = c;
   }
   return out;
@@ -79,9 +63,12 @@ std::string align(const std::vector<std::vector<std::string>>& lines) {
 // Tabs in the template's output separate the columns. A tab in a value is escaped.
 Result<std::string> render_custom_table(std::string_view text, const Value::Array& rows) {
   const Template format = SHOAL_TRY(parse_format(text));
-  std::vector<std::vector<std::string>> lines = {split(heading(format.outline()), '\t')};
+  std::vector<std::vector<std::string>> lines;
+  lines.push_back(
+      std::ranges::to<std::vector<std::string>>(split(heading(format.outline()), '\t')));
   for (const Value& row : rows) {
-    lines.push_back(split(SHOAL_TRY(fill(format, row, Controls::kEscape)), '\t'));
+    const std::string line = SHOAL_TRY(fill(format, row, Controls::kEscape));
+    lines.push_back(std::ranges::to<std::vector<std::string>>(split(line, '\t')));
   }
   return align(lines);
 }
@@ -162,7 +149,7 @@ Result<std::string> render_list(std::string_view format, const std::vector<Colum
   constexpr std::string_view kTable = "table";
   if (format.empty() || format == kTable) return render_table(columns, rows);
   if (format.starts_with("table ")) {
-    return render_custom_table(trim(format.substr(kTable.size())), rows);
+    return render_custom_table(trim(format.substr(kTable.size()), " \t"), rows);
   }
   const Template parsed = SHOAL_TRY(parse_format(format == "json" ? "{{json .}}" : format));
   std::string out;

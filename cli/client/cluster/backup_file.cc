@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/runtime/files.h"
 #include "base/runtime/standard_streams.h"
 
 namespace shoal::cli {
@@ -44,16 +45,6 @@ std::string directory_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-Status write_all(int fd, std::string_view content, const std::string& path) {
-  while (!content.empty()) {
-    const ssize_t written = write(fd, content.data(), content.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) return refusal(path, "cannot write");
-    content.remove_prefix(static_cast<size_t>(written));
-  }
-  return fsync(fd) == 0 ? ok_status() : Status(refusal(path, "cannot write"));
-}
-
 }  // namespace
 
 Status check_new_file(const std::string& path) {
@@ -70,7 +61,10 @@ Status write_secret_file(const std::string& path, std::string_view content) {
   const std::string partial = path + ".partial-" + std::to_string(getpid());
   const Descriptor file(open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kSecret));
   if (file.get() < 0) return refusal(partial, "cannot create");
-  Status written = write_all(file.get(), content, path);
+  Status written = ok_status();
+  if (!write_all(file.get(), content, path) || fsync(file.get()) != 0) {
+    written = refusal(path, "cannot write");
+  }
   // link() does not replace what came into being meanwhile, as rename() would.
   if (written && link(partial.c_str(), path.c_str()) != 0) written = refusal(path, "cannot create");
   (void)unlink(partial.c_str());

@@ -2,7 +2,6 @@
 
 #include <thread>
 
-#include "base/types/error_reason.h"
 #include "cli/client/terminal/painter.h"
 
 namespace shoal::cli {
@@ -10,16 +9,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kCaPollInterval{250};
 constexpr int kMaxPendingShown = 10;
-
-// An older daemon or leader does not know the call, and says nothing useful about it.
-Error explain_ca_error(const Error& error) {
-  if (error.code != ErrorClass::kUnimplemented || error.reason == ErrorReason::kOlderNodes) {
-    return error;
-  }
-  return unimplemented(
-      "this node or the leader runs an older shoald, which does not support `shoal ca`: upgrade "
-      "all nodes first");
-}
 
 Result<control::InspectCaResponse> wait_for_rotation(Client& client, bool quiet) {
   Painter painter;
@@ -69,13 +58,12 @@ Status execute_ca_command(Client& client, const CaCommand& command, std::string&
   if (command.rotate) {
     control::RotateCaRequest request;
     request.set_cert_expiry_seconds(command.cert_expiry_seconds);
-    const auto started = client.call(kRotateCa, request);
-    if (!started) return explain_ca_error(started.error());
+    SHOAL_TRY(client.call(kRotateCa, request));
     if (command.detach) return ok_status();
   }
   const auto state = command.rotate ? wait_for_rotation(client, command.quiet)
                                     : client.call(kInspectCa, control::InspectCaRequest());
-  if (!state) return explain_ca_error(state.error());
+  if (!state) return state.error();
   if (!state->next_root_certificate().empty() && !command.quiet) {
     std::fputs("WARNING: a CA rotation is in progress: follow it with `shoal ca --rotate`\n",
                stderr);

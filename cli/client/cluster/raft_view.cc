@@ -1,29 +1,19 @@
 #include "cli/client/cluster/raft_view.h"
 
-#include <cstdio>
-
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {
 namespace {
 
 std::string size_text(uint64_t bytes) {
-  char text[32];
-  if (bytes < 1024) {
-    std::snprintf(text, sizeof text, "%llu B", static_cast<unsigned long long>(bytes));
-  } else if (bytes < 1024 * 1024) {
-    std::snprintf(text, sizeof text, "%.1f KiB", static_cast<double>(bytes) / 1024);
-  } else {
-    std::snprintf(text, sizeof text, "%.1f MiB", static_cast<double>(bytes) / (1024 * 1024));
-  }
-  return text;
+  if (bytes < 1024) return format("{} B", bytes);
+  if (bytes < 1024 * 1024) return format("{:.1f} KiB", static_cast<double>(bytes) / 1024);
+  return format("{:.1f} MiB", static_cast<double>(bytes) / (1024 * 1024));
 }
 
-std::string milliseconds(uint64_t us) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.1f", static_cast<double>(us) / 1000);
-  return text;
-}
+std::string milliseconds(uint64_t us) { return format("{:.1f}", static_cast<double>(us) / 1000); }
 
 std::string name_of(const control::RaftMemberStatus& member) {
   return member.hostname().empty() ? member.node_id().substr(0, 12) : member.hostname();
@@ -132,8 +122,7 @@ Result<std::string> raft_text(const control::GetRaftStatusResponse& status) {
                                                {"STATE", "{{.State}}"}};
   Value::Array rows;
   for (const auto& member : status.members()) rows.push_back(row(member));
-  std::string missing;
-  for (const auto& name : status.missing()) missing += (missing.empty() ? "" : ", ") + name;
+  const std::string missing = join(status.missing(), ", ");
   std::string out = "Leader:   " + leader_name(status) + ", term " + std::to_string(status.term()) +
                     "\nQuorum:   " + std::to_string(status.quorum()) + " of " +
                     std::to_string(status.voters()) + " managers" +

@@ -21,7 +21,6 @@
 #include "cli/client/registries/registry_commands.h"
 #include "cli/client/remote/ssh_relay.h"
 #include "cli/client/services/service_exec.h"
-#include "cli/client/services/service_log.h"
 #include "cli/client/terminal/session.h"
 #include "cli/render/render.h"
 #include "model/settings/container_values.h"
@@ -442,7 +441,7 @@ class Executor {
       for (const auto& line : response.lines()) {
         std::FILE* const to = line.from_stderr() ? stderr : stdout;
         if (timestamps) std::fprintf(to, "%s ", to_rfc3339({line.time()}).c_str());
-        if (details) std::fputs(log_details(response.details(), response.tag()).c_str(), to);
+        if (details) std::fprintf(to, "%s ", response.details().c_str());
         std::fwrite(line.text().data(), 1, line.text().size(), to);
       }
       std::fflush(stdout);

@@ -1,7 +1,6 @@
 #include "cli/client/containers/container_spec.h"
 
-#include <charconv>
-
+#include "base/types/number.h"
 #include "cli/client/networks/endpoint_spec.h"
 #include "model/settings/container_json.h"
 #include "model/settings/container_table.h"
@@ -48,9 +47,7 @@ Status add_endpoint(const EndpointFlags& flags, containers::ContainerSpec& spec)
 
 Result<std::optional<uint64_t>> parse_tail(const std::string& text) {
   if (text == "all") return std::optional<uint64_t>();
-  uint64_t lines = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), lines);
-  if (error == std::errc() && end == text.data() + text.size()) return std::optional(lines);
+  if (const auto lines = parse_number<uint64_t>(text)) return lines;
   return invalid_argument("invalid value \"" + text +
                           "\" for --tail: expected a number of lines, or all");
 }

@@ -75,10 +75,6 @@ Result<Response> whole_answer(const Client& client, const NodeQuery& query) {
 
 Error error_on_node(const Error& error, const std::string& node) {
   switch (error.reason) {
-    case ErrorReason::kNoSuchService:  // The leader has ignored the node, and seen no service.
-      return unimplemented(
-          "the leader runs an older shoald, which does not support --node and --all-nodes: "
-          "upgrade all managers first");
     case ErrorReason::kNoSuchContainer:
       return not_found("No such container: " + error.subject + ": see `shoal ps -a --node " + node +
                        "`");
@@ -133,10 +129,7 @@ Result<ClusterContainers> merge_node_lists(std::vector<NodeContainers> lists) {
     const Error& error = lists[i].listed.error();
     const bool of_the_leader =
         i > 0 && error == lists[i - 1].listed.error() && error != node_is_down();
-    if (of_the_leader || error.code == ErrorClass::kInvalidArgument ||
-        error.code == ErrorClass::kUnimplemented) {
-      return error;
-    }
+    if (of_the_leader || error.code == ErrorClass::kInvalidArgument) return error;
   }
   std::ranges::stable_sort(out.entries, std::greater(),
                            [](const auto& entry) { return entry.container.created_at(); });

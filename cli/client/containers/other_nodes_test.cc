@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/types/error_reason.h"
 #include "cli/commands/invocation.h"
 
 namespace shoal::cli {
@@ -39,20 +38,12 @@ TEST(OtherNodes, EveryMissingNodeIsNamedAndTheFirstHaveReasons) {
 }
 
 TEST(OtherNodes, ARequestThatNoNodeAcceptsIsOneError) {
-  for (const Error& refusal :
-       {invalid_argument("bad filter"), unimplemented("old leader"), unavailable("no quorum")}) {
+  for (const Error& refusal : {invalid_argument("bad filter"), unavailable("no quorum")}) {
     const auto merged =
         merge_node_lists({{"h1", unavailable("down")}, {"h2", refusal}, {"h3", refusal}});
     ASSERT_FALSE(merged.ok());
     EXPECT_EQ(merged.error(), refusal);
   }
-}
-
-TEST(OtherNodes, AnOlderLeaderIsNamed) {
-  const Error error =
-      error_on_node(not_found("no such service: ").because(ErrorReason::kNoSuchService), "h2");
-  EXPECT_EQ(error.code, ErrorClass::kUnimplemented);
-  EXPECT_THAT(error.message, testing::HasSubstr("the leader runs an older shoald"));
 }
 
 TEST(OtherNodes, TheFlagBeforeTheContainerIsShoalsOwn) {

@@ -92,10 +92,7 @@ std::string container_warning(Client& client, const common::Node& node) {
   const auto answer = client.call(kCallNode, request);
   agent::ListStandaloneContainersResponse found;
   if (!answer || !found.ParseFromString(answer->response())) {
-    std::string cause = answer ? "malformed answer" : answer.error().message;
-    if (!answer && answer.error().code == ErrorClass::kUnimplemented) {
-      cause = "that node or the leader runs an older shoald";
-    }
+    const std::string cause = answer ? "malformed answer" : answer.error().message;
     return "cannot list the containers of node " + host + " (" + cause +
            "): check them with `shoal ps` on that node";
   }

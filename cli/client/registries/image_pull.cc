@@ -76,17 +76,10 @@ Result<containers::Image> pull_image(Client& client, const containers::PullImage
                                      PullOutput output) {
   PullDisplay display(output);
   PullProgress last;
-  const Status pulled =
-      client.each(kStreamPullImage, request, kForEver, [&](const PullProgress& progress) {
-        display.show(progress);
-        last = progress;
-      });
-  if (pulled) return last.image();
-  if (pulled.error().code != ErrorClass::kUnimplemented) return pulled.error();
-  // An older daemon has only the call without progress.
-  last.set_step(PullProgress::DONE);
-  *last.mutable_image() = SHOAL_TRY(client.call(kPullImage, request, kForEver)).image();
-  display.show(last);
+  SHOAL_TRY(client.each(kStreamPullImage, request, kForEver, [&](const PullProgress& progress) {
+    display.show(progress);
+    last = progress;
+  }));
   return last.image();
 }
 

@@ -135,8 +135,7 @@ void add_registry_login(containers::PullImageRequest& request) {
   if (auth.ByteSizeLong() != 0) *request.mutable_auth() = auth;
 }
 
-Result<std::optional<services::RegistryCredentials>> login_for_service(Client& client,
-                                                                       const std::string& image) {
+Result<std::optional<services::RegistryCredentials>> login_for_service(const std::string& image) {
   using Found = std::optional<services::RegistryCredentials>;
   const std::string registry = manager::image_registry(image);
   const auto login = SHOAL_TRY(CredentialStore(docker_config_path()).find(registry));
@@ -144,12 +143,6 @@ Result<std::optional<services::RegistryCredentials>> login_for_service(Client& c
     warn_of_login("--with-registry-auth found no login for " + registry + ": run `shoal login " +
                   registry + "` if the image is private");
     return Found();
-  }
-  // An older daemon would ignore the credentials. A node outside a cluster reports version 0.
-  const auto status = SHOAL_TRY(client.call(kStatus, control::StatusRequest()));
-  const uint32_t version = status.node().description().state_version();
-  if (version != 0 && version < manager::kRegistryVersion) {
-    return unimplemented("this node's shoald does not support --with-registry-auth: upgrade it");
   }
   return Found(manager::wire::to_wire(*login));
 }

@@ -19,7 +19,6 @@ void add_registry_login(containers::PullImageRequest& request);
 
 // Returns the user's login for the registry of `image`, for --with-registry-auth. If there is none,
 // it prints a warning and returns nothing.
-Result<std::optional<services::RegistryCredentials>> login_for_service(Client& client,
-                                                                       const std::string& image);
+Result<std::optional<services::RegistryCredentials>> login_for_service(const std::string& image);
 
 }  // namespace shoal::cli

@@ -70,14 +70,14 @@ int serve_ssh_relay(const std::vector<std::string>& pipes) {
   const std::string ready = path_of_descriptor(STDIN_FILENO) + "\n";
   if (pipes.size() != 3) {
     // Only a write shows ssh that the client has closed its end.
-    for (std::string text = ready; write_all(STDOUT_FILENO, text); text = "\n") {
+    for (std::string text = ready; write_waiting(STDOUT_FILENO, text); text = "\n") {
       poll(nullptr, 0, kRelayPulseMs);
     }
     return 0;
   }
   Result<Session> session = Session::open({pipes[0], pipes[1], pipes[2], false});
-  if (!session) write_all(STDERR_FILENO, session.error().message + "\n");
-  if (!session || !write_all(STDOUT_FILENO, ready)) return 1;
+  if (!session) write_waiting(STDERR_FILENO, session.error().message + "\n");
+  if (!session || !write_waiting(STDOUT_FILENO, ready)) return 1;
   std::thread([] {
     pollfd closed{STDOUT_FILENO, 0, 0};
     if (poll(&closed, 1, -1) > 0) _exit(0);

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
+
+#include "base/types/number.h"
 
 namespace shoal::cli {
 namespace {
@@ -15,11 +16,7 @@ bool is_plain_ssh_word(const std::string& word, std::string_view punctuation) {
   });
 }
 
-bool is_ssh_port(const std::string& text) {
-  uint16_t port = 0;
-  const char* const end = text.data() + text.size();
-  return std::from_chars(text.data(), end, port).ptr == end && port != 0;
-}
+bool is_ssh_port(const std::string& text) { return parse_number<uint16_t>(text).value_or(0) != 0; }
 
 }  // namespace
 

@@ -55,7 +55,6 @@ class Executor {
     file.mutable_labels()->insert(command.labels.begin(), command.labels.end());
     file.set_data(SHOAL_TRY(read_content(command.path)));
     file.set_template_driver(command.template_driver);
-    if (!command.template_driver.empty()) SHOAL_TRY(check_daemon_expands());
     out_ += SHOAL_TRY(client_.call(kCreateFile, request)).file().id() + "\n";
     return ok_status();
   }
@@ -64,9 +63,6 @@ class Executor {
     const std::string data = SHOAL_TRY(read_content(command.path));
     const services::File before = SHOAL_TRY(inspect(command.config, command.name));
     const auto response = SHOAL_TRY(replace_data(before, data));
-    if (!response.has_file()) {
-      return unimplemented("this shoald cannot change secrets and configs: upgrade it first");
-    }
     const uint64_t version = data_version_of(response.file());
     out_ += before.name() +
             (version == data_version_of(before) ? " is unchanged at" : " is now at") + " version " +
@@ -133,14 +129,6 @@ class Executor {
   }
 
  private:
-  // An older daemon would ignore the driver. A node outside a cluster reports version 0.
-  Status check_daemon_expands() {
-    const auto status = SHOAL_TRY(client_.call(kStatus, control::StatusRequest()));
-    const uint32_t version = status.node().description().state_version();
-    if (version == 0 || version >= manager::kTemplatedFilesVersion) return ok_status();
-    return unimplemented("this node's shoald does not support --template-driver: upgrade it");
-  }
-
   Result<services::File> inspect(bool config, const std::string& name) {
     control::InspectFileRequest request;
     request.set_kind(kind_of(config));

@@ -58,7 +58,6 @@ class Executor {
       request.set_spec_version(service.spec_version());
       request.set_rollback(true);
       request.set_to_earlier(command.earlier);
-      // An older leader would ignore the flag, and return to the previous spec.
       if (command.earlier && !service.has_earlier()) {
         return conflict("service \"" + service.spec().name() +
                         "\" does not have an earlier spec to roll back to" +
@@ -205,7 +204,7 @@ class Executor {
       request.set_resolve_image(control::RESOLVE_IMAGE_ALWAYS);
     }
     if (!flags.with_registry_auth) return ok_status();
-    const auto login = SHOAL_TRY(login_for_service(client_, request.spec().task().image()));
+    const auto login = SHOAL_TRY(login_for_service(request.spec().task().image()));
     if (login) *request.mutable_registry_credentials() = *login;
     return ok_status();
   }

@@ -82,7 +82,8 @@ class RemoteCommand {
     Call call = SHOAL_TRY(Client(client_).open_stream(kFollowTaskExec, exec_));
     agent::TaskExecResponse chunk;
     while (SHOAL_TRY(call.receive(chunk))) {
-      if (!write_all(STDOUT_FILENO, chunk.stdout()) || !write_all(STDERR_FILENO, chunk.stderr())) {
+      if (!write_waiting(STDOUT_FILENO, chunk.stdout()) ||
+          !write_waiting(STDERR_FILENO, chunk.stderr())) {
         return unavailable(std::string("cannot write its output: ") + std::strerror(errno));
       }
       if (chunk.has_exit_code()) return chunk.exit_code();

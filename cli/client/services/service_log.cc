@@ -5,7 +5,6 @@
 #include "api/view/service_view.h"
 #include "base/codec/unicode.h"
 #include "base/types/time.h"
-#include "model/container/log_tag.h"
 
 namespace shoal::cli {
 namespace {
@@ -13,10 +12,6 @@ namespace {
 constexpr size_t kShortId = 12;
 
 }  // namespace
-
-std::string log_details(const std::string& details, const std::string& tag) {
-  return (details.empty() && !tag.empty() ? format_log_details({{"tag", tag}}) : details) + " ";
-}
 
 void ServiceLog::meet(const control::ListedTask& task) {
   control::ListedTask shown = task;
@@ -54,10 +49,9 @@ std::vector<ServiceLog::Text> ServiceLog::render(const control::ServiceLogsRespo
   for (const auto& task : piece.tasks()) {
     prefixes.push_back(options_.raw ? "" : prefix_of(task.task_id()));
     if (!options_.details) continue;
-    const auto tag = piece.tags().find(task.task_id());
     const auto details = piece.details().find(task.task_id());
-    prefixes.back() += log_details(details == piece.details().end() ? "" : details->second,
-                                   tag == piece.tags().end() ? "" : tag->second);
+    if (details != piece.details().end()) prefixes.back() += details->second;
+    prefixes.back() += " ";
   }
   for (const services::LogPiece::Line& line : piece.lines()) {
     std::string text;

@@ -14,10 +14,6 @@
 
 namespace shoal::cli {
 
-// Returns the text that --details prints before a line, with its space. An older daemon sends only
-// the tag.
-std::string log_details(const std::string& details, const std::string& tag);
-
 class ServiceLog {
  public:
   struct Options {

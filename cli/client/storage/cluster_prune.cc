@@ -36,13 +36,9 @@ Status prune_node(Client client, const Filters& filters, NodePrune& result) {
   request.set_method(kPruneNodeImages.name);
   request.set_request(prune.SerializeAsString());
   for (int calls = 0; calls < kMaxPruneCalls; ++calls) {
-    const auto answer = client.call(kCallNode, request, kPruneCallSeconds);
-    if (!answer && answer.error().code == ErrorClass::kUnimplemented) {
-      return unimplemented("the node runs an older shoald: upgrade it");
-    }
-    if (!answer) return answer.error();
+    const auto answer = SHOAL_TRY(client.call(kCallNode, request, kPruneCallSeconds));
     agent::PruneNodeImagesResponse pruned;
-    if (!pruned.ParseFromString(answer->response())) return data_loss("the answer is malformed");
+    if (!pruned.ParseFromString(answer.response())) return data_loss("the answer is malformed");
     for (const containers::RemoveImageResponse& removal : pruned.removed()) {
       result.lines += removal_lines(removal);
       result.reclaimed += removal.bytes();

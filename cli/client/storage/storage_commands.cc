@@ -10,6 +10,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
+#include "base/runtime/files.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/registry_commands.h"
 #include "cli/client/storage/cluster_prune.h"
@@ -40,11 +41,7 @@ Status receive_image_archive(const Client& client, const SaveCommand& command, i
   call.end();
   images::ArchiveChunk chunk;
   while (SHOAL_TRY(call.receive(chunk))) {
-    for (std::string_view rest = chunk.data(); !rest.empty();) {
-      const ssize_t written = ::write(to, rest.data(), rest.size());
-      if (written < 0 && errno != EINTR) return save_failure(name);
-      if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
-    }
+    if (!write_all(to, chunk.data(), name)) return save_failure(name);
   }
   return ok_status();
 }
@@ -127,10 +124,7 @@ class Pruner {
   Status build_cache() {
     images::PruneBuildCacheRequest request;
     *request.mutable_filters() = request_.filters();
-    const auto pruned = client_.call(kPruneBuildCache, request, kForEver);
-    // An older daemon has no build cache.
-    if (!pruned && pruned.error().code != ErrorClass::kUnimplemented) return pruned.error();
-    if (pruned) reclaimed_ += pruned->bytes();
+    reclaimed_ += SHOAL_TRY(client_.call(kPruneBuildCache, request, kForEver)).bytes();
     return ok_status();
   }
 

@@ -27,10 +27,6 @@ class Executor {
     request.mutable_options()->insert(command.options.begin(), command.options.end());
     request.set_driver(command.driver);
     const containers::Volume volume = SHOAL_TRY(client_.call(kCreateVolume, request)).volume();
-    if (names_volume_plugin(command.driver) && volume.plugin().empty()) {
-      return unimplemented("volume " + volume.name() +
-                           " is local, because this shoald has no volume plugins: upgrade it");
-    }
     out_ += volume.name() + "\n";
     return ok_status();
   }

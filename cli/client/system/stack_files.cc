@@ -8,11 +8,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <utility>
 
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
 
 namespace shoal::cli {
 namespace {
@@ -104,12 +104,11 @@ std::vector<StackFileName> find_stack_files(const std::vector<std::string>& argu
 // Returns the descriptor that a name such as "-" or "/dev/fd/63" stands for, or -1.
 int inherited_descriptor(std::string_view path) {
   if (path == "-" || path == "/dev/stdin") return STDIN_FILENO;
-  int descriptor = -1;
   for (const std::string_view directory : {"/dev/fd/", "/proc/self/fd/"}) {
     if (!path.starts_with(directory)) continue;
-    std::from_chars(path.data() + directory.size(), path.data() + path.size(), descriptor);
+    return leading_number<int>(path.substr(directory.size())).value_or(-1);
   }
-  return descriptor;
+  return -1;
 }
 
 // The descriptor is inherited by the client.
@@ -126,7 +125,7 @@ Result<UniqueFd> file_in_memory(const std::string& text) {
 // file that cannot be read, or only by taking its content from the client.
 Result<std::optional<std::string>> peek_stack_file(const std::string& path) {
   const int inherited = inherited_descriptor(path);
-  struct stat status {};
+  struct stat status{};
   const bool regular = path != "-" && stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
   const UniqueFd file(regular ? open(path.c_str(), O_RDONLY | O_CLOEXEC) : dup(inherited));
   std::string text;

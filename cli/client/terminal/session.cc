@@ -46,7 +46,7 @@ bool move(int from, int to) {
   std::array<char, 32768> piece{};
   const ssize_t size = read(from, piece.data(), piece.size());
   if (size < 0) return errno == EINTR || errno == EAGAIN;
-  return size > 0 && write_all(to, {piece.data(), static_cast<size_t>(size)});
+  return size > 0 && write_waiting(to, {piece.data(), static_cast<size_t>(size)});
 }
 
 Result<UniqueFd> open_pipe(const std::string& path, int flags) {
@@ -66,7 +66,7 @@ void tell_size(const Session::Calls& calls) {
 
 }  // namespace
 
-bool write_all(int to, std::string_view data) {
+bool write_waiting(int to, std::string_view data) {
   while (!data.empty()) {
     const ssize_t some = write(to, data.data(), data.size());
     if (some < 0 && errno == EINTR) continue;

@@ -12,7 +12,7 @@
 namespace shoal::cli {
 
 // Waits for room, also if `to` does not block. Returns false, with errno, if the write fails.
-bool write_all(int to, std::string_view data);
+bool write_waiting(int to, std::string_view data);
 
 class Session {
  public:

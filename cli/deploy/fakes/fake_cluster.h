@@ -3,8 +3,9 @@
 #pragma once
 
 #include <random>
+#include <ranges>
 
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "cli/deploy/cluster.h"
 #include "cli/deploy/fakes/test_project.h"
 #include "model/services.h"
@@ -100,8 +101,8 @@ class FakeCluster final : public Cluster, public migrate::Engine {
 
   Result<std::string> send(const Request& request) override {
     step();
-    const std::vector<std::string> path =
-        split_at(request.path.substr(0, request.path.find('?')), '/');
+    const auto path =
+        std::ranges::to<std::vector<std::string>>(split(split(request.path, '?')[0], '/'));
     const Value answer =
         request.method == "GET" ? list(path.at(1))
         : request.method == "POST"

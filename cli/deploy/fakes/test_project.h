@@ -8,7 +8,6 @@
 
 #include "base/runtime/files.h"
 #include "cli/deploy/plan/plan.h"
-#include "model/slot_record.h"
 
 namespace shoal::cli::deploy {
 
@@ -47,7 +46,6 @@ inline Facts empty_cluster(const Project& project) {
     node.description.hostname = "h" + std::to_string(number);
     node.description.os = "linux";
     node.description.architecture = "x86_64";
-    node.description.state_version = manager::kSlotRecordsVersion;
     node.addresses.gossip = HostPort{Ip::parse("192.0.2." + std::to_string(number)).value(), 7946};
     node.spec.role = number == 1 ? manager::Role::kManager : manager::Role::kWorker;
     node.status.state = manager::NodeState::kReady;

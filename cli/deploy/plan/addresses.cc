@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "model/services.h"
 #include "model/settings/message_labels.h"
 #include "model/settings/service_ports.h"
@@ -53,9 +54,10 @@ std::vector<std::string> addresses_of(const Project& project, const Service& ser
     std::optional<Ip> bound;
     if (label && !label->is_unspecified()) bound = *label;
     const bool floats = !bound && port.mode() == services::INGRESS && !labels.floating.empty();
-    const std::string line = joined({scheme_of(project.entry("services", service.key), port),
-                                     host_of(facts, node, floats ? labels.floating.front() : bound),
-                                     ":", std::to_string(port.published()), floats ? "" : note});
+    const std::string line =
+        format("{}{}:{}{}", scheme_of(project.entry("services", service.key), port),
+               host_of(facts, node, floats ? labels.floating.front() : bound), port.published(),
+               floats ? "" : note);
     if (std::ranges::count(lines, line) == 0 && lines.size() <= kMaxAddresses)
       lines.push_back(line);
   };

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
+
 namespace shoal::cli::deploy {
 namespace {
 
@@ -91,7 +93,7 @@ std::vector<ComposeContainer> compose_containers(const Facts& facts, const std::
   const auto add = [&](const std::string& node, bool in_docker, const Value::Array& containers) {
     for (const Value& container : containers) {
       const auto label = [&](const char* name) {
-        return entry_at(container, "Labels", joined({"com.docker.compose.", name}));
+        return entry_at(container, "Labels", format("com.docker.compose.{}", name));
       };
       if (label("service") != key || label("oneoff") == "True") continue;
       if (label("container-number") == std::to_string(number))

@@ -25,7 +25,7 @@ bool is_data_mount(const Value& mount);
 bool has_mount(const Deployed* deployed, const std::string& source);
 bool has_storage(const services::SlotHome& home, const std::string& name);
 
-// A node that is down, or that runs 0.4.0, gives kUnknown.
+// A node that does not answer gives kUnknown.
 enum class Content { kUnknown, kMissing, kEmpty, kFiles };
 Content content_of(const Facts& facts, const std::string& node, const std::string& storage);
 // Returns the nodes on which the storage exists.

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
 #include "cli/deploy/plan/docker_sources.h"
-#include "model/releases.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -48,7 +48,7 @@ class DataSearch {
   Content content(const std::string& node) const { return content_of(facts_, node, storage_.name); }
 
   std::string refuse(const std::string& why) {
-    draft_.refuse("volumes", joined({what_, " ", why}));
+    draft_.refuse("volumes", format("{} {}", what_, why));
     return "";
   }
 
@@ -135,8 +135,7 @@ class DataSearch {
   // Returns the advice to move the service with its data from `origin`, or "" if that cannot work.
   std::string move_advice(const std::string& origin) const {
     if (draft_.deployed == nullptr || !has_mount(draft_.deployed, storage_.source) ||
-        last_use().node != origin || !is_ready(origin) ||
-        facts_.node(origin)->description.state_version < manager::kReleasesVersion) {
+        last_use().node != origin || !is_ready(origin)) {
       return "";
     }
     for (const manager::Node& node : facts_.nodes) {
@@ -146,26 +145,27 @@ class DataSearch {
         return each.description.hostname == host;
       };
       const bool is_unique = std::ranges::count_if(facts_.nodes, is_namesake) == 1;
-      return joined({"run `shoal service move ", draft_.service.name, " ",
-                     is_unique ? as_shell_word(host) : node.id.str(), "`"});
+      return format("run `shoal service move {} {}`", draft_.service.name,
+                    is_unique ? as_shell_word(host) : node.id.str());
     }
     return "";
   }
 
   std::string refuse_excluded(const std::vector<std::string>& holders) {
     if (const std::string move = move_advice(holders.front()); !move.empty()) {
-      return refuse(joined({"is on ", hostnames_of(facts_, holders), ", where ", draft_.service.key,
-                            " may not run; ", move, ", or change the constraints"}));
+      return refuse(format("is on {}, where {} may not run; {}, or change the constraints",
+                           hostnames_of(facts_, holders), draft_.service.key, move));
     }
-    return refuse(joined({"is on ", hostnames_of(facts_, holders), ", where ", draft_.service.key,
-                          " may not run; change the constraints, or stop the service and copy the ",
-                          is_path_ ? "directory" : "volume"}));
+    return refuse(format(
+        "is on {}, where {} may not run; change the constraints, or stop the service and copy the "
+        "{}",
+        hostnames_of(facts_, holders), draft_.service.key, is_path_ ? "directory" : "volume"));
   }
 
   std::string only_one(const std::vector<std::string>& nodes) {
     if (nodes.size() == 1) return nodes.front();
-    return refuse(joined({"exists on ", hostnames_of(facts_, nodes),
-                          "; to choose the node with the right data, ", kChooseNode}));
+    return refuse(format("exists on {}; to choose the node with the right data, {}",
+                         hostnames_of(facts_, nodes), kChooseNode));
   }
 
   std::string find_copy(const std::string& origin) {
@@ -175,8 +175,10 @@ class DataSearch {
     const bool can_move = !move_advice(origin).empty();
     if (const std::string writer = writer_on(origin); !writer.empty()) {
       if (can_move) return refuse_excluded({origin});
-      return refuse(joined({"is still in use on ", host, "; change the constraints, or run ",
-                            "`shoal service scale ", writer, "=0` and copy it again"}));
+      return refuse(
+          format("is still in use on {}; change the constraints, or run `shoal service scale {}=0` "
+                 "and copy it again",
+                 host, writer));
     }
     std::erase_if(copies, [&](const std::string& node) {
       return is_outdated_copy(facts_, storage_.name, node, origin);
@@ -187,7 +189,7 @@ class DataSearch {
     }
     if (content(origin) == Content::kUnknown) {
       draft_.warn(
-          joined({"it uses a copy of ", what_, " that cannot be compared with the one on ", host}));
+          format("it uses a copy of {} that cannot be compared with the one on {}", what_, host));
     }
     // Several nodes have the same current directory if it is on a network file system.
     const auto usable = std::ranges::find_if(
@@ -201,15 +203,16 @@ class DataSearch {
       copies = allowed(holders_of(facts_, storage_.name));
     const auto home = std::ranges::find_if(
         facts_.homes, [&](const services::SlotHome& each) { return each.node_id() == origin; });
-    const std::string lost =
-        joined({"was on ", home == facts_.homes.end() ? origin : home->node_hostname(),
-                ", which has left the cluster; "});
+    const std::string lost = format("was on {}, which has left the cluster; ",
+                                    home == facts_.homes.end() ? origin : home->node_hostname());
     if (copies.empty()) {
-      return refuse(joined({lost, "join that host again, or restore the data on a node; to start ",
-                            "without the data, create it empty on a node and ", kChooseNode}));
+      return refuse(
+          format("{}join that host again, or restore the data on a node; to start without the "
+                 "data, create it empty on a node and {}",
+                 lost, kChooseNode));
     }
     draft_.warn(
-        joined({what_, " ", lost, "it now uses the one on ", hostnames_of(facts_, copies)}));
+        format("{} {}it now uses the one on {}", what_, lost, hostnames_of(facts_, copies)));
     return only_one(copies);
   }
 
@@ -269,11 +272,12 @@ class DataSearch {
       if (survey.is_null()) silent.push_back(node);
     }
     if (storage_.external) {
-      draft_.refuse("volumes", joined({"no node has the external ", what_, "; create it with ",
-                                       "`shoal volume create ", storage_.name, "`"}));
+      draft_.refuse("volumes",
+                    format("no node has the external {}; create it with `shoal volume create {}`",
+                           what_, storage_.name));
     } else if (!silent.empty() && draft_.deployed == nullptr) {
-      draft_.warn(joined({what_, " starts empty; these nodes could not be searched for it: ",
-                          hostnames_of(facts_, silent)}));
+      draft_.warn(format("{} starts empty; these nodes could not be searched for it: {}", what_,
+                         hostnames_of(facts_, silent)));
     }
     return "";
   }
@@ -333,16 +337,16 @@ void check_bind_exists(Draft& draft, const std::string& path, std::vector<std::s
     // Outside the project's directory, another node's files may belong to anything.
     const bool related = node == facts.self || is_project_path(facts, path);
     if (place.empty() && related && content_of(facts, node, path) == Content::kFiles) {
-      place = joined({path, " on ", facts.hostname(node)});
+      place = format("{} on {}", path, facts.hostname(node));
     }
   }
   if (place.empty()) return;
   draft.refuse("volumes",
-               joined({path, " is missing on ", hostnames_of(facts, nodes),
-                       ", and its files were last in ", place,
-                       draft.has_own_placement() ? "; change the constraints"
-                                                 : "; deploy from the node that has the data",
-                       ", or copy the files; to start without them, create the directory"}));
+               format("{} is missing on {}, and its files were last in {}{}, or copy the files; to "
+                      "start without them, create the directory",
+                      path, hostnames_of(facts, nodes), place,
+                      draft.has_own_placement() ? "; change the constraints"
+                                                : "; deploy from the node that has the data"));
 }
 
 }  // namespace shoal::cli::deploy

@@ -6,6 +6,8 @@
 #include <set>
 
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/facts.h"
 #include "model/data_ties.h"
 #include "model/project_services.h"
@@ -53,8 +55,8 @@ Value variables_by_name(const Value& list) {
 std::string mode_change(const Value& before, const Value& after) {
   if (members_at(before, "").front().first != members_at(after, "").front().first) return "mode";
   if (at(after, "Replicated").is_null()) return "replicas";
-  return joined({"replicas ", at(before, "Replicated.Replicas").text(), " to ",
-                 at(after, "Replicated.Replicas").text()});
+  return format("replicas {} to {}", at(before, "Replicated.Replicas").text(),
+                at(after, "Replicated.Replicas").text());
 }
 
 void compare_members(const Value& before, const Value& after, std::vector<std::string>& out) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/data_facts.h"
 #include "cli/deploy/plan/docker_sources.h"
 #include "cli/migrate/plan/copies.h"
@@ -58,9 +59,9 @@ std::set<std::string> holders_in_shoal(const Facts& facts, const std::string& na
 
 void refuse_outdated(Stack& stack, const std::string& name, const std::string& host, bool empty) {
   stack.refusals.insert(
-      joined({"volume ", name, " on ", host, empty ? " is empty" : " is an unchanged copy",
-              ", and Docker's is newer; run `shoal volume rm ", name,
-              "` there and deploy again, which copies Docker's"}));
+      format("volume {} on {}{}, and Docker's is newer; run `shoal volume rm {}` there and deploy "
+             "again, which copies Docker's",
+             name, host, empty ? " is empty" : " is an unchanged copy", name));
 }
 
 bool is_to_be_copied(const Stack& stack, const std::string& name, const std::string& node) {
@@ -126,9 +127,9 @@ class DockerReview {
         const char* const why = elsewhere           ? "the file gives it a driver or options"
                                 : missing || global ? "each replica has a volume of its own"
                                                     : "its data is on another node";
-        stack_.warnings.insert(joined(
-            {volume.service->key, ": volume ", name, " does not get the files of Docker's ",
-             "volume ", found.source, " on ", facts_.hostname(found.node), ", because ", why}));
+        stack_.warnings.insert(
+            format("{}: volume {} does not get the files of Docker's volume {} on {}, because {}",
+                   volume.service->key, name, found.source, facts_.hostname(found.node), why));
       }
     }
   }
@@ -138,10 +139,10 @@ class DockerReview {
     for (const auto& [node, survey] : facts_.surveys) {
       const std::string path = entry_at(survey, "DockerFiles", name);
       if (path.empty()) continue;
-      plan_.risks.push_back({joined({"volume ", name, " has files in ", path, " on ",
-                                     facts_.hostname(node), ", where dockerd does not answer"}),
-                             "start dockerd there, so that they are copied",
-                             "starts without that data"});
+      plan_.risks.push_back(
+          {format("volume {} has files in {} on {}, where dockerd does not answer", name, path,
+                  facts_.hostname(node)),
+           "start dockerd there, so that they are copied", "starts without that data"});
     }
   }
 
@@ -157,7 +158,7 @@ class DockerReview {
     for (const auto& [target, name] : members_at(compose, "Anonymous")) {
       if (find_item(items_at(service->spec, kMountsPath), "Target", target) != nullptr) continue;
       service->decisions.push_back(
-          joined({"gets a copy of Docker's volume at ", target, ", if its image has that VOLUME"}));
+          format("gets a copy of Docker's volume at {}, if its image has that VOLUME", target));
     }
   }
 
@@ -176,9 +177,9 @@ void compare_with_docker(Stack& stack, const migrate::Host& host, const std::str
     refuse_outdated(stack, name, host.name, number_at(found, "Shoal.Inodes") == 0);
   } else if (newest != migrate::kShoalSide && newest != migrate::kNeitherSide && !found.is_null()) {
     const std::string problem = text_at(found, "Problem");
-    stack.warnings.insert(joined({"Shoal's volume ", name, " on ", host.name,
-                                  " is used as it is, although Docker's may have other data (",
-                                  problem.empty() ? text_at(found, "Docker.Path") : problem, ")"}));
+    stack.warnings.insert(format(
+        "Shoal's volume {} on {} is used as it is, although Docker's may have other data ({})",
+        name, host.name, problem.empty() ? text_at(found, "Docker.Path") : problem));
   }
 }
 
@@ -186,8 +187,10 @@ void warn_of_restarts(Stack& stack, const migrate::Host& host) {
   std::string names;
   for (const std::string& name : texts_at(host.facts, "StartedAtBoot")) names += " " + name;
   if (names.empty()) return;
-  stack.warnings.insert(joined({"Docker will start the project's old containers when ", host.name,
-                                " boots; run `docker update --restart=no", names, "` there"}));
+  stack.warnings.insert(
+      format("Docker will start the project's old containers when {} boots; run `docker update "
+             "--restart=no{}` there",
+             host.name, names));
 }
 
 }  // namespace
@@ -218,12 +221,12 @@ void plan_docker_copies(Plan& plan, const Facts& facts, const std::string& node,
     std::string problem = text_at(found, "Problem") + text_at(found, "Docker.Problem");
     if (flag_at(found, "Docker.InUse")) {
       problem =
-          joined({"it is in use; stop the containers that `docker ps -f volume=", source.text(),
-                  "` lists there"});
+          format("it is in use; stop the containers that `docker ps -f volume={}` lists there",
+                 source.text());
     }
     if (!problem.empty()) {
-      stack.refusals.insert(joined(
-          {"cannot copy Docker's volume ", source.text(), " on ", host.name, ": ", problem}));
+      stack.refusals.insert(
+          format("cannot copy Docker's volume {} on {}: {}", source.text(), host.name, problem));
     }
     copied[&host].insert(name);
     plan.copies.push_back({{name, source.text(), node},

@@ -63,12 +63,13 @@ TEST_F(ComposeFromDocker, AnAnonymousVolumeIsFoundByItsContainer) {
   EXPECT_THAT(planned(), HasSubstr("does not get the files of Docker's volume abc on h2"));
 }
 
-TEST_F(ComposeFromDocker, AnOlderNodeDoesNotStartTheServiceEmpty) {
-  answer_ = internal_error("h2: upgrade Shoal on it");
-  EXPECT_THAT(planned(), ContainsRegex("^refused: .*upgrade Shoal"));
+TEST_F(ComposeFromDocker, AFailedExaminationDoesNotStartTheServiceEmpty) {
+  answer_ = internal_error("h2: it does not answer");
+  EXPECT_THAT(planned(), ContainsRegex("^refused: .*it does not answer"));
   set("services.db.volumes", R"([{"type": "volume", "target": "/rows"}])");
-  survey("Docker.Containers", R"([{"Name": "app-db-1", "AnonymousMounts": ["/rows"]}])");
-  EXPECT_THAT(planned(), ContainsRegex("^refused: .*upgrade Shoal"));
+  survey("Docker.Containers", R"([{"Name": "own", "AnonymousMounts": ["/rows"], "Compose":
+      {"Project": "app", "Service": "db", "Number": "1", "Anonymous": {"/rows": "abc"}}}])");
+  EXPECT_THAT(planned(), ContainsRegex("^refused: .*it does not answer"));
 }
 
 TEST_F(ComposeFromDocker, ACopyNeedsAnUnusedVolumeAndSpace) {

@@ -9,8 +9,7 @@
 namespace shoal::cli::deploy {
 
 // Returns Docker's counterpart of Shoal's volume `name`, at most one for each surveyed node. For a
-// volume that stands in for an anonymous one, that is the volume of the replica's container. Its
-// source is empty on a node of 0.4.0, which does not report the name.
+// volume that stands in for an anonymous one, that is the volume of the replica's container.
 std::vector<DockerVolume> docker_sources(const Facts& facts, const std::string& stack,
                                          const std::string& name);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/types/format.h"
 #include "model/container/long_names.h"
 
 namespace shoal::cli::deploy {
@@ -21,18 +22,19 @@ bool Draft::has_own_placement() const {
 }
 
 bool Draft::has_health_check() const {
-  const auto test = texts_at(service.spec, joined({kContainerPath, ".Healthcheck.Test"}));
+  const auto test = texts_at(service.spec, format("{}.Healthcheck.Test", kContainerPath));
   return test.empty() ? image.has_health_check : test.front() != "NONE";
 }
 
 void Draft::refuse(const std::string& key, const std::string& why) {
-  stack.refusals.insert(joined({"services.", service.key, key.empty() ? "" : ".", key, ": ", why}));
+  stack.refusals.insert(
+      format("services.{}{}{}: {}", service.key, key.empty() ? "" : ".", key, why));
 }
 
 void Draft::warn(const std::string& text) { stack.warnings.insert(service.key + ": " + text); }
 
 void Draft::set_in_container(const std::string& path, Value value) {
-  put(service.spec, joined({kContainerPath, ".", path}), std::move(value));
+  put(service.spec, format("{}.{}", kContainerPath, path), std::move(value));
 }
 
 void Draft::append(const std::string& path, Value item) {

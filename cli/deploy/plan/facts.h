@@ -111,7 +111,7 @@ struct Facts {
   // The output of the step "survey" (cli/migrate/node/survey.h) by node ID, or null if the node has
   // not answered. The map is empty if needs_survey() is false.
   std::map<std::string, Value> surveys;
-  // The same for the step "survey-project" (cli/migrate/node/project_survey.h), which 0.4.0 lacks.
+  // The same for the step "survey-project" (cli/migrate/node/project_survey.h).
   std::map<std::string, Value> project_surveys;
   // The managers' records of the project's slots. Each slot's newest home comes before its others.
   std::vector<services::SlotHome> homes;

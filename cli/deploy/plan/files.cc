@@ -3,6 +3,7 @@
 #include <array>
 
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
 #include "model/rules/file_rules.h"
@@ -73,8 +74,8 @@ Status define_file(Draft& draft, const FileName& name, const Value& definition) 
   draft.stack.files[name] = {};
   if (draft.facts.files.contains(name)) return ok_status();
   return not_found(
-      joined({"the external ", name.first->noun, " does not exist; create it with `shoal ",
-              name.first->noun, " create ", name.second, " FILE`"}));
+      format("the external {} does not exist; create it with `shoal {} create {} FILE`",
+             name.first->noun, name.first->noun, name.second));
 }
 
 void use_file(Draft& draft, const FileName& name, Value file) {
@@ -126,21 +127,21 @@ void translate_file_use(Draft& draft, const FileKind& kind, const Value& use) {
   if (must_be_bound(draft, kind, definition)) return;
   const FileName name{&kind, draft.project.name_of(kind.section, key)};
   if (const Status defined = define_file(draft, name, definition); !defined) {
-    draft.stack.refusals.insert(joined({kind.section, ".", key, ": ", defined.error().message}));
+    draft.stack.refusals.insert(format("{}.{}: {}", kind.section, key, defined.error().message));
   }
   std::set<std::string>& caveats = draft.service.caveats;
   const auto file = draft.facts.host_files.find(text_at(definition, "file"));
   const auto is_given = [&use](const char* member) { return !at(use, member).is_null(); };
   if (file == draft.facts.host_files.end()) {
     const bool is_inline = !is_external(definition);
-    if (is_inline) caveats.insert(joined({kind.section, ": they are read-only"}));
+    if (is_inline) caveats.insert(format("{}: they are read-only", kind.section));
     // With either setting, Compose gives the file to the container's user if there is one.
     if (is_inline && (is_given("uid") || is_given("gid"))) {
       caveats.insert(
-          joined({kind.section, ": uid and gid apply even if the container has a user"}));
+          format("{}: uid and gid apply even if the container has a user", kind.section));
     }
   } else if (std::ranges::any_of(std::array{"uid", "gid", "mode"}, is_given)) {
-    caveats.insert(joined({kind.section, ": uid, gid and mode apply to a file too"}));
+    caveats.insert(format("{}: uid, gid and mode apply to a file too", kind.section));
   } else if (file->second && !draft.keeps_released_rules &&
              !would_lose_access(draft, name, *file->second)) {
     return use_file(draft, name, with_access_of(*file->second, target_of_use(use)));

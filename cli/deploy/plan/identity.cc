@@ -4,6 +4,8 @@
 // the name that the server had in Compose, or under another name in the file.
 #include <algorithm>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/data_facts.h"
 #include "model/settings/service_labels.h"
 
@@ -44,24 +46,24 @@ void inherit_hostnames(Draft& draft) {
       !entry_at(spec, "Labels", manager::kHostnamesLabel).empty()) {
     return;
   }
-  std::string label;
+  std::vector<std::string> entries;
   for (uint32_t slot = 1; slot <= std::min(draft.replicas(), kMaxInheritedHostnames); ++slot) {
     const std::string name = inherited_hostname(draft, slot);
-    if (!name.empty()) label += joined({label.empty() ? "" : ",", std::to_string(slot), "=", name});
+    if (!name.empty()) entries.push_back(format("{}={}", slot, name));
   }
-  if (!label.empty()) put_entry(spec, "Labels", manager::kHostnamesLabel, label);
+  if (!entries.empty()) put_entry(spec, "Labels", manager::kHostnamesLabel, join(entries, ","));
 }
 
 void report_older_image(Draft& draft, const ImageChange& change) {
   if (!change.is_downgrade() && !change.may_be_stale()) return;
-  const std::string cause = joined({"this node's image ", draft.project.image_of(draft.service.key),
-                                    change.is_downgrade() ? " is" : " may be",
-                                    " older than the one that has last used the data"});
+  const std::string cause =
+      format("this node's image {}{} older than the one that has last used the data",
+             draft.project.image_of(draft.service.key), change.is_downgrade() ? " is" : " may be");
   const char* const remedy =
       "; pull or load the current image here, or give this one another tag and name that in the "
       "file";
   if (change.may_be_stale() && draft.deployed != nullptr) {
-    draft.warn(joined({"it keeps its image, because ", cause, remedy}));
+    draft.warn(format("it keeps its image, because {}{}", cause, remedy));
   } else if (change.may_be_stale() && change.is_downgrade()) {
     draft.refuse("image", cause + remedy);
   } else {

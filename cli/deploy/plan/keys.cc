@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "model/settings/field.h"
 
 namespace shoal::cli::deploy {
@@ -150,7 +150,7 @@ constexpr std::array<std::string_view, 8> kNamedSections = {
 
 const KeyRow* find_key_row(std::string_view section, const std::string& key) {
   for (const KeyRow& row : kKeyRows) {
-    if (row.section == section && std::ranges::count(split_at(row.keys, ' '), key) != 0) {
+    if (row.section == section && std::ranges::contains(split(row.keys, ' '), key)) {
       return &row;
     }
   }

@@ -1,6 +1,10 @@
 #include "cli/deploy/plan/keys.h"
 
-#include "base/codec/option_text.h"
+#include <ranges>
+
+#include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/fakes/test_project.h"
 
 namespace shoal::cli::deploy {
@@ -11,12 +15,12 @@ TEST(ComposeKeys, EveryKeyOfTheSchemaHasOneRow) {
   std::set<std::string> sections;
   for (const KeyRow& row : key_rows()) {
     sections.insert(row.section);
-    for (const std::string& key : split_at(row.keys, ' ')) {
-      known.insert(*row.section == '\0' ? key : joined({row.section, ".", key}));
+    for (const std::string_view key : split(row.keys, ' ')) {
+      known.insert(*row.section == '\0' ? std::string(key) : format("{}.{}", row.section, key));
     }
   }
-  const std::vector<std::string> schema =
-      split_at(read_file("cli/deploy/testdata/schema_keys.txt").value(), '\n');
+  const std::string listing = read_file("cli/deploy/testdata/schema_keys.txt").value();
+  const auto schema = std::ranges::to<std::vector<std::string>>(split(listing, '\n'));
   ASSERT_GT(schema.size(), 250);
   for (const std::string& key : schema) {
     const size_t dot = key.rfind('.');
@@ -32,13 +36,14 @@ std::string reference_table(KeyUse use) {
   std::string table = "| In | Keys | Note |\n|---|---|---|\n";
   for (const KeyRow& row : key_rows()) {
     if (row.use != use) continue;
-    std::vector<std::string> keys = split_at(row.keys, ' ');
-    for (std::string& key : keys) key = joined({"`", key, "`"});
+    auto keys = std::ranges::to<std::vector<std::string>>(split(row.keys, ' '));
+    for (std::string& key : keys) key = format("`{}`", key);
     std::string note = row.text;
     note[0] = static_cast<char>(std::toupper(note[0]));
-    if (row.harmless != nullptr) note += joined({". The value `", row.harmless, "` is accepted"});
-    table += joined({"| ", *row.section == '\0' ? "The file" : joined({"`", row.section, "`"}),
-                     " | ", listed(keys), " | ", note, ". |\n"});
+    if (row.harmless != nullptr) note += format(". The value `{}` is accepted", row.harmless);
+    table +=
+        format("| {} | {} | {}. |\n",
+               *row.section == '\0' ? "The file" : format("`{}`", row.section), listed(keys), note);
   }
   return table;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/data_facts.h"
 
 namespace shoal::cli::deploy {
@@ -16,8 +17,8 @@ std::string place_of_mount(const Facts& facts, const Service& service, const std
     name = home->storage().at(source);
     node = home->node_id();
   }
-  return joined({name.starts_with('/') ? "" : "volume ", name, node.empty() ? "" : " on ",
-                 facts.hostname(node)});
+  return format("{}{}{}{}", name.starts_with('/') ? "" : "volume ", name,
+                node.empty() ? "" : " on ", facts.hostname(node));
 }
 
 }  // namespace
@@ -47,9 +48,8 @@ void warn_of_left_storage(Stack& stack, const Facts& facts, const Service& servi
     const bool stays =
         is_replaced ? mounts_it(service) : std::ranges::any_of(stack.services, mounts_it);
     if (source.empty() || !is_data_mount(old) || stays) continue;
-    stack.warnings.insert(
-        joined({service.key, " no longer gets its data at ", target, ", which stays behind in ",
-                place_of_mount(facts, service, source)}));
+    stack.warnings.insert(format("{} no longer gets its data at {}, which stays behind in {}",
+                                 service.key, target, place_of_mount(facts, service, source)));
   }
 }
 
@@ -65,12 +65,13 @@ void warn_of_unread_files(Stack& stack, const Facts& facts, const Service& servi
       }
       const std::string advice =
           each.task().node_id() == facts.self
-              ? joined({"if it reads the file only at its start, run `shoal compose restart ",
-                        service.key, "`"})
-              : joined({"it reads the file of ", each.node()});
-      stack.warnings.insert(joined({edited->first, " has changed since ", service.key,
-                                    " started, and the task stays; ", advice,
-                                    ", or bind the file with :ro to deploy each edit"}));
+              ? format("if it reads the file only at its start, run `shoal compose restart {}`",
+                       service.key)
+              : format("it reads the file of {}", each.node());
+      stack.warnings.insert(
+          format("{} has changed since {} started, and the task stays; {}, or bind the file with "
+                 ":ro to deploy each edit",
+                 edited->first, service.key, advice));
       break;
     }
   }

@@ -1,7 +1,10 @@
 // Translates volumes, binds and tmpfs mounts.
 #include <algorithm>
+#include <ranges>
 
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/data_facts.h"
 #include "cli/migrate/node/survey.h"
 #include "model/container/project.h"
@@ -24,11 +27,12 @@ Value tmpfs_item(const std::string& text) {
   const size_t colon = std::min(text.find(':'), text.size());
   Value item = Value::object({{"type", "tmpfs"}, {"target", text.substr(0, colon)}});
   Value options = Value::array();
-  for (const std::string& option : split_at(text.substr(std::min(colon + 1, text.size())), ',')) {
+  const std::string written = text.substr(std::min(colon + 1, text.size()));
+  for (const std::string_view option : split_words(written, ",")) {
     if (option == "ro" || option == "rw") {
       put(item, "read_only", option == "ro");
-    } else if (!option.empty()) {
-      options.push(array_of(split_at(option, '=')));
+    } else {
+      options.push(array_of(std::ranges::to<std::vector<std::string>>(split(option, '='))));
     }
   }
   put(item, "tmpfs.options", std::move(options));
@@ -57,7 +61,7 @@ MountsByTarget collect_mounts(Draft& draft, const std::string& key, int depth) {
     mounts[clean_path(target)] = {Value::object({{"type", "volume"}}), key};
   }
   for (const std::string& from : texts_at(source, "volumes_from")) {
-    const std::vector<std::string> parts = split_at(from, ':');
+    const auto parts = std::ranges::to<std::vector<std::string>>(split(from, ':'));
     if (from.starts_with("container:") || depth == kMaxInheritance || parts.empty() ||
         draft.project.entry("services", parts[0]).is_null()) {
       draft.refuse("volumes_from", from + " is not a service of the project; share a named volume");
@@ -129,8 +133,9 @@ void warn_of_former_service(Draft& draft, const std::string& target) {
     if (home.slot() != 1 || is_in_project(draft.project, home.service())) continue;
     const auto old = home.storage().find(earlier_source(draft.facts, home.service(), target));
     if (old == home.storage().end()) continue;
-    draft.warn(joined({"it gets a new volume at ", target, "; to use the data of ", home.service(),
-                       ", mount the external volume ", old->second, " there"}));
+    draft.warn(format(
+        "it gets a new volume at {}; to use the data of {}, mount the external volume {} there",
+        target, home.service(), old->second));
   }
 }
 
@@ -141,7 +146,7 @@ AdoptedVolume adopted_volume(Draft& draft, const std::string& owner, const std::
   AdoptedVolume earlier{anonymous_volume_in(source), ""};
   if (draft.facts.service(service) != nullptr) return earlier;
   AdoptedVolume left = volume_of_container(draft.facts, owner, target);
-  // A leader of 0.4.0 answers only for the volumes that it is asked about.
+  // The list of the project's homes is bounded, but each volume that it mounts is located.
   if (source.empty() &&
       !draft.facts.recorded_nodes.contains(name_for_path(service, target) + ".1")) {
     if (left.name.empty() && draft.has_slots()) warn_of_former_service(draft, target);
@@ -149,8 +154,10 @@ AdoptedVolume adopted_volume(Draft& draft, const std::string& owner, const std::
   }
   if (left.name != earlier.name &&
       content_of(draft.facts, left.node, left.name) == Content::kFiles) {
-    draft.warn(joined({"it returns to its last deployment's data at ", target,
-                       "; the files of Compose's container stay in volume ", left.name}));
+    draft.warn(
+        format("it returns to its last deployment's data at {}; the files of Compose's container "
+               "stay in volume {}",
+               target, left.name));
   }
   return earlier;
 }
@@ -165,7 +172,7 @@ LocalVolume kept_volume(Draft& draft, const std::string& owner, const std::strin
   if (!adopted.name.empty()) {
     volume.name = adopted.name;
     volume.source =
-        joined({R"({{if eq .Task.Slot "1"}})", adopted.name, "{{else}}", volume.source, "{{end}}"});
+        R"({{if eq .Task.Slot "1"}})" + adopted.name + "{{else}}" + volume.source + "{{end}}";
     volume.adopted_on = adopted.node;
   }
   if (!own) volume.source = volume.name;

@@ -3,6 +3,8 @@
 #include <tuple>
 
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
 #include "model/rules/rules.h"
@@ -94,8 +96,10 @@ Status check_existing_network(Stack& stack, const Value& definition, const Value
   const std::string unmet =
       asked && lacks_encryption ? "driver_opts" : unmet_setting(request, existing);
   if (!unmet.empty()) {
-    return conflict(joined({name, " exists with another value for ", unmet,
-                            ", and a network cannot change; give the network another name"}));
+    return conflict(
+        format("{} exists with another value for {}, and a network cannot change; give the network "
+               "another name",
+               name, unmet));
   }
   if (lacks_encryption) {
     stack.warnings.insert("network " + name +
@@ -189,7 +193,7 @@ struct ProjectPorts {
 
 Status read_port(const Value& item, ProjectPorts& ports) {
   const std::string published = at(item, "published").is_null() ? "" : at(item, "published").text();
-  const std::vector<std::string> range = split_at(published.empty() ? "0" : published, '-');
+  const auto range = split(published.empty() ? "0" : std::string_view(published), '-');
   const uint32_t first = SHOAL_TRY(parse_unsigned("published", range.front()));
   const uint32_t last = SHOAL_TRY(parse_unsigned("published", range.back()));
   if (last < first || last > UINT16_MAX) {
@@ -197,8 +201,8 @@ Status read_port(const Value& item, ProjectPorts& ports) {
   }
   if (last - first >= kMaxPortRange) {
     return invalid_argument(
-        joined({"the range ", published, " has more than ", std::to_string(kMaxPortRange),
-                " ports for one target port; narrow it"}));
+        format("the range {} has more than {} ports for one target port; narrow it", published,
+               kMaxPortRange));
   }
   std::string address = text_at(item, "host_ip");
   if (!address.empty()) address = SHOAL_TRY(Ip::parse(address)).str();

@@ -1,6 +1,7 @@
 // Keeps what a service relies on when it runs on one host, and names what a cluster does otherwise.
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/draft.h"
 
 namespace shoal::cli::deploy {
@@ -42,7 +43,7 @@ void tie_to_host(Draft& draft) {
 void unset_variables(Draft& draft) {
   if (draft.keeps_released_rules) return;
   for (const auto& [name, value] : members_at(draft.source, "environment")) {
-    if (value.is_null()) draft.append(joined({kContainerPath, ".Env"}), literal(name));
+    if (value.is_null()) draft.append(format("{}.Env", kContainerPath), literal(name));
   }
 }
 

@@ -1,3 +1,4 @@
+#include "base/types/format.h"
 #include "cli/deploy/fakes/test_project.h"
 
 namespace shoal::cli::deploy {
@@ -22,7 +23,7 @@ class AsOnOneHost : public testing::Test {
   }
   std::string access() const {
     const Value file = at(items_at(web().spec, kSecret.uses).at(0), "File");
-    return joined({text_at(file, "UID"), ":", text_at(file, "GID"), " ", at(file, "Mode").text()});
+    return format("{}:{} {}", text_at(file, "UID"), text_at(file, "GID"), at(file, "Mode").text());
   }
   Result<HostFile>& key() { return facts_.host_files.at("/project/tls.key"); }
 

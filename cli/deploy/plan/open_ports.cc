@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "model/settings/message_labels.h"
 
 namespace shoal::cli::deploy {
@@ -15,8 +16,8 @@ struct ClosedPorts {
   std::set<std::string> nodes;
 
   void add(const MeshPort& port, const std::set<std::string>& closed) {
-    names.push_back(joined({std::to_string(port.number), port.udp ? "/udp" : "/tcp",
-                            port.address.empty() ? "" : " of ", port.address}));
+    names.push_back(format("{}{}{}{}", port.number, port.udp ? "/udp" : "/tcp",
+                           port.address.empty() ? "" : " of ", port.address));
     nodes.insert(closed.begin(), closed.end());
   }
 
@@ -32,8 +33,8 @@ struct ClosedPorts {
     }
     if (nodes.empty()) reasons.emplace_back("no node has that address, so correct it under ports");
     if (reasons.empty()) reasons.emplace_back("run `shoal doctor` for the reason");
-    std::string out = joined({"could not open port ", shortened(names), " on ",
-                              everywhere ? "any node" : shortened({hosts.begin(), hosts.end()})});
+    std::string out = format("could not open port {} on {}", shortened(names),
+                             everywhere ? "any node" : shortened({hosts.begin(), hosts.end()}));
     for (const std::string& reason : reasons) out += "; " + reason;
     return out;
   }
@@ -100,10 +101,11 @@ PortVerdict judge_ports(const std::vector<MeshPort>& ports, const NodeAnswers& a
 }
 
 std::string silent_nodes_warning(const std::vector<std::string>& hosts) {
-  return joined({hosts.size() == 1 ? "node " : "nodes ", shortened(hosts),
-                 hosts.size() == 1 ? " does" : " do",
-                 " not answer, so tasks and published ports there may be down or outdated; run "
-                 "`shoal doctor`"});
+  const bool one = hosts.size() == 1;
+  return format(
+      "{} {} {} not answer, so tasks and published ports there may be down or outdated; run `shoal "
+      "doctor`",
+      one ? "node" : "nodes", shortened(hosts), one ? "does" : "do");
 }
 
 }  // namespace shoal::cli::deploy

@@ -18,7 +18,7 @@ struct MeshPort {
   uint32_t number = 0;
   bool udp = false;
 
-  friend auto operator<=>(const MeshPort&, const MeshPort&) = default;  // NOLINT
+  friend auto operator<=>(const MeshPort&, const MeshPort&) = default;
 };
 
 enum class Forwarding { kOpen, kClosed, kForeignAddress };

@@ -7,12 +7,12 @@
 #include <numeric>
 #include <tuple>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/data_search.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
 #include "model/placement/runtime.h"
 #include "model/settings/service_labels.h"
-#include "model/slot_record.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -173,14 +173,9 @@ class Group {
     const auto labels_nodes = [&](const char* labels) {
       return !entry_at(first_.source, labels, manager::kDataNodesLabel).empty();
     };
-    const auto is_too_old = [](const manager::Node& node) {
-      return node.spec.role == manager::Role::kManager &&
-             node.description.state_version < manager::kSlotRecordsVersion;
-    };
     return std::ranges::any_of(first_.volumes, is_new) && !first_.has_own_placement() &&
            !labels_nodes("labels") && !labels_nodes("deploy.labels") &&
-           items_at(first_.source, "deploy.resources.reservations.generic_resources").empty() &&
-           std::ranges::none_of(facts_.nodes, is_too_old);
+           items_at(first_.source, "deploy.resources.reservations.generic_resources").empty();
   }
 
   // The search has found no data that the single task needs, but its slot would wait for its node.
@@ -195,8 +190,9 @@ class Group {
     needs.reserve(homes_.size());
     for (const auto& [node, why] : homes_) needs.push_back(facts_.hostname(node) + " for " + why);
     std::ranges::sort(needs);
-    first_.refuse("", joined({"one node must run ", names(), ", which would need ", listed(needs),
-                              "; deploy from the node that has the data, or ", kChooseNode}));
+    first_.refuse("", format("one node must run {}, which would need {}; deploy from the node that "
+                             "has the data, or {}",
+                             names(), listed(needs), kChooseNode));
   }
 
   bool needs_pin() const {
@@ -240,15 +236,15 @@ class Group {
                                 : !allows(id)   ? "may not run it; "
                                                 : "is down, paused or drained; activate it, or ";
     const std::string why = homes_.empty() ? "its volumes" : homes_.begin()->second;
-    first_.refuse("", joined({"it needs node ", facts_.hostname(id), " for ", why,
-                              ", and that node ", problem, kChooseNode}));
+    first_.refuse("", format("it needs node {} for {}, and that node {}{}", facts_.hostname(id),
+                             why, problem, kChooseNode));
     return false;
   }
 
   void keep_on(Draft& member, const std::string& node, bool pinned) const {
     Value& spec = member.service.spec;
     member.node = node;
-    const std::string pin = joined({kPinPrefix, node});
+    const std::string pin = format("{}{}", kPinPrefix, node);
     if (pinned && std::ranges::count(texts_at(spec, kConstraintsPath), pin) == 0) {
       member.append(kConstraintsPath, pin);
     }
@@ -279,7 +275,7 @@ class Group {
         continue;
       if (!part.spread_volumes.empty() || (home.slot() == 1 ? tells_first : !all_move)) continue;
       if (home.slot() > 1 && !declares_) continue;
-      label += joined({label.empty() ? "" : ",", std::to_string(home.slot()), "=", node});
+      label += format("{}{}={}", label.empty() ? "" : ",", home.slot(), node);
     }
     if (!label.empty()) put_entry(member.service.spec, "Labels", manager::kDataNodesLabel, label);
   }

@@ -1,3 +1,4 @@
+#include "base/types/format.h"
 #include "cli/deploy/fakes/test_project.h"
 
 namespace shoal::cli::deploy {
@@ -15,7 +16,7 @@ constexpr char kOther[] = R"({"type": "volume", "source": "other", "target": "/o
 // Returns a service with these mounts. `more` has further members, each after a comma.
 std::string mounting(const std::string& key, const std::string& mounts,
                      const std::string& more = "") {
-  return joined({"\"", key, R"(": {"volumes": [)", mounts, "]", more, "}"});
+  return format(R"("{}": {{"volumes": [{}]{}}})", key, mounts, more);
 }
 
 std::string constrained(const std::string& constraint) {
@@ -33,7 +34,7 @@ class ComposePlacement : public testing::Test {
   }
 
   void add_volume(int node, const char* engine = "Shoal") {
-    put(facts_.surveys[node_id(node)], joined({engine, ".Volumes"}),
+    put(facts_.surveys[node_id(node)], format("{}.Volumes", engine),
         json_of(R"([{"Name": "app_data"}])"));
   }
 
@@ -149,7 +150,7 @@ TEST_F(ComposePlacement, ReplicasShareANamedVolumeUnlessTheFilePlacesThem) {
   EXPECT_EQ(placed("a"), "stable");
   load(mounting("a", R"({"type": "volume", "target": "/cache"})", R"(, "scale": 2)"));
   EXPECT_EQ(placed("a"), "stable");
-  load(mounting("a", joined({kData, ",", kBind}), R"(, "deploy": {"mode": "global"})"));
+  load(mounting("a", format("{},{}", kData, kBind), R"(, "deploy": {"mode": "global"})"));
   EXPECT_EQ(placed("a"), "");
 }
 
@@ -175,7 +176,7 @@ TEST_F(ComposePlacement, ABindKeepsTheNodeOfTheFirstDeployment) {
 }
 
 TEST_F(ComposePlacement, ABindAndAVolumeOnDifferentNodesAreRefused) {
-  load(mounting("a", joined({kData, ",", kBind})));
+  load(mounting("a", format("{},{}", kData, kBind)));
   add_volume(2);
   EXPECT_THAT(placed("a"), HasSubstr("h1 for /p/dir, h2 for volume app_data"));
 }

@@ -4,6 +4,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
+#include "base/types/format.h"
 #include "cli/deploy/plan/differences.h"
 #include "cli/deploy/plan/missed_changes.h"
 #include "cli/deploy/plan/open_ports.h"
@@ -11,7 +12,6 @@
 #include "cli/deploy/plan/second_servers.h"
 #include "cli/deploy/plan/watch.h"
 #include "model/policy/rules.h"
-#include "model/released_sentences.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -72,14 +72,6 @@ bool changes_tasks(const Value& before, Value after) {
   return !differences(before, after).empty();
 }
 
-// An older leader ignores the request to start a service.
-bool managers_can_start(const Facts& facts) {
-  return std::ranges::all_of(facts.nodes, [](const manager::Node& node) {
-    return node.spec.role != manager::Role::kManager ||
-           node.description.state_version >= manager::kConditionsVersion;
-  });
-}
-
 void warn_of_down_nodes(Stack& stack, const Facts& facts) {
   std::vector<std::string> hosts;
   for (const manager::Node& node : facts.nodes) {
@@ -131,7 +123,7 @@ class Planner {
       if (action == plan_.files.end() || action->second != Action::kUpdate) continue;
       const FileComparison comparison = comparison_of(name);
       if (!comparison.same_data || comparison.outdated_services.contains(service.name)) {
-        step.changes.push_back(joined({name.first->noun, " ", name.second}));
+        step.changes.push_back(format("{} {}", name.first->noun, name.second));
       }
     }
     if (step.changes.size() > spec_changes) replaced_.insert(service.key);
@@ -196,8 +188,7 @@ class Planner {
       step.changes.push_back(kRestartAfter + dependency.key);
       step.force = true;
     }
-    if (step.changes.empty() &&
-        (has_unfinished_update(seen) || (ended && !managers_can_start(facts_)))) {
+    if (step.changes.empty() && has_unfinished_update(seen)) {
       step.changes.emplace_back(kAnotherAttempt);
     }
     step.force = step.force || (ended && !step.changes.empty());
@@ -215,10 +206,10 @@ class Planner {
     for (const char* label : {policy::kInLabel, policy::kOutLabel, policy::kPublishedLabel}) {
       if (at(before, "Labels").find(label) == nullptr) continue;
       if (at(service.spec, "Labels").find(label) == nullptr) {
-        plan_.lost_policies.push_back(joined({service.key, " loses its network policy ", label}));
+        plan_.lost_policies.push_back(format("{} loses its network policy {}", service.key, label));
       } else if (audits(service.spec) && !audits(before)) {
         plan_.lost_policies.push_back(
-            joined({service.key, " only audits its network policy ", label}));
+            format("{} only audits its network policy {}", service.key, label));
       }
     }
   }
@@ -246,7 +237,7 @@ class Planner {
           orphan ? "the project no longer has that service, so deploy with --prune"
           : deployed.stack() == stack_.name ? "first deploy that service without the port"
                                             : "publish another port";
-      refuse(service, joined({"service ", name, " has ", what, "; ", remedy}));
+      refuse(service, format("service {} has {}; {}", name, what, remedy));
     }
     return goes_first;
   }
@@ -260,7 +251,7 @@ class Planner {
 void add_line(std::string& text, std::string verb, const std::string& rest) {
   constexpr size_t kVerbWidth = 9;
   verb.resize(kVerbWidth, ' ');
-  text += joined({"  ", verb, rest, "\n"});
+  text += format("  {}{}\n", verb, rest);
 }
 
 // Returns whether it has shown the decisions.
@@ -274,11 +265,11 @@ bool add_service_lines(std::string& text, const Service& service, const ServiceS
   if (step.relabels) verb = "keep";
   if (service.runs_at_deployment() && !step.stays_stopped) verb = "run";
   add_line(text, verb,
-           joined({service.is_job() ? "job " : "service ", service.key,
-                   step.changes.empty() ? "" : ": ", shortened(step.changes),
-                   !step.stays_stopped || step.relabels || step.action == Action::kKeep ? ""
-                   : service.is_job() ? " (without running it)"
-                                      : " (stays stopped)"}));
+           format("{}{}{}{}{}", service.is_job() ? "job " : "service ", service.key,
+                  step.changes.empty() ? "" : ": ", shortened(step.changes),
+                  !step.stays_stopped || step.relabels || step.action == Action::kKeep ? ""
+                  : service.is_job() ? " (without running it)"
+                                     : " (stays stopped)"));
   // An everyday release need not repeat the decisions.
   const auto is_routine = [](const std::string& change) {
     static const std::set<std::string> kWords = {"image",  "variable", "command", "secret",
@@ -302,7 +293,7 @@ std::string add_services(std::string& text, const Plan& plan, bool all_decisions
   }
   std::string caveats = keys.empty() ? "" : "These settings work differently on a cluster:\n";
   for (const auto& [caveat, services] : keys) {
-    caveats += joined({"  ", caveat, " (", shortened(services), ")\n"});
+    caveats += format("  {} ({})\n", caveat, shortened(services));
   }
   return caveats;
 }
@@ -331,28 +322,29 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   }
   for (const VolumeCopy& copy : plan.copies) {
     add_line(text, "copy",
-             joined({"volume ", copy.volume.name, " from Docker on ", copy.host, " (",
-                     rough_size(copy.bytes), ")"}));
+             format("volume {} from Docker on {} ({})", copy.volume.name, copy.host,
+                    rough_size(copy.bytes)));
   }
   for (const auto& [name, network] : stack.networks) {
     if (network.request.is_null()) continue;
     const Result<bool> encrypted = parse_bool("", text_at(network.request, "Options.encrypted"));
-    add_line(text, "create",
-             joined({"network ", name, !encrypted || *encrypted ? ", encrypted" : ", not encrypted",
-                     network.bridge.empty() ? "" : ", in place of Compose's bridge"}));
+    add_line(
+        text, "create",
+        format("network {}{}{}", name, !encrypted || *encrypted ? ", encrypted" : ", not encrypted",
+               network.bridge.empty() ? "" : ", in place of Compose's bridge"));
   }
   for (const FileKind* kind : {&kSecret, &kConfig}) {
     for (const auto& [name, action] : plan.files) {
       if (name.first != kind || action == Action::kKeep) continue;
       add_line(text, action == Action::kCreate ? "create" : "update",
-               joined({kind->noun, " ", name.second}));
+               format("{} {}", kind->noun, name.second));
     }
   }
   const std::string caveats = add_services(text, plan, all_decisions);
   for (const Orphan& orphan : plan.orphans) {
     add_line(text, plan.prunes ? "remove" : "leave",
-             joined({orphan.noun, " ", orphan.name,
-                     plan.prunes ? "" : ", which the project no longer has (see --prune)"}));
+             format("{} {}{}", orphan.noun, orphan.name,
+                    plan.prunes ? "" : ", which the project no longer has (see --prune)"));
   }
   text += caveats;
   if (!stack.ignored.empty()) {
@@ -361,7 +353,7 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   for (const std::string& warning : stack.warnings) text += "Warning: " + warning + "\n";
   for (const std::string& loss : plan.lost_policies) text += "Warning: " + loss + "\n";
   for (const DataRisk& risk : plan.risks) {
-    text += joined({"Warning: ", risk.cause, "; ", risk.remedy, "\n"});
+    text += format("Warning: {}; {}\n", risk.cause, risk.remedy);
   }
   return text;
 }

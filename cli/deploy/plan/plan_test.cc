@@ -103,9 +103,6 @@ TEST_F(DeployPlan, StartsWhatComposeWouldStart) {
       services::Restart::NONE);
   once.tasks.emplace_back().mutable_task()->mutable_status()->set_state(
       static_cast<uint32_t>(manager::TaskState::kComplete));
-  facts_.nodes[0].description.state_version = 11;
-  EXPECT_TRUE(plan().services.at("once").force);
-  facts_.nodes[0].description.state_version = 12;
   EXPECT_THAT(text(), HasSubstr("start    service db\n"));
   EXPECT_THAT(text(), HasSubstr("start    service once\n"));
 }

@@ -17,7 +17,6 @@ using migrate::entry_at;
 using migrate::find_item;
 using migrate::flag_at;
 using migrate::items_at;
-using migrate::joined;
 using migrate::listed;
 using migrate::members_at;
 using migrate::number_at;

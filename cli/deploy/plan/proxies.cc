@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -16,7 +17,7 @@ std::string configuration_of(const Value& spec, const Stack& stack) {
   }
   for (const auto& [name, file] : stack.files) {
     if (find_item(items_at(spec, name.first->uses), name.first->name_key, name.second) != nullptr) {
-      migrate::append(lines, split_at(file.data, '\n'));
+      for (const std::string_view line : split(file.data, '\n')) lines.emplace_back(line);
     }
   }
   std::string text;
@@ -86,8 +87,8 @@ void warn_of_local_discovery(Stack& stack, const Facts& facts) {
     }
   }
   if (has_traefik || routed.empty()) return;
-  stack.warnings.insert(joined(
-      {shortened(routed), ": no service of the cluster runs a Traefik image, and ", kRemedy}));
+  stack.warnings.insert(format("{}: no service of the cluster runs a Traefik image, and {}",
+                               shortened(routed), kRemedy));
 }
 
 }  // namespace shoal::cli::deploy

@@ -5,6 +5,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
 #include "model/container/project.h"
 #include "model/cron.h"
 #include "model/needed_images.h"
@@ -24,7 +25,7 @@ const char* outcome_text(const Release& release) {
 
 std::string release_text(const Release& release) {
   const std::string text = "release " + std::to_string(release.number);
-  return release.is_good() ? text : joined({text, " (", outcome_text(release), ")"});
+  return release.is_good() ? text : format("{} ({})", text, outcome_text(release));
 }
 
 std::string without_project(const ProjectHistory& history, const std::string& service) {
@@ -35,8 +36,8 @@ std::string without_project(const ProjectHistory& history, const std::string& se
 std::string rollback_advice(const ProjectHistory& history, const Release* release) {
   if (release == nullptr) return "";
   const std::string number = std::to_string(release->number);
-  return joined({"To return every service to release ", number, ", run `shoal project rollback -p ",
-                 as_shell_word(history.project), " ", number, "`.\n"});
+  return format("To return every service to release {}, run `shoal project rollback -p {} {}`.\n",
+                number, as_shell_word(history.project), number);
 }
 
 // Returns the newest release that has the service. A good one wins over all others.
@@ -107,8 +108,9 @@ std::string describe_mix(const ProjectHistory& history, const ProjectCode& runni
   }
   std::string text = "Project " + history.project + " is mixed:\n";
   for (const auto& [number, names] : groups) {
-    text += joined({"  ", number == 0 ? "no recorded release" : release_text(*history.find(number)),
-                    ": ", listed(names), "\n"});
+    text += format("  {}: {}\n",
+                   number == 0 ? "no recorded release" : release_text(*history.find(number)),
+                   listed(names));
   }
   return text + rollback_advice(history, back);
 }

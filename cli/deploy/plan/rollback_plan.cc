@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/data_facts.h"
 #include "cli/deploy/plan/release_document.h"
 #include "cli/deploy/plan/release_report.h"
@@ -30,7 +31,8 @@ Value spec_in_effect(const Deployed& deployed) {
 
 std::set<std::string> rules_in(const std::string& label) {
   std::set<std::string> rules;
-  for (std::string rule : split_at(label, ',')) {
+  for (const std::string_view written : split(label, ',')) {
+    std::string rule(written);
     std::erase_if(rule, [](unsigned char each) { return std::isspace(each) != 0; });
     if (!rule.empty() && rule != "none") rules.insert(std::move(rule));
   }
@@ -114,8 +116,8 @@ class ReturnStack {
       if (find_item(earlier, "Source", text_at(mount, "Source")) != nullptr) continue;
       keeps_mounts = true;
       stack_.warnings.insert(
-          joined({service.key, " keeps its present data at ", text_at(mount, "Target"),
-                  ", which that release did not have"}));
+          format("{} keeps its present data at {}, which that release did not have", service.key,
+                 text_at(mount, "Target")));
     }
     if (keeps_mounts) {
       std::ranges::sort(mounts, {}, [](const Value& mount) { return text_at(mount, "Target"); });
@@ -204,12 +206,14 @@ class ReturnStack {
   }
 
   void add_file(const FileName& name) {
-    const std::string what = joined({name.first->noun, " ", name.second});
+    const std::string what = format("{} {}", name.first->noun, name.second);
     const auto stored = facts_.files.find(name);
     File& file = stack_.files[name];
     if (stored == facts_.files.end()) {
-      return refuse(joined({what, " no longer exists; create it with `shoal ", name.first->noun,
-                            " create ", name.second, " FILE`, or deploy that release's files"}));
+      return refuse(
+          format("{} no longer exists; create it with `shoal {} create {} FILE`, or deploy that "
+                 "release's files",
+                 what, name.first->noun, name.second));
     }
     if (stack_of(at(stored->second, "Spec.Labels")) != stack_.name) return;
     const bool is_secret = name.first == &kSecret && !is_bound_file(name.second);
@@ -241,7 +245,7 @@ void note_dangers(const Service& service, const Deployed& deployed, Plan& plan) 
     if (!std::ranges::includes(rules_in(entry_at(present, "Labels", label)),
                                rules_in(entry_at(service.spec, "Labels", label)))) {
       plan.lost_policies.push_back(
-          joined({service.key, " gets rules that its network policy ", label, " lacks now"}));
+          format("{} gets rules that its network policy {} lacks now", service.key, label));
     }
   }
   const bool keeps_data = std::ranges::any_of(items_at(present, kMountsPath), is_data_mount) ||

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/deploy/plan/draft.h"
 #include "model/container/project.h"
 #include "model/project_services.h"
@@ -21,7 +22,7 @@ std::set<std::string> written_places(const Value& spec) {
       continue;
     }
     const std::string subpath = text_at(mount, "VolumeOptions.Subpath");
-    places.insert(subpath.empty() ? place : joined({place, "/", subpath}));
+    places.insert(subpath.empty() ? place : format("{}/{}", place, subpath));
   }
   return places;
 }
@@ -38,7 +39,7 @@ bool is_new_server(const Service& service, const Facts& facts) {
 bool is_same_server(const Service& service, const std::string& name, const Deployed& other) {
   if (name == manager::project_service_name(other.stack(), service.key)) return true;
   for (const char* key : {"Command", "Args"}) {
-    const std::string path = joined({kContainerPath, ".", key});
+    const std::string path = format("{}.{}", kContainerPath, key);
     if (texts_at(service.spec, path) != texts_at(other.spec(), path)) return false;
   }
   return !entry_at(other.spec(), "Labels", kDirectoryLabel).empty() &&
@@ -90,7 +91,7 @@ void label_with_directory(Stack& stack, const Facts& facts, const ProjectDirecto
     const bool stays =
         deployed != nullptr && written_places(deployed->spec()) == written_places(service.spec);
     const std::string label = stays ? entry_at(deployed->spec(), "Labels", kDirectoryLabel)
-                                    : joined({directory.identity, ":", directory.path});
+                                    : format("{}:{}", directory.identity, directory.path);
     if (label.empty() || written_places(service.spec).empty()) continue;
     put_entry(service.spec, "Labels", kDirectoryLabel, label);
   }
@@ -132,9 +133,9 @@ void find_second_servers(Plan& plan, const Facts& facts, const ProjectDirectory&
     for (const auto& [project, place] : places) {
       // Only the old name also finds the volumes that are named after the project.
       plan.risks.push_back(
-          {joined({"project ", project, " already runs ", service.key, " on ",
-                   place.starts_with('/') ? "" : "volume ", place}),
-           joined({"to keep one server with all data, run `shoal deploy -p ", project, "`"}),
+          {format("project {} already runs {} on {}{}", project, service.key,
+                  place.starts_with('/') ? "" : "volume ", place),
+           format("to keep one server with all data, run `shoal deploy -p {}`", project),
            "starts a second server on these files, which can destroy a database"});
     }
   }

@@ -5,6 +5,8 @@
 #include "base/codec/option_text.h"
 #include "base/codec/text.h"
 #include "base/runtime/duration.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/draft.h"
 #include "cli/deploy/plan/proxies.h"
 #include "model/container/project.h"
@@ -259,7 +261,7 @@ void translate_mode(Draft& draft) {
 
 void translate_labels(Draft& draft) {
   Value& spec = draft.service.spec;
-  const std::string container_labels = joined({kContainerPath, ".Labels"});
+  const std::string container_labels = format("{}.Labels", kContainerPath);
   for (const auto& [key, value] : members_at(draft.source, "labels")) {
     const bool of_service = key.starts_with("shoal.") || key.starts_with("traefik.");
     put_entry(spec, of_service ? "Labels" : container_labels, key, value.text());
@@ -272,7 +274,7 @@ void translate_labels(Draft& draft) {
   // With this label, a task that exits with 0 does not fail an update.
   put_entry(spec, "Labels", kComposeProjectLabel, draft.stack.name);
   put_entry(spec, "Labels", kImageLabel, draft.project.image_of(draft.service.key));
-  if (draft.service.name != joined({draft.stack.name, "_", draft.service.key})) {
+  if (draft.service.name != format("{}_{}", draft.stack.name, draft.service.key)) {
     put_entry(spec, "Labels", manager::kServiceKeyLabel, draft.service.key);
     draft.service.decisions.push_back("has the shortened name " + draft.service.name);
   }
@@ -304,7 +306,7 @@ void translate_security_option(Draft& draft, const std::string& option) {
     draft.set_in_container("Privileges.Seccomp.Mode", "custom");
     draft.set_in_container("Privileges.Seccomp.Profile", to_base64(as_bytes(profile->data)));
   } else {
-    draft.append(joined({kContainerPath, ".SecurityOpt"}), option);
+    draft.append(format("{}.SecurityOpt", kContainerPath), option);
   }
 }
 
@@ -328,7 +330,7 @@ void translate_devices(Draft& draft) {
                    "with the variable `NVIDIA_VISIBLE_DEVICES=all`");
       continue;
     }
-    draft.append(joined({kContainerPath, ".Devices"}),
+    draft.append(format("{}.Devices", kContainerPath),
                  Value::object({{"PathOnHost", device->host_path()},
                                 {"PathInContainer", device->container_path()},
                                 {"CgroupPermissions", device->permissions()}}));
@@ -341,7 +343,7 @@ void choose_restart_policy(Draft& draft) {
   std::string restart = text_at(draft.source, "restart");
   if (restart == "none") restart = "no";
   if (restart == "any") restart = "always";
-  const std::vector<std::string> parts = split_at(restart, ':');
+  const std::vector<std::string_view> parts = split(restart, ':');
   const bool is_job = draft.service.is_job();
   Value policy;
   if (restart == "no" || (restart.empty() && is_job)) {
@@ -415,9 +417,8 @@ void choose_update_policy(Draft& draft) {
   put(spec, "RollbackConfig", std::move(policy));
   copy_settings(draft, kUpdateSettings, "deploy.rollback_config.", "RollbackConfig.");
   const std::string action = text_at(spec, "UpdateConfig.FailureAction");
-  draft.service.decisions.push_back(
-      joined({"updates are ", order, ", and ", action == "rollback" ? "roll back" : action,
-              " on failure"}));
+  draft.service.decisions.push_back(format("updates are {}, and {} on failure", order,
+                                           action == "rollback" ? "roll back" : action));
 }
 
 }  // namespace
@@ -439,7 +440,7 @@ void translate_settings(Draft& draft) {
   Value& spec = draft.service.spec;
   put(spec, "Name", draft.service.name);
   state_extensions(spec);
-  copy_settings(draft, kContainerSettings, "", joined({kContainerPath, "."}));
+  copy_settings(draft, kContainerSettings, "", format("{}.", kContainerPath));
   copy_settings(draft, kTaskSettings, "", "TaskTemplate.");
   put(spec, "EndpointSpec.Mode", at(draft.source, "deploy.endpoint_mode"));
   if (flag_at(draft.source, "healthcheck.disable")) {

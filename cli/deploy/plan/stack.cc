@@ -1,8 +1,10 @@
 #include "cli/deploy/plan/stack.h"
 
 #include <algorithm>
+#include <ranges>
 
-#include "base/codec/option_text.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/differences.h"
 #include "cli/deploy/plan/draft.h"
 #include "cli/deploy/plan/keys.h"
@@ -28,7 +30,7 @@ void translate_image(Draft& draft) {
   draft.set_in_container("Image",
                          image.pin.empty() ? draft.project.image_of(draft.service.key) : image.pin);
   for (const std::string& platform : image.platforms) {
-    const std::vector<std::string> parts = split_at(platform, '/');
+    const auto parts = std::ranges::to<std::vector<std::string>>(split(platform, '/'));
     draft.append(kPlatformsPath, Value::object({{"Architecture", parts.back()}, {"OS", parts[0]}}));
   }
   const auto runs_it = [&](const manager::Node& node) {
@@ -86,7 +88,8 @@ bool runs_service(const Draft& draft, const Value& container) {
   if (!flag_at(container, "Running") || !text_at(container, "Service").empty()) return false;
   const std::string name = text_at(container, "Name");
   for (const char* separator : {"-", "_"}) {
-    const std::string prefix = joined({draft.stack.name, separator, draft.service.key, separator});
+    const std::string prefix =
+        format("{}{}{}{}", draft.stack.name, separator, draft.service.key, separator);
     if (name.starts_with(prefix) &&
         name.find_first_not_of("0123456789", prefix.size()) == std::string::npos) {
       return true;
@@ -105,12 +108,15 @@ void refuse_running_containers(const std::vector<Draft>& drafts, const Facts& fa
     // For a deployed project, `shoal compose stop` stops the services.
     const std::string command =
         is_deployed && program == "shoal"
-            ? joined({"shoal stop $(shoal ps -q -f label=com.docker.compose.project=", stack.name,
-                      " -f label=com.docker.compose.oneoff)"})
-            : joined({program, " compose -p ", stack.name, " stop"});
+            ? format(
+                  "shoal stop $(shoal ps -q -f label=com.docker.compose.project={} -f "
+                  "label=com.docker.compose.oneoff)",
+                  stack.name)
+            : format("{} compose -p {} stop", program, stack.name);
     stack.refusals.insert(
-        joined({"the project still runs in containers on ", facts.hostname(node),
-                "; stop them there with `", command, "`, which keeps their data"}));
+        format("the project still runs in containers on {}; stop them there with `{}`, which keeps "
+               "their data",
+               facts.hostname(node), command));
   };
   for (const Value& container : facts.containers) {
     const std::string state = text_at(container, "State");
@@ -207,9 +213,8 @@ Value with_ids(Value spec, const std::function<std::string(const std::string&)>&
   };
   edit(kNetworksPath, [&](Value& use) { put(use, "Target", network(text_at(use, "Target"))); });
   for (const FileKind* kind : {&kSecret, &kConfig}) {
-    edit(kind->uses, [&](Value& use) {
-      put(use, kind->id_key, file({kind, text_at(use, kind->name_key)}));
-    });
+    edit(kind->uses,
+         [&](Value& use) { put(use, kind->id_key, file({kind, text_at(use, kind->name_key)})); });
   }
   return spec;
 }

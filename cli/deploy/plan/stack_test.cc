@@ -1,6 +1,7 @@
 #include "cli/deploy/plan/stack.h"
 
 #include "base/template/template.h"
+#include "base/types/format.h"
 #include "cli/deploy/fakes/test_project.h"
 #include "cli/deploy/plan/differences.h"
 #include "model/policy/match.h"
@@ -157,9 +158,8 @@ TEST(ComposeTranslation, ChoosesRestartsAndUpdates) {
   const Stack stack = translated(recorded_project("shop"));
   const auto policies = [&](const char* key) {
     const Value& spec = service_in(stack, key).spec;
-    return joined({text_at(spec, "TaskTemplate.RestartPolicy.Condition"), " ",
-                   text_at(spec, "UpdateConfig.Order"), " ",
-                   text_at(spec, "UpdateConfig.FailureAction")});
+    return format("{} {} {}", text_at(spec, "TaskTemplate.RestartPolicy.Condition"),
+                  text_at(spec, "UpdateConfig.Order"), text_at(spec, "UpdateConfig.FailureAction"));
   };
   EXPECT_EQ(policies("db"), "any stop-first pause");
   EXPECT_EQ(policies("web"), "any start-first rollback");

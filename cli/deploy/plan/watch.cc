@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/service_view.h"
+#include "base/types/format.h"
 #include "model/restart_loop.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
@@ -298,12 +299,11 @@ std::optional<Watch::Verdict> Watch::find_unproven(const Observation& seen,
     if (uptime < limit)
       return Verdict{
           State::kReady, describe_success(seen) + " (checking that it does not crash again)", {}};
-    verdict =
-        Verdict{State::kDone,
-                describe_success(seen),
-                {},
-                joined({"may be in a crash loop, because its last task on ", crashes[0]->node(),
-                        " failed with ", crashes[0]->task().status().message()})};
+    verdict = Verdict{State::kDone,
+                      describe_success(seen),
+                      {},
+                      format("may be in a crash loop, because its last task on {} failed with {}",
+                             crashes[0]->node(), crashes[0]->task().status().message())};
   }
   return verdict;
 }
@@ -358,7 +358,7 @@ Watch::Verdict Watch::waiting(const Observation& seen, uint32_t good, Instant no
                      : is_job                             ? "running"
                                                           : "starting";
   if (seen.state.wanted() > 1) {
-    text += joined({" ", std::to_string(good), "/", std::to_string(seen.state.wanted())});
+    text += format(" {}/{}", good, seen.state.wanted());
   }
   std::string detail;
   for (const ListedTask* task : newest_tasks(seen)) {

@@ -1,5 +1,6 @@
 #include "cli/deploy/plan/watch.h"
 
+#include "base/types/format.h"
 #include "cli/deploy/fakes/test_project.h"
 #include "cli/deploy/plan/addresses.h"
 #include "model/services.h"
@@ -70,8 +71,8 @@ class DeployWatch : public testing::Test {
     seen_.at = seen_.at + time;
     const Watch::Verdict verdict = watch_->look(seen_, now_);
     const std::array words = {"waiting: ", "ready: ", "done: ", "failed: "};
-    return joined({words.at(static_cast<size_t>(verdict.state)), verdict.text,
-                   verdict.task ? " [" + verdict.task->task().id() + "]" : ""});
+    return format("{}{}{}", words.at(static_cast<size_t>(verdict.state)), verdict.text,
+                  verdict.task ? " [" + verdict.task->task().id() + "]" : "");
   }
 
   Observation seen_;

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "base/types/format.h"
 #include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/node/survey.h"
 #include "cli/migrate/plan/service.h"
@@ -17,8 +18,8 @@ namespace {
 constexpr size_t kMaxVolumesOnDisk = 2000;
 
 bool is_same_inode(const std::string& one, const std::string& other) {
-  struct statx first {};
-  struct statx second {};
+  struct statx first{};
+  struct statx second{};
   // Cached attributes suffice, and a file server may be down.
   return statx(AT_FDCWD, one.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &first) == 0 &&
          statx(AT_FDCWD, other.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &second) == 0 &&
@@ -28,7 +29,7 @@ bool is_same_inode(const std::string& one, const std::string& other) {
 
 // A mount follows its directory through a rename, which the container's record does not.
 bool writes_to(const Value& container, const std::string& storage) {
-  const std::string root = joined({"/proc/", at(container, "State.Pid").text(), "/root"});
+  const std::string root = format("/proc/{}/root", at(container, "State.Pid").text());
   for (const Value& mount : items_at(container, "Mounts")) {
     if (!flag_at(mount, "RW")) continue;
     if (text_at(mount, "Name") == storage) return true;
@@ -56,7 +57,7 @@ Result<Value> containers_started_at_boot(Engine& docker, const std::string& proj
   Value names = Value::array();
   for (const Value& container : items_at(list, "")) {
     if (compose_label(container, "project") != project) continue;
-    const std::string path = joined({"/containers/", text_at(container, "Id"), "/json"});
+    const std::string path = format("/containers/{}/json", text_at(container, "Id"));
     const std::optional<Value> details = SHOAL_TRY(docker.find(path));
     if (details && text_at(*details, "HostConfig.RestartPolicy.Name") == "always") {
       names.push(container_name(container));
@@ -92,7 +93,7 @@ Result<Value::Array> find_writers(Engine& engine, const Value& wanted) {
     const auto [project, service] = project_and_service(container);
     const Value* const places = at(wanted, "Services").find(service);
     if (places == nullptr || project == text_at(wanted, "Project")) continue;
-    const std::string path = joined({"/containers/", text_at(container, "Id"), "/json"});
+    const std::string path = format("/containers/{}/json", text_at(container, "Id"));
     const std::optional<Value> details = SHOAL_TRY(engine.find(path));
     const std::string origin = compose_label(container, "project.working_dir");
     const bool same = !origin.empty() &&

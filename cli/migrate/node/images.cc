@@ -1,5 +1,6 @@
 #include "cli/migrate/node/images.h"
 
+#include "base/types/format.h"
 #include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/plan/copies.h"
 #include "cli/migrate/plan/translation.h"
@@ -61,7 +62,7 @@ Status copy_missing_image(Engine& docker, Engine& shoal, const Value& image) {
   const uint64_t needed = 2 * number_at(image, "Size") + kSpareBytes;
   for (const std::string& path : {root, std::string("/var/lib/containerd")}) {
     if (SHOAL_TRY(free_space(path)).bytes >= needed) continue;
-    return resource_exhausted(joined({path, " has no room for image ", text_at(image, "Name")}));
+    return resource_exhausted(format("{} has no room for image {}", path, text_at(image, "Name")));
   }
   const std::string name = text_at(image, "CopyName");
   if (name != text_at(image, "Name")) SHOAL_TRY(tag_image(docker, text_at(image, "Id"), name));

@@ -49,7 +49,6 @@ class Step {
         {"copy-image", &Step::copy},
         {"return-image", &Step::copy_back},
         {"copy-local-images", &Step::copy_local},
-        {"measure-volumes", &Step::measure},
         {"declare-volumes", &Step::declare},
         {"take-volumes", &Step::take},
         {"return-volumes", &Step::give_back},
@@ -144,26 +143,6 @@ class Step {
     return ok_status();
   }
 
-  // Only managers of 0.3.0 ask for this step.
-  Status measure() {
-    SHOAL_TRY(volumes_.lock());
-    const bool back = flag_at(input_, "Back");
-    const Value report = SHOAL_TRY(examine_host(docker_, shoal_, volumes_, input_));
-    put(output_, "Sizes", Value::Object());
-    put(output_, "Free", at(report, back ? "Free.Docker.Bytes" : "Free.Shoal.Bytes"));
-    for (const auto& [name, facts] : members_at(report, "Volumes")) {
-      const Value& source = at(facts, back ? kShoalSide : kDockerSide);
-      const std::string newest = text_at(facts, "Newest");
-      const bool copies = !source.is_null() && needs_copy(newest, text_at(facts, "State"), back);
-      const std::string problem = text_at(copies ? source : facts, "Problem");
-      if (!problem.empty()) return internal_error(problem);
-      if (newest == kBothSides) {
-        return conflict("both copies of volume " + name + " have changed: upgrade this manager");
-      }
-      if (copies) put_entry(output_, "Sizes", name, at(source, "Bytes"));
-    }
-    return ok_status();
-  }
   Status declare() {
     for (const std::string& name : texts_at(input_, "Volumes")) {
       SHOAL_TRY(volumes_.declare(name, flag_at(input_, "Back")));

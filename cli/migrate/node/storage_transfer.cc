@@ -11,6 +11,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
 #include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/node/project_survey.h"
 #include "cli/migrate/node/survey.h"
@@ -30,7 +31,7 @@ constexpr char kStagingMarker[] = "/incomplete-copy-of-shoal-service-move";
 std::string staging_of(const std::string& path) { return path + ".shoal-move"; }
 
 Result<Value> describe_files(const std::string& path) {
-  struct stat root {};
+  struct stat root{};
   if (path.empty() || !may_exist(path)) return Value::object({{"Exists", false}});
   if (stat(path.c_str(), &root) != 0) return internal_error("cannot read " + path);
   const bool is_file = !S_ISDIR(root.st_mode);
@@ -42,22 +43,21 @@ Result<Value> describe_files(const std::string& path) {
   }
   const std::string changed = is_file ? std::to_string(tree.changed) : "";
   wait_for_next_tick(tree);
-  return Value::object(
-      {{"Exists", true},
-       {"HasFiles", text_at(describe_storage(path), "Content") != "empty"},
-       {"IsFile", is_file},
-       {"Bytes", is_file ? static_cast<uint64_t>(root.st_size) : tree.bytes},
-       {"Inodes", tree.inodes},
-       {"Identity", tree.identity},
-       {"Fingerprint", joined({std::to_string(tree.fingerprint), own, "-", changed})},
-       {"Listing", std::to_string(tree.listing) + own}});
+  return Value::object({{"Exists", true},
+                        {"HasFiles", text_at(describe_storage(path), "Content") != "empty"},
+                        {"IsFile", is_file},
+                        {"Bytes", is_file ? static_cast<uint64_t>(root.st_size) : tree.bytes},
+                        {"Inodes", tree.inodes},
+                        {"Identity", tree.identity},
+                        {"Fingerprint", format("{}{}-{}", tree.fingerprint, own, changed)},
+                        {"Listing", std::to_string(tree.listing) + own}});
 }
 
 // `redirection` connects tar to the stream, which is its descriptor 3.
 Status run_tar(int stream, const char* redirection, const std::vector<std::string>& arguments) {
   std::vector<std::string> words = {"sh",
                                     "-c",
-                                    joined({"exec tar \"$@\" ", redirection}),
+                                    format("exec tar \"$@\" {}", redirection),
                                     "sh",
                                     "--file=-",
                                     "--blocking-factor=128",
@@ -107,7 +107,7 @@ Result<std::string> verified_copy(const std::string& path, const Value& original
 }
 
 bool is_mount_point(const std::string& path) {
-  struct statx found {};
+  struct statx found{};
   return statx(AT_FDCWD, path.c_str(), 0, STATX_TYPE, &found) == 0 &&
          (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
@@ -159,7 +159,7 @@ Result<Value::Array> StorageTransfer::users_of(const std::string& name, const st
 }
 
 std::string StorageTransfer::record_of(const std::string& path) const {
-  return joined({directory_, "/moved/", to_hex(crypto::sha256(as_bytes(path)))});
+  return format("{}/moved/{}", directory_, to_hex(crypto::sha256(as_bytes(path))));
 }
 
 Status StorageTransfer::remember(const std::string& path) const {
@@ -213,7 +213,7 @@ Status StorageTransfer::receive(const std::string& name, const Value& original) 
                           Value::object({{"Name", name}, {"Labels", at(original, "Labels")}})));
     place = SHOAL_TRY(locate(name));
   }
-  if (place.path.empty()) return conflict(joined({"cannot write to ", name, ": ", place.problem}));
+  if (place.path.empty()) return conflict(format("cannot write to {}: {}", name, place.problem));
   SHOAL_TRY(remove_staging(place.path));
   const std::string staging = staging_of(place.path);
   const auto unpack = [&]() -> Status {
@@ -242,7 +242,7 @@ Result<std::string> StorageTransfer::set_aside(const std::string& name, const Pl
   const bool is_volume = !place.volume.is_null();
   const std::string stem = (is_volume ? name : place.path) + ".before-move";
   for (int number = 1; number <= kMaxCopiesSetAside; ++number) {
-    const std::string kept = number == 1 ? stem : joined({stem, "-", std::to_string(number)});
+    const std::string kept = number == 1 ? stem : format("{}-{}", stem, number);
     if (is_volume ? SHOAL_TRY(shoal_.find("/volumes/" + kept)).has_value() : may_exist(kept)) {
       continue;
     }
@@ -252,8 +252,8 @@ Result<std::string> StorageTransfer::set_aside(const std::string& name, const Pl
       path = text_at(SHOAL_TRY(shoal_.post("/volumes/create", request)), "Mountpoint");
     }
     SHOAL_TRY(rename_durably(place.path, path));
-    return joined(
-        {"its earlier files of ", name, " are now in ", is_volume ? "volume " : "", kept});
+    return format("its earlier files of {} are now in {}{}", name, is_volume ? "volume " : "",
+                  kept);
   }
   return resource_exhausted("too many copies are named " + stem + "-NUMBER");
 }
@@ -264,7 +264,7 @@ Result<std::string> StorageTransfer::install(const std::string& name, const Valu
   const std::string copy = SHOAL_TRY(verified_copy(place.path, original));
   const Value::Array users = SHOAL_TRY(users_of(name, place.path));
   if (!users.empty()) {
-    return conflict(joined({"container ", text_at(users.front(), "Name"), " uses ", name}));
+    return conflict(format("container {} uses {}", text_at(users.front(), "Name"), name));
   }
   std::string note;
   // Only an empty directory can be removed in this way.

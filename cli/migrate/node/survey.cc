@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
+
 namespace shoal::cli::migrate {
 namespace {
 
@@ -115,7 +117,7 @@ Status check_volume_unused(Engine& engine, const std::string& volume) {
 
 Status check_no_unlisted_user(Engine& shoal, const std::string& volume) {
   const Value containers = SHOAL_TRY(shoal.get(kAllContainers));
-  const std::string directory = joined({"/volumes/", volume, "/"});
+  const std::string directory = format("/volumes/{}/", volume);
   for (const Value& container : items_at(containers, "")) {
     for (const Value& mount : items_at(container, "Mounts")) {
       const bool binds = (text_at(mount, "Source") + "/").find(directory) != std::string::npos;

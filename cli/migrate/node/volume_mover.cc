@@ -10,6 +10,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
 #include "cli/migrate/node/survey.h"
 #include "cli/migrate/plan/situation.h"
 #include "model/spec/container_rules.h"
@@ -38,7 +39,7 @@ Result<Value> create_like(Engine& engine, const Value& volume) {
 
 // A rollback replaces the directory, which would not work with a link or a mount.
 Status check_replaceable(const std::string& path) {
-  struct statx found {};
+  struct statx found{};
   if (statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) != 0) {
     if (errno == ENOENT) return ok_status();
     const std::string reason = std::strerror(errno);
@@ -310,7 +311,7 @@ Result<std::string> VolumeMover::set_aside(const Side& side) {
   const std::string name = text_at(side.volume, "Name");
   const std::string stem = name + (side.engine == &docker_ ? ".from-docker" : ".from-shoal");
   for (int number = 1; number <= kMaxKeptCopies; ++number) {
-    const std::string kept = number == 1 ? stem : joined({stem, "-", std::to_string(number)});
+    const std::string kept = number == 1 ? stem : format("{}-{}", stem, number);
     const Sides taken = SHOAL_TRY(find(kept));
     if (taken.docker.exists() || taken.shoal.exists() || !taken.state.empty()) continue;
     SHOAL_TRY(check_volume_unused(*side.engine, name));
@@ -318,7 +319,7 @@ Result<std::string> VolumeMover::set_aside(const Side& side) {
     const Value volume = SHOAL_TRY(side.engine->post("/volumes/create", request));
     SHOAL_TRY(rename_durably(files_of(side.volume), files_of(volume)));
     SHOAL_TRY(ensure_directory(files_of(side.volume)));
-    return joined({side.name, "'s copy of ", name, " is kept in its volume ", kept, "."});
+    return format("{}'s copy of {} is kept in its volume {}.", side.name, name, kept);
   }
   return resource_exhausted("too many volumes are named " + stem + "-NUMBER");
 }

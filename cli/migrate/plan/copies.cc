@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/container_view.h"
+#include "base/types/format.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -125,9 +126,9 @@ std::vector<std::string> check_space(const Situation& situation, const VolumesBy
     } else {
       continue;
     }
-    sentences.push_back(joined({"The volumes on ", host->name, " need ", needed, " under ",
-                                text_at(back ? host->docker : host->shoal, "RootDir"),
-                                ", but only ", available, " are free."}));
+    sentences.push_back(format("The volumes on {} need {} under {}, but only {} are free.",
+                               host->name, needed,
+                               text_at(back ? host->docker : host->shoal, "RootDir"), available));
   }
   return sentences;
 }

@@ -9,6 +9,7 @@
 
 #include "base/template/value.h"
 #include "base/types/result.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli::migrate {
 
@@ -34,7 +35,6 @@ void put(Value& document, std::string_view path, Value value);
 void put_entry(Value& document, std::string_view path, std::string_view key, Value value);
 void drop_entry(Value& document, std::string_view path, std::string_view key);
 
-std::string joined(std::initializer_list<std::string_view> parts);
 void append(std::vector<std::string>& to, const std::vector<std::string>& more);
 
 template <typename Texts>
@@ -44,9 +44,7 @@ Value array_of(const Texts& texts) {
 
 template <typename Texts>
 std::string listed(const Texts& texts) {
-  std::string out;
-  for (const std::string& text : texts) out += (out.empty() ? "" : ", ") + text;
-  return out;
+  return join(texts, ", ");
 }
 
 }  // namespace shoal::cli::migrate

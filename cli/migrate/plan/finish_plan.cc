@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/plan/safeguards.h"
 
 namespace shoal::cli::migrate {
@@ -33,8 +34,8 @@ void plan_last_copy(const Situation& situation, const Host& host, const Value& v
 std::string advice_for_agents(const Host& host, std::string part) {
   if (part.ends_with('/')) part.pop_back();
   if (part != "." && part != "volumes" && part != "containers" && part != "image") return "";
-  return joined({" To see Shoal's files, bind ", text_at(host.shoal, "RootDir"),
-                 part == "." ? "" : "/" + part, " instead."});
+  return format(" To see Shoal's files, bind {}{} instead.", text_at(host.shoal, "RootDir"),
+                part == "." ? "" : "/" + part);
 }
 
 void list_rest(const Situation& situation, const Host& host, std::vector<std::string>& left) {
@@ -52,8 +53,8 @@ void list_rest(const Situation& situation, const Host& host, std::vector<std::st
   for (const auto& [path, user] : paths_used_by_shoal(situation, host)) {
     const std::string part = entry_at(host.facts, "Paths", path);
     if (part.empty()) continue;
-    left.push_back(joined({path, on_host, ": It is in Docker's directory, and Shoal's ", user,
-                           " uses it.", advice_for_agents(host, part)}));
+    left.push_back(format("{}{}: It is in Docker's directory, and Shoal's {} uses it.{}", path,
+                          on_host, user, advice_for_agents(host, part)));
   }
 }
 

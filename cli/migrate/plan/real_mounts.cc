@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/types/format.h"
 #include "cli/migrate/plan/copies.h"
 
 namespace shoal::cli::migrate {
@@ -34,7 +35,7 @@ std::map<std::string, const Value*> volumes_behind(const Value& mount, Service s
     if (!service.nodes.empty() && std::ranges::count(service.nodes, host.swarm_node) == 0) continue;
     for (const std::string& name : situation.volumes_on(service, host.swarm_node)) {
       const Value* const volume = find_item(items_at(host.docker, "Volumes"), "Name", name);
-      if (volume != nullptr) volumes[joined({name, " on ", host.name})] = volume;
+      if (volume != nullptr) volumes[format("{} on {}", name, host.name)] = volume;
     }
   }
   return volumes;
@@ -47,14 +48,16 @@ void follow_volumes(const std::map<std::string, const Value*>& volumes, Value& m
   });
   if (older == volumes.end()) return;
   const Value& volume = *older->second;
-  const std::string cause =
-      joined({"Docker ignores the driver and options of its mount at ", text_at(mount, "Target"),
-              ", because volume ", older->first, " was created with others. "});
+  const std::string cause = format(
+      "Docker ignores the driver and options of its mount at {}, because volume {} was created "
+      "with others. ",
+      text_at(mount, "Target"), older->first);
   for (const auto& [name, other] : volumes) {
     if (same_definition(volume, *other)) continue;
     return remarks.refusals.push_back(
-        joined({cause, "Volume ", name, " differs from that one. Deploy the mount without a ",
-                "driver and options first, so that each task keeps its volume."}));
+        format("{}Volume {} differs from that one. Deploy the mount without a driver and options "
+               "first, so that each task keeps its volume.",
+               cause, name));
   }
   put(mount, kDriverConfigPath,
       Value::object(
@@ -72,9 +75,10 @@ void refuse_dropped_volumes(const Service& service, const Situation& situation, 
       if (text_at(container, "Service") != service.name) continue;
       for (const std::string& name : texts_at(container, "Volumes")) {
         if (named.contains(name)) continue;
-        remarks.refusals.push_back(joined(
-            {"Its task on ", host.name, " runs with volume ", name,
-             ", which its paused update takes away. Roll that update back or complete it."}));
+        remarks.refusals.push_back(
+            format("Its task on {} runs with volume {}, which its paused update takes away. Roll "
+                   "that update back or complete it.",
+                   host.name, name));
       }
     }
   }

@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "base/types/format.h"
 #include "cli/migrate/plan/test_swarm.h"
 
 namespace shoal::cli::migrate {
@@ -13,15 +14,14 @@ constexpr char kOldOptions[] = R"({"type":"none","o":"bind","device":"/srv/old"}
 class MigrationMounts : public TwoClusters {
  protected:
   void run_on(std::string_view hosts) {
-    const std::string mounts = joined({R"([{"Type": "volume", "Source": "data", "Target": "/v",
-        "VolumeOptions": {"DriverConfig": {"Name": "local", "Options": )",
-                                       kNewOptions, "}}}]"});
+    const std::string mounts = R"([{"Type": "volume", "Source": "data", "Target": "/v",
+        "VolumeOptions": {"DriverConfig": {"Name": "local", "Options": )" +
+                               std::string(kNewOptions) + "}}}]";
     add_service(service_document("db", "", {{kMountsPath, mounts}}), hosts);
   }
   void create_on(size_t host, const char* options) {
     put(situation_.hosts[host - 1].docker, "Volumes",
-        document_of(
-            joined({R"([{"Name": "data", "Driver": "local", "Options": )", options, "}]"})));
+        document_of(format(R"([{{"Name": "data", "Driver": "local", "Options": {}}}])", options)));
   }
   std::string options_in_shoal() const {
     Remarks remarks;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
+
 namespace shoal::cli::migrate {
 namespace {
 
@@ -112,28 +114,29 @@ std::vector<std::string> check_anonymous_data(const Situation& situation,
     for (const Value& volume : items_at(at(host.facts, "Anonymous"), side)) {
       if (text_at(volume, "Service") != service) continue;
       refusals.push_back(
-          joined({"The files of ", service, " in ", text_at(volume, "Target"),
-                  " are in an anonymous volume, which any update deletes. If you need them, copy ",
-                  text_at(volume, "Path"), " on ", host.name,
-                  " first. Then pass `--discard-anonymous ", service, "`."}));
+          format("The files of {} in {} are in an anonymous volume, which any update deletes. If "
+                 "you need them, copy {} on {} first. Then pass `--discard-anonymous {}`.",
+                 service, text_at(volume, "Target"), text_at(volume, "Path"), host.name, service));
     }
   }
   return refusals;
 }
 
 std::string choice_name(const FileKind& kind, const Value& file) {
-  return joined({kind.noun, ":", text_at(file, "Spec.Name")});
+  return format("{}:{}", kind.noun, text_at(file, "Spec.Name"));
 }
 
 std::string content_differs(const FileKind& kind, const Value& file, bool back) {
   const std::string name = text_at(file, "Spec.Name");
-  const std::string text = joined({"Shoal's ", kind.noun, " ", name, " differs from Swarm's. "});
+  const std::string text = format("Shoal's {} {} differs from Swarm's. ", kind.noun, name);
   if (back) {
     return text + "To start with Swarm's older content, pass `--use-docker " +
            choice_name(kind, file) + "`. Shoal keeps its own.";
   }
-  return joined({text, "To go on with Shoal's, pass `--use-shoal ", choice_name(kind, file),
-                 "`. If you no longer need it, run `shoal ", kind.noun, " rm ", name, "`."});
+  return format(
+      "{}To go on with Shoal's, pass `--use-shoal {}`. If you no longer need it, run `shoal {} rm "
+      "{}`.",
+      text, choice_name(kind, file), kind.noun, name);
 }
 
 }  // namespace shoal::cli::migrate
