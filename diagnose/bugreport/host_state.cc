@@ -9,13 +9,15 @@
 #include <chrono>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
+#include <ranges>
 #include <set>
-#include <sstream>
 
+#include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::diagnose::bugreport {
 namespace {
@@ -61,13 +63,8 @@ constexpr char kSysctls[] =
 // These are below /proc/thread-self/net, and hold only counters or the names of tables.
 constexpr char kCounterFiles[] = "snmp snmp6 xfrm_stat stat/nf_conntrack ip_tables_names";
 
-std::vector<std::string> words_in(const std::string& text) {
-  std::istringstream in(text);
-  return {std::istream_iterator<std::string>(in), {}};
-}
-
 Result<std::string> output_of(const std::string& command) {
-  std::vector<std::string> arguments = words_in(command);
+  auto arguments = std::ranges::to<std::vector<std::string>>(split_words(command));
   const std::string program = arguments.front();
   // The PATH of a user other than root often lacks these directories.
   Result<std::string> output = not_found("");
@@ -85,13 +82,12 @@ Result<std::string> output_of(const std::string& command) {
 
 // Each file that exists follows its name.
 std::string read_proc_files(const std::string& directory, const char* names, char separator) {
-  std::ostringstream out;
-  for (const std::string& name : words_in(names)) {
-    const std::ifstream file(directory + name);
-    std::ostringstream content;
-    if (file && content << file.rdbuf()) out << name << ':' << separator << content.str();
+  std::string out;
+  for (const std::string_view name : split_words(names)) {
+    const Result<std::string> content = read_file(format("{}{}", directory, name));
+    if (content && !content->empty()) out += format("{}:{}{}", name, separator, *content);
   }
-  return out.str();
+  return out;
 }
 
 // Reads the state of the calling thread's network namespace.
@@ -133,8 +129,9 @@ void read_overlay(const std::filesystem::path& path, TimeLimit limit, Redactor& 
 // if `nokeys` were ignored.
 std::string redact_listing(const std::string& listing, Redactor& redactor) {
   std::string out;
-  std::istringstream lines(listing);
-  for (std::string line; std::getline(lines, line);) {
+  auto lines = std::ranges::to<std::vector<std::string>>(split(listing, '\n'));
+  if (lines.back().empty()) lines.pop_back();
+  for (const std::string& line : lines) {
     const size_t start = std::min(line.find_first_not_of(" \t"), line.size());
     const std::string first = line.substr(start, line.find(' ', start) - start);
     if (first == "aead" || first == "enc" || first.starts_with("auth")) {

@@ -9,6 +9,7 @@
 #include "base/codec/json.h"
 #include "base/codec/unicode.h"
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::diagnose::bugreport {
 namespace {
@@ -24,28 +25,6 @@ constexpr std::string_view kForeignWords =
     "abrt activating ago code consumed core-dump counter deactivated dial dumped executable exited "
     "handshake job left-over main oci ping reloaded reloading result rpc runc scheduled segv shim "
     "signal stat successfully systemd transport unable unit watchdog while";
-
-std::vector<std::string_view> split_words(std::string_view text, std::string_view separators) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find_first_of(separators), text.size());
-    if (end != 0) words.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return words;
-}
-
-std::string lower_case(std::string_view word) {
-  std::string out(word);
-  for (char& c : out) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return out;
-}
-
-std::string_view without_punctuation(std::string_view word) {
-  const size_t first = word.find_first_not_of(kPunctuation);
-  if (first == word.npos) return word.substr(word.size());
-  return word.substr(first, word.find_last_not_of(kPunctuation) + 1 - first);
-}
 
 bool consists_of(std::string_view word, std::string_view characters) {
   return word.find_first_not_of(characters) == word.npos;
@@ -80,7 +59,7 @@ std::string text_of_json_line(const boost::json::object& members) {
 Redactor::Redactor() {
   const auto add_words = [this](std::string_view text) {
     for (const std::string_view word : split_words(text, " \n/.")) {
-      words_.insert(lower_case(without_punctuation(word)));
+      words_.insert(to_lowercase(trim(word, kPunctuation)));
     }
   };
   add_words(message_words());
@@ -105,8 +84,9 @@ void Redactor::withhold(std::string_view value) {
 
 // A plain word is a known word, or a short number with an optional unit.
 bool Redactor::is_plain(std::string_view word) const {
-  if (word.size() <= 1 && consists_of(lower_case(word), "abcdefghijklmnopqrstuvwxyz")) return true;
-  if (is_name(word) || words_.contains(lower_case(word))) return true;
+  if (word.size() <= 1 && consists_of(to_lowercase(word), "abcdefghijklmnopqrstuvwxyz"))
+    return true;
+  if (is_name(word) || words_.contains(to_lowercase(word))) return true;
   if (word.starts_with("0x")) return word.size() <= 10 && consists_of(word, "x0123456789abcdef");
   const size_t digits = std::min(word.find_first_not_of(kDecimalDigits), word.size());
   if (digits == 0 || digits > kMaxPlainDigits) return false;
@@ -118,7 +98,7 @@ bool Redactor::is_plain(std::string_view word) const {
 }
 
 bool Redactor::is_safe(std::string_view word) const {
-  const std::string_view core = without_punctuation(word);
+  const std::string_view core = trim(word, kPunctuation);
   if (core.empty()) return word.size() <= 4;
   if (is_name(word) || is_name(core) || is_timestamp(core) || is_address(word) ||
       is_address(core)) {

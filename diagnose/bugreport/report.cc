@@ -3,11 +3,13 @@
 #include <unistd.h>
 
 #include <filesystem>
-#include <fstream>
 #include <future>
 #include <map>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "base/version/version.h"
 #include "diagnose/bugreport/documents.h"
 #include "diagnose/bugreport/host_state.h"
@@ -20,11 +22,13 @@ constexpr size_t kMaxReportFile = 32U << 20;
 
 std::string operating_system() {
   constexpr std::string_view kKey = "PRETTY_NAME=";
-  std::ifstream release("/etc/os-release");
-  for (std::string line; std::getline(release, line);) {
+  const Result<std::string> release = read_file("/etc/os-release");
+  if (!release) return "unknown";
+  for (const std::string_view line : split(*release, '\n')) {
     if (!line.starts_with(kKey)) continue;
-    std::erase(line, '"');
-    return line.substr(kKey.size());
+    std::string name(line.substr(kKey.size()));
+    std::erase(name, '"');
+    return name;
   }
   return "unknown";
 }
@@ -95,15 +99,13 @@ std::vector<ReportFile> collect_report(const std::function<std::vector<DaemonAns
 }
 
 std::string missing_files(const std::vector<ReportFile>& files) {
-  std::map<std::string, std::string> by_reason;
+  std::map<std::string, std::vector<std::string>> by_reason;
   for (const ReportFile& file : files) {
-    if (file.content) continue;
-    std::string& names = by_reason[file.content.error().message];
-    names += (names.empty() ? "" : ", ") + file.name;
+    if (!file.content) by_reason[file.content.error().message].push_back(file.name);
   }
   std::string out;
   for (const auto& [reason, names] : by_reason)
-    out += "  " + names + ": " + escape_line(reason) + "\n";
+    out += format("  {}: {}\n", join(names, ", "), escape_line(reason));
   if (out.empty()) return out;
   if (geteuid() != 0)
     out += "Run `sudo shoal bugreport` to include all kernel state and the journal.\n";

@@ -18,7 +18,7 @@ constexpr uint32_t kMaxExaminedFlows = 500;
 constexpr uint32_t kQuotedLines = 5;
 constexpr size_t kMaxQuotedLogs = 16;
 
-// Returns the answers by hostname. Other checks report the nodes that are silent or too old.
+// Returns the answers by hostname. Other checks report the nodes that are silent.
 template <typename Request, typename Response>
 std::multimap<std::string, Response> ask_all(api::Caller& caller,
                                              const std::vector<ProbedNode>& nodes,

@@ -75,8 +75,8 @@ void record_attempt(Flow& flow, const agent::SentProbe& sent, Duration timeout) 
     return;
   }
   if (sent.full_size() != flow.last.full_size()) flow.full_size_datagrams = 0;
-  // Nodes of 0.2.0 do not report these two numbers.
-  flow.full_size_datagrams += std::max(sent.full_size_datagrams(), 2U);
+  flow.full_size_datagrams += sent.full_size_datagrams();
+  // A connection that fails at once is not among those that the node reports.
   if (!flow.is_udp()) flow.connections += std::max(sent.connections(), 1U);
   if (sent.round_trip_us() != 0) flow.round_trip_us = sent.round_trip_us();
   // On a slow path, a connection may time out although nothing was lost.
@@ -127,7 +127,6 @@ void Prober::listen(const std::vector<size_t>& nodes, Duration timeout) {
           const bool silent =
               code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded;
           node.access = silent ? Access::kSilent : Access::kUnasked;
-          if (code == ErrorClass::kUnimplemented) node.access = Access::kTooOld;
           node.error = answer.error().message;
           return;
         }

@@ -48,7 +48,7 @@ class Prober {
   void probe_full_segments();
 
  private:
-  // Returns the flows that were sent. A node older than 0.6.0 refuses a timeout above two seconds.
+  // Returns the flows that were sent.
   std::vector<Flow*> send(const std::vector<Flow*>& flows, Duration timeout);
   void collect(const std::vector<Flow*>& flows);
 

@@ -7,9 +7,12 @@
 #include <unistd.h>
 
 #include <map>
-#include <sstream>
+#include <ranges>
 
 #include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "vxlan/filter/host_table.h"
 #include "vxlan/filter/netfilter_writer.h"
 
@@ -18,26 +21,28 @@ namespace {
 
 constexpr size_t kMaxProcFile = 65536;
 
-std::istringstream proc_file(const std::string& path) {
+std::string proc_file(const std::string& path) {
   const Result<std::string> text = read_file(path, kMaxProcFile);
-  return std::istringstream(text ? *text : "");
+  return text ? *text : "";
 }
 
 // Returns counters under the names that nstat shows, such as "TcpInSegs".
 std::map<std::string, uint64_t> read_snmp() {
   std::map<std::string, uint64_t> out;
-  std::istringstream v4 = proc_file("/proc/thread-self/net/snmp");
-  for (std::string names, values; std::getline(v4, names) && std::getline(v4, values);) {
-    std::istringstream name_words(names);
-    std::istringstream value_words(values);
-    const std::string group = names.substr(0, names.find(':'));
-    for (std::string name, value; name_words >> name && value_words >> value;) {
-      out[group + name] = std::strtoull(value.c_str(), nullptr, 10);
+  const std::string v4 = proc_file("/proc/thread-self/net/snmp");
+  const std::vector<std::string_view> lines = split(v4, '\n');
+  for (size_t i = 0; i + 1 < lines.size(); i += 2) {
+    const std::string_view group = lines[i].substr(0, lines[i].find(':'));
+    for (const auto [name, value] :
+         std::views::zip(split_words(lines[i]), split_words(lines[i + 1]))) {
+      out[format("{}{}", group, name)] = parse_number<uint64_t>(value).value_or(0);
     }
   }
-  std::istringstream v6 = proc_file("/proc/thread-self/net/snmp6");
-  uint64_t value = 0;
-  for (std::string name; v6 >> name >> value;) out[name] = value;
+  const std::string v6 = proc_file("/proc/thread-self/net/snmp6");
+  const std::vector<std::string_view> words = split_words(v6);
+  for (size_t i = 0; i + 1 < words.size(); i += 2) {
+    out[std::string(words[i])] = parse_number<uint64_t>(words[i + 1]).value_or(0);
+  }
   return out;
 }
 

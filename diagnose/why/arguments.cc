@@ -1,8 +1,8 @@
 #include "diagnose/why/arguments.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/types/number.h"
 #include "model/quote.h"
 
 namespace shoal::diagnose::why {
@@ -72,8 +72,8 @@ Result<Destination> parse_destination(std::string_view text) {
   Destination out{*reference};
   const std::string_view rest = text.substr(colon + 1);
   const std::string_view port = rest.substr(0, rest.find('/'));
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), out.port);
-  if (error != std::errc() || end != port.data() + port.size() || out.port == 0) {
+  out.port = parse_number<decltype(out.port)>(port).value_or(0);
+  if (out.port == 0) {
     return invalid_argument(invalid + "the port must be a number from 1 to 65535");
   }
   const std::string_view protocol = rest.substr(port.size());

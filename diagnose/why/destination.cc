@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "base/codec/text.h"
 #include "diagnose/why/targets.h"
 #include "model/container/project.h"
 
@@ -22,9 +23,9 @@ struct Candidate {
 // DNS also knows NAME.NETWORK.
 bool is_dns_name(const Directory& directory, const std::string& asked, const std::string& name,
                  const std::string& network_id) {
-  if (equal_names(asked, name)) return true;
+  if (equal_ignoring_case(asked, name)) return true;
   const Catalog::Network* const network = directory.network(network_id);
-  return network != nullptr && equal_names(asked, name + "." + network->name());
+  return network != nullptr && equal_ignoring_case(asked, name + "." + network->name());
 }
 
 // Finds services by name or alias, and endpoints by alias, as the resolver does.
@@ -33,7 +34,7 @@ std::vector<Candidate> by_dns_name(const Directory& directory, std::string asked
   const std::string service_name = asked.starts_with("tasks.") ? asked.substr(6) : asked;
   std::vector<Candidate> out;
   for (const Catalog::Service& service : directory.catalog().services()) {
-    bool matches = equal_names(service_name, service.name());
+    bool matches = equal_ignoring_case(service_name, service.name());
     for (const Catalog::ServiceNetwork& network : service.networks()) {
       const auto named = [&](const std::string& each) {
         return is_dns_name(directory, service_name, each, network.id());

@@ -61,7 +61,7 @@ class Directory {
     }
     return out;
   }
-  // Tells a node that is cut off from one that is too old, or that this node may not ask.
+  // Tells a node that is cut off from one that this node may not ask.
   bool means_silence(const Error& error) const {
     return has_leader_ &&
            (error.code == ErrorClass::kDeadlineExceeded || error.code == ErrorClass::kUnavailable);

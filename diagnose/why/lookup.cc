@@ -1,9 +1,9 @@
 #include "diagnose/why/lookup.h"
 
 #include <algorithm>
-#include <cctype>
 #include <set>
 
+#include "base/codec/text.h"
 #include "diagnose/verdict/why/report.h"
 #include "model/quote.h"
 #include "model/services.h"
@@ -241,12 +241,6 @@ Error ambiguity(const Directory& directory, const std::string& name,
                           list_text(other_choices));
 }
 
-bool equal_names(std::string_view one, std::string_view other) {
-  return std::ranges::equal(one, other, [](unsigned char a, unsigned char b) {
-    return std::tolower(a) == std::tolower(b);
-  });
-}
-
 bool is_near(std::string_view tried, std::string_view known) {
   if (tried == known) return false;
   // Stacks and Compose put the project's name before that of a service.
@@ -255,7 +249,8 @@ bool is_near(std::string_view tried, std::string_view known) {
     if (separator == '_' || separator == '-') return true;
   }
   const size_t longest = std::max(tried.size(), known.size());
-  while (!tried.empty() && !known.empty() && equal_names(tried.substr(0, 1), known.substr(0, 1))) {
+  while (!tried.empty() && !known.empty() &&
+         equal_ignoring_case(tried.substr(0, 1), known.substr(0, 1))) {
     tried.remove_prefix(1);
     known.remove_prefix(1);
   }

@@ -43,6 +43,5 @@ Error ambiguity(const Directory& directory, const std::string& name,
 // Returns the known names that `name` may be a mistake for.
 std::vector<std::string> near_names(const Directory& directory, const std::string& name);
 bool is_near(std::string_view tried, std::string_view known);
-bool equal_names(std::string_view one, std::string_view other);
 
 }  // namespace shoal::diagnose::why

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/codec/text.h"
 #include "diagnose/why/application.h"
 #include "model/container/project.h"
 #include "model/services.h"
@@ -64,7 +65,7 @@ NetworkJoin choose_join(const Party& source, const Party& destination, std::stri
   if (asked.starts_with("tasks.")) asked.erase(0, asked.find('.') + 1);
   std::string alias;
   for (const Membership& network : destination.networks) {
-    const auto is_asked = [&](const std::string& name) { return equal_names(name, asked); };
+    const auto is_asked = [&](const std::string& name) { return equal_ignoring_case(name, asked); };
     const bool by_alias =
         !is_asked(destination.name) && std::ranges::any_of(network.aliases, is_asked);
     if (!by_alias && !asked.ends_with("." + network.name)) continue;

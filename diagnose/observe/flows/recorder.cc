@@ -1,9 +1,8 @@
 #include "diagnose/observe/flows/recorder.h"
 
-#include <charconv>
-
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/number.h"
 #include "diagnose/observe/flows/record_reader.h"
 #include "diagnose/observe/host.h"
 #include "vxlan/filter/edge_table.h"
@@ -115,12 +114,14 @@ void FlowRecorder::load() {
   const Result<std::string> file = read_file(path_, kMaxFlowFile);
   if (!file && file.error().code == ErrorClass::kNotFound) return;
   const size_t line = file ? file->find('\n') : std::string::npos;
+  const auto time =
+      line == std::string::npos ? std::nullopt : parse_number<int64_t>(file->substr(0, line));
   agent::ListFlowsResponse saved;
-  if (line == std::string::npos || !saved.ParseFromString(file->substr(line + 1)) ||
-      std::from_chars(file->data(), file->data() + line, saved_at_.nanoseconds).ec != std::errc()) {
+  if (!time || !saved.ParseFromString(file->substr(line + 1))) {
     log::warn("flows", "cannot read the saved flow records path={}", path_);
     return;
   }
+  saved_at_ = WallTime{*time};
   const WallTime now = node_.clock.wall();
   book_.restore(saved, now, now - saved_at_ > kKernelRetention);
   reader_->resume_after(saved_at_);

@@ -4,9 +4,10 @@
 
 #include <array>
 #include <cerrno>
-#include <fstream>
 
+#include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
 #include "diagnose/observe/host/checks.h"
 #include "worker/kernel/namespace_check.h"
 
@@ -14,9 +15,8 @@ namespace shoal::diagnose::host_check {
 namespace {
 
 uint64_t conntrack_sysctl(const std::string& name) {
-  uint64_t value = 0;
-  std::ifstream("/proc/sys/net/netfilter/nf_conntrack_" + name) >> value;
-  return value;
+  const Result<std::string> text = read_file("/proc/sys/net/netfilter/nf_conntrack_" + name);
+  return text ? leading_number<uint64_t>(*text).value_or(0) : 0;
 }
 
 void read_kernel_log(Moment deadline, RecentEvents& events) {

@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <set>
 
@@ -20,6 +19,7 @@
 #include "base/runtime/socket_address.h"
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
 
 namespace shoal::diagnose::host_check {
 namespace {
@@ -230,9 +230,8 @@ Bytes liveness_query(uint16_t id, bool recursive) {
 }
 
 uint32_t scope_of(const std::string& zone) {
-  uint32_t index = zone.empty() ? 0 : if_nametoindex(zone.c_str());
-  if (index == 0) std::from_chars(zone.data(), zone.data() + zone.size(), index);
-  return index;
+  const uint32_t index = zone.empty() ? 0 : if_nametoindex(zone.c_str());
+  return index != 0 ? index : leading_number<uint32_t>(zone).value_or(0);
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 // Reads the containers that are not tasks, for `shoal doctor` and `shoal node drain --wait`.
 #include <algorithm>
-#include <charconv>
 #include <map>
 
 #include "base/runtime/event_log.h"
+#include "base/types/number.h"
 #include "containers/engine/containers.h"
 #include "containers/table/container.h"
 #include "diagnose/observe/agent.h"
@@ -25,9 +25,7 @@ std::map<std::string, std::vector<Duration>> logged_runs() {
     if (record.type != "container" || record.action != "die") continue;
     for (const auto& [key, value] : record.attributes) {
       if (key != "execDuration") continue;
-      uint32_t seconds = 0;
-      std::from_chars(value.data(), value.data() + value.size(), seconds);
-      runs[record.id].emplace_back(std::chrono::seconds(seconds));
+      runs[record.id].emplace_back(std::chrono::seconds(parse_number<uint32_t>(value).value_or(0)));
     }
   }
   return runs;

@@ -5,15 +5,18 @@
 #include <sys/timex.h>
 #include <unistd.h>
 
-#include <charconv>
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <map>
 #include <set>
-#include <sstream>
 #include <thread>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "containers/containerd/containerd.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
@@ -63,9 +66,8 @@ void examine_snapshotter(worker::Containerd& client, Duration timeout, RuntimeFa
 }
 
 std::optional<uint64_t> sysctl_number(const std::string& key) {
-  uint64_t value = 0;
-  if (std::ifstream("/proc/sys/" + key) >> value) return value;
-  return std::nullopt;
+  const Result<std::string> text = read_file("/proc/sys/" + key);
+  return text ? leading_number<uint64_t>(*text) : std::nullopt;
 }
 
 // Returns the inodes of the listening TCP sockets or the unconnected UDP sockets, by port.
@@ -77,15 +79,12 @@ std::multimap<uint16_t, std::string> serving_sockets(bool tcp) {
     std::string line;
     std::getline(in, line);
     while (std::getline(in, line)) {
-      std::istringstream words(line);
-      std::array<std::string, 10> fields;
-      for (std::string& field : fields) words >> field;
+      std::vector<std::string_view> fields = split_words(line);
+      fields.resize(10);
       const bool serving = fields[3] == (tcp ? "0A" : "07");
       if (!serving && tcp) break;  // The kernel lists the listeners first.
-      const std::string hex = fields[1].substr(fields[1].find(':') + 1);
-      uint16_t port = 0;
-      std::from_chars(hex.data(), hex.data() + hex.size(), port, 16);
-      if (serving) out.emplace(port, "socket:[" + fields[9] + "]");
+      const auto port = parse_number<uint16_t>(split(fields[1], ':').back(), 16);
+      if (serving) out.emplace(port.value_or(0), format("socket:[{}]", fields[9]));
     }
   }
   return out;
@@ -109,16 +108,13 @@ bool has_ext4_emergency(dev_t device) {
   std::error_code error;
   const auto name = std::filesystem::read_symlink("/sys/dev/block/" + number, error).filename();
   if (error) return false;
-  std::ifstream options("/proc/fs/ext4/" + name.string() + "/options");
-  for (std::string option; options >> option;) {
-    if (option == "emergency_ro") return true;
-  }
-  return false;
+  const Result<std::string> options = read_file("/proc/fs/ext4/" + name.string() + "/options");
+  return options && std::ranges::contains(split_words(*options), std::string_view("emergency_ro"));
 }
 
 std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path) {
-  struct statvfs usage {};
-  struct stat file {};
+  struct statvfs usage{};
+  struct stat file{};
   if (statvfs(path.c_str(), &usage) != 0 || stat(path.c_str(), &file) != 0) return std::nullopt;
   return DiskFacts{.purpose = std::move(purpose),
                    .path = escape_line(path),

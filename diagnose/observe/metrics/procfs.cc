@@ -11,6 +11,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "base/runtime/stall_meter.h"
+#include "base/types/strings.h"
 #include "containers/host/kernel_text.h"
 #include "containers/host/usage_reader.h"
 #include "worker/host/local/book.h"
@@ -88,7 +89,7 @@ void add_process_metrics(WallTime started, Families& out) {
         .add(static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9);
   }
   const Result<std::string> statm = read_file("/proc/self/statm");
-  const auto pages = worker::kernel_text::fields(statm ? std::string_view(*statm) : "");
+  const auto pages = split_words(statm ? std::string_view(*statm) : "");
   if (pages.size() >= 2) {
     const auto page_size = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
     out.gauge("process_virtual_memory_bytes", "Virtual memory size.")

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/types/number.h"
 #include "diagnose/observe/trace/probes.h"
 #include "diagnose/observe/trace/trace.h"
 #include "vxlan/netlink/errno_error.h"
@@ -38,7 +39,7 @@ class DnsQuestion {
                           SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd_.valid() && errno != EAFNOSUPPORT) return vxlan::errno_error(errno, "open a socket");
     uint32_t scope = server_.zone.empty() ? 0 : if_nametoindex(server_.zone.c_str());
-    if (scope == 0) scope = static_cast<uint32_t>(std::strtoul(server_.zone.c_str(), nullptr, 10));
+    if (scope == 0) scope = leading_number<uint32_t>(server_.zone).value_or(0);
     const int error =
         fd_.valid() ? connect_socket(fd_.get(), {server_.ip, 53}, scope) : EAFNOSUPPORT;
     if (error != 0) reply_ = {DnsReply::Kind::kError, error};

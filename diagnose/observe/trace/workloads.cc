@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "containers/engine/containers.h"
 #include "diagnose/observe/host.h"
 #include "model/container/project.h"
@@ -154,15 +156,14 @@ Result<agent::Workload> describe_container(const AgentContext& node,
   out.set_kind(out.task_id().empty() ? agent::Workload::CONTAINER : agent::Workload::TASK);
   out.set_id(container.id());
   out.set_name(container.spec().name());
-  std::string state = containers::ContainerStatus::State_Name(status.state());
-  for (char& letter : state) letter = static_cast<char>(std::tolower(letter));
+  const std::string state = to_lowercase(containers::ContainerStatus::State_Name(status.state()));
   out.set_state(status.paused() ? "paused" : state);
   out.set_health(status.health());
   out.set_exit_code(status.exit_code());
   out.set_network_mode(container.spec().network_mode());
   for (const std::string& port : container.image_ports()) {
     if (port.ends_with("/udp") || port.ends_with("/sctp")) continue;
-    out.add_exposed_tcp_ports(static_cast<uint32_t>(std::strtoul(port.c_str(), nullptr, 10)));
+    out.add_exposed_tcp_ports(leading_number<uint32_t>(port).value_or(0));
   }
   if (const Result<OpenedNamespace> space = namespace_of(container)) {
     SHOAL_TRY(add_endpoints(node, *space, out));

@@ -7,11 +7,12 @@
 #include <sys/syscall.h>
 
 #include <csignal>
+#include <ranges>
 #include <set>
-#include <sstream>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "containers/engine/containers.h"
 #include "diagnose/observe/kernel_lookups.h"
 #include "diagnose/observe/trace/listeners.h"
@@ -48,16 +49,15 @@ std::string read_process_file(int32_t pid, const char* name) {
 void read_process_state(Symptoms& out) {
   constexpr uint64_t kExitingFlag = 4;  // PF_EXITING
   const std::string stat = read_process_file(out.pid(), "stat");
-  std::istringstream fields(stat.substr(stat.rfind(')') + 1));
-  char state = 0;
-  int64_t skipped = 0;
-  uint64_t flags = 0;
-  fields >> state >> skipped >> skipped >> skipped >> skipped >> skipped >> flags;
+  const auto fields = split_words(std::string_view(stat).substr(stat.rfind(')') + 1));
+  const char state = fields.empty() ? '\0' : fields[0][0];
+  const uint64_t flags = fields.size() > 6 ? parse_number<uint64_t>(fields[6]).value_or(0) : 0;
   constexpr std::string_view kPending = "\nShdPnd:";
   const std::string status = read_process_file(out.pid(), "status");
   const size_t at = status.find(kPending);
-  const uint64_t pending =
-      at == status.npos ? 0 : std::strtoull(&status[at + kPending.size()], nullptr, 16);
+  const std::string_view mask =
+      at == status.npos ? "" : trim(std::string_view(status).substr(at + kPending.size()));
+  const uint64_t pending = leading_number<uint64_t>(mask, 16).value_or(0);
   const bool killed = (pending & (1U << (SIGKILL - 1))) != 0;
   // A zombie's other threads may be stuck, or they may live on by design.
   out.set_survives_kill(state != 'R' && (killed || (state != 'Z' && (flags & kExitingFlag) != 0)));
@@ -69,8 +69,9 @@ std::set<std::string> local_mount_points(int32_t pid) {
   constexpr std::string_view kLocal[] = {"btrfs",   "ext2",  "ext3", "ext4", "f2fs",
                                          "overlay", "tmpfs", "xfs",  "zfs"};
   std::set<std::string> out;
-  for (const std::string& line : split_at(read_process_file(pid, "mounts"), '\n')) {
-    const std::vector<std::string> fields = split_at(line, ' ');
+  const std::string mounts = read_process_file(pid, "mounts");
+  for (const std::string_view line : split(mounts, '\n')) {
+    const auto fields = std::ranges::to<std::vector<std::string>>(split(line, ' '));
     if (fields.size() < 3) continue;
     out.erase(fields[1]);
     if (std::ranges::count(kLocal, fields[2]) != 0) out.insert(fields[1]);
@@ -81,8 +82,8 @@ std::set<std::string> local_mount_points(int32_t pid) {
 // Another device at the source only means that something was mounted there. The system
 // routinely replaces its own files, such as /etc/localtime.
 bool is_replaced_bind(const containers::Mount& mount, const UniqueFd& mounted) {
-  struct stat inside {};
-  struct stat outside {};
+  struct stat inside{};
+  struct stat outside{};
   return mount.type() == "bind" && mount.substitute_source().empty() &&
          fstat(mounted.get(), &inside) == 0 && stat(mount.source().c_str(), &outside) == 0 &&
          inside.st_dev == outside.st_dev && inside.st_ino != outside.st_ino &&
@@ -105,7 +106,7 @@ void add_mount_symptoms(const containers::ContainerSpec& spec, Symptoms& out) {
     }
     if (struct stat status{}; fstat(place.get(), &status) != 0 || !S_ISDIR(status.st_mode))
       continue;
-    struct statvfs disk {};
+    struct statvfs disk{};
     if (fstatvfs(place.get(), &disk) != 0 || (disk.f_flag & ST_RDONLY) != 0) continue;
     const bool bytes = disk.f_bavail * disk.f_frsize <
                        std::min<uint64_t>(kMinFreeBytes, disk.f_blocks * disk.f_frsize / 100);

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "base/types/strings.h"
 #include "diagnose/verdict/doctor/wording.h"
 
 namespace shoal::diagnose::doctor {
@@ -316,9 +317,7 @@ diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& g
                        (first.flow->is_udp() ? "udp" : "tcp") + " port " + port + "` on " +
                        survey.nodes[first.to].name + " shows whether the packets get there");
   }
-  for (const std::string& remedy : remedies) {
-    text.remedy += (text.remedy.empty() ? "" : ". ") + remedy;
-  }
+  text.remedy = join(remedies, ". ");
   if (std::ranges::all_of(group.faults,
                           [](const auto& each) { return each.flow->last.over_tcp(); })) {
     text.summary += ", so encrypted overlay traffic takes a slower path over TCP";

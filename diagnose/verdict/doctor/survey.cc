@@ -14,9 +14,7 @@ constexpr uint32_t kSizesPerAttempt = 24;
 // Nodes that do not answer get only the probes that need no listener.
 void plan_examination(Survey& survey, size_t from, size_t to) {
   const SurveyNode& sender = survey.nodes[from];
-  const SurveyNode& target = survey.nodes[to];
   survey.flows.push_back({from, to, agent::GOSSIP_TCP});
-  if (target.access == SurveyNode::Access::kTooOld) return;
   survey.flows.push_back({from, to, agent::GOSSIP_PING});
   if (sender.manager && sender.listening.serves_control_port()) {
     survey.flows.push_back({from, to, agent::FROM_CONTROL_PORT});

@@ -35,7 +35,6 @@ struct ClockOffset {
 struct SurveyNode {
   enum class Access : uint8_t {
     kAnswers,
-    kTooOld,   // It has a session, but does not know the calls.
     kSilent,   // The leader cannot reach it.
     kUnasked,  // This node is a worker, or cannot relay calls through a leader.
   };

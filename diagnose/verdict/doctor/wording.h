@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "proto/findings.h"
 
 namespace shoal::diagnose::doctor {
@@ -15,14 +18,11 @@ using Words = std::vector<std::string>;
 // "h1", "h1 and h2", "h1, h2 and h3", or "h1, h2, h3, h4, h5 and 7 more".
 inline std::string listed(const Words& words) {
   constexpr size_t kMaxListed = 5;
-  const size_t shown = std::min(words.size(), kMaxListed);
-  std::string out;
-  for (size_t i = 0; i < shown; ++i) {
-    if (i > 0) out += i + 1 == words.size() ? " and " : ", ";
-    out += words[i];
-  }
-  if (shown < words.size()) out += " and " + std::to_string(words.size() - shown) + " more";
-  return out;
+  if (words.size() < 2) return join(words, "");
+  const std::string first =
+      join(std::span(words).first(std::min(words.size() - 1, kMaxListed)), ", ");
+  if (words.size() <= kMaxListed) return format("{} and {}", first, words.back());
+  return format("{} and {} more", first, words.size() - kMaxListed);
 }
 
 // "1 node" or "3 nodes".

@@ -23,8 +23,6 @@ class Combiner {
 
   void add(const NodeFlows& node) {
     if (!node.answer) {
-      // A node that is too old for the call is also too old for a policy.
-      if (node.answer.error().code == ErrorClass::kUnimplemented) return;
       return out_.add_warnings("The flows of " + node.hostname +
                                " are missing: " + node.answer.error().message + ".");
     }

@@ -45,7 +45,7 @@ struct End {
   // `reference` is a service, a stack, NAME or container:NAME. An empty one matches every end.
   bool is_named(const std::string& reference) const;
 
-  friend auto operator<=>(const End&, const End&) = default;  // NOLINT
+  friend auto operator<=>(const End&, const End&) = default;
 };
 
 struct Subject {
@@ -129,7 +129,7 @@ class FlowBook {
     Verdict verdict;
     End peer;
 
-    friend auto operator<=>(const Key&, const Key&) = default;  // NOLINT
+    friend auto operator<=>(const Key&, const Key&) = default;
   };
   struct Tally {
     uint64_t count = 0;

@@ -165,9 +165,8 @@ TEST(FlowRecords, ARestoredBookCountsNothingTwice) {
 TEST(FlowRecords, NodesAreAddedUpAndSilentOnesAreNamed) {
   Recording recording;
   recording.see(Flow::IN, kApi, 5432);
-  const auto all = recording.ask(false, {{"h2", recording.book.list({})},
-                                         {"h3", deadline_exceeded("no answer in time")},
-                                         {"old", unimplemented("too old")}});
+  const auto all = recording.ask(
+      false, {{"h2", recording.book.list({})}, {"h3", deadline_exceeded("no answer in time")}});
   ASSERT_EQ(all.flows_size(), 1);
   EXPECT_EQ(all.flows(0).count(), 2U);
   EXPECT_EQ(all.flows(0).nodes_size(), 2);

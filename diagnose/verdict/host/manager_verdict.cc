@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
 #include "model/security/x509.h"
 
 namespace shoal::diagnose::host_check {
@@ -25,11 +25,8 @@ bool is_manager_address(const std::string& text) {
     return usable(both->ip) && both->port != 0;
   }
   const size_t colon = text.find(':');
-  if (colon != std::string::npos) {
-    uint16_t port = 0;
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data() + colon + 1, end, port);
-    if (parsed.ec != std::errc() || parsed.ptr != end || port == 0) return false;
+  if (colon != text.npos && parse_number<uint16_t>(text.substr(colon + 1)).value_or(0) == 0) {
+    return false;
   }
   const std::string name = text.substr(0, colon);
   const auto allowed = [](unsigned char each) {

@@ -1,8 +1,8 @@
 #include "diagnose/verdict/host/path_verdict.h"
 
 #include <algorithm>
-#include <cctype>
 
+#include "base/types/strings.h"
 #include "worker/overlay/paths/path_warnings.h"
 
 namespace shoal::diagnose {
@@ -31,7 +31,7 @@ std::vector<std::string> probe_evidence(const std::string& self, const worker::P
 
 // A health warning is made of clauses, and a finding of sentences. No clause begins with a name.
 std::string sentence_of(std::string clause) {
-  clause[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(clause[0])));
+  clause[0] = to_uppercase(clause[0]);
   return clause + ".";
 }
 

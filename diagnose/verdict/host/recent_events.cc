@@ -1,10 +1,10 @@
 #include "diagnose/verdict/host/recent_events.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
 #include "diagnose/verdict/host/verdicts.h"
 
 namespace shoal::diagnose::host_check {
@@ -54,10 +54,9 @@ void note_kernel_record(std::string_view record, Duration uptime, RecentEvents& 
   const size_t time = record.find(',', number + 1);
   const size_t text_at = record.find(';');
   if (text_at == record.npos || time > text_at) return;
-  unsigned priority = kFirstUserPriority;
-  int64_t microseconds = 0;
-  std::from_chars(record.data(), record.data() + number, priority);
-  std::from_chars(record.data() + time + 1, record.data() + text_at, microseconds);
+  const unsigned priority =
+      parse_number<unsigned>(record.substr(0, number)).value_or(kFirstUserPriority);
+  const int64_t microseconds = leading_number<int64_t>(record.substr(time + 1)).value_or(0);
   const Duration age = std::max(uptime - std::chrono::microseconds(microseconds), Duration());
   if (priority >= kFirstUserPriority || age >= kRecentEventAge) return;
 

@@ -4,8 +4,11 @@
 #include <cctype>
 #include <map>
 #include <set>
+#include <span>
 
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "diagnose/verdict/host/clock_diagnosis.h"
 #include "model/security/x509.h"
 
@@ -82,18 +85,14 @@ std::string as_sentence(std::string text) {
   if (text.empty()) return text;
   // These names begin a sentence in lower case.
   if (!text.starts_with("shoal") && !text.starts_with("containerd")) {
-    text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+    text[0] = to_uppercase(text[0]);
   }
   return text.ends_with('.') ? text : text + ".";
 }
 
 std::string and_list(const std::vector<std::string>& items) {
-  std::string out;
-  for (size_t i = 0; i < items.size(); ++i) {
-    if (i > 0) out += i + 1 == items.size() ? " and " : ", ";
-    out += items[i];
-  }
-  return out;
+  if (items.size() < 2) return join(items, "");
+  return format("{} and {}", join(std::span(items).first(items.size() - 1), ", "), items.back());
 }
 
 Outcome incomplete(const std::string& host, const std::string& check, const std::string& reason) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
+
 namespace shoal::diagnose {
 namespace {
 
@@ -28,7 +30,7 @@ std::string listeners_text(std::span<const ListeningSocket> sockets) {
     names.back() = "and others";
     break;
   }
-  return comma_separated(names);
+  return join(names, ", ");
 }
 
 bool receives(const ListeningSocket& socket, const Ip& destination) {

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <sstream>
+#include <ranges>
 #include <system_error>
 
 #include "base/codec/shell_word.h"
+#include "base/types/strings.h"
 #include "worker/dns/codec/name.h"
 
 namespace shoal::diagnose {
@@ -21,11 +22,9 @@ constexpr int kRefused = 5;
 
 std::vector<std::vector<std::string>> words_by_line(const std::string& text) {
   std::vector<std::vector<std::string>> out;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream words(line.substr(0, line.find_first_of("#;")));
-    std::vector<std::string> found;
-    for (std::string word; words >> word;) found.push_back(word);
+  for (const std::string_view line : split(text, '\n')) {
+    auto found = std::ranges::to<std::vector<std::string>>(
+        split_words(line.substr(0, line.find_first_of("#;"))));
     if (found.size() > 1) out.push_back(std::move(found));
   }
   return out;
@@ -33,9 +32,7 @@ std::vector<std::vector<std::string>> words_by_line(const std::string& text) {
 
 std::string canonical_name(std::string name) {
   if (name.ends_with('.')) name.pop_back();
-  for (char& each : name)
-    each = static_cast<char>(worker::dns::ascii_lower(static_cast<uint8_t>(each)));
-  return name;
+  return to_lowercase(name);
 }
 
 std::string reply_text(const DnsReply& reply) {
@@ -228,8 +225,8 @@ class NameJudge {
     if (const diagnose::Finding* firewall = firewall_obstacle()) remedy = firewall->remedy();
     const std::string summary =
         servers.empty() ? subject_.hostname + " has no upstream DNS server to resolve " + name_
-                        : "no upstream DNS server (" + comma_separated(servers) + ") resolves " +
-                              name_ + " for " + subject_.quoted() + " on " + subject_.hostname;
+                        : "no upstream DNS server (" + join(servers, ", ") + ") resolves " + name_ +
+                              " for " + subject_.quoted() + " on " + subject_.hostname;
     return failed(NameTrace::UPSTREAM_DEAD,
                   diagnose::error_finding(Code::kDnsUpstreamDead, text(summary, remedy)));
   }
@@ -295,7 +292,7 @@ NameTrace resolved_name(const std::string& name, std::vector<Ip> addresses,
   const size_t more = addresses.size() - shown.size();
   out.set_answered_by(answered_by);
   *out.mutable_hop() = diagnose::passed_hop(
-      "dns", answered_by + " resolves " + quote_input(name) + " to " + comma_separated(shown) +
+      "dns", answered_by + " resolves " + quote_input(name) + " to " + join(shown, ", ") +
                  (more == 0 ? "" : " and " + std::to_string(more) + " more"));
   return out;
 }

@@ -76,12 +76,6 @@ struct TraceSubject {
   }
 };
 
-inline std::string comma_separated(const std::vector<std::string>& parts) {
-  std::string out;
-  for (const std::string& part : parts) out.append(out.empty() ? "" : ", ").append(part);
-  return out;
-}
-
 // Quotes a word for a command that the operator pastes into a shell.
 inline std::string shell_word(const std::string& word) {
   constexpr char kPlain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./";

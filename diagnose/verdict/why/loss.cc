@@ -67,9 +67,8 @@ std::optional<Hop> loss_hop(const Leg& leg) {
 
 bool loss_explains(const Leg& leg, const agent::ProbeResult& probe) {
   const double loss = std::max(path_loss_of(leg).loss(), ping_loss_of(leg).loss());
-  // A node of 0.2.0 sends three packets, and does not say so.
   return probe.outcome() == agent::ProbeResult::TIMED_OUT && loss > 0 &&
-         std::pow(loss, probe.sent() == 0 ? 3 : probe.sent()) > kMaxChanceOfLoss;
+         std::pow(loss, probe.sent()) > kMaxChanceOfLoss;
 }
 
 }  // namespace shoal::diagnose::why

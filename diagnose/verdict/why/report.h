@@ -2,11 +2,14 @@
 #pragma once
 
 #include <algorithm>
+#include <ranges>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "proto/agent_trace.pb.h"
 #include "proto/findings.h"
 #include "proto/why.pb.h"
@@ -42,13 +45,10 @@ inline void append_report(Report& report, const Report& later) {
 template <typename Strings>
 std::string list_text(const Strings& items, const std::string& if_empty = "none") {
   constexpr size_t kMaxItems = 8;
-  std::string out;
-  size_t count = 0;
-  for (const std::string& item : items) {
-    if (++count <= kMaxItems) out += (out.empty() ? "" : ", ") + item;
-  }
-  if (count > kMaxItems) out += " and " + std::to_string(count - kMaxItems) + " more";
-  return count == 0 ? if_empty : out;
+  const size_t count = std::size(items);
+  if (count == 0) return if_empty;
+  const std::string shown = join(items | std::views::take(kMaxItems), ", ");
+  return count > kMaxItems ? format("{} and {} more", shown, count - kMaxItems) : shown;
 }
 
 // Returns one word for a POSIX shell.
