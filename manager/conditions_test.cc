@@ -1,4 +1,4 @@
-// What the leader stores about nodes and tasks, before and after the last manager's upgrade.
+// What the leader stores about nodes and tasks.
 #include <gmock/gmock.h>
 
 #include "manager/dispatcher/task_reports.h"
@@ -6,7 +6,6 @@
 #include "manager/orchestrator/orchestrator_fixture.h"
 #include "manager/wire/store_wire.h"
 #include "model/node_conditions.h"
-#include "model/released_sentences.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
@@ -14,11 +13,8 @@ namespace {
 
 class ConditionsTest : public OrchestratorTest {
  protected:
-  ConditionsTest() { set_version("h1", kConditionsVersion - 1); }
-
   // Takes the way of a proposal.
   void replicate(const Operation& operation) {
-    ASSERT_TRUE(store_.check_version(version_of(operation)).ok());
     const auto command = wire::decode_command(wire::encode_command({now_, 0, operation}));
     ASSERT_TRUE(command.ok()) << command.error().message;
     apply(command->operation);
@@ -26,7 +22,7 @@ class ConditionsTest : public OrchestratorTest {
   std::vector<const Task*> web_tasks() const { return store_.tasks_of(id_of<ServiceId>("web")); }
 };
 
-TEST_F(ConditionsTest, ASecondConditionIsStoredOnceAllManagersKnowIt) {
+TEST_F(ConditionsTest, ASecondConditionIsStored) {
   const auto id = id_of<NodeId>("h2");
   const auto worker = [&] { return *store_.node(id); };
   Liveness liveness(store_, {});
@@ -34,32 +30,22 @@ TEST_F(ConditionsTest, ASecondConditionIsStoredOnceAllManagersKnowIt) {
   liveness.session_opened(id, {});
   liveness.health_reported(id, {{Code::kDiskStalled}, {Code::kContainerdUnreachable}});
   replicate(UpdateNode{.id = id, .status = liveness.status_update(worker())});
-  EXPECT_EQ(worker().status.conditions, only_condition(NodeCondition::kNoRuntime));
-  EXPECT_EQ(liveness.status_update(worker()), std::nullopt);
-
-  set_version("h1", kConditionsVersion);
-  EXPECT_THAT(liveness.tick(liveness.next_check()).changed, testing::ElementsAre(id));
-  replicate(UpdateNode{.id = id, .status = liveness.status_update(worker())});
+  EXPECT_TRUE(worker().status.conditions.contains(NodeCondition::kNoRuntime));
   EXPECT_TRUE(is_hung(worker()));
   EXPECT_EQ(worker().status.message, "containerd is unreachable");
   EXPECT_EQ(liveness.status_update(worker()), std::nullopt);
 }
 
-TEST_F(ConditionsTest, AReportedReasonIsDroppedIfAnOlderManagerWouldLoseIt) {
+TEST_F(ConditionsTest, AReportedReasonIsStoredWhateverItsMessage) {
   create(spec(1));
   propose();
   const Task task = *web_tasks().at(0);
-  const auto report = [&] {
-    const TaskStatus status{
-        .state = TaskState::kStarting, .message = "new words", .reason = TaskReason::kStorageInUse};
-    TaskReports reports(store_);
-    reports.take(task.node_id, {{task.id, status}}, now_);
-    replicate(reports.take_commands({}).at(0));
-    return store_.task(task.id)->status.reason;
-  };
-  EXPECT_EQ(report(), TaskReason::kNone);
-  set_version("h1", kConditionsVersion);
-  EXPECT_EQ(report(), TaskReason::kStorageInUse);
+  const TaskStatus status{
+      .state = TaskState::kStarting, .message = "new words", .reason = TaskReason::kStorageInUse};
+  TaskReports reports(store_);
+  reports.take(task.node_id, {{task.id, status}}, now_);
+  replicate(reports.take_commands({}).at(0));
+  EXPECT_EQ(store_.task(task.id)->status.reason, TaskReason::kStorageInUse);
 }
 
 TEST_F(ConditionsTest, APendingTaskGetsItsReasonFromAnyLeader) {
@@ -72,8 +58,6 @@ TEST_F(ConditionsTest, APendingTaskGetsItsReasonFromAnyLeader) {
   EXPECT_EQ(web_tasks().at(0)->status.reason, TaskReason::kSlotWaits);
 
   change.create[0].reason = TaskReason::kHomeHung;
-  EXPECT_EQ(version_of(change), kConditionsVersion);
-  set_version("h1", kConditionsVersion);
   replicate(change);
   EXPECT_EQ(web_tasks().at(0)->status.reason, TaskReason::kHomeHung);
 }

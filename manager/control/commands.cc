@@ -11,7 +11,6 @@
 #include "manager/control/ingress_subnets.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
-#include "manager/orchestrator/network_labels.h"
 #include "model/ipam/node_addresses.h"
 #include "model/nat.h"
 #include "model/network_protections.h"
@@ -43,9 +42,7 @@ std::string random_bytes(Rng& rng, size_t size) {
   return {bytes.begin(), bytes.end()};
 }
 
-// The state may hold data that only the managers' version can read. A node of an older version
-// would halt on it, or silently lose it. Version 0 is that of a node that has not described itself.
-Status check_can_manage(const Store& store, const Node& node) {
+Status check_can_manage(const Node& node) {
   if (const std::optional<Ip>& seen_at = node.addresses.nat_address) {
     return conflict(
         "node " + printable(node.description.hostname) +
@@ -53,13 +50,7 @@ Status check_can_manage(const Store& store, const Node& node) {
         seen_at->str() +
         ", so it cannot become a manager: all nodes must reach a manager directly");
   }
-  const uint32_t version = node.description.state_version;
-  if (version == 0 || version >= state_version() || !store.check_version(version + 1)) {
-    return ok_status();
-  }
-  return conflict("node " + printable(node.description.hostname) +
-                  " runs an older shoald than the managers, so it cannot become one: upgrade it "
-                  "first");
+  return ok_status();
 }
 
 // A value that is already stored stays, because 0.2.0 accepted any.
@@ -163,6 +154,7 @@ Result<Command> init_cluster(const Store& store, Cluster cluster, Node node, Dra
   if (cluster.mask_length_v4 == 0) cluster.mask_length_v4 = kDefaultMaskLengthV4;
   if (cluster.mask_length_v6 == 0) cluster.mask_length_v6 = kDefaultMaskLengthV6;
   cluster.next_vni = kFirstUpperVni;
+  if (cluster.cluster_version == 0) cluster.cluster_version = state_version();
   auto& pools = cluster.address_pools;
   if (!has_family(pools, Family::kV4)) pools.push_back(default_pool_v4());
   if (!has_family(pools, Family::kV6)) pools.push_back(random_ula_pool(draw.rng));
@@ -184,10 +176,7 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   if (op.spec.swarm_scope) return propose(store, op, draw);
   choose_back_end(op.spec, store.nodes());
   // The cluster is older than 0.3.0, or its VNIs have wrapped around.
-  if (cluster != nullptr && cluster->next_vni < kFirstUpperVni &&
-      store.check_version(kUpperVniVersion)) {
-    op.first_vni = kFirstUpperVni;
-  }
+  if (cluster != nullptr && cluster->next_vni < kFirstUpperVni) op.first_vni = kFirstUpperVni;
   std::ranges::set_difference(sent, op.spec.options,
                               std::inserter(op.spec.sent_options, op.spec.sent_options.end()));
   const auto attempt = [&](LocalPools pools) -> Result<Command> {
@@ -240,7 +229,7 @@ Result<Command> remove_network_once(const Store& store, const Request& request,
 Result<Command> remove_network(const Store& store, std::string_view network, Draw draw) {
   const Network* found = SHOAL_TRY(store.find_network(network));
   Result<Command> command = propose(store, RemoveNetwork{found->id}, draw);
-  if (command || !store.check_version(kDockerApiVersion)) return command;
+  if (command) return command;
   return propose(store, RetireNetwork{found->id}, draw);
 }
 
@@ -250,7 +239,6 @@ Result<Command> attach_endpoint(const Store& store, EndpointId id, std::string_v
   if (!spec.policy.empty()) {
     SHOAL_TRY(policy::parse_policy(spec.policy));
     SHOAL_TRY(policy::refuse(policy::network_problem(spec.policy, found->spec)));
-    SHOAL_TRY(check_nodes_know_label(store, policy::first_label(spec.policy)));
   }
   if (id.empty()) id = random_id<EndpointId>(draw.rng);
   if (spec.name.empty()) spec.name = id.str().substr(0, kShortIdLength);
@@ -267,7 +255,7 @@ Result<Command> detach_endpoint(const Store& store, std::string_view network,
 }
 
 Result<Command> create_node(const Store& store, Node node, Draw draw) {
-  if (node.spec.role == Role::kManager) SHOAL_TRY(check_can_manage(store, node));
+  if (node.spec.role == Role::kManager) SHOAL_TRY(check_can_manage(node));
   if (node.id.empty()) node.id = random_id<NodeId>(draw.rng);
   return propose(store, CreateNode{std::move(node)}, draw);
 }
@@ -280,16 +268,15 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   op.spec = found.spec;
   const uint64_t expected = caught_up(change.version, store.spec_version(found), found.version);
   SHOAL_TRY(check_sequence(expected, found.version, "node " + store.node_name(found.id)));
-  // Older managers cannot repeat the check when they apply the command.
-  if (store.check_version(kDockerApiVersion)) op.expected_version = expected;
+  op.expected_version = expected;
   if (change.name) op.spec->name = *change.name;
   if (change.role == Role::kManager && found.spec.role != Role::kManager) {
-    SHOAL_TRY(check_can_manage(store, found));
+    SHOAL_TRY(check_can_manage(found));
   }
   if (change.role) op.spec->role = *change.role;
   if (change.availability) op.spec->availability = *change.availability;
   if (change.labels) {
-    // Not when it is applied: to older managers it is a label like any other.
+    // Apply must not check these labels, because stored entries may have any value.
     SHOAL_TRY(weight_of(*change.labels));
     for (const char* key : {kRelayLabel, kRemoteLabel}) {
       SHOAL_TRY(check_site_label(found, *change.labels, key));

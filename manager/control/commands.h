@@ -36,7 +36,7 @@ Result<Command> init_cluster(const Store& store, Cluster cluster, Node node, Dra
 // them.
 Result<Command> create_network(const Store& store, NetworkSpec spec,
                                std::span<const HostRoute> host_routes, Draw draw);
-// A network that only stopping tasks use is retired, once all managers can do that.
+// A network that only stopping tasks use is retired.
 Result<Command> remove_network(const Store& store, std::string_view network, Draw draw);
 
 // One wish of one caller, which may be tried again: see Command.

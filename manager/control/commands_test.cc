@@ -111,13 +111,6 @@ TEST_F(ControlTest, OverlaysAreEncryptedByDefaultWhereTheClusterSaysSo) {
   accept(other);
   EXPECT_TRUE(is_encrypted((*store_.find_network("shop"))->spec));
   EXPECT_FALSE(is_encrypted((*store_.find_network("clear"))->spec));
-  // Managers that know no encryption must not take part in a cluster that has such a network.
-  EXPECT_EQ(version_of(shop->operation), 2U);
-  EXPECT_EQ(version_of(other->operation), 1U);
-  NetworkSpec sealed = spec("sealed");
-  sealed.options["encryption"] = "esp";
-  EXPECT_EQ(version_of(create_network(store_, sealed, {}, draw())->operation), 3U);
-  EXPECT_GE(state_version(), 3U);
 }
 
 TEST_F(ControlTest, ANetworkAvoidsHostRoutes) {
@@ -230,14 +223,6 @@ TEST_F(ControlTest, SecretsAndKeysRotate) {
   EXPECT_EQ(store_.cluster()->gossip_keys.keys.back().id, 4U);
   store_ = Store();
   EXPECT_EQ(rotate_gossip_key(store_, draw()).error().code, ErrorClass::kConflict);
-}
-
-TEST_F(ControlTest, ADnsServerWithAZoneNeedsManagersThatCanDecodeIt) {
-  AttachEndpoint attach;
-  attach.spec.names.servers = {*ZonedIp::parse("fe80::53")};
-  EXPECT_EQ(version_of(attach), 1U);
-  attach.spec.names.servers = {*ZonedIp::parse("fe80::53%eth0")};
-  EXPECT_EQ(version_of(attach), 8U);
 }
 
 TEST_F(ControlTest, ARotationDoneTwiceGivesOneToken) {

@@ -67,9 +67,6 @@ Status check_nodes_of_move(const Store& store, const MovePlan& plan) {
     if (node->status.state != NodeState::kReady) {
       return unavailable("node " + name + " is down, and a move needs both nodes: bring it back");
     }
-    if (node->description.state_version < kReleasesVersion) {
-      return unimplemented("node " + name + " runs an older shoald: upgrade it first");
-    }
   }
   if (plan.to->spec.availability == Availability::kActive) return ok_status();
   return conflict("node " + store.node_name(plan.to->id) + " takes no tasks: run `shoal node " +
@@ -227,7 +224,6 @@ std::string host_port_conflict(const Store& store, const Service& service, const
 
 Result<MovePlan> find_companions(const Store& store, std::string_view service,
                                  const SummarizeContainer& summarize) {
-  SHOAL_TRY(store.check_version(kReleasesVersion));
   const Service& named = *SHOAL_TRY(store.find_service(service));
   if (named.is_global()) return cannot_move(named, "it runs on every node");
   const ContainerSummary container = summarize(named.spec.task);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "manager/control/queries.h"
-#include "model/forced_release.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -46,9 +45,7 @@ Result<Command> release_endpoint(const Store& store, std::string_view network,
   }
   Command command = SHOAL_TRY(propose(store, DetachEndpoint{found.id, found.node_id}, draw));
   // A request that is already on record would have no effect.
-  if (store.check_version(kForcedReleaseVersion) && !was_released_by_force(store, found.id)) {
-    command.request = found.id.str();
-  }
+  if (!was_released_by_force(store, found.id)) command.request = found.id.str();
   return command;
 }
 

@@ -1,7 +1,9 @@
 #include "manager/control/encryption.h"
 
 #include <algorithm>
+#include <ranges>
 
+#include "base/types/strings.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -18,10 +20,9 @@ struct Need {
 };
 constexpr Need kTunnelNeed{kTunnelFeature, "no working /dev/net/tun",
                            "load the tun module there and restart shoald"};
-constexpr Need kEspNeed{
-    kEspFeature, "no kernel support for IPsec ESP with AES-GCM (or shoald is too old to use it)",
-    "load the esp4, esp6 and xfrm_user modules there and restart or upgrade shoald, or create the "
-    "network with -o encryption=tunnel"};
+constexpr Need kEspNeed{kEspFeature, "no kernel support for IPsec ESP with AES-GCM",
+                        "load the esp4, esp6 and xfrm_user modules there and restart shoald, or "
+                        "create the network with -o encryption=tunnel"};
 
 const Need& need_of(const NetworkSpec& spec) { return is_by_esp(spec) ? kEspNeed : kTunnelNeed; }
 
@@ -46,11 +47,10 @@ std::vector<const Node*> without(std::string_view feature, const std::vector<con
 
 std::string names_of(const std::vector<const Node*>& nodes) {
   std::string out = nodes.size() == 1 ? "node " : "nodes ";
-  for (size_t i = 0; i < std::min(nodes.size(), kNamed); ++i) {
-    const std::string& hostname = nodes[i]->description.hostname;
-    out += (i == 0 ? "" : ", ") +
-           (hostname.empty() ? nodes[i]->id.str().substr(0, kIdShown) : printable(hostname));
-  }
+  out += join(nodes | std::views::take(kNamed), ", ", [](const Node* node) {
+    const std::string& hostname = node->description.hostname;
+    return hostname.empty() ? node->id.str().substr(0, kIdShown) : printable(hostname);
+  });
   if (nodes.size() > kNamed) out += " and " + std::to_string(nodes.size() - kNamed) + " more";
   return out;
 }
@@ -72,10 +72,7 @@ void choose_back_end(NetworkSpec& spec, const std::vector<const Node*>& nodes) {
 Status check_can_encrypt(std::string_view name, const NodeDescription& description,
                          const NetworkSpec& spec) {
   const std::string what = "node " + std::string(name) + " cannot use an encrypted network: ";
-  if (!has_key(description)) {
-    return unimplemented(what +
-                         "it runs an older shoald that does not support encryption; upgrade it");
-  }
+  if (!has_key(description)) return unimplemented(what + "it has reported no encryption key");
   const Need& need = need_of(spec);
   if (has(description, need.feature)) return ok_status();
   return unimplemented(what + "it has " + std::string(need.missing) + "; " +
@@ -90,8 +87,8 @@ std::vector<std::string> encryption_warnings(const NetworkSpec& spec,
   std::vector<std::string> out;
   if (!keyless.empty()) {
     out.push_back(names_of(keyless) +
-                  " cannot use this network, because no encryption key was reported: upgrade "
-                  "shoald there (a node that has just joined reports its key shortly)");
+                  " cannot use this network, because no encryption key was reported: check "
+                  "that shoald runs there (a node that has just joined reports its key shortly)");
   }
   const Need& need = need_of(spec);
   const std::vector<const Node*> unable = without(need.feature, keyed);

@@ -38,7 +38,7 @@ TEST(EncryptionTest, WhoCannotEncryptIsRefusedWithTheReason) {
   const Error old = check_can_encrypt("h2", kOld.description, encrypted()).error();
   EXPECT_EQ(old.code, ErrorClass::kUnimplemented);
   EXPECT_THAT(old.message, HasSubstr("node h2 cannot use an encrypted network"));
-  EXPECT_THAT(old.message, HasSubstr("upgrade it"));
+  EXPECT_THAT(old.message, HasSubstr("no encryption key"));
   EXPECT_THAT(check_can_encrypt("h3", kBare.description, encrypted()).error().message,
               HasSubstr("load the tun module there"));
   NodeDescription odd = kWhole.description;

@@ -37,13 +37,6 @@ Status check_file_labels(const Labels& labels, const Labels& before) {
   return ok_status();
 }
 
-Status check_data_can_change(const Store& store, const TaskFile& file) {
-  const Status known = store.check_version(kServiceUpdatesVersion);
-  if (known) return known;
-  return unimplemented("cannot change the content of " + std::string(noun_of(file.kind)) + " \"" +
-                       file.name + "\": " + known.error().message);
-}
-
 Status check_template(const TaskFile& file) {
   if (!file.template_driver.empty()) SHOAL_TRY(parse_file_template(file));
   return ok_status();
@@ -68,7 +61,7 @@ Result<Command> create_file_once(const Store& store, const Request& request, Tas
                                  Draw draw) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
   file.id = TaskFileId(request.id);
-  // Only the managers set these members, and an older manager would ignore them.
+  // Only the managers set these members.
   file.data_version = 1;
   file.superseded = false;
   file.rollout_index = 0;
@@ -116,7 +109,6 @@ Result<std::optional<Command>> update_file(const Store& store, std::string_view 
     return invalid_argument(refusal + "to change the data of " + described +
                             " and update its services, add the label shoal.update=rolling to it");
   }
-  if (replace_data || (sets_data && !same_data)) SHOAL_TRY(check_data_can_change(store, *found));
   if (sets_data && !same_data) SHOAL_TRY(check_new_data(*found, wanted, replace_data));
   if (sets_data && (!same_data || !users_of_other_data(store, *found).empty())) {
     SetFileData op{found->id, wanted.version, wanted.labels, wanted.data, !replace_data};

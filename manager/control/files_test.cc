@@ -49,7 +49,7 @@ TEST_F(FilesTest, ARequestMakesOneOnceAndRemovesItOnce) {
   EXPECT_EQ(store_.files(FileKind::kSecret).size(), 1U);
 }
 
-TEST_F(FilesTest, ATemplateIsCheckedAndHasItsOwnCommandVersion) {
+TEST_F(FilesTest, ATemplateIsChecked) {
   TaskFile site = file("site", FileKind::kConfig);
   site.template_driver = "jinja";
   const auto refusal = [this](const TaskFile& wanted) {
@@ -63,7 +63,6 @@ TEST_F(FilesTest, ATemplateIsCheckedAndHasItsOwnCommandVersion) {
   TaskFile key = site;
   key.kind = FileKind::kSecret;
   EXPECT_THAT(refusal(key), AllOf(HasSubstr("not a valid template"), Not(HasSubstr("hunter2"))));
-  EXPECT_EQ(version_of(CreateFile{site}), kTemplatedFilesVersion);
 }
 
 TEST_F(FilesTest, ASecretIsNeverShown) {
@@ -89,16 +88,7 @@ TEST_F(FilesTest, ATargetIsWhereDockerHasIt) {
 
 class FileUpdateTest : public FilesTest {
  protected:
-  FileUpdateTest() {
-    set_manager_version(kServiceUpdatesVersion);
-    accept(create_file_once(store_, request("a"), file("key"), draw()));
-  }
-  void set_manager_version(uint32_t version) {
-    UpdateNode op{.id = id_of<NodeId>("h1")};
-    op.description = store_.node(op.id)->description;
-    op.description->state_version = version;
-    EXPECT_EQ(refusal(op), "");
-  }
+  FileUpdateTest() { accept(create_file_once(store_, request("a"), file("key"), draw())); }
   void create_service(const std::string& name, ServiceMode mode = ServiceMode::kReplicated) {
     ServiceSpec spec{.name = name, .mode = mode};
     spec.task.image = "image";
@@ -119,7 +109,6 @@ class FileUpdateTest : public FilesTest {
     accept(*command);
     const auto* op = std::get_if<SetFileData>(&command->operation);
     if (op == nullptr) return "labels";
-    EXPECT_EQ(version_of(*op), kServiceUpdatesVersion);
     return op->deferred ? "deferred data" : "data";
   }
 
@@ -191,14 +180,6 @@ TEST_F(FileUpdateTest, AJobIsNamedButNotUpdated) {
   const Rollout rollout = rollout_of(store_, key());
   EXPECT_THAT(rollout.services, testing::IsEmpty());
   EXPECT_THAT(rollout.jobs, testing::ElementsAre("migrate"));
-}
-
-TEST_F(FileUpdateTest, AnOlderManagerPreventsOnlyNewData) {
-  set_manager_version(kDockerApiVersion);
-  EXPECT_EQ(update("content", rolling_), "labels");
-  EXPECT_EQ(update("content", rolling_), "nothing");
-  EXPECT_THAT(update("two", rolling_), HasSubstr("manager h1 runs an older version"));
-  EXPECT_THAT(update("two", {}, true), HasSubstr("cannot change the content of secret \"key\""));
 }
 
 TEST_F(FileUpdateTest, AnInvalidLabelIsRefusedUnlessItIsStored) {

@@ -59,7 +59,6 @@ std::optional<ServiceSpec> rollback_with_data(const Store& store, const Service&
                                               const ServiceSpec& target,
                                               const SummarizeContainer& summarize,
                                               const WithDataOf& with_data_of) {
-  if (!store.check_version(kReleasesVersion)) return std::nullopt;
   const ServiceSpec& present = spec_in_effect(store, service);
   ServiceSpec out = target;
   if (is_of_project(service.spec.labels)) {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "base/types/error_reason.h"
+#include "base/types/number.h"
 #include "manager/control/encryption.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_index.h"
@@ -44,10 +44,8 @@ Status bad_value(std::string_view key, const std::string& value, const std::stri
 
 // The underlay's, in bytes; 0: that of the path, as without it.
 Status check_mtu(const std::string& text) {
-  uint32_t mtu = 0;
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), mtu);
-  const bool number = code == std::errc() && end == text.data() + text.size();
-  if (number && (mtu == 0 || (mtu >= kSmallestMtu && mtu <= kLargestMtu))) return ok_status();
+  const std::optional<uint32_t> mtu = parse_number<uint32_t>(text);
+  if (mtu && (*mtu == 0 || (*mtu >= kSmallestMtu && *mtu <= kLargestMtu))) return ok_status();
   return bad_value(
       kMtuOption, text,
       "expected " + std::to_string(kSmallestMtu) + " to " + std::to_string(kLargestMtu) + " bytes");

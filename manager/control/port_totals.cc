@@ -14,15 +14,13 @@ constexpr size_t kMaxPortListBytes = size_t{768} * 1024;
 
 struct PortTotals {
   PortTotals() = default;
-  explicit PortTotals(const ServiceSpec& spec)
-      : all(spec.ports.size()),
-        host(static_cast<size_t>(
-            std::ranges::count(spec.ports, PublishMode::kHost, &ServicePort::mode))),
-        with_affinity(
-            spec.client_affinity || parse_service_labels(spec).client_affinity ? all - host : 0) {}
+  explicit PortTotals(const ServiceSpec& spec) : all(spec.ports.size()) {
+    if (!spec.client_affinity && !parse_service_labels(spec).client_affinity) return;
+    with_affinity = static_cast<size_t>(
+        std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode));
+  }
 
   size_t all = 0;
-  size_t host = 0;
   size_t with_affinity = 0;
 };
 
@@ -39,17 +37,6 @@ Status check_port_list_size(const ServiceSpec& spec) {
                           "): publish fewer ports, or omit the address");
 }
 
-Status check_nodes_take_many_ports(const Store& store) {
-  for (const Node* node : store.nodes()) {
-    if (node->description.state_version >= kManyPortsVersion) continue;
-    return unimplemented(
-        "node " + store.node_name(node->id) + " runs an older shoald, which supports at most " +
-        std::to_string(kMaxOlderPorts) + " ports per service, and " +
-        std::to_string(kMaxOlderHostPorts) + " with mode=host: upgrade or remove the node first");
-  }
-  return ok_status();
-}
-
 }  // namespace
 
 Status check_port_totals(const Store& store, const ServiceSpec& spec, const Service* before) {
@@ -61,10 +48,6 @@ Status check_port_totals(const Store& store, const ServiceSpec& spec, const Serv
         "a service with client affinity can publish at most " + std::to_string(kMaxAffinityPorts) +
         " ingress ports, but this one has " + std::to_string(now.with_affinity) +
         ": remove client affinity, or publish with mode=host");
-  }
-  if (now.all > std::max(old.all, kMaxOlderPorts) ||
-      now.host > std::max(old.host, kMaxOlderHostPorts)) {
-    SHOAL_TRY(check_nodes_take_many_ports(store));
   }
   if (now.all <= old.all) return ok_status();
   size_t total = now.all - old.all;

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "manager/scheduler/balance.h"
-#include "manager/store/swarm_scope.h"
 #include "model/node_conditions.h"
 #include "model/project_data.h"
 #include "model/rules/rules.h"
@@ -144,7 +143,6 @@ class RebalancePlanner {
   };
 
   std::vector<SlotPosition> take_room(const Service& service) {
-    scheduler_.set_uses_swarm_scope(service.id, uses_swarm_scope(store_, service));
     std::vector<SlotPosition> slots = slot_positions(store_, service);
     std::erase_if(slots,
                   [this](const SlotPosition& slot) { return !index_of_.contains(slot.node); });

@@ -134,7 +134,6 @@ TEST_F(RebalanceTest, StoreMarksOnlyTasksThatShouldRun) {
   EXPECT_THAT(run(MoveTasks{{{first, h3}}}).changes, IsEmpty());
   run(MoveTasks{{{first, NodeId()}}});
   EXPECT_TRUE(store_.task(first)->move_to.empty());
-  EXPECT_EQ(version_of(MoveTasks()), kServiceUpdatesVersion);
 }
 
 }  // namespace

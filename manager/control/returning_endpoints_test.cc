@@ -2,9 +2,6 @@
 
 #include "manager/control/down_nodes.h"
 #include "manager/store/store_fixture.h"
-#include "manager/wire/store_wire.h"
-#include "model/forced_release.h"
-#include "proto/store.pb.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -23,24 +20,13 @@ class ReturningEndpointTest : public StoreTest {
     return attach_returning(store_, id_of<EndpointId>("new"), "net", id_of<NodeId>("h2"),
                             {"main", {"db"}, previous.preferred}, previous, {now_, rng_});
   }
-  void set_versions(uint32_t version) {
-    for (const char* name : {"h1", "h2", "h3"}) {
-      UpdateNode update{id_of<NodeId>(name)};
-      update.description = test_node(name).description;
-      update.description->state_version = version;
-      ASSERT_EQ(refusal(update), "");
-    }
-  }
-  // Releases the endpoint "main" of the down node h3, and returns the command's version.
-  uint32_t release_by_force() {
+  // Releases the endpoint "main" of the down node h3.
+  void release_by_force() {
     UpdateNode down{id_of<NodeId>("h3")};
     down.status = NodeStatus{.state = NodeState::kDown};
     EXPECT_EQ(refusal(down), "");
     const auto command = release_endpoint(store_, "net", "main", id_of<NodeId>("h1"), {now_, rng_});
     EXPECT_TRUE(store_.apply(store_.applied_index() + 1, command.value()).answer.ok());
-    store::Command message;
-    EXPECT_TRUE(message.ParseFromString(wire::encode_command(command.value())));
-    return message.version();
   }
 
   SeededRng rng_{1};
@@ -63,7 +49,6 @@ TEST_F(ReturningEndpointTest, ItsOwnEarlierLeaseIsNoOtherOwner) {
 }
 
 TEST_F(ReturningEndpointTest, ANamesakeInABackupCountsOnlyOnceItsNodeHasReported) {
-  set_versions(kRecoveryVersion);
   attach("net", "h3", "main");
   const PreviousLease lost{{}, id_of<EndpointId>("newer"), now_};
   ASSERT_EQ(refusal(RecoverNode{id_of<NodeId>("h3"), NodeRecovery{.awaited_since = now_}}), "");
@@ -78,19 +63,10 @@ TEST_F(ReturningEndpointTest, ANamesakeInABackupCountsOnlyOnceItsNodeHasReported
 }
 
 TEST_F(ReturningEndpointTest, ALeaseThatWasReleasedByForceIsNotReplaced) {
-  set_versions(kForcedReleaseVersion);
   const Endpoint old = attach("net", "h3", "main");
-  EXPECT_EQ(release_by_force(), kForcedReleaseVersion);
+  release_by_force();
   EXPECT_EQ(come_back({{}, old.id, now_}).error(), already_exists("it was disconnected by force"));
   EXPECT_TRUE(come_back({}).ok());
-}
-
-TEST_F(ReturningEndpointTest, AnOlderManagerCanApplyAForcedRelease) {
-  set_versions(kForcedReleaseVersion - 1);
-  const Endpoint old = attach("net", "h3", "main");
-  EXPECT_LT(release_by_force(), kForcedReleaseVersion);
-  EXPECT_EQ(store_.endpoint(old.id), nullptr);
-  EXPECT_FALSE(was_released_by_force(store_, old.id));
 }
 
 TEST_F(ReturningEndpointTest, ALastAddressYieldsToAFixedOne) {
@@ -100,7 +76,6 @@ TEST_F(ReturningEndpointTest, ALastAddressYieldsToAFixedOne) {
   for (const char* name : {"h1", "h3"}) {
     UpdateNode update{id_of<NodeId>(name)};
     update.description = test_node(name).description;
-    update.description->state_version = state_version();
     update.description->local_ranges.fixed = {last};
     ASSERT_EQ(refusal(update), "");
   }

@@ -1,4 +1,4 @@
-// The rules of Swarm that service commands follow once all managers have kServiceUpdatesVersion.
+// The rules of Swarm that service commands follow.
 #include "manager/control/services.h"
 #include "manager/dispatcher/task_reports.h"
 #include "manager/store/earlier_spec.h"
@@ -12,16 +12,8 @@ namespace {
 
 class ServiceChangesTest : public StoreTest {
  protected:
-  ServiceChangesTest() { set_manager_version(kServiceUpdatesVersion); }
-
-  void set_manager_version(uint32_t version) {
-    UpdateNode op{.id = node_, .description = store_.node(node_)->description};
-    op.description->state_version = version;
-    EXPECT_TRUE(run(op).answer.ok());
-  }
   void apply(const Result<Command>& command) {
     ASSERT_TRUE(command.ok()) << command.error().message;
-    ASSERT_TRUE(store_.check_version(version_of(command->operation)).ok());
     ASSERT_TRUE(store_.apply(store_.applied_index() + 1, *command).answer.ok());
   }
   static ServiceSpec spec_with(const std::string& image, ServiceMode mode = {}) {
@@ -87,7 +79,6 @@ TEST_F(ServiceChangesTest, AnAutomaticRollbackDropsTheFailedSpec) {
 }
 
 TEST_F(ServiceChangesTest, TheEarlierReleaseOutlastsScalingAndFailedHotfixes) {
-  set_manager_version(kEarlierSpecVersion);
   const auto go_back = [this](uint64_t since) {
     return update_service_once(store_, {"request", since}, {"app", 0, {}, {}, false, true},
                                {now_, rng_});
@@ -102,7 +93,8 @@ TEST_F(ServiceChangesTest, TheEarlierReleaseOutlastsScalingAndFailedHotfixes) {
   apply(update(std::nullopt));
   for (const char* hotfix : {"broken", "still-broken"}) {
     const Result<Command> command = update(spec_with(hotfix));
-    EXPECT_EQ(version_of(command->operation) == kEarlierSpecVersion, app().previous.has_value());
+    EXPECT_EQ(std::get<UpdateService>(command->operation).keeps_earlier,
+              app().previous.has_value());
     apply(command);
     ASSERT_TRUE(run(UpdateService{.id = id_, .rollback = true, .automatic = true}).answer.ok());
   }
@@ -130,7 +122,7 @@ TEST(EarlierSpec, ALabelChangeForgetsAReplacedSecret) {
   EXPECT_FALSE(earlier_spec_after(service, {.keeps_earlier = true}, next));
   next.task.image = "hotfix";
   EXPECT_TRUE(earlier_spec_after(service, {.keeps_earlier = true}, next));
-  EXPECT_FALSE(earlier_spec_after(service, {}, next));  // as an older manager applies it
+  EXPECT_FALSE(earlier_spec_after(service, {}, next));  // a stored entry of 0.4.0
 }
 
 TEST_F(ServiceChangesTest, ARequestedRollbackCanBeUndone) {
@@ -269,22 +261,6 @@ TEST_F(ServiceChangesTest, ARunningTaskHasTheProcessAndThePortsThatItsNodeReport
   report(task, status);
   EXPECT_EQ(store_.task(task)->status.pid, 0U);
   EXPECT_TRUE(store_.task(task)->status.ports.empty());
-}
-
-// apply() fails for a command that the older manager does not know.
-TEST_F(ServiceChangesTest, AnOlderManagerGetsTheCommandsThatItKnows) {
-  set_manager_version(kServiceUpdatesVersion - 1);
-  apply(create_ingress(store_, {now_, rng_}));
-  ServiceSpec job = spec_with("first", ServiceMode::kReplicatedJob);
-  job.ports.push_back({80, 8080, Protocol::kTcp, PublishMode::kIngress, {}});
-  create(job);
-  const TaskId task = add_task(TaskState::kStarting);
-  report(task, {TaskState::kRunning, now_, now_, "", 0, "", 4711, {}});
-  EXPECT_EQ(store_.task(task)->status.state, TaskState::kRunning);
-  job.task.image = "second";
-  apply(update(job, true));
-  apply(update(std::nullopt));
-  EXPECT_EQ(app().spec.task.image, "first");
 }
 
 }  // namespace

@@ -4,12 +4,13 @@
 #include <map>
 #include <string>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "model/network_protections.h"
-#include "model/policy/label_text.h"
 #include "model/policy/networks.h"
 #include "model/settings/service_labels.h"
 
@@ -39,32 +40,6 @@ Status check_releases(const Store& store, const ServiceLabels& labels, const Ser
   return ok_status();
 }
 
-// Returns the settings that an older node ignores, without those that `old` has too.
-ServiceLabels added_since(const ServiceLabels& old, ServiceLabels now) {
-  if (now.policy == old.policy) now.policy = {};
-  if (std::ranges::includes(old.floating, now.floating)) now.floating.clear();
-  if (std::ranges::includes(old.bind_addresses, now.bind_addresses)) now.bind_addresses.clear();
-  now.prefers_local = now.prefers_local && !old.prefers_local;
-  now.client_affinity = now.client_affinity && !old.client_affinity;
-  return now;
-}
-
-// A policy must not end when an older manager becomes the leader.
-Status check_managers_parse(const Store& store, const ServiceSpec& spec, const Service* before) {
-  for (const auto& label : spec.labels) {
-    if (!policy::needs_newer_parser(label.first, label.second)) continue;
-    if (before != nullptr && std::ranges::count(before->spec.labels, label) != 0) continue;
-    for (const Node* node : store.nodes()) {
-      if (node->spec.role != Role::kManager) continue;
-      if (node->description.state_version > kPolicyVersion) continue;
-      return unimplemented("cannot use this value of label " + label.first + ", because manager " +
-                           store.node_name(node->id) +
-                           " runs an older shoald: write it on one line and in lower case");
-    }
-  }
-  return ok_status();
-}
-
 // A redeployment may repeat an option that the service already has.
 Status check_endpoint_options(const ServiceSpec& spec, const Service* before) {
   for (const NetworkUse& use : spec.task.networks) {
@@ -84,7 +59,7 @@ Status check_endpoint_options(const ServiceSpec& spec, const Service* before) {
 Status check_network_labels(const Store& store, const ServiceSpec& spec, const Service* before,
                             const SummarizeContainer& summarize) {
   const ServiceLabels labels = parse_service_labels(spec);
-  if (first_label_for_newer_nodes(labels).empty()) return ok_status();
+  if (labels.policy.empty() && labels.floating.empty()) return ok_status();
   const ServiceLabels old =
       before == nullptr ? ServiceLabels() : parse_service_labels(before->spec);
   std::vector<LabelProblem> known;
@@ -99,8 +74,7 @@ Status check_network_labels(const Store& store, const ServiceSpec& spec, const S
     if (std::ranges::count(old.floating, address) != 0) continue;
     SHOAL_TRY(policy::refuse(floating_problem(store, address)));
   }
-  const std::string added = first_label_for_newer_nodes(added_since(old, labels));
-  return added.empty() ? ok_status() : check_nodes_know_label(store, added);
+  return ok_status();
 }
 
 Status check_service_labels(const Store& store, const ServiceSpec& spec, const Service* before,
@@ -114,17 +88,9 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
     return invalid_argument(problem.cause + ": " + problem.remedy);
   }
   SHOAL_TRY(check_endpoint_options(spec, before));
-  SHOAL_TRY(check_managers_parse(store, spec, before));
   SHOAL_TRY(check_network_labels(store, spec, before, summarize));
-  const ServiceLabels labels = parse_slot_labels(spec);
-  const bool was_stable = before != nullptr && parse_slot_labels(before->spec).stable;
-  if (const Node* older =
-          labels.stable && !was_stable ? node_without_stable_slots(store) : nullptr) {
-    return unimplemented("cannot use label shoal.stable, because node " +
-                         store.node_name(older->id) +
-                         " runs an older shoald: upgrade or remove it first");
-  }
-  return before == nullptr ? ok_status() : check_releases(store, labels, *before, summarize);
+  if (before == nullptr) return ok_status();
+  return check_releases(store, parse_slot_labels(spec), *before, summarize);
 }
 
 void note_left_data(const Store& store, const SummarizeContainer& summarize,
@@ -143,8 +109,9 @@ void note_left_data(const Store& store, const SummarizeContainer& summarize,
     std::erase_if(left, [&](const Home& home) { return home.node == task.node_id; });
     if (left.empty()) continue;
     std::string& message = task.status.message;
-    for (const Home& home : left) message += (message.empty() ? "" : "; ") + homes.describe(home);
-    message += ": " + left_data_remedy(homes, left);
+    const auto describe = [&homes](const Home& home) { return homes.describe(home); };
+    message += format("{}{}: {}", message.empty() ? "" : "; ", join(left, "; ", describe),
+                      left_data_remedy(homes, left));
   }
 }
 

@@ -7,7 +7,6 @@
 #include "manager/control/queries.h"
 #include "manager/orchestrator/plan_tasks.h"
 #include "manager/store/file_versions.h"
-#include "model/bound_port.h"
 #include "model/container/driver_options.h"
 #include "model/generic_resources.h"
 #include "model/placement/constraint.h"
@@ -149,40 +148,10 @@ uint64_t force_of(const Service& before, const ServiceSpec& spec) {
 }
 
 // Of all updates, only a forced one runs a scheduled job.
-ScheduleStep schedule_step(const Store& store, const Service& before, const ServiceSpec& spec,
-                           bool rollback) {
-  // A label that an older leader accepted is no reason to refuse another change.
-  const bool inert =
-      parse_schedule(before.spec) && !before.schedule && !store.check_version(kSchedulesVersion);
-  if (inert || !parse_schedule(spec)) return ScheduleStep::kNone;
+ScheduleStep schedule_step(const Service& before, const ServiceSpec& spec, bool rollback) {
+  if (!parse_schedule(spec)) return ScheduleStep::kNone;
   const bool forced = !rollback && spec.task.force > before.spec.task.force;
   return forced ? ScheduleStep::kRequest : ScheduleStep::kKeep;
-}
-
-// An older node would open a bound port at all of its addresses. One that the service has already
-// is no reason to refuse another change.
-Status check_bound_ports(const Store& store, const ServiceSpec& spec,
-                         const std::vector<ServicePort>& before) {
-  const std::set<ServicePort> known(before.begin(), before.end());
-  const auto is_new = [&](const ServicePort& port) {
-    return is_bound_port(port) && !known.contains(port);
-  };
-  if (std::ranges::none_of(spec.ports, is_new)) return ok_status();
-  for (const Node* node : store.nodes()) {
-    if (node->description.state_version >= kBoundPortsVersion) continue;
-    return unimplemented("node " + store.node_name(node->id) +
-                         " runs an older shoald, which would publish the port on all of its "
-                         "addresses: upgrade or remove the node first, or publish with mode=host");
-  }
-  return ok_status();
-}
-
-// An older leader could not parse such a constraint, and would place tasks without it.
-Status check_engine_labels(const Store& store, const ServiceSpec& spec) {
-  const Placement& placement = spec.task.placement;
-  const bool used = std::ranges::any_of(placement.constraints, names_engine_label) ||
-                    std::ranges::any_of(placement.spread, names_engine_label);
-  return used ? store.check_version(kDockerApiVersion) : ok_status();
 }
 
 Status check_image_digest(std::string_view digest) {
@@ -195,9 +164,8 @@ Status check_image_digest(std::string_view digest) {
                           ": expected sha256: and 64 hexadecimal digits");
 }
 
-bool gets_ingress_vip(const Store& store, const ServiceSpec& spec) {
-  return std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) != 0 &&
-         store.check_version(kServiceUpdatesVersion).ok();
+bool gets_ingress_vip(const ServiceSpec& spec) {
+  return std::ranges::contains(spec.ports, PublishMode::kIngress, &ServicePort::mode);
 }
 
 // Credentials are stored under the registry of `image`, and are refused for any other registry.
@@ -250,10 +218,8 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
   } else {
     if (op.spec.name.empty()) op.spec.name = request.id.substr(0, kMadeUpName);
     op.spec = SHOAL_TRY(normalise(std::move(op.spec)));
-    SHOAL_TRY(check_bound_ports(store, op.spec, {}));
-    SHOAL_TRY(check_engine_labels(store, op.spec));
     SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
-    op.ingress_vip = gets_ingress_vip(store, op.spec);
+    op.ingress_vip = gets_ingress_vip(op.spec);
     op.scheduled = parse_schedule(op.spec).has_value();
     op.stopped = stopped;
     command = SHOAL_TRY(propose(store, std::move(op), draw));
@@ -268,32 +234,28 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   const Service* found = SHOAL_TRY(store.find_service(change.service));
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
   op.to_earlier = op.rollback && change.to_earlier;
-  op.keeps_earlier = !op.rollback && found->previous && store.check_version(kEarlierSpecVersion);
+  op.keeps_earlier = !op.rollback && found->previous;
   op.adapted = op.rollback && change.adapted_target;
   if (op.adapted) op.spec = *change.adapted_target;
   const std::optional<ServiceSpec>& back =
       op.adapted ? change.adapted_target : found->rollback_target(op.to_earlier);
   const std::optional<ServiceSpec>& target = change.spec ? change.spec : back;
   const ScheduleStep schedule =
-      target ? schedule_step(store, *found, *target, op.rollback) : ScheduleStep::kNone;
+      target ? schedule_step(*found, *target, op.rollback) : ScheduleStep::kNone;
   // Docker's clients ask for a run with each deployment.
   if (schedule != ScheduleStep::kNone) change.run_job_again = false;
   if (change.spec) {
     op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
-    SHOAL_TRY(check_bound_ports(store, op.spec, found->spec.ports));
-    SHOAL_TRY(check_engine_labels(store, op.spec));
     const uint64_t force = force_of(*found, op.spec);
     // A Docker client reads back the ForceUpdate that it sent.
     if (!op.spec.docker_form.empty()) op.spec.force_offset += force - op.spec.task.force;
     op.spec.task.force = force;
     pin_files(store, found, op.spec.task, found->is_job() && change.run_job_again);
   }
-  if (store.check_version(kServiceUpdatesVersion)) {
-    const TaskSpec& task = op.rollback && back ? back->task : op.spec.task;
-    // The tasks of earlier runs stay as history, so each run of a job needs its own revision.
-    op.new_revision = found->is_job() && (change.run_job_again || task != found->spec.task);
-    if (op.rollback) op.rollback_message = "manually requested rollback";
-  }
+  const TaskSpec& task = op.rollback && back ? back->task : op.spec.task;
+  // The tasks of earlier runs stay as history, so each run of a job needs its own revision.
+  op.new_revision = found->is_job() && (change.run_job_again || task != found->spec.task);
+  if (op.rollback) op.rollback_message = "manually requested rollback";
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;
   const bool went_back = state == UpdateState::kRollingBack || state == UpdateState::kRolledBack ||
@@ -307,7 +269,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && back ? *back : op.spec;
-  op.ingress_vip = gets_ingress_vip(store, next);
+  op.ingress_vip = gets_ingress_vip(next);
   SHOAL_TRY(check_port_totals(store, next, found));
   SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
   return propose(store, std::move(op), draw);
@@ -326,9 +288,7 @@ Result<Command> remove_service_once(const Store& store, const Request& request,
   Command command{draw.now, draw.rng.next(), RemoveService{}};
   if (!before) {
     const Service* found = SHOAL_TRY(store.find_service(service));
-    // Releases exist only where all managers know this field.
-    const bool keeps = keeps_releases && !store.histories().empty();
-    command = SHOAL_TRY(propose(store, RemoveService{found->id, keeps}, draw));
+    command = SHOAL_TRY(propose(store, RemoveService{found->id, keeps_releases}, draw));
   }
   command.request = request.id;
   command.since = request.since;

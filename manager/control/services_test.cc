@@ -114,8 +114,7 @@ TEST_F(ServicesTest, ARollbackIsMadeOnceHoweverOftenItIsTried) {
   accept(update_service_once(store_, request("back"), {"web", version, {}}, draw()));
   accept(update_service_once(store_, request("back", since), {"web", version, {}}, draw()));
   EXPECT_EQ(store_.service(made.id)->spec.task.image, "busybox");
-  EXPECT_EQ(store_.service(made.id)->update.state, UpdateState::kRolledBack)
-      << "with no task to stop";
+  EXPECT_EQ(store_.service(made.id)->update.state, UpdateState::kRollingBack);
 }
 
 TEST_F(ServicesTest, WhatCanNeverRunIsRefusedAtOnce) {
@@ -224,25 +223,6 @@ TEST_F(ServicesTest, AGlobalServiceIsWantedWhereItMayBe) {
   EXPECT_EQ(inspect_service(store_, "agent")->running, 1U);
 }
 
-TEST_F(ServicesTest, APortAtOneAddressWaitsUntilAllNodesHeedIt) {
-  ServiceSpec bound = spec("web");
-  bound.ports = {port(8080)};
-  EXPECT_EQ(version_of(CreateService{{}, bound}), 4U);
-  bound.ports[0].address = *Ip::parse("127.0.0.1");
-  EXPECT_EQ(version_of(CreateService{{}, bound}), 6U);
-  EXPECT_EQ(version_of(UpdateService{{}, 0, bound, false}), 6U);
-  std::vector<UpdateNode> upgrades;
-  for (const Node* node : store_.nodes()) {
-    upgrades.push_back({.id = node->id, .description = node->description});
-    upgrades.back().description->state_version = state_version();
-  }
-  for (const UpdateNode& upgrade : upgrades) {
-    EXPECT_THAT(refused(bound), HasSubstr("older shoald"));
-    ASSERT_TRUE(run(upgrade).answer.ok());
-  }
-  EXPECT_EQ(refused(bound), "");
-}
-
 TEST_F(ServicesTest, PortsThatTheClusterCannotCarryAreRefusedBeforeTheProposal) {
   const auto wide = [&](const std::string& name, uint16_t count, PublishMode mode) {
     ServiceSpec out = spec(name);
@@ -252,9 +232,8 @@ TEST_F(ServicesTest, PortsThatTheClusterCannotCarryAreRefusedBeforeTheProposal) 
   ServiceSpec sticky = wide("sticky", 1025, PublishMode::kIngress);
   sticky.client_affinity = true;
   EXPECT_THAT(refused(sticky), HasSubstr("at most 1024 ingress ports, but this one has 1025"));
-  EXPECT_EQ(refused(wide("web", 8192, PublishMode::kIngress)), "");
-  EXPECT_THAT(refused(wide("web", 8193, PublishMode::kIngress)), HasSubstr("older shoald"));
-  EXPECT_THAT(refused(wide("web", 4097, PublishMode::kHost)), HasSubstr("older shoald"));
+  EXPECT_EQ(refused(wide("web", 8193, PublishMode::kIngress)), "");
+  EXPECT_EQ(refused(wide("web", 4097, PublishMode::kHost)), "");
   for (int i = 0; i < 16; ++i) create(wide("s" + std::to_string(i), 4096, PublishMode::kHost));
   EXPECT_THAT(refused(wide("web", 1, PublishMode::kHost)), HasSubstr("the total to 65537"));
   ServiceChange change;

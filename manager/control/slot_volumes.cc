@@ -27,7 +27,6 @@ Result<std::vector<SlotRecord>> declared_records(const Store& store, const Servi
   SlotHistory history(store, service, summarize);
   SeededRng rng(~command.seed);  // The seed itself generates the IDs of the service's VIPs.
   for (const auto& [slot, node] : nodes) {
-    SHOAL_TRY(store.check_version(kSlotRecordsVersion));
     if (store.node(node) == nullptr) {
       return invalid_argument("label shoal.data-nodes names the unknown node " + node.str() +
                               ": use an ID from `shoal node ls`, or remove the label");

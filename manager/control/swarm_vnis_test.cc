@@ -10,36 +10,28 @@ namespace {
 // The fixture's cluster counts from 4096, like one that 0.2.0 created.
 class SwarmVnisTest : public StoreTest {
  protected:
-  void set_manager_version(uint32_t version) {
-    UpdateNode op{.id = id_of<NodeId>("h1")};
-    op.description.emplace().state_version = version;
-    EXPECT_EQ(refusal(op), "");
-  }
-  // Returns the new network's VNI, and the version of the command.
-  std::pair<uint32_t, uint32_t> create(const std::string& name) {
+  // Returns the new network's VNI.
+  uint32_t create(const std::string& name) {
     NetworkSpec spec;
     spec.name = name;
     const Result<Command> command = create_network(store_, spec, {}, {now_, rng_});
     EXPECT_EQ(refusal(wire::decode_command(wire::encode_command(*command))->operation), "");
-    return {(*store_.find_network(name))->vni.value, version_of(command->operation)};
+    return (*store_.find_network(name))->vni.value;
   }
   Status check() const { return check_no_swarm_vnis(*store_.cluster(), store_.networks()); }
 
   SeededRng rng_{1};
 };
 
-TEST_F(SwarmVnisTest, AnOlderClusterLeavesSwarmsRangeOnceAllManagersAreUpgraded) {
-  set_manager_version(kUpperVniVersion - 1);
-  EXPECT_EQ(create("old"), std::pair(4096U, 1U));
-  set_manager_version(kUpperVniVersion);
-  EXPECT_EQ(create("first"), std::pair(8388608U, 10U));
-  EXPECT_EQ(create("second"), std::pair(8388609U, 1U));
+TEST_F(SwarmVnisTest, AnOlderClusterLeavesSwarmsRange) {
+  EXPECT_EQ(refusal(network_op("old")), "");
+  EXPECT_EQ((*store_.find_network("old"))->vni.value, 4096U);
+  EXPECT_EQ(create("first"), 8388608U);
+  EXPECT_EQ(create("second"), 8388609U);
 }
 
 TEST_F(SwarmVnisTest, NamesOnlyTheNetworksThatMayCollide) {
-  set_manager_version(kUpperVniVersion - 1);
-  create("old");
-  set_manager_version(kUpperVniVersion);
+  EXPECT_EQ(refusal(network_op("old")), "");
   create("new");
   ASSERT_FALSE(check().ok());
   EXPECT_THAT(check().error().message, testing::HasSubstr("cluster: old (4096). "));

@@ -11,14 +11,7 @@ using testing::HasSubstr;
 
 class Version9Test : public StoreTest {
  protected:
-  Version9Test() { set_manager_version(kDockerApiVersion); }
-
   Draw draw() { return {now_, rng_}; }
-  void set_manager_version(uint32_t version) {
-    UpdateNode op{.id = id_of<NodeId>("h1")};
-    op.description.emplace().state_version = version;
-    EXPECT_EQ(refusal(op), "");
-  }
   // Returns "" or the error's class and message.
   std::string outcome(const Result<Command>& command) {
     if (command) return refusal(command->operation);
@@ -115,7 +108,7 @@ TEST_F(Version9Test, ANodeThatIsDownHoldsTheSubnetUntilItIsRemoved) {
   reload();
 }
 
-TEST_F(Version9Test, OtherUsersAndOlderManagersStillPreventTheRemoval) {
+TEST_F(Version9Test, OtherUsersStillPreventTheRemoval) {
   const Network shop = start_shop();
   EXPECT_THAT(remove("shop"), HasSubstr("in use"));
   EXPECT_EQ(refusal(RemoveService{web_}), "");
@@ -123,8 +116,7 @@ TEST_F(Version9Test, OtherUsersAndOlderManagersStillPreventTheRemoval) {
             "");
   EXPECT_THAT(remove("shop"), HasSubstr("in use by box"));
   EXPECT_EQ(detach("box"), "");
-  set_manager_version(kDockerApiVersion - 1);
-  EXPECT_THAT(remove("shop"), HasSubstr("in use by web.1"));
+  EXPECT_EQ(remove("shop"), "");
 }
 
 TEST_F(Version9Test, OnlyTheLabelsOfASecretChange) {
@@ -143,7 +135,6 @@ TEST_F(Version9Test, OnlyTheLabelsOfASecretChange) {
 
   file.labels = {{"a", "b"}};
   const Operation change = update_file(store_, "key", file, draw())->value_or(Command()).operation;
-  EXPECT_EQ(version_of(change), kDockerApiVersion);
   EXPECT_EQ(refusal(change), "");
   EXPECT_EQ(store_.file(file.id)->labels, file.labels);
   EXPECT_EQ(store_.file(file.id)->data, "one");

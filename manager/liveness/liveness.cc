@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "model/node_conditions.h"
-#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -310,18 +309,6 @@ void Liveness::run_round(Instant now, Effects& effects) {
   }
   last_round_ = now;
   follow_hold(now);
-  follow_upgrade(effects);
-}
-
-// The upgrade of the last manager lets the store hold the conditions that a message has hidden.
-void Liveness::follow_upgrade(Effects& effects) {
-  const bool before = std::exchange(upgraded_, store_.check_version(kConditionsVersion).ok());
-  if (before == upgraded_) return;
-  for (const auto& [node, record] : nodes_) {
-    if (record.down ? record.cut_off : record.reported && !record.reported->empty()) {
-      effects.changed.push_back(node);
-    }
-  }
 }
 
 void Liveness::add_to_inquiry(const NodeId& node, const Record& record, Instant now) {
@@ -462,9 +449,6 @@ std::optional<NodeStatus> Liveness::status_update(const Node& node) const {
   if (!record.down && !record.had_session) return std::nullopt;
   const NodeState state = record.down ? NodeState::kDown : NodeState::kReady;
   NodeStatus wanted = node_status(state, conditions_of(node, record));
-  if (!wanted.conditions.empty() && !store_.check_version(kConditionsVersion)) {
-    wanted = node_status(state, released_conditions(wanted.message));
-  }
   if (node.status.state == state && node.status.conditions == wanted.conditions) {
     return std::nullopt;
   }

@@ -167,7 +167,6 @@ class Liveness {
   Instant last_sign(const Record& record) const;
   bool is_silent(const NodeId& node, const Record& record, Instant now) const;
   NodeConditions conditions_of(const Node& node, const Record& record) const;
-  void follow_upgrade(Effects& effects);
   void follow_hold(Instant now);
   void consider_hold(Instant now, const Effects& effects);
 
@@ -189,7 +188,6 @@ class Liveness {
   Instant last_round_ = kNever;
   Inquiry inquiry_;
   bool behind_ = false;
-  bool upgraded_ = false;  // All managers had kConditionsVersion in the last round.
 };
 
 }  // namespace shoal::manager

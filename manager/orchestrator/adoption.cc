@@ -25,7 +25,7 @@ ServicePlan plan_adoption(const Service& service, std::span<const Task* const> t
                           const Surroundings& around) {
   ServicePlan plan;
   // Every change of a job runs it again.
-  if (!around.upgraded || service.is_job()) return plan;
+  if (service.is_job()) return plan;
   const std::set<uint64_t> revisions = revisions_with_other_placement(service);
   if (revisions.empty()) return plan;
 

@@ -179,8 +179,7 @@ SlotView second_view(const Decision::Context& context, const SlotIndex& index,
 
 }  // namespace
 
-void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks,
-                      size_t limit) {
+void file_stale_slots(const Decision::Context& context, SlotIndex& index, size_t limit) {
   std::optional<Digester> digester;
   for (; limit > 0 && !index.stale().empty(); --limit) {
     const SlotKey key = *index.stale().begin();
@@ -189,8 +188,6 @@ void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool p
       index.file(key, {std::move(kind), {}, backlog_standing(context.service, key.first)});
     } else if (tasks.empty() && !outlasts_its_tasks(context.store, context.service, key)) {
       index.file(key, {SlotKind(), {}});
-    } else if (!parks) {
-      index.file(key, {});
     } else {
       if (!digester) digester.emplace(context);
       index.file(key, digester->digest(key, tasks));
@@ -224,22 +221,15 @@ Decision::Decision(const Context& context, SlotView view)
   }
 }
 
-bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container) {
-  return store.check_version(kSlotRecordsVersion).ok() || !tracks_slots(store, service, container);
-}
-
-std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks) {
+std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index) {
   index.expire(context.now);
-  file_stale_slots(context, index, parks, index.size());
-  std::unique_ptr<Decision> decision;
-  if (parks) {
-    const size_t turns = config_of(context.service).parallelism;
-    decision = std::make_unique<Decision>(context, index.narrow_view(context.store, turns));
-    if (decision->plan.needs_all_slots) {
-      decision = std::make_unique<Decision>(context, second_view(context, index, decision->plan));
-    }
+  file_stale_slots(context, index, index.size());
+  const size_t turns = config_of(context.service).parallelism;
+  auto decision = std::make_unique<Decision>(context, index.narrow_view(context.store, turns));
+  if (decision->plan.needs_all_slots) {
+    decision = std::make_unique<Decision>(context, second_view(context, index, decision->plan));
   }
-  if (!decision || decision->plan.needs_all_slots) {
+  if (decision->plan.needs_all_slots) {
     decision = std::make_unique<Decision>(context, index.wide_view(context.store));
   }
   if (const std::optional<WallTime> due = index.next_deadline()) look_at(decision->plan, *due);

@@ -2,8 +2,7 @@
 //
 // decide() plans only the slots that the SlotIndex shows, and gets the result of a plan of all
 // slots, or the first kSlotsPerPlan steps of it. It falls back to all slots for a rare step, such
-// as a rebalance, and for a service whose slots cannot be parked. Pure. An object is valid until
-// the store changes.
+// as a rebalance. Pure. An object is valid until the store changes.
 #pragma once
 
 #include <memory>
@@ -39,14 +38,10 @@ struct Decision {
   ServicePlan plan;
 };
 
-// Returns false for a service that tracks its slots while a manager is too old for slot records.
-// The leader then remembers the homes of all slots, and parks only the backlog.
-bool can_park_slots(const Store& store, const Service& service, const ContainerSummary& container);
-
-// Files at most `limit` stale slots. `parks` is the result of can_park_slots().
-void file_stale_slots(const Decision::Context& context, SlotIndex& index, bool parks, size_t limit);
+// Files at most `limit` stale slots.
+void file_stale_slots(const Decision::Context& context, SlotIndex& index, size_t limit);
 // Files all stale slots, and plans.
-std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index, bool parks);
+std::unique_ptr<Decision> decide(const Decision::Context& context, SlotIndex& index);
 // Plans every slot, without an index. This is the slow definition of what decide() returns.
 std::unique_ptr<Decision> decide_completely(const Decision::Context& context);
 

@@ -135,12 +135,6 @@ TEST_F(EvictionTest, TheStoreRefusesToKeepATaskWhoseSuccessorMayRun) {
   EXPECT_EQ(store_.task(old)->desired, TaskState::kShutdown);
 }
 
-TEST_F(EvictionTest, NothingIsRevocableBesideAnOlderManager) {
-  for (const char* name : {"h1", "h2", "h3"}) set_version(name, kEvictionVersion - 1);
-  pin();
-  expect_stopped(start_and_lose_h3());
-}
-
 TEST_F(EvictionTest, ExtraTasksCoverForHeldNodesUntilTheyHaveReported) {
   web_.replicas = 3;
   start();

@@ -164,18 +164,6 @@ TEST_F(NodeOffers, TasksSpreadOverEngineLabels) {
   EXPECT_EQ(running(), (Nodes{{"h1", 1}, {"h2", 1}, {"h3", 2}}));
 }
 
-TEST_F(NodeOffers, TemplatedFilesAvoidOlderNodes) {
-  const TaskFileId id = id_of<TaskFileId>("site");
-  apply(CreateFile{{.id = id, .name = "site", .data = "x", .template_driver = kGoTemplateDriver}});
-  for (const char* node : {"h2", "h3"}) set_version(node, kDockerApiVersion);
-  web_ = spec(3);
-  web_.task.files = {{id, FileKind::kSecret, "site", "/site"}};
-  web_.task.placement.most_per_node = 1;
-  start();
-  EXPECT_EQ(running(), (Nodes{{"h1", 1}}));
-  EXPECT_THAT(pending_reason(), HasSubstr("too old for templated secrets and configs on 2 nodes"));
-}
-
 TEST_F(NodeOffers, AnUpdateKeepsASummaryWithASemicolon) {
   offer("h1", {"gpu=a"});
   start();

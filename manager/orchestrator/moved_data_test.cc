@@ -75,8 +75,6 @@ TEST_F(MovedDataTest, AMoveNeedsBothNodesAndAPlaceToRun) {
   db_.task.placement.constraints = {"node.role==worker"};
   start(true);
   EXPECT_THAT(plan("h1").error().message, testing::HasSubstr("--constraint-rm"));
-  set_version("h2", kReleasesVersion - 1);
-  EXPECT_THAT(plan().error().message, testing::HasSubstr("node h2 runs an older shoald"));
   set_state("h3", NodeState::kDown);
   EXPECT_THAT(plan().error().message, testing::HasSubstr("node h3 is down"));
 }

@@ -1,8 +1,11 @@
 #include "manager/orchestrator/network_labels.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/node_conditions.h"
 #include "model/policy/match.h"
 #include "model/policy/networks.h"
@@ -13,26 +16,8 @@ namespace {
 
 constexpr size_t kMaxNamesInWarning = 3;
 
-const Node* node_without_policies(const Store& store) {
-  for (const Node* node : store.nodes()) {
-    if (node->description.state_version < kPolicyVersion) return node;
-  }
-  return nullptr;
-}
-
 std::string service_subject(const Service& service) {
   return "service \"" + service.spec.name + "\"";
-}
-
-// Returns a service or endpoint that has a policy, or "".
-std::string any_policy_owner(const Store& store) {
-  for (const Service* service : store.services()) {
-    if (!parse_service_labels(service->spec).policy.empty()) return service_subject(*service);
-  }
-  for (const Endpoint* endpoint : store.endpoints()) {
-    if (!endpoint->spec.policy.empty()) return "container \"" + endpoint->spec.name + "\"";
-  }
-  return {};
 }
 
 bool has_address(const NodeAddresses& own, const Ip& address) {
@@ -127,39 +112,14 @@ std::optional<LabelProblem> floating_problem(const Store& store, const Ip& addre
   return std::nullopt;
 }
 
-Status check_nodes_know_label(const Store& store, const std::string& label) {
-  const Node* older = node_without_policies(store);
-  if (older == nullptr) return ok_status();
-  return unimplemented("cannot use label " + label + ", because node " +
-                       store.node_name(older->id) +
-                       " runs an older shoald: upgrade or remove it first");
-}
-
-Status check_node_enforces_policies(const Store& store, const NodeDescription& description) {
-  if (description.state_version >= kPolicyVersion) return ok_status();
-  const std::string owner = any_policy_owner(store);
-  if (owner.empty()) return ok_status();
-  return unimplemented("node " + quote_input(description.hostname) +
-                       " runs an older shoald, which cannot enforce the network policy of " +
-                       owner + ": upgrade the node to Shoal 0.3.0 or later");
-}
-
 std::vector<HealthWarning> network_label_warnings(const Store& store, const Service& service,
                                                   const ContainerSummary& container) {
   std::vector<HealthWarning> out;
   const ServiceLabels labels = parse_service_labels(service.spec);
-  const std::string label = first_label_for_newer_nodes(labels);
-  if (label.empty()) return out;
   const std::string subject = service_subject(service) + ": ";
   for (const LabelProblem& problem :
        find_policy_problems(store, service.spec, labels.policy, container)) {
     out.push_back({Code::kPolicyNotEnforced, subject + problem.cause, problem.remedy});
-  }
-  if (const Node* older = node_without_policies(store)) {
-    out.push_back({labels.policy.empty() ? Code::kServiceLabelIgnored : Code::kPolicyNotEnforced,
-                   subject + "label " + label + " is not fully enforced, because node " +
-                       store.node_name(older->id) + " runs an older shoald",
-                   "upgrade or remove that node"});
   }
   for (const Ip& address : labels.floating) {
     if (const auto problem = floating_problem(store, address)) {
@@ -230,18 +190,16 @@ void UnknownPolicyNames::refresh(const Store& store) {
     const auto rules = policy::parse_in_rules(owner.rules);
     if (!rules) continue;
     std::set<std::string_view> seen;
-    std::string names;
-    size_t count = 0;
+    std::vector<std::string> unknown;
     for (const policy::PeerRule& rule : *rules) {
       if (rule.kind != policy::PeerKind::kService || !seen.insert(rule.name).second) continue;
-      if (!services.match(rule, owner.service).empty()) continue;
-      if (++count > kMaxNamesInWarning) break;
-      names.append(names.empty() ? "" : ", ").append(quote_input(rule.name));
+      if (services.match(rule, owner.service).empty()) unknown.push_back(quote_input(rule.name));
+      if (unknown.size() > kMaxNamesInWarning) break;
     }
-    if (count > kMaxNamesInWarning) names += " and others";
-    if (count != 0) {
-      causes.insert(owner.subject + ": no service matches " + names + " in shoal.allow.in");
-    }
+    if (unknown.empty()) continue;
+    causes.insert(format("{}: no service matches {}{} in shoal.allow.in", owner.subject,
+                         join(unknown | std::views::take(kMaxNamesInWarning), ", "),
+                         unknown.size() > kMaxNamesInWarning ? " and others" : ""));
   }
   for (const std::string& cause : causes) {
     warnings_.push_back({Code::kPolicyRuleUnmatched, cause,

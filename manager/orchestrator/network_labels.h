@@ -21,12 +21,6 @@ std::vector<LabelProblem> find_policy_problems(const Store& store, const Service
 // Returns why the address cannot float, if the cluster uses it for something else.
 std::optional<LabelProblem> floating_problem(const Store& store, const Ip& address);
 
-// Returns kUnimplemented, and names the node, if a node is too old for `label`.
-Status check_nodes_know_label(const Store& store, const std::string& label);
-// Returns kUnimplemented if a node with this description could not enforce a policy that exists.
-// It reads every endpoint, but only for an older node.
-Status check_node_enforces_policies(const Store& store, const NodeDescription& description);
-
 std::vector<HealthWarning> network_label_warnings(const Store& store, const Service& service,
                                                   const ContainerSummary& container);
 

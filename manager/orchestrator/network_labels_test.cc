@@ -77,10 +77,8 @@ TEST_F(NetworkLabelsTest, ListsMayHaveLineBreaksAndUpperCaseProtocols) {
       with({{"shoal.floating", "192.0.2.8,\n192.0.2.9\n"}, {"shoal.allow.in", "Api:53/UDP"}});
   EXPECT_EQ(check(spec), "");
   EXPECT_EQ(parse_service_labels(spec).floating.size(), 2U);
-  EXPECT_EQ(parse_service_labels(spec).policy.in, "Api:53/udp") << "0.3.0 parses only this form";
+  EXPECT_EQ(parse_service_labels(spec).policy.in, "Api:53/udp");
   EXPECT_THAT(find_container_label_problems({{"shoal.allow.in", "api:53/UDP"}}), IsEmpty());
-  set_version("h1", kPolicyVersion);
-  EXPECT_THAT(check(spec), HasSubstr("manager h1 runs an older shoald"));
 }
 
 TEST_F(NetworkLabelsTest, MisreadRulesAreRefusedUnlessTheyAreStored) {
@@ -196,30 +194,12 @@ TEST_F(NetworkLabelsTest, NetworksThatCannotEnforceAreRefused) {
   EXPECT_EQ(check("shoal.allow.in", "api"), "");
 }
 
-TEST_F(NetworkLabelsTest, AnOlderNodeAndAPolicyExcludeEachOther) {
-  set_version("h2", kDockerApiVersion);
-  const NodeDescription older = store_.node(id_of<NodeId>("h2"))->description;
-  for (const auto& [key, value] : usable_) {
-    EXPECT_THAT(check(key, value), HasSubstr("label " + key + ", because node h2 runs an older"));
-  }
-  EXPECT_THAT(attach_with("shop", {.out = "none"}).error().message, HasSubstr("node h2"));
-  set_version("h2", kPolicyVersion);
-  EXPECT_TRUE(check_node_enforces_policies(store_, older).ok());
-  const Command attach = *attach_with("shop", {.out = "none"});
-  EXPECT_EQ(version_of(attach.operation), kPolicyVersion);
-  apply(attach.operation);
-  EXPECT_THAT(check_node_enforces_policies(store_, older).error().message,
-              HasSubstr("policy of container \"tool\""));
-}
-
 TEST_F(NetworkLabelsTest, StoredLabelsWarnAndDoNotBlockOtherChanges) {
-  set_version("h2", kDockerApiVersion);
   web_.task.networks.push_back(add_network("loose", "overlay", {{kSpoofCheckOption, "false"}}));
   web_.labels = {{"shoal.allow.in", "a b"}, {"shoal.allow.out", "none"}};
   start();
   EXPECT_EQ(parse_service_labels(web_).policy, PolicyText{.out = "none"});
-  EXPECT_THAT(codes(),
-              ElementsAre("service-label-ignored", "policy-not-enforced", "policy-not-enforced"));
+  EXPECT_THAT(codes(), ElementsAre("service-label-ignored", "policy-not-enforced"));
   web_.replicas = 2;
   EXPECT_EQ(check(web_, &service()), "");
   web_.labels["shoal.allow.out"] = "internet";
@@ -265,12 +245,11 @@ TEST_F(NetworkLabelsTest, OnlyTheAddressOfAHostModePortReplacesTasks) {
   EXPECT_TRUE(replaces({}));
 }
 
-TEST_F(NetworkLabelsTest, ALongPolicyIsStoredWithTheNewCommandVersion) {
+TEST_F(NetworkLabelsTest, ALongPolicyIsStored) {
   std::string rules = "internet:443";
   for (uint32_t i = 1; i < 10'000; ++i) rules += ", " + Ip::v4(0xc6120000 + i).str() + ":54321";
   const Command command{now_, 1,
                         CreateService{id_of<ServiceId>("web"), with({{"shoal.allow.out", rules}})}};
-  EXPECT_EQ(version_of(command.operation), kPolicyVersion);
   apply(wire::decode_command(wire::encode_command(command))->operation);
   EXPECT_EQ(parse_service_labels(service().spec).policy.out, rules);
   EXPECT_FALSE(store_.check({now_, 1, UpdateService{service().id, 0, with({{"a", rules}})}}).ok());

@@ -12,8 +12,6 @@
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/stand_ins.h"
 #include "manager/store/file_versions.h"
-#include "manager/store/swarm_scope.h"
-#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -33,12 +31,11 @@ bool differs_only_in_message(const Service& before, Service after) {
   return after == before;
 }
 
-UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
+UpdateService rollback_of(const Service& service, const TaskId& failed) {
   UpdateService back;
   back.id = service.id;
   back.spec_version = service.spec_version;
   back.rollback = true;
-  if (!store.check_version(kServiceUpdatesVersion).ok()) return back;
   back.automatic = true;
   back.ingress_vip = true;
   back.rollback_message =
@@ -94,13 +91,9 @@ std::optional<WallTime> Orchestrator::next_deadline() const {
 }
 
 Orchestrator::Rules Orchestrator::current_rules() const {
-  static_assert(kServiceUpdatesVersion == kStableSlotsVersion &&
-                kEvictionVersion == kSlotRecordsVersion && kEvictionVersion == kSchedulesVersion);
-  const auto knows = [this](uint32_t version) { return store_.check_version(version).ok(); };
   const Cluster* cluster = store_.cluster();
-  return {cluster == nullptr ? std::nullopt : cluster->settings.task_history,
-          cluster == nullptr ? std::nullopt : cluster->settings.eviction_hold,
-          knows(kAddressReuseVersion), knows(kServiceUpdatesVersion), knows(kEvictionVersion)};
+  if (cluster == nullptr) return {};
+  return {cluster->settings.task_history, cluster->settings.eviction_hold};
 }
 
 void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
@@ -109,7 +102,6 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
   if (!leading_) return;
   board_.applied(changes);
   waiting_.applied(changes);
-  bool rules_may_differ = false;
   for (const Change& change : changes) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
       change.removed ? note_removal(service->id) : note_service(*service);
@@ -117,7 +109,6 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
       note_node(node->id, change.removed ? nullptr : node, now);
-      rules_may_differ = true;
     } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
       if (change.removed) waiting_.network_changed(endpoint->network_id);
     } else if (const auto* network = std::get_if<Network>(&change.object)) {
@@ -130,15 +121,13 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
     } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
       if (change.removed || file->superseded) continue;
       for (const Service* user : users_of_other_data(store_, *file)) agenda_.wake(user->id);
-    } else if (std::holds_alternative<Cluster>(change.object)) {
-      rules_may_differ = true;
     }
   }
   for (const ServiceId& id : recovery_.applied(changes)) {
     touch_all_slots(services_[id], false);
     agenda_.wake(id);
   }
-  if (!rules_may_differ || current_rules() == rules_) return;
+  if (current_rules() == rules_) return;
   rules_ = current_rules();
   for (auto& [id, tracked] : services_) {
     touch_all_slots(tracked, false);
@@ -161,7 +150,6 @@ void Orchestrator::note_service(const Service& service) {
   const auto before = std::exchange(tracked.service, std::make_shared<const Service>(service));
   agenda_.wake(service.id);
   if (before && differs_only_in_message(*before, service)) return;
-  scheduler_.set_uses_swarm_scope(service.id, uses_swarm_scope(store_, service));
   if (service.is_global()) global_services_.insert(service.id);
   touch_all_slots(tracked, !before || before->revision != service.revision);
   board_.note_spec(service.id);
@@ -171,7 +159,7 @@ void Orchestrator::note_removal(const ServiceId& id) {
   Tracked& tracked = services_[id];
   tracked.service.reset();
   touch_all_slots(tracked, true);
-  scheduler_.remove_service(id);
+  scheduler_.drop_ranking(id);
   global_services_.erase(id);
   waiting_.remove(id);
   board_.remove(id);
@@ -190,7 +178,7 @@ void Orchestrator::note_node(const NodeId& id, const Node* after, WallTime now) 
       agenda_.wake(service);
     }
     waiting_.node_changed(before, after);
-    board_.note_node(before, after);
+    board_.note_node();
   }
   if (after == nullptr) {
     absences_.forget(id);
@@ -287,21 +275,13 @@ Decision::Context Orchestrator::context_of(const Service& service, WallTime now)
   return {store_, scheduler_, loads_, absences_, stops_, summarize_, service, now};
 }
 
-void Orchestrator::update_parking(const Service& service, Tracked& tracked) {
-  const bool parks = can_park_slots(store_, service, summarize_(service.spec.task));
-  if (std::exchange(tracked.parks, parks) != parks) tracked.slots.touch_all(false);
-}
-
 std::unique_ptr<Decision> Orchestrator::decide_for(const Service& service, WallTime now) {
-  Tracked& tracked = services_.at(service.id);
-  update_parking(service, tracked);
-  return decide(context_of(service, now), tracked.slots, tracked.parks);
+  return decide(context_of(service, now), services_.at(service.id).slots);
 }
 
 void Orchestrator::file_slice(const ServiceId& id, Tracked& tracked, WallTime now) {
   if (const Service* service = store_.service(id)) {
-    update_parking(*service, tracked);
-    file_stale_slots(context_of(*service, now), tracked.slots, tracked.parks, kIndexedPerSlice);
+    file_stale_slots(context_of(*service, now), tracked.slots, kIndexedPerSlice);
   } else {
     file_left_over_slots(store_, absences_, tracked.slots, now, kIndexedPerSlice);
   }
@@ -333,7 +313,7 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   if (service == nullptr) return plan_removed(id, tracked, now);
   if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
     UpdateService update = file_update_of(*service);
-    update.keeps_earlier = service->previous && store_.check_version(kEarlierSpecVersion);
+    update.keeps_earlier = service->previous.has_value();
     if (*due <= now) return Operation(std::move(update));
     agenda_.wake_at(id, *due);
   }
@@ -350,7 +330,6 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
       !lost.reports.empty()) {
     return Operation(std::move(lost));
   }
-  remember_homes(*service, decision->homes);
   waiting_.update(*service, *decision, now);
   const ServicePlan& plan = decision->plan;
   if (plan.look_again) agenda_.wake_at(id, *plan.look_again);
@@ -385,23 +364,11 @@ std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked
   return plan_left_overs(store_, id, tasks, summarize_);
 }
 
-void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
-  if (has_slot_records(store_, service)) last_homes_.erase(service.spec.name);
-  if (store_.check_version(kSlotRecordsVersion)) return;
-  for (const auto& [slot, own] : homes.all()) {
-    last_homes_[service.spec.name][slot] = own.front().node;
-  }
-  if (last_homes_.size() <= services_.size() + kMaxRememberedServices) return;
-  std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
-}
-
 std::optional<Operation> Orchestrator::carry_out(const Service& service, Decision& decision,
                                                  WallTime now,
                                                  std::vector<HealthWarning>& warnings) {
   ServicePlan& plan = decision.plan;
-  if (!plan.roll_back.empty()) return Operation(rollback_of(store_, service, plan.roll_back));
-  const std::vector<TaskId>& released = decision.homes.released_tasks();
-  plan.forget.insert(plan.forget.end(), released.begin(), released.end());
+  if (!plan.roll_back.empty()) return Operation(rollback_of(service, plan.roll_back));
   // A node that is removed takes its slot along.
   for (const Task* task : decision.tasks) {
     if (service.is_global() && store_.node(task->node_id) == nullptr) {
@@ -469,13 +436,10 @@ void Orchestrator::place(const Service& service, const Decision& decision, WallT
   if (tasks.empty()) return;
   // A pending replica must not take the room that an old task leaves to its successor.
   std::ranges::stable_partition(tasks, &PlacedTask::ready);
-  const auto former = last_homes_.find(service.spec.name);
   const bool marks = !absences_.empty() && has_stand_ins(service) &&
-                     store_.check_version(kConditionsVersion).ok() &&
                      !has_lasting_storage(service.spec, summarize_(service.spec.task));
   Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
-                 decision.homes, former == last_homes_.end() ? nullptr : &former->second, now,
-                 marks});
+                 decision.homes, now, marks});
   change.create = placer.place(std::move(tasks));
   for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
        change.create.pop_back()) {

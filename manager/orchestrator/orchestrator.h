@@ -17,8 +17,8 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <tuple>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/ports/ports.h"
@@ -46,8 +46,6 @@ inline constexpr size_t kWorkPerPlan = 10;
 // One call reads at most this many tasks for a new leader, or files this many stale slots of a
 // service. Either takes about 10 ms, which leaves the thread time for Raft's heartbeats.
 inline constexpr size_t kIndexedPerSlice = 1000;
-// Removed services whose nodes the leader remembers, in case they are deployed again.
-inline constexpr size_t kMaxRememberedServices = 1024;
 
 class Orchestrator {
  public:
@@ -100,12 +98,11 @@ class Orchestrator {
   struct Tracked {
     std::shared_ptr<const Service> service;  // null: removed, but it may still have tasks
     SlotIndex slots;
-    bool parks = false;  // the last result of can_park_slots()
-    size_t filed = 0;    // the slots that were filed in slices since the last plan
+    size_t filed = 0;  // the slots that were filed in slices since the last plan
   };
-  // What the plans of all services read from the cluster: the task history limit, the eviction
-  // hold, and which commands the managers know.
-  using Rules = std::tuple<std::optional<uint32_t>, std::optional<Duration>, bool, bool, bool>;
+  // What the plans of all services read from the cluster: the task history limit and the eviction
+  // hold.
+  using Rules = std::pair<std::optional<uint32_t>, std::optional<Duration>>;
 
   void scan_slice();
   Rules current_rules() const;
@@ -118,7 +115,6 @@ class Orchestrator {
 
   Decision::Context context_of(const Service& service, WallTime now);
   std::unique_ptr<Decision> decide_for(const Service& service, WallTime now);
-  void update_parking(const Service& service, Tracked& tracked);
   void file_slice(const ServiceId& id, Tracked& tracked, WallTime now);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
   std::optional<Operation> plan_removed(const ServiceId& id, Tracked& tracked, WallTime now);
@@ -127,7 +123,6 @@ class Orchestrator {
                                      std::vector<HealthWarning>& warnings);
   void place(const Service& service, const Decision& decision, WallTime now, ChangeTasks& change,
              std::vector<HealthWarning>& warnings);
-  void remember_homes(const Service& service, const SlotHomes& homes);
 
   const Store& store_;
   Rng& rng_;
@@ -152,9 +147,6 @@ class Orchestrator {
   bool unfinished_ = false;  // The last slice ended with work left.
   size_t in_flight_ = 0;     // the tasks in proposed_
   std::map<ServiceId, std::vector<TaskId>> proposed_;  // and the tasks they place or stop
-  // The newest home of each slot, by the service's name. It stands in for the slot records while a
-  // manager is too old for them.
-  std::map<std::string, std::map<uint32_t, NodeId>> last_homes_;
 };
 
 }  // namespace shoal::manager

@@ -18,7 +18,7 @@ class OrchestratorTest : public StoreTest {
     run(network_op("shop"));
     for (const char* name : {"h1", "h2", "h3"}) {
       set_state(name, NodeState::kReady);
-      set_version(name, state_version());
+      report_version(name);
     }
     orchestrator_.become_leader();
   }
@@ -32,10 +32,10 @@ class OrchestratorTest : public StoreTest {
     op.status = NodeStatus{state, "", {}};
     apply(op);
   }
-  void set_version(const std::string& node, uint32_t version) {
+  void report_version(const std::string& node) {
     UpdateNode op{.id = id_of<NodeId>(node)};
     op.description = store_.node(op.id)->description;
-    op.description->state_version = version;
+    op.description->state_version = state_version();
     apply(op);
   }
   void set_availability(const std::string& node, Availability availability) {
@@ -58,7 +58,7 @@ class OrchestratorTest : public StoreTest {
     apply(UpdateService{id_of<ServiceId>("web"), 0, spec, false});
   }
 
-  // An older manager or client must read the same reason from the message of a pending task.
+  // A stored status without a reason must give the same reason by its message.
   static void expect_released_sentences(const Outcome& outcome) {
     for (const Change& change : outcome.changes) {
       const auto* task = std::get_if<Task>(&change.object);
@@ -87,7 +87,6 @@ class OrchestratorTest : public StoreTest {
       EXPECT_LT(count, 50U) << "it never comes to rest";
       if (count > 50) return count;
       for (auto& proposal : proposals) {
-        EXPECT_TRUE(store_.check_version(version_of(proposal.operation)).ok());
         const Outcome outcome = run(std::move(proposal.operation));
         expect_released_sentences(outcome);
         orchestrator_.applied(outcome.changes, now_);

@@ -20,11 +20,6 @@ constexpr int32_t kRebootExitCode = 255;
 
 }  // namespace
 
-bool cannot_be_prepared(const Task& pending) {
-  return lacks_address(pending) ||
-         (is_pending(pending) && pending.status.reason == TaskReason::kOlderDaemon);
-}
-
 bool lacks_address(const Task& task) {
   return is_pending(task) && task.status.reason == TaskReason::kNoAddress;
 }
@@ -59,8 +54,7 @@ bool Placer::take(const NodeId& node, PlacedTask& task) const {
 
 void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
   const SlotHomes& homes = context_.homes;
-  const std::span<const Home> own = homes.of(task.slot);
-  for (const Home& home : own) {
+  for (const Home& home : homes.of(task.slot)) {
     if (home.released && !homes.waits()) continue;
     if (take(home.node, task)) return;
     const std::string reason = obstacle_on(home.node);
@@ -102,9 +96,6 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
       return;
     }
   }
-  if (!own.empty() || !homes.has_volumes() || context_.former_homes == nullptr) return;
-  const auto former = context_.former_homes->find(task.slot);
-  if (former != context_.former_homes->end()) take(former->second, task);
 }
 
 void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
@@ -202,14 +193,6 @@ void Placer::assign_resources(PlacedTask& task) {
 }
 
 void Placer::settle(PlacedTask task) {
-  // An older shoald would start a ready task immediately.
-  const Node* node = context_.store.node(task.node);
-  if (task.ready && task.message.empty() && node != nullptr &&
-      node->description.state_version < kServiceUpdatesVersion) {
-    task.reason = TaskReason::kOlderDaemon;
-    task.message = "the task is placed when it is due to start, because node " +
-                   context_.store.node_name(task.node) + " runs an older shoald";
-  }
   if (task.message.empty()) assign_resources(task);
   if (task.message.empty()) {
     Resources reserved = service_.spec.task.reserved;
@@ -217,8 +200,8 @@ void Placer::settle(PlacedTask task) {
     context_.loads.add({task.id, task.node, task.slot, context_.service, std::move(reserved),
                         task.ready ? TaskState::kReady : TaskState::kRunning});
   } else {
-    if (task.reason == TaskReason::kNone || !context_.store.check_version(kConditionsVersion)) {
-      // The store gets only what the sentence implies.
+    if (task.reason == TaskReason::kNone) {
+      // The store gives such a task the reason that its message implies.
       task.reason = released_reason(TaskState::kPending, task.message);
     }
     const Task* before = context_.store.task(task.id);

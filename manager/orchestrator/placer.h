@@ -19,9 +19,6 @@
 
 namespace shoal::manager {
 
-// Returns true if a pending ready task has a suitable node, but cannot be prepared while the old
-// task runs. Either that node's shoald is too old, or a network has no address left.
-bool cannot_be_prepared(const Task& pending);
 // Returns true if the task is pending because a network has no address left.
 bool lacks_address(const Task& task);
 // Returns the message of a pending task, without the figures that a full network reports. It only
@@ -37,8 +34,6 @@ class Placer {
     std::shared_ptr<const Service> service;
     std::span<const Task* const> tasks;  // of the slots that the plan has seen
     const SlotHomes& homes;
-    // The nodes of the slots of an earlier service with the same name. May be null.
-    const std::map<uint32_t, NodeId>* former_homes = nullptr;
     WallTime now;
     bool marks_stand_ins = false;
   };

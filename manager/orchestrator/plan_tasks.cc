@@ -143,7 +143,7 @@ void hold_back(const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& pla
 void set_up_slots(const Service& service, const Surroundings& around, SlotFinder& found,
                   ServicePlan& plan) {
   // The next task of a stable slot can take over the addresses only from one that has ended.
-  const bool prepares = around.upgraded && !parse_slot_labels(service.spec).stable;
+  const bool prepares = !parse_slot_labels(service.spec).stable;
   for (auto& [key, slot] : found.slots) {
     slot.key = key;
     slot.prepares = prepares;
@@ -185,8 +185,7 @@ void trim_history(const Service& service, const Surroundings& around, const Slot
 
 // The tasks of a job's earlier runs get the part of the history that the current run leaves.
 void trim_earlier_runs(const Surroundings& around, const SlotFinder& found, ServicePlan& plan) {
-  // An older manager may give the next run the revision of an earlier one.
-  const size_t limit = around.upgraded ? around.task_history : 0;
+  const size_t limit = around.task_history;
   for (const auto& [key, tasks] : found.earlier_runs) {
     const auto slot = found.slots.find(key);
     size_t current = 0;

@@ -82,8 +82,6 @@ struct Surroundings {
   size_t task_history = kTaskHistory;
   // Whether an ended task must stay, as the record of a slot's data or addresses (slot_homes.h).
   std::function<bool(const Task&)> retains = [](const Task&) { return false; };
-  // Whether all managers can store ready and adopted tasks (kServiceUpdatesVersion).
-  bool upgraded = false;
   // Whether a node satisfies the constraints and platforms of the wanted revision.
   std::function<bool(const NodeId&)> suits = [](const NodeId&) { return true; };
   // The room for the successor of `old`. `ready` is that successor if it exists, or else null.
@@ -99,9 +97,7 @@ struct Surroundings {
   std::function<bool(const Task&)> lacks_node = [](const Task&) { return true; };
   // Whether the task's node still offers the generic resources that the task was given.
   std::function<bool(const Task&)> supplies = [](const Task&) { return true; };
-  // Whether every manager knows that the ready task of a stable slot is only a trial (replacer.h).
-  bool tries_stable_slots = false;
-  // Whether the task could stay if its node were not down, and the managers can undo an eviction.
+  // Whether the task could stay if its node were not down.
   std::function<bool(const Task&)> may_return = [](const Task&) { return false; };
   // Until then, a node that has just returned may still report that its tasks have ended.
   std::function<WallTime(const NodeId&)> reports_by = [](const NodeId&) { return WallTime(); };

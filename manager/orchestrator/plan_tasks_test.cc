@@ -11,7 +11,6 @@ namespace {
 using std::chrono::seconds;
 
 // A cluster that does as it is told: a second for each step of a task, and what tests make fail.
-// It has an older manager, so no task is created as ready (Surroundings::upgraded).
 class PlanTasksTest : public testing::Test {
  protected:
   PlanTasksTest() {
@@ -38,6 +37,10 @@ class PlanTasksTest : public testing::Test {
   }
 
   void carry_out(const ServicePlan& plan) {
+    if (!plan.roll_back.empty()) {
+      return change(ServiceSpec(*service_.previous), UpdateState::kRollingBack);
+    }
+    for (const TaskId& id : plan.start) task(id).desired = TaskState::kRunning;
     for (const TaskId& id : plan.stop) task(id).desired = TaskState::kShutdown;
     for (const TaskId& id : plan.remove) task(id).desired = TaskState::kRemove;
     for (const TaskId& id : plan.forget) {
@@ -53,20 +56,20 @@ class PlanTasksTest : public testing::Test {
       task.node_id =
           fresh.node.empty() ? *std::next(nodes_.begin(), made_ % nodes_.size()) : fresh.node;
       task.attempt = fresh.attempt;
+      if (fresh.ready) task.desired = TaskState::kReady;
       task.created_at = now_;
       task.version = made_;
       tasks_.push_back(task);
     }
     if (plan.update) service_.update = *plan.update;
-    if (!plan.roll_back.empty()) {
-      change(ServiceSpec(*service_.previous), UpdateState::kRollingBack);
-    }
   }
 
   void move_on(Task& task) {
     if (task.is_over() || lost_.contains(task.node_id)) return;
     TaskStatus& status = task.status;
-    if (task.desired != TaskState::kRunning) {
+    if (task.desired == TaskState::kReady) {
+      status.state = TaskState::kReady;
+    } else if (task.desired != TaskState::kRunning) {
       status = {TaskState::kShutdown, now_, status.running_at, "", 0, ""};
     } else if (status.state != TaskState::kRunning) {
       const bool broken = broken_.contains(task.revision) || task.slot == broken_slot_;
@@ -347,6 +350,7 @@ TEST_F(PlanTasksTest, AGlobalServiceHasOneOnEachNode) {
 }
 
 TEST_F(PlanTasksTest, AJobEndsWhenSoManyAreComplete) {
+  task_history_ = 1;
   service_.spec.mode = ServiceMode::kReplicatedJob;
   service_.spec.replicas = 7;
   service_.spec.most_concurrent = 2;

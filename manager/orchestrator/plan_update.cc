@@ -204,7 +204,7 @@ class Updater {
   void report(UpdateStatus status, std::string message) {
     std::string reason = status.stop_first_reason;
     if (reason.empty()) reason = replacer_.stop_first_reason();
-    if (around_.upgraded) status.stop_first_reason = reason;
+    status.stop_first_reason = reason;
     if (!reason.empty()) {
       message.append(kDetailSeparator).append("start-first fell back to stop-first (");
       message.append(reason).append(")");
@@ -286,7 +286,7 @@ class Updater {
       return;
     }
     const Task* ready = stops_first_ ? slot.ready : nullptr;
-    const bool pending = ready != nullptr && is_pending(*ready) && !cannot_be_prepared(*ready);
+    const bool pending = ready != nullptr && is_pending(*ready) && !lacks_address(*ready);
     if (pending) wait_for(slot, ": " + ready->status.message);
     if (stops_first_ && around_.is_on(*slot.old, NodePhase::kHung) &&
         !can_be_left_behind(service_, around_, *slot.old)) {
@@ -398,8 +398,7 @@ class Updater {
 };
 
 // Begins an update that the change of the spec did not begin.
-void begin(const Service& service, const Slots& slots, bool upgraded, WallTime now,
-           ServicePlan& plan) {
+void begin(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
   const UpdateState state = service.update.state;
   const auto any = [&](const auto& test) {
     return std::ranges::any_of(slots, [&](const auto& item) { return test(item.second); });
@@ -423,7 +422,7 @@ void begin(const Service& service, const Slots& slots, bool upgraded, WallTime n
                    {},
                    "resuming on a node that is no longer paused",
                    {}};
-    if (upgraded) plan.update->summary = plan.update->message;
+    plan.update->summary = plan.update->message;
   }
 }
 
@@ -435,7 +434,7 @@ const UpdateConfig& config_of(const Service& service) {
 
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan) {
-  if (!is_under_way(service.update)) return begin(service, slots, around.upgraded, now, plan);
+  if (!is_under_way(service.update)) return begin(service, slots, now, plan);
   Updater(service, around, slots, now, replacer, plan).run();
 }
 
@@ -444,7 +443,7 @@ bool digest_update(const Service& service, const Surroundings& around, const Slo
   if (is_under_way(service.update)) {
     return Updater(service, around, slots, now, replacer, plan).digest(slots.begin()->second, kind);
   }
-  begin(service, slots, around.upgraded, now, plan);
+  begin(service, slots, now, plan);
   return true;
 }
 

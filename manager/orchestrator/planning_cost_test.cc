@@ -93,7 +93,6 @@ class CountedCluster {
   }
   void add_node(size_t number) {
     Node node = test_node("h" + std::to_string(number) + "x");
-    node.description.state_version = state_version();
     node.spec.labels["zone"] = std::to_string(number % 4);
     if (number == 0) {
       node.spec.role = Role::kManager;

@@ -5,7 +5,6 @@ namespace shoal::manager {
 namespace {
 
 using std::chrono::seconds;
-using testing::HasSubstr;
 
 class PreparationTest : public HandoverTest {
  protected:
@@ -150,15 +149,6 @@ TEST_F(PreparationTest, AStableSlotKeepsItsAddressIfItsTaskFailsDuringTheTrial) 
   apply(crash);
   expect_completion();
   EXPECT_EQ(addresses(), before);
-}
-
-TEST_F(PreparationTest, AStableSlotHasNoTrialWhileAManagerWouldStartIt) {
-  set_version("h1", kStableSlotsVersion);
-  web_.labels[kStableLabel] = "true";
-  start();
-  release();
-  EXPECT_EQ(history(), Lines{"r1 running/shutdown"});
-  expect_completion();
 }
 
 TEST_F(PreparationTest, ARebalanceKeepsATaskWhoseTargetLacksTheImage) {

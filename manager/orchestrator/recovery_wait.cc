@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 
 #include "base/crypto/crypto.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "model/project_data.h"
 #include "model/rules/rules.h"
@@ -24,10 +27,10 @@ WallTime first_existed(const Store& store, const Service& service) {
 }
 
 std::string release_command(const Store& store, const Service& service) {
-  std::string entries;
-  for (const std::string& kept : parse_slot_labels(service.spec).released) entries += kept + ",";
-  return "`shoal service update --label-add " + std::string(kReleaseLabel) + "=" + entries +
-         recovery_token(store) + " " + service.spec.name + "`";
+  std::vector<std::string> entries = parse_slot_labels(service.spec).released;
+  entries.push_back(recovery_token(store));
+  return format("`shoal service update --label-add {}={} {}`", kReleaseLabel, join(entries, ","),
+                service.spec.name);
 }
 
 }  // namespace
@@ -77,20 +80,16 @@ std::optional<HealthWarning> recovery_warning(const Store& store, const Service&
   std::string places;
   std::string remedy;
   if (!silent.empty()) {
-    std::string arguments;
+    const auto named = std::span(silent).first(std::min(silent.size(), kMaxNamedNodes));
     places = silent.size() == 1 ? "node " : "nodes ";
-    for (size_t i = 0; i < std::min(silent.size(), kMaxNamedNodes); ++i) {
-      const bool older = silent[i]->description.state_version < kRecoveryVersion;
-      places +=
-          (i == 0 ? "" : ", ") + store.node_name(silent[i]->id) + (older ? " (older shoald)" : "");
-      arguments += (i == 0 ? "" : " ") + node_argument(store, *silent[i]);
-    }
-    if (silent.size() > kMaxNamedNodes) {
-      places += " and " + std::to_string(silent.size() - kMaxNamedNodes) + " more";
-    }
-    remedy = "let each node report, which needs a session, containerd and shoald 0.6.0; if " +
-             std::string(silent.size() == 1 ? "that host is" : "all of those hosts are") +
-             " off for good, run `shoal node rm --force " + arguments + "`; ";
+    places += join(named, ", ", [&](const Node* node) { return store.node_name(node->id); });
+    if (silent.size() > named.size())
+      places += format(" and {} more", silent.size() - named.size());
+    remedy = format(
+        "let each node report, which needs a session and containerd; if {} off for good, run "
+        "`shoal node rm --force {}`; ",
+        silent.size() == 1 ? "that host is" : "all of those hosts are",
+        join(named, " ", [&](const Node* node) { return node_argument(store, *node); }));
   }
   if (unknown_host != nullptr) {
     places += (places.empty() ? "host " : ", or on host ") + printable(*unknown_host) +
@@ -117,8 +116,7 @@ bool awaits_reports(const Store& store, WallTime now) {
   return std::ranges::any_of(store.recovering_nodes(), [&](const NodeId& id) {
     const Node& node = *store.node(id);
     return now < node.recovery.awaited_since + kMaxReportWait &&
-           node.status.state != NodeState::kDown &&
-           node.description.state_version >= kRecoveryVersion;
+           node.status.state != NodeState::kDown;
   });
 }
 

@@ -33,7 +33,7 @@ std::optional<HealthWarning> recovery_warning(const Store& store, const Service&
 // Reports name the addresses that the lost changes gave out, so no task is placed before they have
 // arrived. Unlike the wait of a service, this one ends with time.
 inline constexpr Duration kMaxReportWait = std::chrono::seconds(10);
-// Returns true while that wait lasts for a node that is up and new enough to report.
+// Returns true while that wait lasts for a node that is up.
 bool awaits_reports(const Store& store, WallTime now);
 
 // RecoveryWaits keeps the result of recovery_warning() for all services.

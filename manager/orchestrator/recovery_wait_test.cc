@@ -149,18 +149,10 @@ TEST_F(RecoveryWaitTest, PlacementAwaitsOnlyNodesThatCanReportAndOnlyForAWhile) 
   recover();
   EXPECT_FALSE(awaits_reports(store_, recovered_at + kMaxReportWait));
   set_state("h1", NodeState::kDown);
-  set_version("h2", kRecoveryVersion - 1);
+  set_state("h2", NodeState::kDown);
   EXPECT_TRUE(awaits_reports(store_, recovered_at));
   set("h3", {.stopping = {"web"}});
   EXPECT_FALSE(awaits_reports(store_, recovered_at));
-}
-
-TEST_F(RecoveryWaitTest, TheWarningNamesAnOlderNode) {
-  start(true);
-  set_version("h2", kRecoveryVersion - 1);
-  set("h2", {.awaited_since = now_});
-  EXPECT_THAT(warning(), HasSubstr("node h2 (older shoald)"));
-  EXPECT_LE(warning().size(), kMaxWarningText);
 }
 
 }  // namespace

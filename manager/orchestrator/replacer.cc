@@ -45,14 +45,11 @@ void Replacer::prepare(const Slot& slot, uint32_t attempt, std::string note) {
 }
 
 void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
-  if (!(stable_ ? around_.tries_stable_slots : slot.prepares)) {
-    return plan_.stop.push_back(slot.old->id);
-  }
   const Task* ready = slot.ready;
   if (ready == nullptr) {
     return plan_.create.push_back({slot.key.first, slot.key.second, attempt, true});
   }
-  const bool prepared = ready->status.state == TaskState::kReady || cannot_be_prepared(*ready);
+  const bool prepared = ready->status.state == TaskState::kReady || lacks_address(*ready);
   // The successor could not start before every other task of the slot has ended.
   const bool blocked = slot.leaves || (around_.is_on(*slot.old, NodePhase::kHung)
                                            ? !can_be_left_behind(service_, around_, *slot.old)
@@ -78,7 +75,7 @@ bool Replacer::replace(const Slot& slot, uint32_t attempt) {
   stop_first_reason_ = room.reason;
   if (slot.fresh != nullptr) plan_.remove.push_back(slot.fresh->id);
   prepare(slot, attempt, "the old task stops first (" + room.reason + ")");
-  // A node with an older shoald cannot prepare the task, which then stays pending.
+  // A task that cannot be prepared, such as for lack of an address, stays pending.
   const bool prepared = slot.ready != nullptr &&
                         (slot.ready->status.state == TaskState::kReady || is_pending(*slot.ready));
   if (prepared || !slot.prepares) plan_.stop.push_back(slot.old->id);

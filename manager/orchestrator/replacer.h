@@ -27,7 +27,7 @@ class Replacer {
 
   // Starts the slot's ready task, or else creates a task.
   void start(const Slot& slot, uint32_t attempt);
-  // Keeps the slot's ready task, or else creates one if the cluster supports that.
+  // Keeps the slot's ready task, or else creates one unless the slot is stable.
   void prepare(const Slot& slot, uint32_t attempt, std::string note = {});
   // Takes the next step in replacing Slot::old. Slot::fresh must be null or pending. Returns false
   // if the slot's pending task has to go on waiting.

@@ -55,30 +55,24 @@ TEST_F(ReplacerTest, AReadyTaskOnALostNodeIsReplacedWithoutUsingAnAttempt) {
   EXPECT_EQ(store_.task(*serving().begin())->attempt, 1U);
 }
 
-TEST_F(ReplacerTest, AnOlderWorkerGetsATaskOnlyWhenItIsToStart) {
-  set_version("h2", kDockerApiVersion);
-  web_.task.placement.constraints = {"node.hostname==h2"};
+TEST_F(ReplacerTest, AStoredTaskThatAnOlderNodeCouldNotPrepareIsPlaced) {
   start();
-  slow_to_stop_ = true;
-  release();
-  pass(3);
-  EXPECT_EQ(history(), (Lines{"r1 running/shutdown", "r2 pending/ready"}));
-  slow_to_stop_ = false;
-  pass(2);
+  web_.task.image += "+";
+  update(web_);
+  const ServiceId id = id_of<ServiceId>("web");
+  ChangeTasks change{id, store_.service(id)->revision};
+  PlacedTask& task = change.create.emplace_back();
+  task.id = id_of<TaskId>("stored");
+  task.slot = 1;
+  task.ready = true;
+  task.reason = TaskReason::kOlderDaemon;
+  task.message = "the task is placed when it is due to start, because node h2 runs an older shoald";
+  now_ = now_ + std::chrono::seconds(1);
+  apply(change);
+  propose();
+  EXPECT_EQ(history(), (Lines{"r1 running/running", "r2 assigned/ready"}));
+  pass(5);
   EXPECT_EQ(history(), (Lines{"r1 shutdown/shutdown", "r2 running/running"}));
-}
-
-TEST_F(ReplacerTest, NoTaskIsReadyWhileAManagerIsOlder) {
-  set_version("h1", kDockerApiVersion);
-  web_.update.order = UpdateOrder::kStartFirst;
-  web_.mode = ServiceMode::kGlobal;
-  web_.ports = {kHostPort};
-  start();
-  release();
-  EXPECT_EQ(tasks().size(), 3U);
-  pass(20);
-  EXPECT_EQ(count("r2 running/running"), 3U);
-  EXPECT_EQ(status().state, UpdateState::kCompleted);
 }
 
 TEST_F(ReplacerTest, SuccessorsKeepTheRoomOfTheOldTasksAndSoTheirVolumes) {

@@ -69,15 +69,7 @@ SchedulePlan plan_schedule(const Store& store, const Service& service, const Ser
   const std::optional<Cron> cron = parse_schedule(service.spec);
   if (!cron || service.stopped) return out;
   const std::string& name = service.spec.name;
-  if (!store.check_version(kSchedulesVersion)) {
-    out.warnings.push_back(
-        {Code::kServiceLabelIgnored,
-         "service \"" + name +
-             "\": label shoal.schedule has no effect, because a manager runs an older shoald",
-         "upgrade all managers"});
-    return out;
-  }
-  // If an older leader stored the label, the schedule begins when the job's first run has ended.
+  // If a release before 0.4.0 stored the label, the schedule begins when the first run has ended.
   const ScheduleState state =
       service.schedule.value_or(ScheduleState{.through = now, .running = true});
   const std::vector<const Task*> all = store.tasks_of(service.id);

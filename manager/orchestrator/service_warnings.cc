@@ -4,6 +4,8 @@
 #include <string>
 
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/scheduler/scheduler.h"
 #include "model/data_ties.h"
@@ -21,30 +23,20 @@ namespace {
 void warn_of_left_data(const Service& service, const SlotHomes& homes,
                        std::vector<HealthWarning>& out) {
   std::vector<Home> left;
-  std::string cause;
+  std::vector<std::string> causes;
   for (const auto& [slot, all] : homes.all()) {
     for (const Home& home : homes.left_behind(slot)) {
       left.push_back(home);
       if (left.size() > kMaxSlotsInWarning) continue;
-      cause += (cause.empty() ? "task " : "; task ") + service.spec.name + "." +
-               std::to_string(slot) + " moved, and its " + homes.describe(home);
+      causes.push_back(
+          format("task {}.{} moved, and its {}", service.spec.name, slot, homes.describe(home)));
     }
   }
   if (left.empty()) return;
   if (left.size() > kMaxSlotsInWarning) {
-    cause += "; and " + std::to_string(left.size() - kMaxSlotsInWarning) + " more";
+    causes.push_back(format("and {} more", left.size() - kMaxSlotsInWarning));
   }
-  out.push_back({Code::kVolumeLeftBehind, cause, left_data_remedy(homes, left)});
-}
-
-const Node* node_ignoring_log_settings(const Store& store, const Service& service,
-                                       const ContainerSummary& container) {
-  if (!has_log_settings(container)) return nullptr;
-  for (const Task* task : store.tasks_of(service.id)) {
-    const Node* node = task->desired <= TaskState::kRunning ? store.node(task->node_id) : nullptr;
-    if (node != nullptr && node->description.state_version < kLogDriversVersion) return node;
-  }
-  return nullptr;
+  out.push_back({Code::kVolumeLeftBehind, join(causes, "; "), left_data_remedy(homes, left)});
 }
 
 // Returns the steps that let the node take tasks again, or "" if it takes them now.
@@ -60,15 +52,11 @@ std::string steps_to_reopen(const Store& store, const Node& node) {
 std::string move_command(const Store& store, const SlotHomes& homes, const Node& from) {
   const ServiceSpec& spec = homes.service().spec;
   const std::vector<std::string>& constraints = spec.task.placement.constraints;
-  const auto can_copy = [](const Node& node) {
-    return node.status.state == NodeState::kReady &&
-           node.description.state_version >= kReleasesVersion;
-  };
-  if (!can_copy(from) || !homes.is_movable() || !store.check_version(kReleasesVersion)) return "";
+  if (from.status.state != NodeState::kReady || !homes.is_movable()) return "";
   const Node* chosen = nullptr;
   TaskSpec task = spec.task;
   for (const Node* node : store.nodes()) {
-    if (node == &from || !can_copy(*node)) continue;
+    if (node == &from || node->status.state != NodeState::kReady) continue;
     task.placement.constraints = repinned(constraints, *node);
     if (Scheduler::excludes(*node, task)) continue;
     const bool is_allowed = task.placement.constraints == constraints;
@@ -160,10 +148,9 @@ HealthWarning unapplied_log_warning(const Service& service, const std::string& s
 
 HealthWarning unreserved_warning(const Service& service, const GenericResources& ignored) {
   const std::string& name = service.spec.name;
-  std::string list;
+  const std::string list = join(ignored, ", ", resource_text);
   GenericResources counted;
   for (const GenericResource& one : ignored) {
-    list += (list.empty() ? "" : ", ") + resource_text(one);
     if (std::ranges::count(counted, one.kind, &GenericResource::kind) != 0) continue;
     counted.push_back({one.kind, units_of(ignored, one.kind), {}});
   }
@@ -198,13 +185,6 @@ std::optional<HealthWarning> recovering_task_warning(const Store& store, const S
   return std::nullopt;
 }
 
-const Node* node_without_stable_slots(const Store& store) {
-  for (const Node* node : store.nodes()) {
-    if (node->description.state_version < kStableSlotsVersion) return node;
-  }
-  return nullptr;
-}
-
 std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
                                             const SlotHomes& homes,
                                             const ContainerSummary& container) {
@@ -212,12 +192,6 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   const std::string subject = "service \"" + service.spec.name + "\": ";
   for (const LabelProblem& problem : find_label_problems(service.spec, container.labels)) {
     out.push_back({Code::kServiceLabelIgnored, subject + problem.cause, problem.remedy});
-  }
-  if (const Node* older = homes.stable() ? node_without_stable_slots(store) : nullptr) {
-    out.push_back({Code::kServiceLabelIgnored,
-                   subject + "label shoal.stable is not fully enforced, because node " +
-                       store.node_name(older->id) + " runs an older shoald",
-                   "upgrade or remove that node"});
   }
   for (HealthWarning& warning : network_label_warnings(store, service, container)) {
     out.push_back(std::move(warning));
@@ -231,12 +205,6 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   for (const std::string& setting : container.ignored) {
     out.push_back({Code::kSettingIgnored, (subject + "Shoal does not apply ").append(setting),
                    "remove the setting from the service"});
-  }
-  if (const Node* older = node_ignoring_log_settings(store, service, container)) {
-    out.push_back({Code::kSettingIgnored,
-                   subject + "its log settings are not fully applied, because node " +
-                       store.node_name(older->id) + " runs an older shoald",
-                   "upgrade that node, and then replace the service's tasks"});
   }
   warn_of_left_data(service, homes, out);
   return out;

@@ -13,13 +13,6 @@ namespace shoal::manager {
 // A warning names this many slots of a service. `service ps` shows all of them.
 inline constexpr size_t kMaxSlotsInWarning = 3;
 
-// An older worker runs a task with log settings, but keeps its log on the host.
-inline constexpr uint32_t kLogDriversVersion = 10;
-
-inline bool has_log_settings(const ContainerSummary& container) {
-  return !container.log_driver.empty() || container.has_log_options;
-}
-
 std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
                                             const SlotHomes& homes,
                                             const ContainerSummary& container);
@@ -43,9 +36,6 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
 // Explains that the successor of `task` waits, because the task's node cannot stop it.
 HealthWarning waiting_stop_warning(const Store& store, const Service& service,
                                    const SlotHomes& homes, const Task& task);
-
-// Returns a node whose shoald cannot keep the promises of shoal.stable, or null.
-const Node* node_without_stable_slots(const Store& store);
 
 // Returns the hostname if a command takes it literally and finds only this node, or else the ID.
 std::string node_argument(const Store& store, const Node& node);

@@ -1,8 +1,11 @@
 #include "manager/orchestrator/slot_homes.h"
 
 #include <algorithm>
+#include <iterator>
+#include <ranges>
 
 #include "base/codec/shell_word.h"
+#include "base/types/strings.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/store/stable_addresses.h"
@@ -26,6 +29,15 @@ bool is_trial_beside(const Store& store, const Task& task, const Task& older) {
   });
 }
 
+// Returns the released nodes that the slot has left.
+std::set<NodeId> abandoned_nodes(const SlotRecord& record) {
+  std::set<NodeId> out;
+  for (const RecordedHome& home : record.homes) {
+    if (home.released && home.node != record.homes.front().node) out.insert(home.node);
+  }
+  return out;
+}
+
 }  // namespace
 
 bool has_slot_records(const Store& store, const Service& service) {
@@ -42,9 +54,7 @@ bool tracks_slots(const Store& store, const Service& service, const ContainerSum
 
 SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
                      const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize)
-    : store_(store),
-      service_(service),
-      stores_records_(store.check_version(kSlotRecordsVersion).ok()) {
+    : store_(store), service_(service) {
   const bool replicated = service.spec.mode == ServiceMode::kReplicated;
   if (replicated) container_ = summarize(service.spec.task);
   stable_ = parse_slot_labels(service.spec).stable;
@@ -97,26 +107,8 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
     select_homes(update.record.homes);
     std::vector<Home> homes = select_homes(update.presumed);
     if (!homes.empty()) homes_[slot] = std::move(homes);
-    if (stores_records_) {
-      if (update.record == history.stored(slot)) continue;
-      changed_records_.push_back(std::move(update.record));
-      continue;
-    }
-    for (const Task* task : tasks) {
-      const bool spare = task->is_over() && may_have_run(*task, waits()) && !retains(*task);
-      if (spare && abandoned.contains(task->node_id)) released_tasks_.push_back(task->id);
-    }
+    if (update.record != history.stored(slot)) changed_records_.push_back(std::move(update.record));
   }
-}
-
-std::set<NodeId> SlotHomes::abandoned_nodes(const SlotRecord& record) const {
-  std::set<NodeId> out;
-  for (const RecordedHome& home : record.homes) {
-    if (!home.released || home.node == record.homes.front().node) continue;
-    const Task* task = stores_records_ ? nullptr : store_.task(home.task);
-    if (task == nullptr || (task->is_over() && !retains(*task))) out.insert(home.node);
-  }
-  return out;
 }
 
 std::vector<Home> SlotHomes::select_homes(const std::vector<RecordedHome>& recorded) {
@@ -206,18 +198,12 @@ std::string SlotHomes::describe(const Home& home) const {
 }
 
 std::string SlotHomes::release_command(std::span<const Home> homes) const {
-  std::string ids;
-  size_t count = 0;
-  const auto add = [&](const Home& home) {
-    if (++count > kMaxReleasesInCommand) return;
-    ids += (ids.empty() ? "" : ",") + home.task.str().substr(0, kShortTaskId);
-  };
-  for (const Home& home : homes) add(home);
+  std::vector<Home> released(homes.begin(), homes.end());
   for (const auto& [slot, others] : homes_) {
-    for (const Home& home : others) {
-      if (home.released) add(home);
-    }
+    std::ranges::copy_if(others, std::back_inserter(released), &Home::released);
   }
+  std::string ids = join(released | std::views::take(kMaxReleasesInCommand), ",",
+                         [](const Home& home) { return home.task.view().substr(0, kShortTaskId); });
   if (has_recovery_token(store_, service_)) ids += "," + recovery_token(store_);
   std::string command = "`shoal service update ";
   for (const std::string& text : service_.spec.task.placement.constraints) {

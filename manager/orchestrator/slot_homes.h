@@ -3,9 +3,8 @@
 //
 // A home is a node on which a slot has run with a named local volume, or with a writable bind of a
 // Compose project. For a stable slot, the last node is a home even without volumes. The homes come
-// from the stored slot records and from the tasks (slot_history.h). While a manager is too old for
-// slot records, the tasks are the only record, so the orchestrator retains each home's task
-// whatever the history limit. Only replicated services have homes.
+// from the stored slot records and from the tasks (slot_history.h). The orchestrator retains each
+// home's task whatever the history limit. Only replicated services have homes.
 //
 // Pure. An object is valid until the store changes.
 #pragma once
@@ -78,10 +77,8 @@ class SlotHomes {
 
   // Returns true if the task must not be forgotten.
   bool retains(const Task& task) const { return retained_.contains(&task); }
-  // The records that differ from the stored ones. It is empty while a manager cannot store them.
+  // The records that differ from the stored ones.
   const std::vector<SlotRecord>& changed_records() const { return changed_records_; }
-  // Without records, forgetting these ended tasks makes a release outlast its label.
-  const std::vector<TaskId>& released_tasks() const { return released_tasks_; }
 
  private:
   void find_address_holders(std::span<const Task* const> newest_first);
@@ -89,12 +86,9 @@ class SlotHomes {
                   const SummarizeContainer& summarize);
   // Returns the recorded homes that matter to the service's present spec, and retains their tasks.
   std::vector<Home> select_homes(const std::vector<RecordedHome>& recorded);
-  // Returns the released nodes that the slot has left.
-  std::set<NodeId> abandoned_nodes(const SlotRecord& record) const;
 
   const Store& store_;
   const Service& service_;
-  const bool stores_records_;
   ContainerSummary container_;  // empty unless the service is replicated
   bool stable_ = false;
   bool stays_ = false;    // see stays_with_data()
@@ -103,7 +97,6 @@ class SlotHomes {
   std::map<uint32_t, NodeId> current_nodes_;  // of the slots that the service has now
   std::map<SlotKey, const Task*> address_holders_;
   std::set<const Task*> retained_;
-  std::vector<TaskId> released_tasks_;
   std::vector<SlotRecord> changed_records_;
 };
 

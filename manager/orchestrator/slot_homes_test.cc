@@ -214,19 +214,6 @@ TEST_F(SlotHomesTest, KeptAddressesAreReleasedWithTheirNetworkLabelOrService) {
   }
 }
 
-TEST_F(SlotHomesTest, AStoredLabelChangesNoCommandWhileAManagerIsOlder) {
-  set_version("h1", kDockerApiVersion);
-  start(true);
-  EXPECT_THAT(codes(), ElementsAre("service-label-ignored"));
-  EXPECT_THAT(check(db_), HasSubstr("node h1 runs an older shoald"));
-  ReportTasks report{id_of<NodeId>("h3"), {{current().task.id, {TaskState::kFailed, now_}}}};
-  keep_stable_addresses(store_, report);
-  EXPECT_LE(version_of(report), kDockerApiVersion);
-  set_version("h1", state_version());
-  keep_stable_addresses(store_, report);
-  EXPECT_EQ(version_of(report), kStableSlotsVersion);
-}
-
 TEST_F(SlotHomesTest, InvalidLabelsAreRefusedButStoredOnesOnlyWarn) {
   const auto with = [this](const std::string& key, const std::string& value) {
     ServiceSpec out = db_;

@@ -167,31 +167,23 @@ TEST_F(SlotRecordsTest, AnOldTaskOnADownNodeDoesNotBecomeTheNewestHome) {
   EXPECT_EQ(current().node, node);
 }
 
-TEST_F(SlotRecordsTest, HomesAreCarriedOverWhenTheLastManagerIsUpgraded) {
-  set_version("h1", kStableSlotsVersion);
+TEST_F(SlotRecordsTest, HomesAreCarriedOverFromAStoreWithoutRecords) {
   start(false);
-  remove();
-  deploy();
   scale(0);
+  Store old;
+  for (const Object& object : store_.objects()) {
+    if (!std::holds_alternative<SlotRecord>(object)) old.load(object);
+  }
+  ASSERT_TRUE(old.finish_load(store_.applied_index()).ok());
+  store_ = std::move(old);
+  restore();
   EXPECT_EQ(store_.slot_records().size(), 0U);
   EXPECT_TRUE(needed_on("h3"));
-  declare("h2");
-  EXPECT_THAT(deploy(), HasSubstr("h1 runs an older version"));
-  db_.labels.clear();
-  set_version("h1", state_version());
   pass();
+  EXPECT_EQ(store_.slot_records().size(), 1U);
   redeploy();
   scale(1);
   EXPECT_EQ(current().node, "h3");
-}
-
-TEST_F(SlotRecordsTest, AReleaseOutlastsItsLabelWhileAManagerIsOlder) {
-  set_version("h1", kStableSlotsVersion);
-  start(false);
-  drain("h3");
-  release();
-  deploy();
-  EXPECT_THAT(codes(), IsEmpty());
 }
 
 TEST_F(SlotRecordsTest, AServiceNeedsItsVolumesUntilItIsRemoved) {

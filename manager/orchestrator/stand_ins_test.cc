@@ -140,12 +140,6 @@ TEST_F(StandInsTest, TheyStayIfTheNodeTakesNoTasks) {
   expect_spread_after_boots({{"h1", 6}});
 }
 
-TEST_F(StandInsTest, TheyStayBesideAnOlderManager) {
-  set_version("h1", kEvictionVersion);
-  lose_power();
-  expect_spread_after_boots({{"h1", 6}});
-}
-
 TEST_F(StandInsTest, ASingleReplicaStays) {
   web_.replicas = 1;
   start({"h3"});

@@ -23,7 +23,6 @@ class StopFirstTest : public OrchestratorTest,
     wanted_.task.placement.constraints = {"node.labels.out!=yes"};
     wanted_.task.restart.delay = Duration::zero();
     wanted_.update.on_failure = wanted_.rollback.on_failure = FailureAction::kContinue;
-    set_version("h3", kDockerApiVersion);  // This node cannot hold a ready task.
     SetClusterSettings settings;
     settings.settings.task_history = static_cast<uint32_t>(dice_.below(3));
     apply(settings);
@@ -53,13 +52,12 @@ class StopFirstTest : public OrchestratorTest,
   TaskStatus advance(const Task& task, bool faulty) {
     TaskStatus status = task.status;
     status.at = now_;
-    const bool waits = task.desired == TaskState::kReady && task.node_id != id_of<NodeId>("h3");
     if (!is_wanted(task) || is_stopping(status)) {
       containers_.erase(task.id);
       status.state = is_stopping(status) ? TaskState::kFailed : TaskState::kShutdown;
     } else if (status.state == TaskState::kAssigned) {
       status.state = TaskState::kPreparing;
-    } else if (waits) {
+    } else if (task.desired == TaskState::kReady) {
       status.state = TaskState::kReady;
     } else if (status.state < TaskState::kRunning) {
       start(task);

@@ -74,9 +74,5 @@ TEST_F(StoppedServices, AScheduleWaitsForTheStart) {
   EXPECT_EQ(running().size(), 1U);
 }
 
-TEST_F(StoppedServices, NeedNewManagers) {
-  EXPECT_EQ(version_of(UpdateService{.run_state = RunState::kStop}), kConditionsVersion);
-}
-
 }  // namespace
 }  // namespace shoal::manager

@@ -48,11 +48,9 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
     return node != nullptr &&
            offers_all(node->description.generic_resources, task.generic_resources);
   };
-  if (store.check_version(kEvictionVersion)) {
-    around.may_return = [allows, supplies = around.supplies](const Task& task) {
-      return allows(task.node_id, task.revision) && supplies(task);
-    };
-  }
+  around.may_return = [allows, supplies = around.supplies](const Task& task) {
+    return allows(task.node_id, task.revision) && supplies(task);
+  };
   around.phase = [&store](const NodeId& id) { return phase_of(store.node(id)); };
   around.availability = [&store](const NodeId& id) {
     const Node* node = store.node(id);
@@ -65,8 +63,6 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
            supports_platform(node->description, service.spec.task.placement.platforms) &&
            std::ranges::all_of(wanted, [node](const Constraint& one) { return one.allows(*node); });
   };
-  around.upgraded = store.check_version(kServiceUpdatesVersion).ok();
-  around.tries_stable_slots = store.check_version(kSlotRecordsVersion).ok();
   around.starts_wait = homes.waits() && service.spec.mode == ServiceMode::kReplicated &&
                        recovery_warning(store, service).has_value();
   around.room = std::bind_front(&Rooms::for_successor, &rooms);

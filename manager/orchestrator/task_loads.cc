@@ -8,18 +8,15 @@ namespace {
 
 // A task of a former revision holds the host-mode ports that the service had then. A change of
 // these ports also changes TaskSpec::force.
-std::shared_ptr<const Service> with_ports_of(const Store& store, const Task& task,
+std::shared_ptr<const Service> with_ports_of(const Task& task,
                                              std::shared_ptr<const Service> service) {
   const TaskSpec& own = *service->task_of(task.revision);
   if (own.force == service->spec.task.force && task.status.ports.empty()) return service;
   if (task.revision == service->revision) return service;
   const bool previous = service->previous && service->previous->task == own;
   // An empty report is ambiguous if the task may have more ports than a report can carry.
-  const Node* node = store.node(task.node_id);
-  const bool has_none = task.status.state == TaskState::kRunning && node != nullptr &&
-                        node->description.state_version >= kServiceUpdatesVersion &&
-                        store.check_version(kServiceUpdatesVersion).ok() &&
-                        service->spec.ports.size() <= kMaxReportedPorts;
+  const bool has_none =
+      task.status.state == TaskState::kRunning && service->spec.ports.size() <= kMaxReportedPorts;
   if (!previous && !has_none && task.status.ports.empty()) return service;
   const auto former = std::make_shared<Service>();
   former->id = service->id;
@@ -124,7 +121,7 @@ void TaskLoads::recount(const Store& store, const TaskId& id,
   add({id,
        task->node_id,
        task->slot,
-       with_ports_of(store, *task, service),
+       with_ports_of(*task, service),
        {spec->reserved.nano_cpus, spec->reserved.memory, task->generic_resources},
        task->desired});
 }

@@ -34,8 +34,7 @@ class WarningBoard {
   void load();
   void clear();
   void applied(const std::vector<Change>& changes);
-  // `before` is null for a new node, and `after` for a removed one.
-  void note_node(const Node* before, const Node* after);
+  void note_node() { invalidate(Topic::kAnyNode); }
   void note_spec(const ServiceId& service) { standing_.erase(service); }
   // `passing` are the warnings of the service's latest plan.
   void update(const Service& service, const SlotHomes& homes, const ContainerSummary& container,
@@ -47,7 +46,7 @@ class WarningBoard {
   uint64_t version() const { return version_; }
 
  private:
-  enum class Topic { kAnyNode, kOlderNode, kNetwork };
+  enum class Topic { kAnyNode, kNetwork };
 
   void invalidate(Topic topic);
   std::vector<HealthWarning> find_standing(const Service& service, const SlotHomes& homes,
@@ -59,7 +58,6 @@ class WarningBoard {
   const FindUnappliedLog unapplied_log_;
   UnknownPolicyNames unknown_names_;
   Watchers<Topic> watchers_;
-  size_t older_nodes_ = 0;
   std::map<ServiceId, std::vector<HealthWarning>> standing_;
   std::map<ServiceId, std::vector<HealthWarning>> shown_;  // It has no empty lists.
   uint64_t version_ = 0;

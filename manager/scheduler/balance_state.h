@@ -25,7 +25,7 @@ struct BalanceCost {
     for (size_t i = 0; i < goals.size(); ++i) sum.goals[i] += other.goals[i];
     return sum;
   }
-  friend auto operator<=>(const BalanceCost&, const BalanceCost&) = default;  // NOLINT
+  friend auto operator<=>(const BalanceCost&, const BalanceCost&) = default;
 };
 
 class BalanceState {

@@ -20,7 +20,7 @@ struct Obstacle {
   std::string remedy;  // may be empty
   bool is_hang = false;
 
-  friend auto operator<=>(const Obstacle&, const Obstacle&) = default;  // NOLINT
+  friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
 };
 
 class Ranking {
@@ -32,7 +32,7 @@ class Ranking {
     size_t all_tasks = 0;
     NodeId node;
 
-    friend auto operator<=>(const Place&, const Place&) = default;  // NOLINT
+    friend auto operator<=>(const Place&, const Place&) = default;
   };
 
   // Adds or changes a node. `groups` are its values of the spread labels, outermost first.

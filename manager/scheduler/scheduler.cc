@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "model/command.h"
 #include "model/node_conditions.h"
 #include "model/placement/platform.h"
@@ -96,19 +97,6 @@ void Scheduler::put(Load& load, const Service& service, const TaskSpec& spec) {
   note_change(load);
 }
 
-void Scheduler::remove_service(const ServiceId& service) {
-  on_swarm_scope_.erase(service);
-  drop_ranking(service);
-}
-
-void Scheduler::set_uses_swarm_scope(const ServiceId& service, bool uses) {
-  if (uses) {
-    on_swarm_scope_.insert(service);
-  } else {
-    on_swarm_scope_.erase(service);
-  }
-}
-
 void Scheduler::add_task(const NodeId& node, const Service& service, const TaskSpec& spec) {
   const auto found = loads_.find(node);
   if (found != loads_.end()) put(found->second, service, spec);
@@ -194,13 +182,6 @@ std::optional<Obstacle> Scheduler::excludes(const Node& node, const TaskSpec& sp
   if (is_shutting_down(node)) return Obstacle{"the host is shutting down", ""};
   if (node.spec.availability == Availability::kPause) return Obstacle{"availability is pause", ""};
   if (node.spec.availability == Availability::kDrain) return Obstacle{"availability is drain", ""};
-  if (!spec.files.empty() && node.description.state_version < kFilesVersion) {
-    return Obstacle{"shoald is too old for secrets and configs", "upgrade shoald"};
-  }
-  if (node.description.state_version < kTemplatedFilesVersion &&
-      std::ranges::any_of(spec.files, &FileUse::templated)) {
-    return Obstacle{"shoald is too old for templated secrets and configs", "upgrade shoald"};
-  }
   for (const std::string& text : spec.placement.constraints) {
     const auto constraint = Constraint::parse(text);
     if (constraint && constraint->allows(node)) continue;
@@ -211,11 +192,8 @@ std::optional<Obstacle> Scheduler::excludes(const Node& node, const TaskSpec& sp
     return Obstacle{"unsupported platform", "use an image that is built for the node's platform"};
   }
   if (!has_runtime(node.description, spec.runtime)) {
-    const std::string runtime = "runtime " + printable(spec.runtime);
-    return node.description.runtimes.empty()
-               ? Obstacle{"shoald is too old for " + runtime, "upgrade shoald"}
-               : Obstacle{runtime + " not available",
-                          "install the runtime, add it to runtimes and restart shoald"};
+    return Obstacle{format("runtime {} not available", printable(spec.runtime)),
+                    "install the runtime, add it to runtimes and restart shoald"};
   }
   return std::nullopt;
 }
@@ -230,10 +208,6 @@ std::optional<Obstacle> Scheduler::why_not(const Load& load, const Service& serv
   if (limit != 0 && own != load.of_service.end() && own->second >= limit) {
     return Obstacle{"replica limit of " + std::to_string(limit) + " reached",
                     "raise --replicas-max-per-node or add a node"};
-  }
-  if (node.description.state_version < kStableSlotsVersion &&
-      on_swarm_scope_.contains(service.id)) {
-    return Obstacle{"shoald is too old for swarm-scoped local networks", "upgrade shoald"};
   }
   const auto& features = node.description.features;  // none: not known
   const bool sctp = features.empty() ||
@@ -309,13 +283,11 @@ void Scheduler::drop_ranking(const ServiceId& service) {
 }
 
 Scheduler::Ranked& Scheduler::ranked(const Service& service, const TaskSpec& spec) {
-  const bool on_swarm_scope = on_swarm_scope_.contains(service.id);
   const auto [found, fresh] = rankings_.try_emplace(service.id);
   Ranked& out = found->second;
   uses_.erase(out.used_at);
-  if (fresh || out.spec != spec || out.ports != service.spec.ports ||
-      out.on_swarm_scope != on_swarm_scope) {
-    out = {spec, service.spec.ports, on_swarm_scope};
+  if (fresh || out.spec != spec || out.ports != service.spec.ports) {
+    out = {spec, service.spec.ports};
     for (const std::string& text : spec.placement.spread) {
       if (auto label = spread_label(text)) out.spread.push_back(*std::move(label));
     }

@@ -53,9 +53,8 @@ class Scheduler {
   void remove_node(const NodeId& id);
   const Node* node(const NodeId& id) const;  // as it was set; null: not known
 
-  // An older node would run the task of such a service without that network.
-  void set_uses_swarm_scope(const ServiceId& service, bool uses);
-  void remove_service(const ServiceId& service);
+  // Frees the cached ranking of a service. Call it when the service is removed.
+  void drop_ranking(const ServiceId& service);
 
   // Tasks that are on a node and not over. A node that is not known is passed over. The generic
   // resources in `spec` are those that the task was given, if that is known.
@@ -113,10 +112,9 @@ class Scheduler {
     std::optional<WallTime> failing_until(const ServiceId& service, WallTime now) const;
   };
   struct Ranked {
-    // The ranking holds for these three.
+    // The ranking holds for these two.
     TaskSpec spec;
     std::vector<ServicePort> ports;
-    bool on_swarm_scope = false;
 
     std::vector<NodeLabel> spread;
     Ranking ranking;
@@ -135,11 +133,9 @@ class Scheduler {
   template <typename Test>
   NodeId try_least_loaded(const Service& service, const TaskSpec& spec, const Test& test);
   Ranked& ranked(const Service& service, const TaskSpec& spec);
-  void drop_ranking(const ServiceId& service);
   const Ranking& update(Ranked& ranked, const Service& service, WallTime now);
 
   std::map<NodeId, Load> loads_;
-  std::set<ServiceId> on_swarm_scope_;  // services with a swarm-scoped local network
   std::set<Rank> least_loaded_;         // the nodes that are ready, active and not impaired
   uint64_t sequence_ = 0;               // numbers the changes and the uses
   std::map<uint64_t, NodeId> changes_;  // the last one of each node

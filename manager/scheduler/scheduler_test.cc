@@ -55,20 +55,6 @@ class SchedulerTest : public testing::Test {
   std::string refusal_;
 };
 
-TEST_F(SchedulerTest, AnOlderNodeGetsNoTaskOnASwarmScopedNetwork) {
-  for (const char* name : {"a", "b"}) add_node(name);
-  const Service lan = service("lan");
-  scheduler_.set_uses_swarm_scope(lan.id, true);
-  EXPECT_EQ(place(lan, 1), "");
-  EXPECT_EQ(refusal_,
-            "no suitable node (shoald is too old for swarm-scoped local networks on 2 nodes): "
-            "upgrade shoald");
-  nodes_["b"].description.state_version = 10;
-  scheduler_.set_node(nodes_["b"], {});
-  EXPECT_EQ(place(lan, 2), "b2");
-  EXPECT_EQ(place(service("web"), 1), "a1");
-}
-
 TEST_F(SchedulerTest, AnImpairedNodeGetsOnlyWhatNoSoundNodeCanTake) {
   add_node("a", "east");
   add_node("b", "west");
@@ -104,22 +90,6 @@ TEST_F(SchedulerTest, SpreadsEachServiceThenAllTasks) {
   EXPECT_EQ(refusal_, "");
 }
 
-TEST_F(SchedulerTest, ANodeOfAnOlderVersionCannotGiveSecrets) {
-  add_node("a");
-  add_node("b");
-  nodes_["b"].description.state_version = kFilesVersion;
-  scheduler_.set_node(nodes_["b"], {});
-  Service web = service("web");
-  EXPECT_EQ(place(web, 2), "a1 b1");
-  web.spec.task.files.emplace_back();
-  EXPECT_EQ(place(web, 2), "b2");
-  scheduler_.remove_node(id("b"));
-  place(web, 1);
-  EXPECT_EQ(
-      refusal_,
-      "no suitable node (shoald is too old for secrets and configs on 1 node): upgrade shoald");
-}
-
 TEST_F(SchedulerTest, PortsOfSctpAreForNodesThatHaveIt) {
   for (const char* name : {"a", "b", "c"}) add_node(name);
   tell_features("a", {"netns"});
@@ -145,13 +115,12 @@ TEST_F(SchedulerTest, ATaskRunsOnlyOnNodesWithItsRuntime) {
   web.spec.task.runtime = "crun";
   EXPECT_EQ(place(web, 1), "");
   EXPECT_EQ(refusal_,
-            "no suitable node (runtime crun not available on 1 node; shoald is too old for runtime "
-            "crun on 1 node): install the runtime, add it to runtimes and restart shoald; upgrade "
-            "shoald");
+            "no suitable node (runtime crun not available on 2 nodes): install the runtime, add it "
+            "to runtimes and restart shoald");
   report("b", {"crun", "runc"});
   EXPECT_EQ(place(web, 2), "b2");
   web.spec.task.runtime = "runc";
-  EXPECT_EQ(place(web, 2), "a2") << "an older node has runc";
+  EXPECT_EQ(place(web, 2), "a2") << "every node has runc";
 }
 
 TEST_F(SchedulerTest, SpreadsOverTheValuesOfALabelFirst) {

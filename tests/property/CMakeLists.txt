@@ -6,6 +6,7 @@ file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOU
   ${CMAKE_SOURCE_DIR}/model/cron.cc ${CMAKE_SOURCE_DIR}/model/lan_options.cc ${CMAKE_SOURCE_DIR}/model/port.cc
   ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc
   ${CMAKE_SOURCE_DIR}/model/project_services.cc ${CMAKE_SOURCE_DIR}/model/releases.cc
+  ${CMAKE_SOURCE_DIR}/model/cluster_version.cc ${CMAKE_SOURCE_DIR}/model/version.cc
   ${CMAKE_SOURCE_DIR}/model/needed_images.cc ${CMAKE_SOURCE_DIR}/model/container/image_name.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 add_library(counted_store OBJECT)
@@ -13,7 +14,7 @@ shoal_add_units(counted_store ${counted_sources})
 shoal_precompiled_headers(counted_store pure)
 target_link_libraries(counted_store PUBLIC base_template base_types)
 target_compile_options(counted_store PRIVATE -fsanitize-coverage=trace-pc)
-shoal_test(store_scale_test OPTIMIZED ALONE store_scale_test.cc counted_version.cc edge_counter.cc DEPS counted_store)
+shoal_test(store_scale_test OPTIMIZED ALONE store_scale_test.cc edge_counter.cc DEPS counted_store)
 set_source_files_properties(store_scale_test.cc PROPERTIES COMPILE_OPTIONS -fsanitize-coverage=trace-pc)
 
 # Randomized tests and simulations, which spend their time in their own code.

@@ -65,7 +65,6 @@ class RandomCluster {
 
   void add_node() {
     Node node = test_node("h" + std::to_string(++nodes_) + "x");
-    node.description.state_version = state_version();
     node.description.memory = 8 << 20;
     node.spec.labels["zone"] = pick({"a", "b"});
     if (nodes_ == 1) {

@@ -95,7 +95,7 @@ class ScannedCluster {
       return;
     }
     Scheduler unranked = scheduler_;
-    unranked.remove_service(service.id);
+    unranked.drop_ranking(service.id);
     ASSERT_EQ(placed.refusal, unranked.place(service, service.spec.task, 1, now_).refusal);
     ASSERT_TRUE(placed.nodes.empty());
   }

@@ -51,9 +51,7 @@ std::optional<FakeNodes::Step> FakeNodes::next_step(const TaskRecord& record) {
   if (!timeline_.reachable(task.node_id) || is_revocable(task)) return std::nullopt;
   const Image& image = *std::ranges::find(kImages, record.spec.image, &Image::name);
   const bool started = task.status.state >= TaskState::kStarting;
-  // The previous release stops every task that is not to run.
-  const bool prepares = timeline_.is_current(task.node_id);
-  if (task.desired != TaskState::kRunning && !(record.standby() && prepares)) {
+  if (task.desired != TaskState::kRunning && !record.standby()) {
     const WallTime since = stopping_since_.try_emplace(task.id, timeline_.now()).first->second;
     return Step{since + (started ? image.stop_time : kAcceptTime), TaskState::kShutdown};
   }
@@ -85,7 +83,7 @@ std::vector<ReportTasks> FakeNodes::take_reports() {
     if (!step || step->at > now) continue;
     const Task& task = record->task;
     TaskStatus status = status_of(task, step->state, now);
-    if (is_serving(status) && timeline_.upgraded() && timeline_.is_current(task.node_id)) {
+    if (is_serving(status)) {
       for (const uint16_t port : record->host_ports) status.ports.push_back(host_port(port));
     }
     reports.push_back({task.node_id, {{task.id, std::move(status)}}, {}});

@@ -57,9 +57,6 @@ Decision judge_proposal(const Timeline& timeline, const ServiceId& id, const Ope
   const auto found = timeline.services().find(id);
   if (found == timeline.services().end()) return {};
   const ServiceRecord& service = found->second;
-  if (!timeline.store().check_version(version_of(operation)).ok()) {
-    timeline.fail(service, "a proposal is too new for a manager", "");
-  }
   if (const auto* change = std::get_if<ChangeTasks>(&operation)) {
     return judge_change({timeline, service, *change});
   }

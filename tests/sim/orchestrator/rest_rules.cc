@@ -95,8 +95,8 @@ void check_slot(const Timeline& timeline, const ServiceRecord& service, const st
   // later changes restore that task's spec, the orchestrator may take the stop for an eviction.
   const Restart& policy = service.spec().task.restart;
   const bool limited = policy.condition == RestartCondition::kNone || policy.most_attempts != 0;
-  if (limited && (!timeline.upgraded() || service.stable()) && !history.empty() &&
-      history.back()->cause == Cause::kUpdate && !timeline.outdated(service, *history.back())) {
+  if (limited && service.stable() && !history.empty() && history.back()->cause == Cause::kUpdate &&
+      !timeline.outdated(service, *history.back())) {
     return;
   }
   if (!is_given_up(service, history)) return fail("a slot stays empty without a reason");

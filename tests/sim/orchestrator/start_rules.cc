@@ -20,7 +20,7 @@ class StartJudge : private Proposed {
   void judge_standby(const std::string& slot) const;
   void judge_start(const std::string& slot);
   void judge_restart(const std::string& slot) const;
-  void judge_node(const std::string& slot, const NodeId& node, bool standby) const;
+  void judge_node(const std::string& slot, const NodeId& node) const;
   void judge_release(const std::string& slot, const NodeId& node) const;
   void judge_totals() const;
 
@@ -134,13 +134,10 @@ void StartJudge::judge_restart(const std::string& slot) const {
   }
 }
 
-void StartJudge::judge_node(const std::string& slot, const NodeId& node, bool standby) const {
+void StartJudge::judge_node(const std::string& slot, const NodeId& node) const {
   const Store& store = timeline.store();
   const std::string detail = slot + " on " + store.node_name(node);
   if (!timeline.eligible(node, service)) fail("a task is assigned to an unsuitable node", detail);
-  if (standby && !timeline.is_current(node)) {
-    fail("a standby is assigned to a node that cannot prepare it", detail);
-  }
   if (const NodeId home = service.home_of(slot); !home.empty()) {
     if (node == home) return saw("a task stays with its volume");
     if (service.stable()) return fail("a stable slot leaves its node", detail);
@@ -208,7 +205,7 @@ void StartJudge::judge() {
                              : known->standby() && std::ranges::count(change.start, placed.id) == 0;
     if (known == nullptr) standby ? judge_standby(slot) : judge_start(slot);
     if (placed.node.empty() || !placed.message.empty()) continue;
-    judge_node(slot, placed.node, standby);
+    judge_node(slot, placed.node);
     if (!standby) judge_release(slot, placed.node);
   }
   judge_totals();

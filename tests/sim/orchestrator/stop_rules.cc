@@ -106,13 +106,10 @@ void StopJudge::judge_stop(const TaskRecord& record) {
   (cause == Cause::kUpdate ? decision_.opened : decision_.moved).insert(record.slot);
   if (cause == Cause::kUpdate && begins_swap(record)) return;
   if (service.starts_first()) return judge_fallback(record, cause);
-  // A node with the previous release cannot prepare a task, which then stays pending.
   const bool prepared = slot_has(record.slot, &record, [](const TaskRecord& other) {
-    const TaskStatus& status = other.task.status;
-    return other.standby() &&
-           (status.state == TaskState::kReady || status.reason == TaskReason::kOlderDaemon);
+    return other.standby() && other.task.status.state == TaskState::kReady;
   });
-  if (!prepared && service.waits_for_image(timeline.store())) {
+  if (!prepared) {
     fail("stop-first stops a task before its successor has its image", record.name);
   }
   saw(cause == Cause::kUpdate ? "an update stops first" : "a move stops first");
@@ -127,10 +124,9 @@ void StopJudge::judge_fallback(const TaskRecord& record, Cause cause) const {
     fail("a start-first move stops the only serving task of a slot", record.name);
   } else if (!says_so) {
     fail("start-first stops the only serving task of a slot without saying so", record.name);
-  } else if (!prepared && timeline.upgraded()) {
+  } else if (!prepared) {
     fail("start-first falls back before it has prepared the successor", record.name);
-  } else if ((!prepared && !timeline.eligible(record.task.node_id, service)) ||
-             !timeline.has_room(record.task.node_id, service, record.slot)) {
+  } else if (!timeline.has_room(record.task.node_id, service, record.slot)) {
     fail("start-first falls back although the old task is not what is in the way", record.name);
   }
   saw("start-first falls back to stop-first");

@@ -38,10 +38,6 @@ bool ServiceRecord::paused() const {
 
 bool ServiceRecord::stable() const { return spec().labels.contains(kStableLabel); }
 
-bool ServiceRecord::waits_for_image(const Store& store) const {
-  return store.check_version(stable() ? kSlotRecordsVersion : kServiceUpdatesVersion).ok();
-}
-
 bool ServiceRecord::is_past(const TaskRecord& record) const {
   const Task& task = record.task;
   const bool earlier_run = service.is_job() && task.revision != service.revision && task.is_over();
@@ -98,8 +94,8 @@ void Timeline::change_leader() {
     const auto owner = services_.find(task.service_id);
     const bool removed = owner == services_.end();
     const bool other = !removed && record->spec.force != owner->second.spec().task.force;
-    const bool reported = task.status.state == TaskState::kRunning && is_current(task.node_id);
-    tasks_.at(task.id).ports_unknown = other && !(reported && upgraded());
+    const bool reported = task.status.state == TaskState::kRunning;
+    tasks_.at(task.id).ports_unknown = other && !reported;
     tasks_.at(task.id).uncounted = removed;
   }
 }
@@ -232,10 +228,6 @@ void Timeline::note_node(const Node& node) {
   }
 }
 
-bool Timeline::is_current(const NodeId& node) const {
-  return store_.node(node)->description.state_version >= kServiceUpdatesVersion;
-}
-
 bool Timeline::reachable(const NodeId& node) const {
   return store_.node(node)->status.state == NodeState::kReady;
 }
@@ -320,7 +312,7 @@ bool Timeline::outdated(const ServiceRecord& service, const TaskRecord& record) 
   TaskSpec own = record.spec;
   own.placement = wanted.placement;
   const NodeId& node = record.task.node_id;
-  if (own != wanted || !upgraded() || record.pending()) return true;
+  if (own != wanted || record.pending()) return true;
   const auto neighbors = std::ranges::count_if(service.tasks, [&](const TaskRecord* other) {
     return other->wanted() && other->task.node_id == node;
   });

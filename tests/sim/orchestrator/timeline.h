@@ -79,8 +79,6 @@ struct ServiceRecord {
   // Returns the rollback settings during a rollback, and otherwise the update settings.
   const UpdateConfig& config() const;
   bool starts_first() const { return config().order == UpdateOrder::kStartFirst; }
-  // Returns true if the managers are new enough to prepare a successor under stop-first.
-  bool waits_for_image(const Store& store) const;
   std::string slot_name(const Store& store, uint32_t slot, const NodeId& node) const;
   const TaskRecords& history_of(const std::string& slot) const;
 };
@@ -116,10 +114,6 @@ class Timeline {
   // The tasks of all services, also of removed ones, that have a node and have not ended.
   const TaskRecords& alive() const { return alive_; }
 
-  // Returns false while a manager runs a release that can neither prepare nor adopt tasks.
-  bool upgraded() const { return store_.check_version(kServiceUpdatesVersion).ok(); }
-  // Returns false if the node runs the previous release.
-  bool is_current(const NodeId& node) const;
   bool reachable(const NodeId& node) const;
   Availability availability(const NodeId& node) const;
   bool satisfies(const NodeId& node, const Placement& placement) const;

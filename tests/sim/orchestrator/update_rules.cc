@@ -144,16 +144,15 @@ void check_failure(const Timeline& timeline, const ServiceRecord& service, bool 
   });
   const bool should_roll_back =
       config.on_failure == FailureAction::kRollback && !back && service.service.previous;
-  // Under start-first, an old task stays for good once its successors have used up their attempts.
+  // An old task stays for good once its successors have used up their attempts. Under stop-first,
+  // that happens if they fail while they are prepared.
   const Restart& restart = service.spec().task.restart;
   const bool limited = restart.condition != RestartCondition::kAny || restart.most_attempts != 0;
   const bool stranded = std::ranges::any_of(service.tasks, [&](const TaskRecord* record) {
     return record->wanted() && timeline.outdated(service, *record) &&
            service.history_of(record->slot).back()->exited;
   });
-  // The same holds under stop-first if the successors fail while they are prepared.
-  const bool keeps_old = service.starts_first() || service.waits_for_image(timeline.store());
-  if (keeps_old && limited && stranded && !rolls_back) return;
+  if (limited && stranded && !rolls_back) return;
   // The ratio refers at least to the slots that the update has opened, and that still exist.
   size_t slots = service.opened.size();
   for (const Node* node : timeline.store().nodes()) {
@@ -197,15 +196,14 @@ void check_unfinished(const Timeline& timeline, const ServiceRecord& service) {
   if (!service.updating()) return;
   const std::string& message = service.service.update.message;
   // An old task stays for as long as its successors fail.
-  const bool keeps_old = service.starts_first() || service.waits_for_image(timeline.store());
   const auto successor_failed = [&](const TaskRecord* old) {
     return std::ranges::any_of(service.history_of(old->slot), [&](const TaskRecord* record) {
       return record->exited && record->generation == service.generation;
     });
   };
-  bool real = keeps_old && std::ranges::any_of(service.tasks, [&](const auto* old) {
-                return old->wanted() && timeline.outdated(service, *old) && successor_failed(old);
-              });
+  bool real = std::ranges::any_of(service.tasks, [&](const auto* old) {
+    return old->wanted() && timeline.outdated(service, *old) && successor_failed(old);
+  });
   // A task that keeps failing frees its room again and again, but only for a moment.
   const bool churns = std::ranges::any_of(service.tasks, [&](const TaskRecord* record) {
     return record->exited &&
@@ -225,7 +223,7 @@ void check_unfinished(const Timeline& timeline, const ServiceRecord& service) {
   // Slots that were pending before the update must not keep it from the slots that run.
   const bool untouched = service.opened.empty() && !service.starts_first();
   for (const TaskRecord* record : service.tasks) {
-    if (keeps_old && successor_failed(record)) continue;
+    if (successor_failed(record)) continue;
     if (untouched && record->serving() && timeline.outdated(service, *record) &&
         timeline.fits(record->task.node_id, service, record->slot)) {
       timeline.fail(service, "a pending replica blocks an update", record->name);

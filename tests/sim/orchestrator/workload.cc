@@ -75,18 +75,10 @@ ContainerSummary summarize(const TaskSpec& task) {
 std::vector<Operation> Workload::form_cluster() {
   std::vector<Operation> operations;
   const uint64_t count = 3 + rng_.below(2);
-  // The manager h1 or the worker h2 may still run the previous release.
-  const auto older = pick<uint64_t>({0, 0, 0, 0, 0, 0, 0, 0, 1, 2});
-  mixed_releases_ = older != 0;
-  if (mixed_releases_) {
-    const std::string text = "h" + std::to_string(older) + " runs the previous release";
-    timeline_.report().log({timeline_.now(), "", text, true});
-  }
   for (uint64_t number = 1; number <= count; ++number) {
     Node node = test_node("h" + std::to_string(number));
     node.spec.labels["zone"] = number <= 2 ? "a" : "b";
     node.description.memory = 4 * kGibibyte;
-    node.description.state_version = number == older ? kDockerApiVersion : state_version();
     if (number == 1) {
       node.spec.role = Role::kManager;
       node.raft_id = 1;
@@ -177,7 +169,7 @@ void Workload::change_needs(ServiceSpec& spec) {
 
 void Workload::add_data(ServiceSpec& spec) {
   spec.task.container = "data";
-  if (spec.mode != ServiceMode::kReplicated || mixed_releases_ || chance(60)) return;
+  if (spec.mode != ServiceMode::kReplicated || chance(60)) return;
   spec.labels[kStableLabel] = "true";
   spec.update.order = spec.rollback.order = UpdateOrder::kStopFirst;
 }
@@ -238,7 +230,7 @@ std::optional<Command> Workload::roll_back(const ServiceRecord& service) {
   std::optional<Command> command = submit(
       control::update_service_once(timeline_.store(), request(), {name, 0, {}, {}}, draw()), name,
       "roll back " + name + (previous ? describe_change(service.spec(), *previous) : ""));
-  if (!service.failed_spec || !timeline_.upgraded()) return command;
+  if (!service.failed_spec) return command;
   timeline_.report().saw("a user rolls back after an automatic rollback");
   if (command && previous == service.failed_spec) {
     timeline_.fail(service, "a rollback deploys the spec that has just failed", "");
@@ -247,7 +239,6 @@ std::optional<Command> Workload::roll_back(const ServiceRecord& service) {
 }
 
 std::optional<Command> Workload::rebalance() {
-  if (!timeline_.upgraded()) return std::nullopt;
   const Result<control::RebalancePlan> plan =
       control::plan_rebalance(timeline_.store(), {}, summarize);
   MoveTasks request;

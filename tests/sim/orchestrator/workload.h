@@ -56,7 +56,6 @@ class Workload {
   const Timeline& timeline_;
   Rng& rng_;
   size_t created_ = 0;
-  bool mixed_releases_ = false;
 };
 
 }  // namespace shoal::manager::service_sim
