@@ -2,12 +2,18 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/locale/utf.hpp>
 #include <cstdint>
+#include <iterator>
 
 #include "base/codec/text.h"
 
 namespace shoal {
 namespace {
+
+namespace utf = boost::locale::utf;
+using Utf8 = utf::utf_traits<char>;
+using Utf16 = utf::utf_traits<char16_t>;
 
 constexpr std::string_view kByteOrderMark = "\ufeff";
 constexpr std::array<std::string_view, 10> kSpaces = {
@@ -15,31 +21,17 @@ constexpr std::array<std::string_view, 10> kSpaces = {
 
 uint32_t byte_at(std::string_view text, size_t index) { return static_cast<uint8_t>(text[index]); }
 
-bool is_continuation(std::string_view text, size_t index) {
-  return index < text.size() && (byte_at(text, index) & 0xc0) == 0x80;
-}
-
-// Returns the length of the character at the start of `text`, or 0 if it is malformed.
-size_t character_length(std::string_view text) {
-  const uint32_t lead = byte_at(text, 0);
-  if (lead < 0x80) return 1;
-  if (lead < 0xc2 || lead > 0xf4) return 0;
-  const size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  for (size_t i = 1; i < length; ++i) {
-    if (!is_continuation(text, i)) return 0;
-  }
-  const uint32_t second = byte_at(text, 1);
-  const bool overlong = (lead == 0xe0 && second < 0xa0) || (lead == 0xf0 && second < 0x90);
-  const bool surrogate = lead == 0xed && second > 0x9f;
-  const bool too_large = lead == 0xf4 && second > 0x8f;
-  return overlong || surrogate || too_large ? 0 : length;
+// Returns the first character's code point. For malformed text, it returns an invalid one.
+utf::code_point first_code_point(std::string_view text) {
+  auto at = text.begin();
+  return Utf8::decode(at, text.end());
 }
 
 // Returns the offset of the first byte that is not UTF-8, or the size of `text`.
 size_t valid_length(std::string_view text) {
   size_t offset = 0;
   while (offset < text.size()) {
-    const size_t length = character_length(text.substr(offset));
+    const size_t length = utf8_length(text.substr(offset));
     if (length == 0) break;
     offset += length;
   }
@@ -50,7 +42,7 @@ std::string escape_controls(std::string_view text, bool keep_layout) {
   std::string out;
   out.reserve(text.size());
   while (!text.empty()) {
-    const size_t length = character_length(text);
+    const size_t length = utf8_length(text);
     const uint32_t lead = byte_at(text, 0);
     if (keep_layout && (lead == '\n' || lead == '\t')) {
       out += text.front();
@@ -73,18 +65,9 @@ bool is_printable_character(std::string_view character) {
   constexpr std::pair<uint32_t, uint32_t> kHidden[] = {
       {0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},     {0x61c, 0x61c},   {0x2000, 0x200b},
       {0x200e, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
-  uint32_t code = byte_at(character, 0);
-  if (character.size() > 1) code &= 0x7fU >> character.size();
-  for (size_t i = 1; i < character.size(); ++i) code = code << 6 | (byte_at(character, i) & 0x3f);
+  const utf::code_point code = first_code_point(character);
   return std::ranges::none_of(
       kHidden, [code](const auto& range) { return range.first <= code && code <= range.second; });
-}
-
-void append_character(std::string& out, uint32_t code) {
-  const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  constexpr std::array<uint32_t, 4> kLeads = {0, 0xc0, 0xe0, 0xf0};
-  out += static_cast<char>(kLeads[static_cast<size_t>(more)] | code >> (6 * more));
-  for (int i = more - 1; i >= 0; --i) out += static_cast<char>(0x80 | (code >> (6 * i) & 0x3f));
 }
 
 // `bytes` starts with a byte order mark. An unpaired surrogate becomes malformed UTF-8.
@@ -93,17 +76,17 @@ Result<std::string> from_utf16(std::string_view bytes) {
     return invalid_argument("the file is UTF-16 and ends inside a character: save it as UTF-8");
   }
   const size_t high = byte_at(bytes, 0) == 0xfe ? 0 : 1;
-  const auto unit = [&](size_t at) {
-    return byte_at(bytes, at + high) << 8 | byte_at(bytes, at + 1 - high);
-  };
-  std::string out;
+  std::u16string units;
   for (size_t at = 0; at < bytes.size(); at += 2) {
-    uint32_t code = unit(at);
-    if (code >> 10 == 0x36 && at + 2 < bytes.size() && unit(at + 2) >> 10 == 0x37) {
-      at += 2;
-      code = 0x10000 + ((code & 0x3ff) << 10 | (unit(at) & 0x3ff));
-    }
-    append_character(out, code);
+    units += static_cast<char16_t>(byte_at(bytes, at + high) << 8 | byte_at(bytes, at + 1 - high));
+  }
+  std::string out;
+  for (auto at = units.begin(); at != units.end();) {
+    auto next = at;
+    const utf::code_point code = Utf16::decode(next, units.end());
+    const bool is_valid = utf::is_valid_codepoint(code);
+    Utf8::encode(is_valid ? code : *at, std::back_inserter(out));
+    at = is_valid ? next : at + 1;
   }
   return out;
 }
@@ -128,8 +111,21 @@ std::string with_lf_endings(std::string_view text) {
 
 bool is_utf8(std::string_view text) { return valid_length(text) == text.size(); }
 
+size_t utf8_length(std::string_view text) {
+  const utf::code_point code = first_code_point(text);
+  return utf::is_valid_codepoint(code) ? static_cast<size_t>(Utf8::width(code)) : 0;
+}
+
+std::string encode_utf8(uint64_t code_point) {
+  const auto code = static_cast<utf::code_point>(code_point);
+  std::string out;
+  Utf8::encode(code == code_point && utf::is_valid_codepoint(code) ? code : 0xfffd,
+               std::back_inserter(out));
+  return out;
+}
+
 std::string_view utf8_prefix(std::string_view text, size_t max_bytes) {
-  while (max_bytes > 0 && is_continuation(text, max_bytes)) --max_bytes;
+  while (max_bytes > 0 && max_bytes < text.size() && Utf8::is_trail(text[max_bytes])) --max_bytes;
   return text.substr(0, max_bytes);
 }
 
@@ -140,7 +136,7 @@ std::string escape_text(std::string_view text) { return escape_controls(text, tr
 std::string printable_text(std::string_view text, size_t max_bytes, std::string_view also) {
   std::string out;
   while (!text.empty()) {
-    const size_t length = character_length(text);
+    const size_t length = utf8_length(text);
     const std::string_view character = text.substr(0, std::max<size_t>(length, 1));
     if (character.size() > max_bytes) break;
     const bool stays =

@@ -2,6 +2,7 @@
 // escaping of control characters before text reaches a terminal or a log. Pure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,12 @@ namespace shoal {
 
 // Reports whether `text` is well-formed UTF-8 (RFC 3629).
 bool is_utf8(std::string_view text);
+
+// Returns the length of the character at the start of `text`, or 0 if that is not well-formed.
+size_t utf8_length(std::string_view text);
+
+// An invalid code point becomes U+FFFD.
+std::string encode_utf8(uint64_t code_point);
 
 // Returns at most `max_bytes` bytes from the start of `text`, without splitting a character.
 std::string_view utf8_prefix(std::string_view text, size_t max_bytes);

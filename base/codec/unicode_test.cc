@@ -18,6 +18,16 @@ TEST(Unicode, OnlyWellFormedTextIsUtf8) {
   }
 }
 
+TEST(Unicode, CharactersAreMeasuredAndEncoded) {
+  EXPECT_EQ(utf8_length("\u20acb"), 3U);
+  EXPECT_EQ(utf8_length("\xe2\x82"), 0U);
+  EXPECT_EQ(utf8_length(""), 0U);
+  EXPECT_EQ(encode_utf8(0x1f41f), "\U0001f41f");
+  for (const uint64_t invalid : {0xd800UL, 0x110000UL, 0x100000041UL}) {
+    EXPECT_EQ(encode_utf8(invalid), "\ufffd");
+  }
+}
+
 TEST(Unicode, APrefixDoesNotSplitACharacter) {
   EXPECT_EQ(utf8_prefix("a\u20acb", 3), "a");
   EXPECT_EQ(utf8_prefix("a\u20acb", 4), "a\u20ac");

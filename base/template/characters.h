@@ -1,21 +1,14 @@
 // UTF-8 helpers for templates, and the escaping of control characters. Pure.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 
 namespace shoal::gotemplate {
 
-// Returns the length of the UTF-8 sequence that starts the non-empty `text`, or 0 if it is invalid.
-size_t utf8_length(std::string_view text);
-
 // Returns the first `count` characters. An invalid byte counts as one character.
 std::string_view first_characters(std::string_view text, size_t count);
 size_t count_characters(std::string_view text);
-
-// An invalid code point becomes U+FFFD.
-std::string encode_utf8(uint64_t code_point);
 
 // Replaces control characters (C0, DEL and C1) and invalid bytes with Go's escape sequences, such
 // as \n, \x1b and \u009b. Backslashes stay as they are, so a second call changes nothing.
