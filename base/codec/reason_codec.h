@@ -18,8 +18,6 @@ std::string encode_reason(const Error& error);
 // A number from a later version is kept, so that it can be passed on. Malformed text adds nothing.
 Error with_encoded_reason(Error error, std::string_view encoded);
 
-// For an error from 0.1.0 or 0.2.0, which send no reason: infers it from their frozen messages.
-Error with_released_reason(Error error);
 // For an error that gRPC itself reported.
 Error with_grpc_reason(Error error);
 

@@ -218,7 +218,6 @@ class PlainCalls::Call final : public grpc::ClientBidiReactor<grpc::ByteBuffer, 
     ended_ = true;
     Bytes frames = frame(CallFrameKind::kStatus, encode_call_status(status));
     if (status.error) {
-      // Callers before 0.3.0 stop reading at the status, so they never see this frame.
       const Bytes reason = frame(CallFrameKind::kReason, as_bytes(encode_reason(*status.error)));
       frames.insert(frames.end(), reason.begin(), reason.end());
     }

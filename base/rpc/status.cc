@@ -114,8 +114,7 @@ Error from_grpc(const grpc::Status& status) {
     return with_encoded_reason(std::move(error),
                                std::string_view(details).substr(kReasonMark.size()));
   }
-  return details.starts_with(kOurStatus) ? with_released_reason(std::move(error))
-                                         : with_grpc_reason(std::move(error));
+  return with_grpc_reason(std::move(error));
 }
 
 }  // namespace shoal

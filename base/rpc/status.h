@@ -3,7 +3,7 @@
 //
 // gRPC itself says UNAVAILABLE and the like when a connection ends under a call, which may have
 // been carried out; what a server of ours says is unavailable did not happen. So ours carry a mark:
-// the status's details begin with kOurStatus. Since 0.3.0, the error's reason follows the mark.
+// the status's details begin with kOurStatus. The error's reason follows the mark.
 #pragma once
 
 #include <grpcpp/support/status.h>

@@ -22,10 +22,10 @@ TEST(RpcStatus, CarriesTheReasonAfterTheMarkThatReleasesLookFor) {
   EXPECT_TRUE(to_grpc(error).error_details().starts_with(kOurStatus));
 }
 
-TEST(RpcStatus, InfersAReasonOnlyForAReleaseThatSendsNone) {
+TEST(RpcStatus, InfersAReasonOnlyForTheErrorsOfGrpc) {
   const std::string message = "update out of sequence: it was changed";
   EXPECT_EQ(from_grpc({StatusCode::FAILED_PRECONDITION, message, kOurStatus}).reason,
-            ErrorReason::kOutOfSequence);
+            ErrorReason::kNone);
   EXPECT_EQ(from_grpc(to_grpc(conflict(message))).reason, ErrorReason::kNone);
   EXPECT_EQ(from_grpc({StatusCode::FAILED_PRECONDITION, message}).reason, ErrorReason::kNone)
       << "another program sent it";

@@ -26,6 +26,12 @@ std::optional<Number> consume_number(std::string_view& text, int base = 10) {
   return number;
 }
 
+// Returns the number at the start of `text`, whatever follows it.
+template <typename Number>
+std::optional<Number> leading_number(std::string_view text, int base = 10) {
+  return consume_number<Number>(text, base);
+}
+
 // Returns the number if `text` holds nothing else.
 template <typename Number>
 std::optional<Number> parse_number(std::string_view text, int base = 10) {
