@@ -179,11 +179,7 @@ void ContainerRenamer::restore_endpoint_names(const ContainerPtr& of, Duration w
   for (const std::string& id : endpoints) {
     const Status restored = networks_.rename_endpoint(id, name);
     again = again || lifecycle::is_transient(restored);
-    // Managers that cannot rename have not renamed anything.
-    if (restored || lifecycle::is_transient(restored) ||
-        restored.error().code == ErrorClass::kUnimplemented) {
-      continue;
-    }
+    if (restored || lifecycle::is_transient(restored)) continue;
     log::warn("containers", "cannot restore an endpoint's name endpoint={} name={} error={}", id,
               name, restored.error().message);
   }

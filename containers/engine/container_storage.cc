@@ -72,11 +72,10 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   made.set_id(of->id());
   (*made.mutable_labels())["shoal.name"] = spec.name();
   made.set_image(SHOAL_TRY(whole_image_name(image.image.name())));
-  // Each start sends the runtime again. 0.3.0 does not, and uses this copy after a downgrade.
+  // containerd requires the shim's name. Each start sends the options.
   const OciRuntime runtime = SHOAL_TRY(find_runtime(places_.runtimes, runtime_of(spec)));
-  *made.mutable_runtime() = SHOAL_TRY(prepare_shim(runtime, places_.directory, false));
-  // A start could not remove the options of another shim.
-  if (made.runtime().name() != manager::kRuncShim) made.mutable_runtime()->clear_options();
+  const auto shim = SHOAL_TRY(prepare_shim(runtime, places_.directory, false));
+  made.mutable_runtime()->set_name(shim.name());
   *made.mutable_spec() = host_.oci_spec_of(record, process, "", of);
   made.set_snapshotter(kSnapshotter);
   made.set_snapshot_key(of->id());
