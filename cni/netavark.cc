@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "base/types/strings.h"
+
 namespace shoal::cni {
 namespace {
 
@@ -84,10 +86,8 @@ Status expand_mapping(const json::object& mapping, json::array& out) {
   }
   json::object single;
   single["hostIP"] = host_ip;
-  for (size_t start = 0; start <= protocols.size();) {
-    const size_t end = std::min(protocols.find(',', start), protocols.size());
-    single["protocol"] = protocols.substr(start, end - start);
-    start = end + 1;
+  for (const std::string_view protocol : split(protocols, ',')) {
+    single["protocol"] = protocol;
     if (out.size() + static_cast<size_t>(count) > kMaxPortMappings) {
       return invalid_argument("too many published ports: the limit is 32768");
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/codec/text.h"
 #include "base/codec/unicode.h"
 
 namespace shoal::cni {
@@ -168,7 +169,7 @@ json::object failure_json(const std::string& version, const Failure& failure) {
 const json::value* find_field(const json::object& object, std::string_view name) {
   const json::value* found = object.if_contains(name);
   for (auto field = object.begin(); found == nullptr && field != object.end(); ++field) {
-    if (equals_ignoring_case(field->key(), name)) found = &field->value();
+    if (equal_ignoring_case(field->key(), name)) found = &field->value();
   }
   return found == nullptr || found->is_null() ? nullptr : found;
 }
@@ -215,11 +216,6 @@ Result<std::vector<const json::object*>> objects_field(const json::object& objec
     out.push_back(&item.get_object());
   }
   return out;
-}
-
-bool equals_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(
-      a, b, [](unsigned char x, unsigned char y) { return std::tolower(x) == std::tolower(y); });
 }
 
 bool is_identifier(std::string_view text) {

@@ -91,7 +91,6 @@ Result<std::vector<std::string>> strings_field(const boost::json::object& object
 Result<std::vector<const boost::json::object*>> objects_field(const boost::json::object& object,
                                                               std::string_view name);
 
-bool equals_ignoring_case(std::string_view a, std::string_view b);
 // Reports whether `text` has the form that the specification gives to IDs and network names.
 bool is_identifier(std::string_view text);
 // Makes input fit for an error message.

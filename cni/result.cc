@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/codec/text.h"
+
 namespace shoal::cni {
 namespace {
 
@@ -111,7 +113,7 @@ void compare_link(const external::Interface& interface, Listed listed, const Obs
   const Link* const link = observed.find(interface.name());
   if (link == nullptr) return out.push_back(what + " is missing");
   if (!link->up) out.push_back(what + " is down");
-  if (!listed.mac.empty() && !equals_ignoring_case(listed.mac, link->mac)) {
+  if (!listed.mac.empty() && !equal_ignoring_case(listed.mac, link->mac)) {
     out.push_back(what + " has MAC address " + link->mac + " instead of " + shorten(listed.mac));
   }
   for (const std::string& text : interface.addresses()) {

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 
+#include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::cni {
 namespace {
@@ -13,22 +15,12 @@ namespace json = boost::json;
 
 constexpr size_t kMaxLabel = 63;
 
-std::vector<std::string_view> split_at(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find(separator), text.size());
-    if (end > 0) parts.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return parts;
-}
-
 // A container's name may be no valid DNS name, and then the daemon would refuse it as an alias.
 void add_alias_if_valid(external::Settings& settings, const std::string& alias) {
   constexpr size_t kMaxDnsName = 253;
   const auto fits = [](std::string_view label) { return label.size() <= kMaxLabel; };
   if (is_identifier(alias) && alias.size() <= kMaxDnsName && !alias.ends_with('.') &&
-      alias.find("..") == std::string::npos && std::ranges::all_of(split_at(alias, '.'), fits) &&
+      alias.find("..") == std::string::npos && std::ranges::all_of(split_words(alias, "."), fits) &&
       std::ranges::find(settings.aliases(), alias) == settings.aliases().end()) {
     settings.add_aliases(alias);
   }
@@ -102,7 +94,7 @@ Result<PortMapping> read_mapping(const json::object& object) {
   mapping.container = SHOAL_TRY(read_port(object, "containerPort"));
   const std::string protocol = SHOAL_TRY(string_field(object, "protocol"));
   for (const char* known : {"tcp", "udp", "sctp"}) {
-    if (equals_ignoring_case(protocol.empty() ? "tcp" : protocol, known)) mapping.protocol = known;
+    if (equal_ignoring_case(protocol.empty() ? "tcp" : protocol, known)) mapping.protocol = known;
   }
   if (mapping.protocol.empty()) {
     return invalid_argument("invalid protocol " + quote(protocol) +
@@ -152,7 +144,7 @@ Result<Arguments> parse_arguments(std::string_view text) {
   std::string hostname;
   std::string unknown;
   bool ignore_unknown = false;
-  for (const std::string_view pair : split_at(text, ';')) {
+  for (const std::string_view pair : split_words(text, ";")) {
     const size_t equals = pair.find('=');
     if (equals == 0 || equals == std::string_view::npos) {
       return invalid_argument("invalid CNI_ARGS entry " + quote(pair) + ": expected KEY=VALUE");
@@ -160,7 +152,7 @@ Result<Arguments> parse_arguments(std::string_view text) {
     const std::string_view key = pair.substr(0, equals);
     const std::string_view value = pair.substr(equals + 1);
     if (key == "IgnoreUnknown") {
-      ignore_unknown = value == "1" || equals_ignoring_case(value, "true");
+      ignore_unknown = value == "1" || equal_ignoring_case(value, "true");
     } else if (key == "K8S_POD_NAME") {
       out.name = value;
     } else if (key == "K8S_POD_NAMESPACE") {
@@ -225,7 +217,7 @@ Result<external::Settings> settings_of(const Request& request, const Arguments& 
   std::vector<std::string> ips = SHOAL_TRY(strings_field(*runtime, "ips"));
   if (ips.empty()) ips = SHOAL_TRY(strings_field(*args, "ips"));
   if (ips.empty()) {
-    for (const std::string_view ip : split_at(arguments.ips, ',')) ips.emplace_back(ip);
+    for (const std::string_view ip : split_words(arguments.ips, ",")) ips.emplace_back(ip);
   }
   for (const std::string& ip : ips) SHOAL_TRY(add_address(settings, ip));
 

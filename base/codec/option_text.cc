@@ -1,9 +1,11 @@
 #include "base/codec/option_text.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <optional>
+
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal {
 namespace {
@@ -26,16 +28,6 @@ std::optional<int> unit_shift(std::string_view unit) {
 
 }  // namespace
 
-std::vector<std::string> split_at(std::string_view text, char separator) {
-  std::vector<std::string> out;
-  while (true) {
-    const size_t end = text.find(separator);
-    out.emplace_back(text.substr(0, end));
-    if (end == text.npos) return out;
-    text.remove_prefix(end + 1);
-  }
-}
-
 Result<bool> parse_bool(std::string_view key, std::string_view text) {
   const std::string word = to_lowercase(text);
   if (word == "true" || word == "t" || word == "1") return true;
@@ -44,23 +36,19 @@ Result<bool> parse_bool(std::string_view key, std::string_view text) {
 }
 
 Result<uint32_t> parse_unsigned(std::string_view key, std::string_view text, int base) {
-  uint32_t number = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number, base);
-  if (error == std::errc() && end == last) return number;
+  if (const auto number = parse_number<uint32_t>(text, base)) return *number;
   return invalid_value(key, text, base == 8 ? "an octal number such as 0750" : "a number");
 }
 
 Result<int64_t> parse_bytes(const std::string& text) {
   const size_t digits = std::min(text.find_first_not_of("0123456789."), text.size());
-  long double number = 0;  // Its 64-bit mantissa holds every int64_t exactly.
-  const auto [end, error] =
-      std::from_chars(text.data(), text.data() + digits, number, std::chars_format::fixed);
+  // The 64-bit mantissa holds every int64_t exactly.
+  const auto number = parse_number<long double>(text.substr(0, digits));
   const std::optional<int> shift = unit_shift(to_lowercase(std::string_view(text).substr(digits)));
-  if (error == std::errc() && end == text.data() + digits && shift) {
-    const long double bytes = std::ldexp(number, *shift);
+  if (number && shift) {
+    const long double bytes = std::ldexp(*number, *shift);
     // A size of zero usually means "unlimited", so a fraction must not be rounded down to it.
-    if (bytes < 0x1p63L && (bytes >= 1 || number == 0)) return static_cast<int64_t>(bytes);
+    if (bytes < 0x1p63L && (bytes >= 1 || *number == 0)) return static_cast<int64_t>(bytes);
   }
   return invalid_argument("invalid size: '" + text +
                           "': expected a number of bytes, or a size such as 512m or 1.5g");

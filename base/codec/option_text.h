@@ -5,14 +5,11 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/types/result.h"
 #include "base/types/strings.h"
 
 namespace shoal {
-
-std::vector<std::string> split_at(std::string_view text, char separator);
 
 // Accepts "true", "t", "1", "false", "f" and "0" in any case. Errors name `key`.
 Result<bool> parse_bool(std::string_view key, std::string_view text);

@@ -4,6 +4,7 @@
 
 #include "base/codec/unicode.h"
 #include "base/types/check.h"
+#include "base/types/strings.h"
 
 namespace shoal {
 namespace {
@@ -20,8 +21,6 @@ int base64_digit(char c) {
   if (c == '+' || c == '-') return 62;
   return c == '/' || c == '_' ? 63 : -1;
 }
-
-char ascii_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 }  // namespace
 
@@ -117,7 +116,8 @@ std::optional<std::string> decode_base64(std::string_view text) {
 }
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
+  return std::ranges::equal(a, b,
+                            [](char x, char y) { return to_lowercase(x) == to_lowercase(y); });
 }
 
 std::string excerpt(std::string_view text) {

@@ -3,7 +3,8 @@
 // Beast 1.81 asserts on a valid last chunk that arrives in several parts.
 #define BOOST_DISABLE_ASSERTS
 #include <boost/beast/http/basic_parser.hpp>
-#include <sstream>
+
+#include "base/types/format.h"
 
 namespace shoal {
 
@@ -29,9 +30,7 @@ std::string encode_chunked_request(HttpRequest request) {
 }
 
 std::string encode_chunk(std::string_view data) {
-  std::ostringstream chunk;
-  chunk << std::hex << data.size() << "\r\n" << data << "\r\n";
-  return std::move(chunk).str();
+  return format("{:x}\r\n{}\r\n", data.size(), data);
 }
 
 // Beast's own response parser would reserve all the memory that Content-Length announces.

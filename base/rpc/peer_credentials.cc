@@ -3,8 +3,9 @@
 #include <grpcpp/server_posix.h>
 #include <sys/socket.h>
 
-#include <charconv>
 #include <cstring>
+
+#include "base/types/number.h"
 
 namespace shoal {
 namespace {
@@ -45,9 +46,7 @@ void call_on_behalf_of(const LocalPeer& peer, grpc::ClientContext& context) {
 LocalPeer peer_of_call(const grpc::CallbackServerContext& context) {
   constexpr std::string_view kPrefix = "fd:";
   if (const std::string name = context.peer(); name.starts_with(kPrefix)) {
-    int socket = -1;
-    std::from_chars(name.data() + kPrefix.size(), name.data() + name.size(), socket);
-    return peer_of_socket(socket);
+    return peer_of_socket(leading_number<int>(name.substr(kPrefix.size())).value_or(-1));
   }
   LocalPeer peer;
   const auto found = context.client_metadata().find(kPeerMetadata);

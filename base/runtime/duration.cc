@@ -1,8 +1,9 @@
 #include "base/runtime/duration.h"
 
 #include <array>
-#include <charconv>
 #include <utility>
+
+#include "base/types/number.h"
 
 namespace shoal {
 namespace {
@@ -30,16 +31,15 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
   if (text.empty()) return not_a_duration(text);
   double sum = 0;
   for (std::string_view rest = text; !rest.empty();) {
-    double number = 0;
-    const auto [end, error] =
-        std::from_chars(rest.data(), rest.data() + rest.size(), number, std::chars_format::fixed);
-    const bool plain = (rest[0] >= '0' && rest[0] <= '9') || rest[0] == '.';
-    if (error != std::errc() || !plain) return not_a_duration(text);
-    rest.remove_prefix(static_cast<size_t>(end - rest.data()));
+    // An exponent, a sign or "inf" is not valid here.
+    const std::string_view digits = rest.substr(0, rest.find_first_not_of("0123456789."));
+    const auto number = parse_number<double>(digits);
+    if (!number) return not_a_duration(text);
+    rest.remove_prefix(digits.size());
     bool known = false;
     for (const auto& [name, nanoseconds] : kUnits) {
       if (!rest.starts_with(name)) continue;
-      sum += number * nanoseconds;
+      sum += *number * nanoseconds;
       rest.remove_prefix(name.size());
       known = true;
       break;

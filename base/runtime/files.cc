@@ -19,11 +19,12 @@ constexpr size_t kPart = 1U << 20;
 
 Error system_error(const std::string& what, const std::string& path) {
   const int code = errno;
-  const std::string message = what + " " + path + ": " + std::strerror(code);
-  if (code == ENOENT) return not_found(message);
-  if (code == EACCES || code == EPERM || code == EROFS) return permission_denied(message);
-  if (code == ENOSPC || code == EDQUOT) return resource_exhausted(message);
-  return internal_error(message);
+  Error error = internal_error(format("{} {}: {}", what, path, std::strerror(code)));
+  if (code == ENOENT) error.code = ErrorClass::kNotFound;
+  if (code == EACCES || code == EPERM || code == EROFS) error.code = ErrorClass::kPermissionDenied;
+  if (code == ENOSPC || code == EDQUOT) error.code = ErrorClass::kResourceExhausted;
+  errno = code;  // An allocation may change errno even if it succeeds.
+  return error;
 }
 
 // Part by part to the disk: another file's fsync would wait for all that is on its way there.

@@ -7,11 +7,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
-#include <iterator>
-#include <sstream>
 #include <string>
 
 #include "base/runtime/files.h"
+#include "base/types/strings.h"
 
 namespace shoal {
 namespace {
@@ -31,8 +30,7 @@ bool is_harmless() {
   const std::string path = groups->substr(at + 4, end == std::string::npos ? end : end - at - 4);
   if (path.empty()) return true;
   const auto controllers = read_file("/sys/fs/cgroup/" + path + "/cgroup.controllers");
-  std::istringstream names(controllers.ok() ? *controllers : "");
-  return std::count(std::istream_iterator<std::string>(names), {}, "cpu") > 0;
+  return controllers.ok() && std::ranges::contains(split_words(*controllers), "cpu");
 }
 
 }  // namespace

@@ -3,10 +3,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+
+#include "base/runtime/files.h"
+#include "base/types/format.h"
 
 namespace shoal {
 namespace {
@@ -28,19 +30,12 @@ Status claim_standard_input() {
 
 Result<std::string> read_standard_input(size_t max_bytes) {
   SHOAL_TRY(claim_standard_input());
-  std::string content;
-  std::array<char, 16384> chunk{};
-  while (content.size() <= max_bytes) {
-    const ssize_t size = read(STDIN_FILENO, chunk.data(), chunk.size());
-    if (size == 0) return content;
-    if (size > 0) {
-      content.append(chunk.data(), static_cast<size_t>(size));
-    } else if (errno != EINTR) {
-      return invalid_argument(std::string("cannot read standard input: ") + std::strerror(errno));
-    }
+  Result<std::string> content = read_all(STDIN_FILENO, "standard input", max_bytes);
+  if (content) return content;
+  if (content.error().code != ErrorClass::kInvalidArgument) {
+    return invalid_argument(content.error().message);
   }
-  return invalid_argument("standard input is too large: the limit is " + std::to_string(max_bytes) +
-                          " bytes");
+  return invalid_argument(format("standard input is too large: the limit is {} bytes", max_bytes));
 }
 
 Status check_output_is_redirected(const std::string& content) {
@@ -50,15 +45,11 @@ Status check_output_is_redirected(const std::string& content) {
 }
 
 Status write_secret_output(std::string_view content) {
-  struct stat output {};
+  struct stat output{};
   const bool is_file = fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode);
   // Some file systems have no modes, and another user's file keeps the mode that its owner chose.
   if (is_file) (void)fchmod(STDOUT_FILENO, output.st_mode & S_IRWXU);
-  while (!content.empty()) {
-    const ssize_t written = write(STDOUT_FILENO, content.data(), content.size());
-    if (written < 0 && errno != EINTR) return output_error();
-    if (written > 0) content.remove_prefix(static_cast<size_t>(written));
-  }
+  if (!write_all(STDOUT_FILENO, content, "standard output")) return output_error();
   if (is_file && fsync(STDOUT_FILENO) != 0) return output_error();
   return ok_status();
 }

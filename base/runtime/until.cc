@@ -1,12 +1,12 @@
 #include "base/runtime/until.h"
 
-#include <charconv>
 #include <chrono>
 #include <ctime>
 #include <optional>
 #include <string>
 
 #include "base/runtime/duration.h"
+#include "base/types/number.h"
 
 namespace shoal {
 namespace {
@@ -18,11 +18,8 @@ constexpr size_t kDigits = 9;                             // of a fraction
 
 // Takes the digits off; nothing when there are none or too many.
 std::optional<int64_t> take_number(std::string_view& text) {
-  int64_t value = 0;
-  const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (code != std::errc() || text.starts_with('-')) return {};
-  text.remove_prefix(static_cast<size_t>(end - text.data()));
-  return value;
+  if (text.starts_with('-')) return {};
+  return consume_number<int64_t>(text);
 }
 
 // ".5" as nanoseconds, taken off; 0 when there is none.
@@ -34,7 +31,7 @@ std::optional<int64_t> take_fraction(std::string_view& text) {
   std::string digits(text.substr(0, length));
   digits.resize(kDigits, '0');
   text.remove_prefix(length);
-  return std::stoll(digits);
+  return parse_number<int64_t>(digits);
 }
 
 // "Z" or "+02:00", in seconds. Nothing when it is neither.

@@ -12,14 +12,13 @@
 #include <cstring>
 
 #include "base/codec/unicode.h"
+#include "base/types/strings.h"
 
 namespace shoal::tar {
 namespace {
 
 std::string absolute_path(const std::vector<std::string>& components) {
-  std::string path;
-  for (const std::string& component : components) path.append("/").append(component);
-  return path.empty() ? "/" : path;
+  return "/" + join(components, "/");
 }
 
 }  // namespace
@@ -52,7 +51,7 @@ Error file_error(std::string_view action, std::string_view path) {
   const int number = errno;
   // Docker's clients look for Go's spelling, which is in lower case.
   std::string reason = std::strerror(number);
-  reason[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(reason[0])));
+  reason[0] = to_lowercase(reason[0]);
   std::string message = "cannot " + std::string(action) + " " + quote_path(path) + ": " + reason;
   switch (number) {
     case ENOENT:
@@ -89,17 +88,15 @@ bool is_kernel_interface(int file) {
       SMACK_MAGIC,      BPF_FS_MAGIC,   EFIVARFS_MAGIC,     PSTOREFS_MAGIC,
       NSFS_MAGIC,       BINFMTFS_MAGIC, DEVPTS_SUPER_MAGIC, RDTGROUP_SUPER_MAGIC,
       0x19800202,       0x62656570,     0x65735543};
-  struct statfs found {};
+  struct statfs found{};
   return fstatfs(file, &found) == 0 &&
          std::ranges::count(kTypes, static_cast<uint32_t>(found.f_type)) != 0;
 }
 
 std::vector<std::string> split_path(std::string_view path) {
   std::vector<std::string> components;
-  while (!path.empty()) {
-    const std::string_view first = path.substr(0, path.find('/'));
-    if (!first.empty() && first != ".") components.emplace_back(first);
-    path.remove_prefix(std::min(path.size(), first.size() + 1));
+  for (const std::string_view component : split_words(path, "/")) {
+    if (component != ".") components.emplace_back(component);
   }
   return components;
 }
@@ -142,7 +139,7 @@ Result<std::string> resolve_links(int root, std::string_view path) {
     const std::string prefix = absolute_path(resolved);
     const UniqueFd file = open_confined(root, prefix, O_PATH | O_NOFOLLOW, Links::kNone);
     if (!file.valid() && errno == ENAMETOOLONG) return file_error("resolve", path);
-    struct stat found {};
+    struct stat found{};
     if (fstat(file.get(), &found) != 0 || !S_ISLNK(found.st_mode)) continue;
     if (++hops > kMaxHops) {
       errno = ELOOP;

@@ -9,8 +9,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <span>
 
 #include "base/tar/confined.h"
+#include "base/types/strings.h"
 
 namespace shoal::tar {
 namespace {
@@ -59,7 +61,7 @@ Status remove_tree(int parent, const std::string& name, const std::string& path,
     return invalid_argument("cannot replace " + quote_path(path) + ": it is nested too deeply");
   }
   const UniqueFd file = SHOAL_TRY(open_replaceable(parent, name, path));
-  struct stat found {};
+  struct stat found{};
   if (fstat(file.get(), &found) != 0) return ok_status();
   if (S_ISDIR(found.st_mode)) {
     SHOAL_TRY(for_each_name(file.get(), path, [&](const std::string& child) {
@@ -128,9 +130,7 @@ class Extractor {
   }
 
   static std::string path_of(const Components& components, size_t count) {
-    std::string path = count == 0 ? "/" : "";
-    for (size_t i = 0; i < count; ++i) path.append("/").append(components[i]);
-    return path;
+    return "/" + join(std::span(components).first(count), "/");
   }
 
   Status admit(uint64_t bytes) const {
@@ -152,7 +152,7 @@ class Extractor {
       return unsafe_entry(name_, "would be written to a file system such as /proc or /sys");
     }
     const std::string& leaf = place.back();
-    struct stat old {};
+    struct stat old{};
     const bool exists = fstatat(parent.get(), leaf.c_str(), &old, AT_SYMLINK_NOFOLLOW) == 0;
     const bool changes_type = exists && S_ISDIR(old.st_mode) != is_directory;
     if (changes_type && options_.keep_types) {
@@ -248,7 +248,7 @@ class Extractor {
       return file_error("create", path_);
     }
     const UniqueFd made = open_confined(parent, name, O_PATH | O_NOFOLLOW, Links::kNoMounts);
-    struct stat found {};
+    struct stat found{};
     if (fstat(made.get(), &found) != 0 || (found.st_mode & S_IFMT) != type) {
       return conflict("another process replaced " + quote_path(path_) + " during the copy");
     }

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <compare>
+#include <span>
 #include <string>
 #include <utility>
 
 #include "base/template/characters.h"
 #include "base/template/print.h"
+#include "base/types/strings.h"
 
 namespace shoal::gotemplate {
 namespace {
@@ -47,7 +49,7 @@ std::optional<long double> number_of(const Value& value) {
 
 Result<std::partial_ordering> compare_values(const Value& a, const Value& b) {
   if (const auto x = number_of(a), y = number_of(b); x && y) return *x <=> *y;
-  if (const auto* x = a.as<std::string>(), *y = b.as<std::string>(); x != nullptr && y != nullptr) {
+  if (const auto *x = a.as<std::string>(), *y = b.as<std::string>(); x != nullptr && y != nullptr) {
     return std::partial_ordering(*x <=> *y);
   }
   return invalid_argument("cannot compare " + type_name(a) + " with " + type_name(b));
@@ -55,7 +57,7 @@ Result<std::partial_ordering> compare_values(const Value& a, const Value& b) {
 
 Result<bool> equal_values(const Value& a, const Value& b) {
   if (a.is_null() || b.is_null()) return a.is_null() == b.is_null();
-  if (const auto* x = a.as<bool>(), *y = b.as<bool>(); x != nullptr && y != nullptr) {
+  if (const auto *x = a.as<bool>(), *y = b.as<bool>(); x != nullptr && y != nullptr) {
     return *x == *y;
   }
   return std::is_eq(SHOAL_TRY(compare_values(a, b)));
@@ -172,22 +174,17 @@ Result<Value> call_split(const Call& call) {
   return Value(std::move(parts));
 }
 
-char to_upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; }
-char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-template <char (*kConvert)(char)>
+template <std::string (*kConvert)(std::string_view)>
 Result<Value> call_case(const Call& call) {
-  std::string text(SHOAL_TRY(string_argument(call, 0)));
-  std::ranges::transform(text, text.begin(), kConvert);
-  return Value(std::move(text));
+  return Value(kConvert(SHOAL_TRY(string_argument(call, 0))));
 }
 
 Result<Value> call_title(const Call& call) {
   std::string text(SHOAL_TRY(string_argument(call, 0)));
   bool in_word = false;
   for (char& c : text) {
-    if (!in_word) c = to_upper(c);
-    in_word = to_upper(c) != to_lower(c) || (c >= '0' && c <= '9') || c == '_' ||
+    if (!in_word) c = to_uppercase(c);
+    in_word = to_uppercase(c) != to_lowercase(c) || (c >= '0' && c <= '9') || c == '_' ||
               static_cast<unsigned char>(c) >= 0x80;
   }
   return Value(std::move(text));
@@ -240,8 +237,8 @@ constexpr Function kFunctions[] = {
     {"json", 1, 1, kOrdinary, call_json},
     {"join", 1, kAnyNumber, kFormats, call_join},
     {"split", 2, 2, kOrdinary, call_split},
-    {"lower", 1, 1, kOrdinary, call_case<to_lower>},
-    {"upper", 1, 1, kOrdinary, call_case<to_upper>},
+    {"lower", 1, 1, kOrdinary, call_case<to_lowercase>},
+    {"upper", 1, 1, kOrdinary, call_case<to_uppercase>},
     {"title", 1, 1, kOrdinary, call_title},
     {"pad", 3, 3, kOrdinary, call_pad},
     {"truncate", 2, 2, kOrdinary, call_truncate},

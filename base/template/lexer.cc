@@ -1,11 +1,12 @@
 #include "base/template/lexer.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string>
 
+#include "base/codec/unicode.h"
 #include "base/template/characters.h"
+#include "base/types/number.h"
 
 namespace shoal::gotemplate {
 namespace {
@@ -22,15 +23,6 @@ size_t end_of_name(std::string_view text, size_t at) {
   return at;
 }
 
-template <typename T, typename... Base>
-std::optional<T> whole_number(std::string_view text, Base... base) {
-  T number = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number, base...);
-  if (error != std::errc() || stop != end) return std::nullopt;
-  return number;
-}
-
 std::optional<Value> number_value(std::string_view text) {
   const bool negative = text.starts_with('-');
   std::string digits(text.substr(negative || text.starts_with('+') ? 1 : 0));
@@ -43,11 +35,11 @@ std::optional<Value> number_value(std::string_view text) {
     base = kBases[prefix / 2];
     digits.erase(0, 2);
   } else if (digits.find_first_of(".eE") != std::string::npos) {
-    const auto real = whole_number<double>(digits);
+    const auto real = parse_number<double>(digits);
     if (!real) return std::nullopt;
     return Value(negative ? -*real : *real);
   }
-  const auto integer = whole_number<int64_t>((negative ? "-" : "") + digits, base);
+  const auto integer = parse_number<int64_t>((negative ? "-" : "") + digits, base);
   if (!integer) return std::nullopt;
   return Value(*integer);
 }
@@ -79,8 +71,8 @@ Result<size_t> lex_escape(std::string_view text, std::string& out) {
   const size_t length = kind == 'U' ? 9 : (kind == 'u' ? 5 : 3);
   std::optional<uint32_t> code;
   if ((octal || unicode || kind == 'x') && text.size() >= length) {
-    code = octal ? whole_number<uint32_t>(text.substr(0, length), 8)
-                 : whole_number<uint32_t>(text.substr(1, length - 1), 16);
+    code = octal ? parse_number<uint32_t>(text.substr(0, length), 8)
+                 : parse_number<uint32_t>(text.substr(1, length - 1), 16);
   }
   if (!code || *code > (unicode ? 0x10ffffU : 0xffU)) {
     return invalid_argument("a string has an invalid escape sequence");

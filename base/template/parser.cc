@@ -6,6 +6,7 @@
 
 #include "base/template/characters.h"
 #include "base/template/lexer.h"
+#include "base/types/strings.h"
 
 namespace shoal::gotemplate {
 namespace {
@@ -39,7 +40,7 @@ std::string expand_tabs_and_newlines(std::string_view text) {
 // Reads `{{.A.B}}` or `{{json .A.B}}`, taking everything between two dots as a key.
 std::optional<Pipeline> plain_pipeline(std::string_view action) {
   if (action.size() < 4 || !action.ends_with("}}")) return std::nullopt;
-  std::string_view path = trim_left(trim_right(action.substr(2, action.size() - 4)));
+  std::string_view path = trim(action.substr(2, action.size() - 4), kSpaces);
   Command command;
   if (path.starts_with("json ")) {
     command.push_back({.kind = Term::Kind::kFunction, .function = find_function("json")});

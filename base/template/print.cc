@@ -7,8 +7,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/codec/unicode.h"
 #include "base/template/characters.h"
 #include "base/template/functions.h"
+#include "base/types/strings.h"
 
 namespace shoal::gotemplate {
 namespace {
@@ -41,12 +43,8 @@ std::string sign_of(const Verb& verb, bool negative) {
   return verb.has(' ') ? " " : "";
 }
 
-std::string in_case_of(const Verb& verb, std::string text) {
-  if (!verb.is("XEG")) return text;
-  for (char& c : text) {
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-  }
-  return text;
+std::string in_case_of(const Verb& verb, const std::string& text) {
+  return verb.is("XEG") ? to_uppercase(text) : text;
 }
 
 std::string digits_of(uint64_t number, int base, size_t at_least) {

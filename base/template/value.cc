@@ -1,10 +1,11 @@
 #include "base/template/value.h"
 
 #include <algorithm>
-#include <cstdio>
 
+#include "base/codec/unicode.h"
 #include "base/template/characters.h"
 #include "base/types/check.h"
+#include "base/types/format.h"
 
 namespace shoal::gotemplate {
 namespace {
@@ -26,9 +27,7 @@ void write_string(std::string& out, std::string_view text) {
     } else if (c == '\t') {
       out += "\\t";
     } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-      char escape[8];
-      std::snprintf(escape, sizeof escape, "\\u%04x", static_cast<unsigned>(c));
-      out += escape;
+      out += format("\\u{:04x}", static_cast<unsigned>(c));
     } else if ((length = utf8_length(text)) > 0) {
       const std::string_view character = text.substr(0, length);
       out += length == 2 ? escape_controls(character) : std::string(character);
@@ -91,9 +90,7 @@ void Value::write(std::string& out, int indent, int depth) const {
   } else if (const auto* unsigned_number = std::get_if<uint64_t>(&data_)) {
     out += std::to_string(*unsigned_number);
   } else if (const auto* real = std::get_if<double>(&data_)) {
-    char digits[32];
-    std::snprintf(digits, sizeof digits, "%.15g", *real);
-    out += digits;
+    out += format("{:.15g}", *real);
   } else if (const auto* text = std::get_if<std::string>(&data_)) {
     write_string(out, *text);
   } else if (const auto* array = as_array()) {

@@ -29,7 +29,7 @@ class WarningCode {
   friend bool operator==(const WarningCode& code, std::string_view name) {
     return code.name_ == name;
   }
-  friend auto operator<=>(const WarningCode&, const WarningCode&) = default;  // NOLINT
+  friend auto operator<=>(const WarningCode&, const WarningCode&) = default;
 
  private:
   std::string name_;
@@ -42,7 +42,7 @@ struct HealthWarning {
 
   std::string text() const { return cause + ": " + remedy; }
 
-  friend auto operator<=>(const HealthWarning&, const HealthWarning&) = default;  // NOLINT
+  friend auto operator<=>(const HealthWarning&, const HealthWarning&) = default;
 };
 
 }  // namespace shoal

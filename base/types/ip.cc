@@ -4,20 +4,15 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <cstring>
+
+#include "base/types/format.h"
+#include "base/types/number.h"
 
 namespace shoal {
 namespace {
 
 std::string quoted(std::string_view text) { return "\"" + std::string(text.substr(0, 64)) + "\""; }
-
-std::optional<unsigned> parse_number(std::string_view text, unsigned max) {
-  unsigned value = 0;
-  auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (code != std::errc() || end != text.data() + text.size() || value > max) return std::nullopt;
-  return value;
-}
 
 unsigned __int128 host_mask(const Prefix& prefix) {
   const int host_bits = prefix.ip.bits() - prefix.length;
@@ -125,12 +120,12 @@ Result<Prefix> Prefix::parse(std::string_view text) {
   }
   Prefix prefix;
   prefix.ip = SHOAL_TRY(Ip::parse(text.substr(0, slash)));
-  const auto length = parse_number(text.substr(slash + 1), static_cast<unsigned>(prefix.ip.bits()));
-  if (!length) {
+  const auto length = parse_number<uint8_t>(text.substr(slash + 1));
+  if (!length || *length > prefix.ip.bits()) {
     return invalid_argument(quoted(text) + " has an invalid prefix length: expected 0 to " +
                             std::to_string(prefix.ip.bits()) + " after the slash");
   }
-  prefix.length = static_cast<uint8_t>(*length);
+  prefix.length = *length;
   return prefix;
 }
 
@@ -166,9 +161,9 @@ Result<Mac> Mac::parse(std::string_view text) {
   std::array<uint8_t, 6> bytes{};
   bool good = text.size() == 17;
   for (size_t i = 0; good && i < 6; ++i) {
-    const std::string_view pair = text.substr(i * 3, 2);
-    auto [end, code] = std::from_chars(pair.data(), pair.data() + 2, bytes[i], 16);
-    good = code == std::errc() && end == pair.data() + 2 && (i == 5 || text[i * 3 + 2] == ':');
+    const auto byte = parse_number<uint8_t>(text.substr(i * 3, 2), 16);
+    good = byte && (i == 5 || text[i * 3 + 2] == ':');
+    bytes[i] = byte.value_or(0);
   }
   if (!good) return invalid_argument(quoted(text) + " is not a MAC address");
   return Mac(bytes);
@@ -185,10 +180,8 @@ Mac Mac::from_random(uint64_t random) {
 }
 
 std::string Mac::str() const {
-  char text[18];
-  std::snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", bytes_[0], bytes_[1], bytes_[2],
+  return format("{:02x}:{:02x}:{:02x}:{:02x}:{:02x}:{:02x}", bytes_[0], bytes_[1], bytes_[2],
                 bytes_[3], bytes_[4], bytes_[5]);
-  return text;
 }
 
 Result<HostPort> HostPort::parse(std::string_view text, uint16_t default_port) {
@@ -215,11 +208,11 @@ Result<HostPort> HostPort::parse(std::string_view text, uint16_t default_port) {
   result.ip = SHOAL_TRY(Ip::parse(host));
   result.port = default_port;
   if (port) {
-    const auto number = parse_number(*port, 65535);
+    const auto number = parse_number<uint16_t>(*port);
     if (!number || *number == 0) {
       return invalid_argument(quoted(text) + " has an invalid port: expected 1 to 65535");
     }
-    result.port = static_cast<uint16_t>(*number);
+    result.port = *number;
   } else if (default_port == 0) {
     return invalid_argument(quoted(text) + " has no port: expected ADDRESS:PORT");
   }

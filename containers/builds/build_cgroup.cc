@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/log.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -13,9 +14,8 @@ namespace {
 constexpr char kBuildCgroup[] = "shoal-builds/buildah";
 
 // The unified hierarchy has no list of controllers.
-bool carries_protection(const std::string& controllers) {
-  return controllers.empty() ||
-         std::ranges::any_of(split_at(controllers, ','), [](const auto& name) {
+bool carries_protection(std::string_view controllers) {
+  return controllers.empty() || std::ranges::any_of(split(controllers, ','), [](const auto& name) {
            return name == "cpu" || name == "blkio" || name == "memory";
          });
 }
@@ -25,10 +25,11 @@ bool carries_protection(const std::string& controllers) {
 std::vector<std::string> prepare_build_cgroups(std::string_view own_cgroups,
                                                const std::string& root) {
   std::vector<std::string> files;
-  for (const std::string& line : split_at(own_cgroups, '\n')) {
-    const std::vector<std::string> fields = split_at(line, ':');
+  for (const std::string_view line : split(own_cgroups, '\n')) {
+    const std::vector<std::string_view> fields = split(line, ':');
     if (fields.size() != 3 || !carries_protection(fields[1])) continue;
-    const std::filesystem::path own = root + (fields[1].empty() ? "" : "/" + fields[1]) + fields[2];
+    const std::filesystem::path own =
+        format("{}{}{}{}", root, fields[1].empty() ? "" : "/", fields[1], fields[2]);
     std::error_code error;
     if (own.filename() != "shoald.service" || !std::filesystem::exists(own, error)) continue;
     const std::filesystem::path builds = own.parent_path() / kBuildCgroup;

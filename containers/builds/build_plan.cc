@@ -5,9 +5,9 @@
 #include <set>
 
 #include "base/codec/json.h"
-#include "base/codec/option_text.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/duration.h"
+#include "base/types/strings.h"
 #include "containers/builds/build_scope.h"
 #include "containers/builds/cache_from.h"
 #include "model/container/image_name.h"
@@ -478,7 +478,7 @@ Result<std::string> finish_config(const std::string& config, const BuildVariable
 std::string normalize_ignore_file(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   std::string out;
-  for (const std::string& line : split_at(text, '\n')) {
+  for (const std::string_view line : split(text, '\n')) {
     const std::string_view pattern = trim_space(line);
     const size_t mark = pattern.starts_with('!') ? 1 : 0;
     out.append(mark, '!').append(trim_space(pattern.substr(mark))).append("\n");

@@ -14,10 +14,10 @@
 #include <set>
 
 #include "base/codec/json.h"
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "base/tar/confined.h"
+#include "base/types/strings.h"
 #include "containers/builds/build_cache.h"
 
 namespace shoal::worker {
@@ -200,14 +200,15 @@ Result<std::string> prepare_step_mounts(const std::string& work, const std::stri
 }
 
 Status clean_up_step_mounts(const std::string& work) {
-  const std::vector<std::string> list =
-      split_at(SHOAL_TRY(read_file(work + kMountPointsFile)), '\0');
+  const std::string content = SHOAL_TRY(read_file(work + kMountPointsFile));
+  const std::vector<std::string_view> list = split(content, '\0');
   for (size_t i = 1; i < list.size(); ++i) {
     const std::filesystem::path path = list[i];
     const std::string name = path.filename();
-    const UniqueFd parent = tar::open_confined(open_root_of(list[0]).get(), path.parent_path(),
-                                               O_PATH | O_DIRECTORY, tar::Links::kNone);
-    struct stat found {};
+    const UniqueFd parent =
+        tar::open_confined(open_root_of(std::string(list[0])).get(), path.parent_path(),
+                           O_PATH | O_DIRECTORY, tar::Links::kNone);
+    struct stat found{};
     if (fstatat(parent.get(), name.c_str(), &found, AT_SYMLINK_NOFOLLOW) != 0) continue;
     // This fails for a directory in which the step has left files.
     const bool is_empty_file = S_ISREG(found.st_mode) && found.st_size == 0;

@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "base/codec/unicode.h"
+#include "base/types/strings.h"
 #include "containers/builds/run_mount.h"
 #include "model/container/image_name.h"
 
@@ -109,11 +110,7 @@ Status BuildScope::set_env(std::string_view text) {
     return ok_status();
   }
   // This is the old form, ENV NAME VALUE.
-  std::string variable;
-  for (const std::string& word : SHOAL_TRY(assignments(first + "=" += trim_space(rest)))) {
-    variable.append(variable.empty() ? "" : " ").append(word);
-  }
-  return inherit_env(variable);
+  return inherit_env(join(SHOAL_TRY(assignments(first + "=" += trim_space(rest))), " "));
 }
 
 Status BuildScope::inherit_env(const std::string& variable) {

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
+#include "base/types/strings.h"
 #include "containers/builds/build_plan.h"
 
 namespace shoal::worker {
@@ -29,8 +30,8 @@ Result<std::vector<RecordedBuild>> read_recorded_builds(const std::string& path)
   const Result<std::string> text = read_file(path, kMaxBuildRecordBytes);
   if (!text && text.error().code == ErrorClass::kNotFound) return builds;
   if (!text) return text.error();
-  for (const std::string& line : split_at(*text, '\n')) {
-    const std::vector<std::string> words = split_at(line, ' ');
+  for (const std::string_view line : split(*text, '\n')) {
+    const auto words = std::ranges::to<std::vector<std::string>>(split(line, ' '));
     if (words.size() >= 2) builds.push_back({words[0], words[1], {words.begin() + 2, words.end()}});
   }
   return builds;

@@ -11,10 +11,11 @@
 #include <set>
 
 #include "base/codec/json.h"
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/error_reason.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/builds/build_cache.h"
 #include "containers/builds/build_context.h"
 #include "containers/builds/build_runtime.h"
@@ -392,8 +393,8 @@ class ImageBuild {
     };
     SHOAL_TRY(buildah_.run(arguments, call));
     std::string id;
-    for (const std::string& line : split_at(tail, '\n')) {
-      if (manager::is_image_id("sha256:" + line)) id = line;
+    for (const std::string_view line : split(tail, '\n')) {
+      if (manager::is_image_id(format("sha256:{}", line))) id = line;
     }
     if (id.empty()) return internal_error("buildah has not printed the image's ID");
     SHOAL_TRY(write_file_atomic(call.work + "/id", id, 0600, Outlives::kProcess));

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/tar/confined.h"
+#include "base/types/strings.h"
 #include "containers/oci/dockerfile.h"
 #include "containers/oci/image_config.h"
 #include "model/container/image_name.h"
@@ -102,11 +103,11 @@ Result<RunMount> parse_run_mount(std::string_view options, const ExpandValue& ex
   SHOAL_TRY(for_each_field(options, "expected KEY=VALUE", take,
                            {"ro", "readonly", "rw", "readwrite", "required"}));
   const std::string valid = SHOAL_TRY(options_of_mount_type(mount.type));
-  const std::vector<std::string> keys = split_at(" " + valid, ',');
+  const std::vector<std::string_view> keys = split_words(valid, ", ");
   mount.read_only = mount.type == "bind";
   for (const auto& [key, value] : fields) {
     // Docker takes an ID for any type.
-    if (key != "id" && std::ranges::count(keys, " " + key) == 0) {
+    if (key != "id" && !std::ranges::contains(keys, key)) {
       return invalid_argument("a " + mount.type + " mount has no option " + quoted_for_error(key) +
                               "; valid options: " + valid);
     }

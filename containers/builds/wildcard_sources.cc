@@ -8,9 +8,9 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/unique_fd.h"
 #include "base/tar/confined.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -26,9 +26,9 @@ bool has_wildcard(const std::string& path) { return path.find_first_of("*?[\\") 
 Result<std::vector<std::string>> match_in_context(const std::string& context, int root,
                                                   const std::string& pattern, size_t& visited) {
   std::vector<std::string> paths = {""};
-  for (const std::string& part :
-       split_at(std::filesystem::path("/" + pattern).lexically_normal().string(), '/')) {
-    if (part.empty()) continue;
+  const std::string normal = std::filesystem::path("/" + pattern).lexically_normal();
+  for (const std::string_view word : split_words(normal, "/")) {
+    const std::string part(word);
     for (const std::string& parent : std::exchange(paths, {})) {
       const Result<std::string> resolved = tar::resolve_links(root, parent + "/");
       if (!resolved) continue;

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "base/runtime/unique_fd.h"
 
@@ -27,12 +28,7 @@ Status failed(const std::string& what) {
 Status write_one(const std::string& path, const GivenFile& file) {
   const UniqueFd out(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!out.valid()) return failed("creating a file");
-  for (size_t done = 0; done < file.data->size();) {
-    const ssize_t written = write(out.get(), file.data->data() + done, file.data->size() - done);
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) return failed("writing a file");
-    done += static_cast<size_t>(written);
-  }
+  if (!write_all(out.get(), *file.data, path)) return failed("writing a file");
   // The mode last: a change of the owner may take bits of it away.
   if (fchown(out.get(), file.uid, file.gid) != 0) return failed("setting the owner");
   return fchmod(out.get(), file.mode) == 0 ? ok_status() : failed("setting the mode");

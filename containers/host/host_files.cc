@@ -13,10 +13,11 @@
 #include <climits>
 #include <cstring>
 #include <filesystem>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "base/types/time.h"
 
 namespace shoal::worker {
@@ -44,10 +45,9 @@ int64_t start_of_process(uint32_t pid) {
   const auto stat = read_file("/proc/" + std::to_string(pid) + "/stat");
   if (!stat) return 0;
   // The second field is a name, which may hold anything but ends at the last parenthesis.
-  std::istringstream fields(stat->substr(stat->rfind(')') + 1));
-  std::string field;
-  for (int i = 3; i <= kStartTimeField; ++i) fields >> field;
-  const int64_t ticks = strtoll(field.c_str(), nullptr, 10);
+  const auto fields = split_words(std::string_view(*stat).substr(stat->rfind(')') + 1));
+  if (std::ssize(fields) <= kStartTimeField - 3) return 0;
+  const int64_t ticks = parse_number<int64_t>(fields[kStartTimeField - 3]).value_or(0);
   return boot_time() + ticks * (1'000'000'000 / sysconf(_SC_CLK_TCK));
 }
 
@@ -57,8 +57,8 @@ uint64_t bounding_capabilities() {
   const auto status = read_file("/proc/1/status");
   constexpr std::string_view kLine = "CapBnd:";
   const size_t at = status ? status->find(kLine) : std::string::npos;
-  return at == std::string::npos ? UINT64_MAX
-                                 : strtoull(status->c_str() + at + kLine.size(), nullptr, 16);
+  if (at == std::string::npos) return UINT64_MAX;
+  return leading_number<uint64_t>(trim(status->substr(at + kLine.size())), 16).value_or(0);
 }
 
 bool has_unified_cgroups() { return access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0; }

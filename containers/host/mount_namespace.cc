@@ -7,15 +7,17 @@
 #include <sys/syscall.h>
 #include <sys/un.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <sstream>
 
 #include "base/codec/shell_word.h"
 #include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/host/host_files.h"
 #include "containers/host/mount_table.h"
 
@@ -38,8 +40,8 @@ Result<pid_t> listener_of(const std::string& path) {
 }
 
 bool is_own_mount_namespace(const UniqueFd& other) {
-  struct stat ours {};
-  struct stat theirs {};
+  struct stat ours{};
+  struct stat theirs{};
   return stat("/proc/thread-self/ns/mnt", &ours) == 0 && fstat(other.get(), &theirs) == 0 &&
          ours.st_ino == theirs.st_ino;
 }
@@ -48,15 +50,12 @@ bool is_own_mount_namespace(const UniqueFd& other) {
 Result<std::string> mountinfo_of(const UniqueFd& file) {
   const std::string info =
       SHOAL_TRY(read_file("/proc/thread-self/fdinfo/" + std::to_string(file.get())));
-  std::istringstream words(info);
-  std::string id;
-  while (words >> id && id != "mnt_id:") {
-  }
-  words >> id;
-  id += ' ';
-  std::istringstream lines(SHOAL_TRY(read_file("/proc/thread-self/mountinfo")));
-  for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with(id)) return line.substr(0, line.find(" - "));
+  const std::vector<std::string_view> words = split_words(info);
+  const auto key = std::ranges::find(words, "mnt_id:");
+  const std::string id = format("{} ", words.end() - key > 1 ? key[1] : "");
+  const std::string table = SHOAL_TRY(read_file("/proc/thread-self/mountinfo"));
+  for (const std::string_view line : split(table, '\n')) {
+    if (line.starts_with(id)) return std::string(line.substr(0, line.find(" - ")));
   }
   return internal_error("its mount is not listed in /proc/self/mountinfo");
 }

@@ -1,20 +1,20 @@
 #include "containers/host/mount_table.h"
 
 #include <array>
-#include <cstdlib>
-#include <sstream>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/project_data.h"
 
 namespace shoal::worker {
 namespace {
 
 // mountinfo writes a space as \040.
-std::string unescape_mount_path(const std::string& escaped) {
+std::string unescape_mount_path(std::string_view escaped) {
   std::string path;
   for (size_t i = 0; i < escaped.size(); ++i) {
     const bool octal = escaped[i] == '\\' && i + 3 < escaped.size();
-    path += octal ? static_cast<char>(std::strtol(escaped.substr(i + 1, 3).c_str(), nullptr, 8))
+    path += octal ? static_cast<char>(leading_number<int>(escaped.substr(i + 1, 3), 8).value_or(0))
                   : escaped[i];
     if (octal) i += 3;
   }
@@ -26,16 +26,13 @@ std::string without_lone_slash(const std::string& path) { return path == "/" ? "
 }  // namespace
 
 MountTable::MountTable(const std::string& mountinfo) {
-  std::istringstream lines(mountinfo);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream words(line);
-    std::array<std::string, 6> fields;
-    for (std::string& field : fields) words >> field;
-    const auto& [id, parent, device, root, point, options] = fields;
-    if (options.empty()) continue;
-    entries_.push_back({unescape_mount_path(point),
-                        device + without_lone_slash(unescape_mount_path(root)),
-                        options.starts_with("ro")});
+  enum Column { kDevice = 2, kRoot, kPoint, kOptions };
+  for (const std::string_view line : split(mountinfo, '\n')) {
+    const std::vector<std::string_view> fields = split_words(line);
+    if (fields.size() <= kOptions) continue;
+    const std::string root = without_lone_slash(unescape_mount_path(fields[kRoot]));
+    entries_.push_back({unescape_mount_path(fields[kPoint]), std::string(fields[kDevice]) + root,
+                        fields[kOptions].starts_with("ro")});
   }
 }
 

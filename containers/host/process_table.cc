@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
 #include "containers/host/kernel_text.h"
 #include "model/quote.h"
 
@@ -35,7 +36,7 @@ Result<std::vector<std::string>> ps_arguments(std::string_view text) {
                             ": expected at most 1024 letters, digits, spaces and -+_,.:=%/");
   }
   std::vector<std::string> arguments;
-  for (const std::string_view argument : kernel_text::fields(text)) {
+  for (const std::string_view argument : split_words(text)) {
     if (retitles_a_column_as_pid(argument)) {
       return invalid_argument("specifying " + quote_input(argument) +
                               " is not allowed: only the column pid may have the title PID");
@@ -48,8 +49,8 @@ Result<std::vector<std::string>> ps_arguments(std::string_view text) {
 
 Result<containers::TopResponse> parse_ps_output(std::string_view output,
                                                 const std::set<uint32_t>& pids) {
-  const std::vector<std::string_view> rows = kernel_text::lines(output);
-  const auto titles = kernel_text::fields(rows.empty() ? std::string_view() : rows.front());
+  const std::vector<std::string_view> rows = split_words(output, "\n");
+  const auto titles = split_words(rows.empty() ? std::string_view() : rows.front());
   const auto pid_column = static_cast<size_t>(std::ranges::find(titles, "PID") - titles.begin());
   if (pid_column == titles.size()) {
     return invalid_argument("Couldn't find PID field in ps output: add pid to the columns");
@@ -58,7 +59,7 @@ Result<containers::TopResponse> parse_ps_output(std::string_view output,
   for (const std::string_view title : titles) table.add_titles(std::string(title));
   bool wanted = false;
   for (size_t row = 1; row < rows.size(); ++row) {
-    const std::vector<std::string_view> fields = kernel_text::fields(rows[row]);
+    const std::vector<std::string_view> fields = split_words(rows[row]);
     if (fields.size() <= pid_column) continue;
     // With the option m, the threads follow their process and have no PID.
     if (fields[pid_column] != "-") {

@@ -6,13 +6,15 @@
 #include <filesystem>
 #include <fstream>
 #include <mutex>
+#include <ranges>
 #include <set>
 
-#include "base/codec/option_text.h"
 #include "base/codec/shell_word.h"
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/host/mount_namespace.h"
 #include "model/placement/runtime.h"
 #include "model/quote.h"
@@ -28,8 +30,8 @@ constexpr size_t kMaxReportedRuntimes = 96;
 
 std::vector<std::string> program_directories() {
   const char* const own = std::getenv("PATH");
-  std::vector<std::string> out =
-      split_at(std::string(own == nullptr ? "" : own).append(":").append(kSystemdPath), ':');
+  const std::string path = format("{}:{}", own == nullptr ? "" : own, kSystemdPath);
+  auto out = std::ranges::to<std::vector<std::string>>(split(path, ':'));
   std::erase_if(out, [](const std::string& directory) { return !directory.starts_with('/'); });
   return out;
 }

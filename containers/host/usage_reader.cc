@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 
+#include "base/types/strings.h"
 #include "containers/host/kernel_text.h"
 
 namespace shoal::worker {
@@ -14,7 +15,7 @@ using BlockIoList = google::protobuf::RepeatedPtrField<containers::ContainerStat
 // Reads lines of "KEY VALUE".
 std::map<std::string, uint64_t> keyed_counters(std::string_view text) {
   std::map<std::string, uint64_t> out;
-  for (const std::string_view line : kernel_text::lines(text)) {
+  for (const std::string_view line : split_words(text, "\n")) {
     const size_t space = line.find(' ');
     if (space == std::string_view::npos) continue;
     out.emplace(line.substr(0, space), kernel_text::number(line.substr(space + 1)));
@@ -37,8 +38,8 @@ void read_v1_block_io(const CgroupFiles& files, const std::string& counter, Bloc
   // The throttling layer counts for every scheduler, but on some kernels only with a limit.
   for (const char* policy : {"blkio.throttle.", "blkio.bfq."}) {
     const std::string text = files.read("blkio", policy + counter + "_recursive");
-    for (const std::string_view line : kernel_text::lines(text)) {
-      const auto fields = kernel_text::fields(line);
+    for (const std::string_view line : split_words(text, "\n")) {
+      const auto fields = split_words(line);
       if (fields.size() == 3) add_block_io(fields[0], fields[1], fields[2], out);
     }
     if (!out.empty()) return;
@@ -50,7 +51,7 @@ void read_v1_usage(const CgroupFiles& files, const UsageHost& host,
   auto& cpu = *out.mutable_cpu();
   cpu.set_total(kernel_text::number(files.read("cpuacct", "cpuacct.usage")));
   const std::string per_cpu = files.read("cpuacct", "cpuacct.usage_percpu");
-  for (const std::string_view each : kernel_text::fields(per_cpu)) {
+  for (const std::string_view each : split_words(per_cpu)) {
     cpu.add_per_cpu(kernel_text::number(each));
   }
   auto modes = keyed_counters(files.read("cpuacct", "cpuacct.stat"));
@@ -90,8 +91,8 @@ void read_v2_usage(const CgroupFiles& files, containers::ContainerStats& out) {
 
   // A line is "8:0 rbytes=1 wbytes=2 rios=3 wios=4 ...".
   const std::string io = files.read("io", "io.stat");
-  for (const std::string_view line : kernel_text::lines(io)) {
-    const auto fields = kernel_text::fields(line);
+  for (const std::string_view line : split_words(io, "\n")) {
+    const auto fields = split_words(line);
     for (const std::string_view field : fields) {
       const std::string_view key = field.substr(0, field.find('='));
       const bool bytes = key == "rbytes" || key == "wbytes";
@@ -128,14 +129,13 @@ void read_interface_usage(std::string_view net_dev, containers::ContainerStats& 
       "erspan0", "ip_vti0", "ip6_vti0", "ip6tnl0", "ip6gre0"};
   // The name is followed by eight counters for receiving and eight for sending.
   constexpr size_t kColumns = 17;
-  for (const std::string_view line : kernel_text::lines(net_dev)) {
-    const auto fields = kernel_text::fields(line, " :");
+  for (const std::string_view line : split_words(net_dev, "\n")) {
+    const auto fields = split_words(line, " :");
     if (fields.size() != kColumns || line.find('|') != std::string_view::npos) continue;
     if (std::ranges::count(kKernelDevices, fields[0]) != 0) continue;
     // A privileged container may give a device any bytes as its name, and the message needs UTF-8.
     std::string name(fields[0]);
-    std::ranges::replace_if(
-        name, [](char c) { return c < ' ' || c > '~'; }, '?');
+    std::ranges::replace_if(name, [](char c) { return c < ' ' || c > '~'; }, '?');
     auto& device = *out.add_interfaces();
     device.set_name(name);
     device.set_rx_bytes(kernel_text::number(fields[1]));

@@ -96,7 +96,7 @@ class ArchiveReader {
   Status open(const std::string& path) {
     // Without O_NONBLOCK, a named pipe whose writer has finished would block for ever.
     input_ = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-    struct stat found {};
+    struct stat found{};
     if (!input_.valid() || fstat(input_.get(), &found) != 0) {
       return invalid_argument("cannot open " + path + ": " + std::strerror(errno));
     }
@@ -131,15 +131,11 @@ class ArchiveReader {
       const la_ssize_t size = archive_read_data(handle(), chunk_.data(), chunk_.size());
       if (size < 0 || stop_.stop_requested()) return failure();
       if (size == 0) break;
-      std::string_view data(chunk_.data(), static_cast<size_t>(size));
+      const std::string_view data(chunk_.data(), static_cast<size_t>(size));
       magic += data.substr(0, kMagicBytes - magic.size());
       hasher.add(as_bytes(data));
       copy.blob.size += size;
-      while (!data.empty()) {
-        const ssize_t written = write(file.get(), data.data(), data.size());
-        if (written < 0) return write_failure(path);
-        data.remove_prefix(static_cast<size_t>(written));
-      }
+      if (!write_all(file.get(), data, path)) return write_failure(path);
     }
     copy.blob.type = layer_type_of(magic);
     copy.blob.digest = "sha256:" + to_hex(hasher.finish());

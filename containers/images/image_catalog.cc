@@ -1,12 +1,12 @@
 #include "containers/images/image_catalog.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <set>
 
 #include "base/runtime/events.h"
 #include "base/runtime/until.h"
+#include "base/types/number.h"
 #include "containers/containerd/timestamps.h"
 #include "model/container/image_name.h"
 
@@ -51,8 +51,8 @@ images::ImageSummary summary_of_record(const containerd::Image& record) {
   images::ImageSummary image;
   image.set_id(record_id(record));
   image.set_created_at(nanoseconds_of(record.updated_at()));
-  image.set_bytes(std::max(
-      1ULL, std::strtoull(record_label(record, image_label::kBytes).c_str(), nullptr, 10)));
+  image.set_bytes(std::max<uint64_t>(
+      1, parse_number<uint64_t>(record_label(record, image_label::kBytes)).value_or(0)));
   return image;
 }
 

@@ -9,6 +9,8 @@
 
 #include "base/runtime/files.h"
 #include "base/types/error_reason.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/images/images.h"
 #include "containers/images/registry_errors.h"
 #include "containers/images/registry_reader.h"
@@ -40,12 +42,9 @@ constexpr uint64_t kSpareBytes = uint64_t{16} << 20;
 constexpr uint64_t kSpareBytesWithPolicy = uint64_t{16} << 30;
 
 Error no_matching_manifest(const std::vector<IndexEntry>& entries, const ImagePlatform& wanted) {
-  std::string offered;
-  for (const IndexEntry& entry : entries) {
-    offered += (offered.empty() ? "" : ", ") + platform_text(entry.platform);
-  }
-  return not_found("no matching manifest for " + platform_text(wanted) +
-                   " in the manifest list entries (" + offered + ")");
+  const auto text_of = [](const IndexEntry& entry) { return platform_text(entry.platform); };
+  return not_found(format("no matching manifest for {} in the manifest list entries ({})",
+                          platform_text(wanted), join(entries, ", ", text_of)));
 }
 
 class ImagePull {

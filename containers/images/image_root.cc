@@ -7,10 +7,10 @@
 
 #include <cerrno>
 #include <cstring>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/namespaces.h"
+#include "base/types/strings.h"
 #include "containers/host/host_files.h"
 
 namespace shoal::worker {
@@ -29,8 +29,8 @@ std::vector<std::string> layers_of(const containerd::Mount& mount) {
   std::vector<std::string> out;
   for (const std::string& option : mount.options()) {
     if (!option.starts_with(kLower)) continue;
-    std::istringstream layers(option.substr(kLower.size()));
-    for (std::string layer; std::getline(layers, layer, ':');) out.push_back(layer);
+    const std::string_view layers = std::string_view(option).substr(kLower.size());
+    for (const std::string_view layer : split_words(layers, ":")) out.emplace_back(layer);
   }
   return out;
 }

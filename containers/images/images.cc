@@ -5,6 +5,7 @@
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
 #include "base/runtime/until.h"
+#include "base/types/number.h"
 #include "containers/images/archive_images.h"
 #include "containers/images/image_policy.h"
 #include "containers/images/registry_reader.h"
@@ -32,8 +33,8 @@ containers::Image image_of(const containerd::Image& from) {
   out.set_name(short_image_name(from.name()));
   out.set_id(record_id(from));
   out.set_digest(record_digest(from));
-  out.set_created_at(strtoll(record_label(from, image_label::kCreated).c_str(), nullptr, 10));
-  out.set_bytes(strtoull(record_label(from, image_label::kBytes).c_str(), nullptr, 10));
+  out.set_created_at(parse_number<int64_t>(record_label(from, image_label::kCreated)).value_or(0));
+  out.set_bytes(parse_number<uint64_t>(record_label(from, image_label::kBytes)).value_or(0));
   set_platform(out, record_label(from, image_label::kPlatform));
   return out;
 }

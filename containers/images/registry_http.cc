@@ -3,17 +3,18 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <charconv>
 #include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
 #include <mutex>
-#include <sstream>
+#include <span>
 
 #include "base/codec/json.h"
 #include "base/codec/text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "containers/images/registry_errors.h"
 #include "containers/oci/image_limits.h"
 
@@ -43,11 +44,6 @@ std::string curl_option(std::string_view name, std::string_view value) {
   return line + "\"\n";
 }
 
-std::string ascii_lower(std::string text) {
-  for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return text;
-}
-
 // Returns SCHEME://HOST[:PORT].
 std::string url_origin(const std::string& url) {
   return url.substr(0, url.find_first_of("/?#", url.find("://") + 3));
@@ -55,7 +51,7 @@ std::string url_origin(const std::string& url) {
 
 // Returns HOST[:PORT] in lower case, without the scheme's default port.
 std::string url_host(const std::string& url) {
-  std::string host = ascii_lower(url_origin(url).substr(url.find("://") + 3));
+  std::string host = to_lowercase(url_origin(url).substr(url.find("://") + 3));
   if (host.ends_with(url.starts_with("https://") ? ":443" : ":80")) host.erase(host.rfind(':'));
   return host;
 }
@@ -78,7 +74,7 @@ std::string upload_options(const RegistryRequest& request) {
 }
 
 std::string challenge_parameter(const std::string& challenge, const std::string& name) {
-  const size_t at = ascii_lower(challenge).find(name + "=\"");
+  const size_t at = to_lowercase(challenge).find(name + "=\"");
   if (at == challenge.npos) return "";
   const size_t start = at + name.size() + 2;
   return challenge.substr(start, challenge.find('"', start) - start);
@@ -98,13 +94,11 @@ bool serves(const RegistryAnswer& answer, const RegistryRequest& request) {
 
 // Waits as long as a Retry-After header asks. Returns false if that is too long, or is no number.
 bool wait_as_asked(const std::string& retry_after, const std::stop_token& stop) {
-  unsigned seconds = 0;
-  const char* const end = retry_after.data() + retry_after.size();
-  const auto [rest, error] = std::from_chars(retry_after.data(), end, seconds);
-  if (error != std::errc() || rest != end || seconds > kMaxRetryAfterSeconds) return false;
+  const auto seconds = parse_number<unsigned>(retry_after);
+  if (!seconds || *seconds > kMaxRetryAfterSeconds) return false;
   std::mutex mutex;
   std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(seconds),
+  std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(*seconds),
                                          [] { return false; });
   return !stop.stop_requested();
 }
@@ -124,16 +118,18 @@ Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
     return oversized_answer();
   RegistryAnswer answer;
   answer.body = text.substr(end + 4);
-  std::istringstream lines(text.substr(0, end + 2));
-  std::string line;
-  lines >> line >> answer.status;
-  while (std::getline(lines, line)) {
+  const std::vector<std::string_view> lines = split(std::string_view(text).substr(0, end), '\n');
+  const std::vector<std::string_view> words = split_words(lines[0]);
+  const auto status = words.size() > 1 ? leading_number<int>(words[1]) : std::nullopt;
+  if (!status) return answer;
+  answer.status = *status;
+  for (const std::string_view line : std::span(lines).subspan(1)) {
     const size_t colon = line.find(':');
-    const size_t start = line.find_first_not_of(" \t\r", colon + 1);
-    if (colon == line.npos || start == line.npos) continue;
-    std::string& value = answer.headers[ascii_lower(line.substr(0, colon))];
+    const std::string_view given = trim(line.substr(colon + 1), " \t\r");
+    if (colon == line.npos || given.empty()) continue;
+    std::string& value = answer.headers[to_lowercase(line.substr(0, colon))];
     if (!value.empty()) value += ", ";
-    value += line.substr(start, line.find_last_not_of(" \t\r") + 1 - start);
+    value += given;
   }
   return answer;
 }
@@ -165,7 +161,7 @@ class RegistryHttp::Call {
     }
     // This also renews a token that has expired.
     const std::string challenge = answer->headers["www-authenticate"];
-    if (ascii_lower(challenge).find("bearer ") == challenge.npos) {
+    if (to_lowercase(challenge).find("bearer ") == challenge.npos) {
       if (endpoint_.auth.username().empty()) return answer;
       endpoint_.authorization = basic_authorization();
       return follow(request);

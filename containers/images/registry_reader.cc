@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -11,6 +10,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/thread_start.h"
+#include "base/types/number.h"
 #include "containers/images/image_policy.h"
 #include "containers/images/registry_errors.h"
 #include "containers/oci/image_limits.h"
@@ -108,7 +108,7 @@ bool correct_sizes(RegistryHttp& http, std::vector<Blob>& blobs, const std::stri
     if (std::filesystem::exists(directory + "/" + blob_path(blob.digest), ignored)) continue;
     auto head = http.fetch({"blobs/" + blob.digest, true}, access.timeout, access.stop);
     if (!head) break;
-    const int64_t size = std::strtoll(head->headers["content-length"].c_str(), nullptr, 10);
+    const int64_t size = leading_number<int64_t>(head->headers["content-length"]).value_or(0);
     if (size > 0 && std::exchange(blob.size, size) != size) corrected = true;
   }
   return corrected;
@@ -171,7 +171,7 @@ Result<Blob> RegistryReader::target() {
   if (head) {
     const Blob blob{head->headers["content-type"],
                     wanted.empty() ? head->headers["docker-content-digest"] : wanted,
-                    std::strtoll(head->headers["content-length"].c_str(), nullptr, 10)};
+                    leading_number<int64_t>(head->headers["content-length"]).value_or(0)};
     if (is_sha256(blob.digest)) return target_.emplace(blob);
   }
   // This request is made even if the document is cached, because it proves the caller's access.

@@ -13,6 +13,7 @@
 #include "base/codec/text.h"
 #include "base/runtime/files.h"
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -123,10 +124,10 @@ bool accepts_unsigned(std::string_view policy, const ImageReference& image) {
 
 // A false positive only costs requests, so the text is searched and not parsed.
 bool may_configure_registry(std::string_view conf, const std::string& host) {
-  std::istringstream lines{std::string(conf)};
   const std::string name = split_authority(host).first;
   bool in_aliases = false;
-  for (std::string line; std::getline(lines >> std::ws, line);) {
+  for (const std::string_view untrimmed : split_words(conf, "\n")) {
+    const std::string_view line = trim(untrimmed);
     if (line.starts_with('[')) in_aliases = line.starts_with("[aliases]");
     if (in_aliases || line.starts_with('#') || line.starts_with("unqualified-search")) continue;
     if (line.find(name) != line.npos || line.find("*.") != line.npos ||
@@ -168,18 +169,18 @@ bool host_declares_insecure(const std::string& host) {
 
 // Each table is judged by itself, together with the tables of its mirrors.
 bool may_reroute_registry(std::string_view conf, const std::string& host) {
-  std::istringstream lines{std::string(conf)};
   std::string table;
   const auto reroutes = [&] {
     const auto has = [&](const char* word) { return table.find(word) != table.npos; };
     return (has("block") || has("mirror") || has("prefix")) && may_configure_registry(table, host);
   };
-  for (std::string line; std::getline(lines >> std::ws, line);) {
+  for (const std::string_view untrimmed : split_words(conf, "\n")) {
+    const std::string_view line = trim(untrimmed);
     if (line.starts_with('[') && line.find("mirror") == line.npos) {
       if (reroutes()) return true;
       table.clear();
     }
-    if (!line.starts_with('#')) table += line + "\n";
+    if (!line.starts_with('#')) table.append(line).append("\n");
   }
   return reroutes();
 }
@@ -241,19 +242,19 @@ std::string host_login(const std::string& repository) {
 }
 
 std::vector<std::string> helpers_in_registries_conf(std::string_view conf) {
-  std::istringstream lines{std::string(conf)};
   std::string list;
-  for (std::string line; list.find(']') == list.npos && std::getline(lines >> std::ws, line);) {
+  for (const std::string_view untrimmed : split_words(conf, "\n")) {
+    if (list.contains(']')) break;
+    const std::string_view line = trim(untrimmed);
     if (!list.empty() || line.starts_with("credential-helpers")) {
       list += line.substr(0, line.find('#'));
     }
   }
   std::ranges::replace(list, '\'', '"');
-  std::istringstream parts(list);
+  std::vector<std::string_view> parts = split(list, '"');
+  if (parts.back().empty()) parts.pop_back();
   std::vector<std::string> names;
-  for (std::string name; std::getline(parts, name, '"') && std::getline(parts, name, '"');) {
-    names.push_back(name);
-  }
+  for (size_t i = 1; i < parts.size(); i += 2) names.emplace_back(parts[i]);
   return names;
 }
 

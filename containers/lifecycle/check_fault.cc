@@ -6,6 +6,7 @@
 
 #include "base/codec/option_text.h"
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "containers/lifecycle/rules.h"
 
 namespace shoal::worker::lifecycle {

@@ -17,10 +17,10 @@
 #include <cstring>
 #include <vector>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/program.h"
 #include "base/runtime/spawn.h"
 #include "base/types/ip.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -173,9 +173,9 @@ Status LogCollector::connect_ip() {
   }
   // Each line of getent starts with an address, which repeats for each type of socket.
   std::vector<std::string> hosts;
-  for (const std::string& line : split_at(list, '\n')) {
-    const std::string host = line.substr(0, line.find(' '));
-    if (std::ranges::count(hosts, host) == 0) hosts.push_back(host);
+  for (const std::string_view line : split(list, '\n')) {
+    const std::string_view host = line.substr(0, line.find(' '));
+    if (!std::ranges::contains(hosts, host)) hosts.emplace_back(host);
   }
   const int type = config_["transport"] == "udp" ? SOCK_DGRAM : SOCK_STREAM;
   // UDP cannot tell which address has a listener, so it prefers IPv4, as Docker does.

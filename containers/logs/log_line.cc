@@ -1,10 +1,11 @@
 #include "containers/logs/log_line.h"
 
 #include <array>
-#include <charconv>
 
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -17,9 +18,7 @@ std::optional<WallTime> parse_time(std::string_view text) {
     if (kForm[i] == '0' ? !digit : text[i] != kForm[i]) return std::nullopt;
   }
   const auto number = [&](size_t at, size_t size) {
-    int out = 0;
-    std::from_chars(text.data() + at, text.data() + at + size, out);
-    return out;
+    return parse_number<int>(text.substr(at, size)).value_or(0);
   };
   const std::chrono::year_month_day day{std::chrono::year(number(0, 4)),
                                         std::chrono::month(static_cast<unsigned>(number(5, 2))),
@@ -53,8 +52,7 @@ void append_escaped(std::string& to, std::string_view text, std::string& invalid
   for (size_t at = 0; at < text.size(); ++at) {
     const auto byte = static_cast<uint8_t>(text[at]);
     if (kIsPlainJson[byte]) continue;
-    const size_t length = byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;
-    if (byte >= 0x80 && is_utf8(text.substr(at, length))) {
+    if (const size_t length = byte < 0x80 ? 0 : utf8_length(text.substr(at)); length > 0) {
       at += length - 1;
       continue;
     }
@@ -90,11 +88,9 @@ std::string quote_json(std::string_view text) {
 }
 
 std::string json_members(const LogAttributes& attributes) {
-  std::string out;
-  for (const auto& [key, value] : attributes) {
-    out += (out.empty() ? "" : ",") + quote_json(key) + ":" + quote_json(value);
-  }
-  return out;
+  return join(attributes, ",", [](const auto& member) {
+    return quote_json(member.first) + ":" + quote_json(member.second);
+  });
 }
 
 bool take_json_string(std::string_view& text, std::string& to, std::string_view invalid) {
@@ -109,9 +105,7 @@ bool take_json_string(std::string_view& text, std::string& to, std::string_view 
       to += invalid.empty() ? "\ufffd" : invalid.substr(0, 1);
       invalid.remove_prefix(invalid.empty() ? 0 : 1);
     } else if (text.size() >= 6 && take_prefix(text, "\\u00")) {
-      uint8_t byte = 0;
-      std::from_chars(text.data(), text.data() + 2, byte, 16);
-      to += static_cast<char>(byte);
+      to += static_cast<char>(leading_number<uint8_t>(text.substr(0, 2), 16).value_or(0));
       text.remove_prefix(2);
     } else if (text.size() >= 2) {
       to += text[1] == 'n' ? '\n' : text[1] == 'r' ? '\r' : text[1];

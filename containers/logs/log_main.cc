@@ -23,7 +23,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "containers/logs/log_clients.h"
 #include "containers/logs/log_files.h"
 #include "containers/logs/log_forwarder.h"
@@ -100,22 +103,13 @@ class Commands {
   bool quitting_ = false;
 };
 
-std::string read_all(int file) {
-  std::string out;
-  std::array<char, 4096> chunk{};
-  for (ssize_t size = 0; (size = read(file, chunk.data(), chunk.size())) > 0;) {
-    out.append(chunk.data(), static_cast<size_t>(size));
-  }
-  return out;
-}
-
 // Returns a pidfd of the container's process, whose state runc writes to a hook's input.
 UniqueFd open_container_process() {
-  const std::string state = read_all(0);
+  const Result<std::string> state = read_all(STDIN_FILENO, "standard input", SIZE_MAX);
   constexpr std::string_view kKey = "\"pid\":";
-  const size_t at = state.find(kKey);
+  const size_t at = state ? state->find(kKey) : std::string::npos;
   if (at == std::string::npos) return {};
-  const long pid = std::strtol(state.c_str() + at + kKey.size(), nullptr, 10);
+  const long pid = leading_number<long>(trim(state->substr(at + kKey.size()))).value_or(0);
   return UniqueFd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
 }
 
@@ -135,8 +129,8 @@ WallTime now() {
 
 // An older shoald writes no such file.
 LoggerConfig read_config(const std::string& path) {
-  const UniqueFd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  return LoggerConfig::parse(read_all(file.get()));
+  const Result<std::string> text = read_file(path, SIZE_MAX);
+  return LoggerConfig::parse(text ? *text : "");
 }
 
 // Writes the output to the log, and hands it to the forwarder.

@@ -3,6 +3,10 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -15,10 +19,8 @@ int severity_of(const LogLine& line) { return line.from_stderr ? 3 : 6; }  // "e
 // underscore.
 std::string journal_key(const std::string& key) {
   std::string out;
-  for (const char c : key) {
-    if (c >= 'a' && c <= 'z') {
-      out += static_cast<char>(c - 'a' + 'A');
-    } else if ((c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
+  for (const char c : to_uppercase(key)) {
+    if ((c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
       out += c;
     } else if (!out.empty()) {
       out += '_';
@@ -59,7 +61,7 @@ void pack_map(std::string& to, const LogAttributes& map) {
 // Returns "Jan  2 03:04:05" for "2026-01-02T03:04:05".
 std::string bsd_time(const std::string& time) {
   constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
-  const size_t month = std::stoul(time.substr(5, 2)) - 1;
+  const size_t month = parse_number<size_t>(time.substr(5, 2)).value_or(1) - 1;
   return std::string(kMonths.substr(month * 3, 3)) + " " + (time[8] == '0' ? ' ' : time[8]) +
          time[9] + " " + time.substr(11, 8);
 }
@@ -67,10 +69,7 @@ std::string bsd_time(const std::string& time) {
 std::string zone_text(long offset) {
   if (offset == 0) return "Z";
   const long minutes = (offset < 0 ? -offset : offset) / 60;
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%c%02ld:%02ld", offset < 0 ? '-' : '+', minutes / 60,
-                minutes % 60);
-  return text.data();
+  return format("{}{:02}:{:02}", offset < 0 ? '-' : '+', minutes / 60, minutes % 60);
 }
 
 }  // namespace

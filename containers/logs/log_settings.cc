@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <memory>
 
-#include "base/codec/option_text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/strings.h"
 #include "containers/host/docker_directory.h"
 #include "containers/logs/logger_config.h"
 #include "containers/table/container.h"
@@ -73,7 +73,8 @@ LogAttributes selected_attributes(const LoggerConfig& config,
   LogAttributes out;
   for (const std::string option : {"labels", "env"}) {
     const LogAttributes all = candidates_for(option, spec);
-    for (const std::string& name : split_at(config[option], ',')) {
+    for (const std::string_view listed : split(config[option], ',')) {
+      const std::string name(listed);
       if (all.contains(name)) out[name] = all.at(name);
     }
     if (config[option + "-regex"].empty()) continue;
@@ -178,10 +179,7 @@ Status write_logger_config(const RuntimePlaces& places, const containers::Contai
   const containers::ContainerSpec& spec = record.spec();
   LoggerConfig config = applied_log_options(record);
   if (is_collector_driver(spec.log_driver())) {
-    std::string command;
-    for (const std::string& word : record.status().command()) {
-      command += (command.empty() ? "" : " ") + word;
-    }
+    const std::string command = join(record.status().command(), " ");
     config.attributes = selected_attributes(config, spec);
     config.values["tag"] =
         expanded_tag(record, spec.log_tag().empty() ? "{{.ID}}" : spec.log_tag());

@@ -13,10 +13,10 @@
 // A running shoald may start the shoal-log of a later version, so keys keep their meaning.
 #pragma once
 
-#include <charconv>
 #include <string>
 #include <string_view>
 
+#include "base/types/number.h"
 #include "containers/logs/log_line.h"
 
 namespace shoal::worker {
@@ -36,9 +36,7 @@ struct LoggerConfig {
   }
 
   int64_t number(const std::string& key, int64_t otherwise = 0) const {
-    const std::string& text = (*this)[key];
-    std::from_chars(text.data(), text.data() + text.size(), otherwise);
-    return otherwise;
+    return leading_number<int64_t>((*this)[key]).value_or(otherwise);
   }
 
   // Each of the two lines has the members of a JSON object.

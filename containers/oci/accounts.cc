@@ -1,18 +1,12 @@
 #include "containers/oci/accounts.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
+
+#include "base/types/number.h"
 
 namespace shoal::worker {
 namespace {
-
-std::optional<uint32_t> number(std::string_view text) {
-  uint32_t out = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return out;
-}
 
 // Takes what is before `separator` off `text`.
 std::string_view take(std::string_view& text, char separator) {
@@ -36,7 +30,7 @@ std::optional<Account> find(std::string_view file, Wanted wanted) {
     Account account;
     account.name = take(line, ':');
     take(line, ':');
-    const auto id = number(take(line, ':'));
+    const auto id = parse_number<uint32_t>(take(line, ':'));
     account.rest = line;
     if (!id) continue;
     account.id = *id;
@@ -59,7 +53,8 @@ Result<OciUser> resolve_user(std::string_view user, std::string_view passwd,
   std::string_view group_name = user;
   const std::string_view user_name = take(group_name, ':');
   OciUser out;
-  const auto id = user_name.empty() ? std::optional<uint32_t>(0) : number(user_name);
+  const auto id =
+      user_name.empty() ? std::optional<uint32_t>(0) : parse_number<uint32_t>(user_name);
   const auto account = find(
       passwd, [&](const Account& each) { return id ? each.id == *id : each.name == user_name; });
   if (!account && !id) {
@@ -69,7 +64,7 @@ Result<OciUser> resolve_user(std::string_view user, std::string_view passwd,
   }
   out.uid = account ? account->id : *id;
   if (!group_name.empty()) {
-    const auto group_id = number(group_name);
+    const auto group_id = parse_number<uint32_t>(group_name);
     const auto found = find(group, [&](const Account& each) { return each.name == group_name; });
     if (!found && !group_id) {
       return invalid_argument("unable to find group " + std::string(group_name.substr(0, 64)) +
@@ -81,7 +76,7 @@ Result<OciUser> resolve_user(std::string_view user, std::string_view passwd,
   }
   if (!account) return out;
   std::string_view rest = account->rest;
-  out.gid = number(take(rest, ':')).value_or(0);
+  out.gid = parse_number<uint32_t>(take(rest, ':')).value_or(0);
   find(group, [&](const Account& each) {
     if (each.id != out.gid && lists(each.rest, account->name)) out.groups.push_back(each.id);
     return false;

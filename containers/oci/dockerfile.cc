@@ -7,6 +7,7 @@
 
 #include "base/codec/option_text.h"
 #include "base/codec/unicode.h"
+#include "base/types/strings.h"
 #include "model/container/image_name.h"
 
 namespace shoal::worker {

@@ -4,12 +4,12 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
-#include <iterator>
-#include <sstream>
+#include <ranges>
 
 #include "base/codec/json.h"
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
+#include "base/types/strings.h"
 #include "containers/oci/dockerfile.h"
 #include "containers/oci/image_limits.h"
 #include "containers/oci/image_platform.h"
@@ -277,10 +277,7 @@ std::vector<std::string> chain_ids(const std::vector<std::string>& diff_ids) {
 
 Status apply_change(ImageConfig& config, std::string_view line) {
   const size_t blank = line.find(' ');
-  std::string word(line.substr(0, blank));
-  std::transform(word.begin(), word.end(), word.begin(), [](char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  });
+  const std::string word = to_uppercase(line.substr(0, blank));
   std::string_view rest = blank == line.npos ? "" : line.substr(blank + 1);
   rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
   std::string text(rest);
@@ -312,8 +309,7 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   } else if (word == "USER") {
     config.user = text;
   } else if (word == "VOLUME") {
-    std::istringstream words(text);
-    std::vector<std::string> paths(std::istream_iterator<std::string>(words), {});
+    auto paths = std::ranges::to<std::vector<std::string>>(split_words(text));
     if (const auto list = parse_json(text); list && list->is_array()) paths = words_of(text);
     config.volumes.insert(config.volumes.end(), paths.begin(), paths.end());
   } else if (word == "WORKDIR") {

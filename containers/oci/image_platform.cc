@@ -4,9 +4,11 @@
 #include <array>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <ranges>
 
 #include "base/codec/json.h"
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "model/container/image_name.h"
 
 namespace shoal::worker {
@@ -102,14 +104,7 @@ Result<ImagePlatform> parse_platform(std::string_view text) {
   const auto refusal = [text](const std::string& why) {
     return invalid_argument("invalid platform " + quoted_for_error(text) + ": " + why);
   };
-  std::vector<std::string> parts(1);
-  for (const char c : text) {
-    if (c == '/') {
-      parts.emplace_back();
-    } else {
-      parts.back() += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-  }
+  auto parts = std::ranges::to<std::vector<std::string>>(split(to_lowercase(text), '/'));
   for (const std::string& part : parts) {
     if (part.empty() ||
         part.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-.") != part.npos) {

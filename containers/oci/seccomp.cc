@@ -5,6 +5,8 @@
 #include <boost/json/array.hpp>
 #include <string_view>
 
+#include "base/types/strings.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -107,11 +109,7 @@ constexpr std::array<int64_t, 5> kPersonalities = {0, 0x8, 0x20000, 0x20008, 0xf
 
 json::object rule(std::string_view names, const char* action) {
   json::array list;
-  while (!names.empty()) {
-    const size_t end = std::min(names.find(' '), names.size());
-    list.emplace_back(json::string_view(names.data(), end));
-    names.remove_prefix(std::min(end + 1, names.size()));
-  }
+  for (const std::string_view name : split_words(names)) list.emplace_back(name);
   // runc compiles the profile for every exec and health check. libseccomp inserts each call into a
   // list that is sorted by number, searching from the lowest, so descending order is the fastest.
   std::reverse(list.begin(), list.end());

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <boost/json/array.hpp>
-#include <charconv>
 #include <initializer_list>
 #include <optional>
 
 #include "base/codec/json.h"
+#include "base/types/number.h"
 #include "model/quote.h"
 
 namespace shoal::worker {
@@ -164,12 +164,10 @@ Result<json::object> convert_profile(std::string_view text,
 }  // namespace
 
 Result<KernelVersion> parse_kernel_version(std::string_view text) {
-  KernelVersion out;
-  const char* const last = text.data() + text.size();
-  const auto [dot, error] = std::from_chars(text.data(), last, out.first);
-  if (error == std::errc() && dot != last && *dot == '.' &&
-      std::from_chars(dot + 1, last, out.second).ec == std::errc()) {
-    return out;
+  std::string_view rest = text;
+  if (const auto first = consume_number<unsigned>(rest); first && rest.starts_with('.')) {
+    const auto second = leading_number<unsigned>(rest.substr(1));
+    if (second) return KernelVersion(*first, *second);
   }
   return invalid_argument("invalid kernel version " + quote_input(text) + ": expected MAJOR.MINOR");
 }

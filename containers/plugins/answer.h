@@ -3,11 +3,11 @@
 #pragma once
 
 #include <algorithm>
-#include <cctype>
 #include <string>
 #include <string_view>
 
 #include "base/codec/json.h"
+#include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "containers/plugins/call.h"
 
@@ -26,10 +26,9 @@ inline Error wrong(const std::string& what) { return data_loss("invalid response
 // Go's JSON decoder ignores the case of keys, so plugins get away with "err" or "PoolId".
 inline const boost::json::value* field(const boost::json::object& object, std::string_view key) {
   if (object.contains(key)) return find_json(object, key);
-  const auto lower = [](unsigned char c) { return std::tolower(c); };
   for (const auto& entry : object) {
     const std::string_view name(entry.key().data(), entry.key().size());
-    if (std::ranges::equal(name, key, {}, lower, lower)) return find_json(object, name);
+    if (equal_ignoring_case(name, key)) return find_json(object, name);
   }
   return nullptr;
 }

@@ -2,6 +2,7 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/codec/text.h"
 #include "containers/plugins/answer.h"
 
 namespace shoal::worker::plugin {
@@ -75,8 +76,7 @@ Result<bool> parse_volumes_are_global(std::string_view text) {
   const boost::json::object* const capabilities = SHOAL_TRY(answer.object("Capabilities"));
   if (capabilities == nullptr) return false;
   const std::string scope = SHOAL_TRY(Answer::text_of(*capabilities, "Scope"));
-  const auto lower = [](unsigned char c) { return std::tolower(c); };
-  return std::ranges::equal(scope, std::string_view("global"), {}, lower);
+  return equal_ignoring_case(scope, "global");
 }
 
 }  // namespace shoal::worker::plugin

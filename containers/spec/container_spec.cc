@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <ranges>
 #include <set>
 #include <unordered_map>
 
-#include "base/codec/option_text.h"
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "containers/host/bind_source.h"
 #include "containers/oci/accounts.h"
 #include "containers/oci/image_platform.h"
@@ -194,10 +195,7 @@ Result<OciProcess> process_of(const containers::ContainerSpec& spec, const Image
   out.terminal = spec.tty();
   out.no_new_privileges = SHOAL_TRY(parse_security_options(spec)).no_new_privileges;
   for (const containers::Ulimit& limit : spec.ulimits()) {
-    std::string type = "RLIMIT_" + limit.name();
-    std::transform(type.begin(), type.end(), type.begin(), [](char c) {
-      return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    });
+    std::string type = "RLIMIT_" + to_uppercase(limit.name());
     // -1, which is none, is the highest number here as for the kernel.
     out.limits.push_back({std::move(type), static_cast<uint64_t>(limit.soft()),
                           static_cast<uint64_t>(limit.hard())});
@@ -264,7 +262,7 @@ bool has_cgroup_namespace(const containers::ContainerSpec& spec, bool unified) {
 
 Status check_platform(const containers::ContainerSpec& spec, const ImageConfig& image) {
   if (spec.platform().empty()) return ok_status();
-  std::vector<std::string> parts = split_at(to_lowercase(spec.platform()), '/');
+  auto parts = std::ranges::to<std::vector<std::string>>(split(to_lowercase(spec.platform()), '/'));
   if (parts.size() > 3 || std::ranges::count(parts, "") != 0) {
     return invalid_argument("invalid platform " + quote_input(spec.platform()) +
                             ": expected OS/ARCHITECTURE, such as linux/amd64");

@@ -1,10 +1,12 @@
 #include "containers/spec/link_variables.h"
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <set>
 #include <string_view>
 
+#include "base/types/strings.h"
 #include "model/port.h"
 
 namespace shoal::worker {
@@ -18,16 +20,12 @@ struct LinkedPort {
   std::string_view protocol;
   uint32_t number = 0;
 
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads a defaulted comparison.
   friend auto operator<=>(const LinkedPort&, const LinkedPort&) = default;
 };
 
 std::string variable_name(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    if (c == '-') c = '_';
-  }
+  std::string out = to_uppercase(text);
+  std::ranges::replace(out, '-', '_');
   return out;
 }
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -28,11 +28,13 @@ PluginMounts::PluginMounts(std::string directory, VolumePlugins& plugins)
        at.increment(error)) {
     if (at->path().has_extension()) continue;  // The write did not finish, so Mount was not sent.
     const Result<std::string> text = read_file(at->path());
-    std::istringstream words(text ? *text : "");
-    Entry entry;
-    std::string boot_id;
-    if (words >> entry.container >> entry.plugin >> entry.volume >> boot_id) {
-      entry.pending = boot_id != boot_id_;
+    const auto words = split_words(text ? std::string_view(*text) : "");
+    if (words.size() >= 4) {
+      Entry entry;
+      entry.container = words[0];
+      entry.plugin = words[1];
+      entry.volume = words[2];
+      entry.pending = words[3] != boot_id_;
       entries_[at->path().filename()] = std::move(entry);
     } else {
       log::warn("volumes", "ignored the damaged record of a plugin's mount path={}",

@@ -8,9 +8,10 @@
 #include <cerrno>
 #include <cstring>
 #include <memory>
-#include <sstream>
+#include <ranges>
 #include <vector>
 
+#include "base/types/strings.h"
 #include "model/quote.h"
 
 namespace shoal::worker {
@@ -128,8 +129,10 @@ Result<DeviceMount> device_mount_of(const VolumeOptions& options, const HostReso
   out.source = options.at("device");
   out.type = options.at("type");
   std::vector<std::string> data;
-  std::istringstream given(options.contains("o") ? options.at("o") : "");
-  for (std::string option; std::getline(given, option, ',');) {
+  auto given = std::ranges::to<std::vector<std::string>>(
+      split(options.contains("o") ? options.at("o") : "", ','));
+  if (given.back().empty()) given.pop_back();
+  for (const std::string& option : given) {
     if (!take_mount_flag(option, out)) data.push_back(option);
   }
   if ((out.flags & MS_BIND) != 0) {
@@ -144,8 +147,7 @@ Result<DeviceMount> device_mount_of(const VolumeOptions& options, const HostReso
   if (out.type == "nfs" || out.type == "nfs4" || out.type == "cifs" || out.type == "smb3") {
     SHOAL_TRY(add_server_address(out, resolve, data));
   }
-  for (const std::string& option : data) out.data += option + ",";
-  if (!out.data.empty()) out.data.pop_back();
+  out.data = join(data, ",");
   return out;
 }
 

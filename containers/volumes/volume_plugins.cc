@@ -9,6 +9,7 @@
 
 #include "base/codec/option_text.h"
 #include "base/runtime/thread_start.h"
+#include "base/types/strings.h"
 #include "containers/plugins/volume_messages.h"
 #include "model/quote.h"
 #include "model/spec/container_rules.h"

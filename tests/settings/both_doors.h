@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "model/settings/setting.h"
 
 namespace shoal::settings {
@@ -47,7 +47,7 @@ inline JsonInput input_of_value(const Value& value) {
 // Returns the compact JSON at a dotted path, or "missing".
 inline std::string json_at(const Value& document, std::string_view path) {
   const Value* value = &document;
-  for (const std::string& key : split_at(path, '.')) {
+  for (const std::string_view key : split(path, '.')) {
     if (value != nullptr) value = value->find(key);
   }
   return value == nullptr ? "missing" : value->json();

@@ -10,6 +10,7 @@
 
 #include "api/view/container_documents.h"
 #include "api/view/released_container.h"
+#include "base/types/strings.h"
 #include "cli/client/containers/container_spec.h"
 #include "cli/commands/test_flags.h"
 #include "model/settings/container_json.h"
@@ -229,7 +230,7 @@ class ContainerTable : public testing::Test {
   std::vector<std::string> words_of(const Setting& row, const ContainerSample& sample,
                                     FlagScope scope) const {
     std::vector<std::string> words;
-    if (!sample.flags.empty()) words = split_at(sample.flags, ' ');
+    for (const std::string_view word : split_words(sample.flags, " ")) words.emplace_back(word);
     if (sample.flag_text.empty()) return words;
     words.push_back(row.long_flag(scope) + "=" +
                     (sample.flag_text == "FILE" ? file_ : sample.flag_text));

@@ -5,7 +5,7 @@
 #include "api/docker/services/spec_merge.h"
 #include "api/view/service_documents.h"
 #include "api/view/spec_form.h"
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 #include "cli/client/services/service_spec.h"
 #include "cli/commands/test_flags.h"
 #include "model/settings/container_codecs.h"
@@ -53,7 +53,7 @@ std::optional<ServiceSample> plain_sample(const Setting& row) {
     if (row.codec == codec) return sample;
   }
   if (row.choices == nullptr) return std::nullopt;
-  const std::string word = split_at(row.choices, ' ').back();
+  const std::string word(split(row.choices, ' ').back());
   return ServiceSample{word, Value(word).json()};
 }
 
