@@ -3,7 +3,7 @@ shoal_library(containers_plugin_messages PURE SOURCES plugins/call.cc plugins/vo
   DEPS base_types)
 shoal_library(containers_plugins SHELL FOLDERS plugins
   DEPS base_http base_runtime containers_plugin_messages)
-# At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
+# At -O1, GCC 16 wrongly reports the allocation of Asio's coroutine frames.
 target_compile_options(containers_plugins PRIVATE -Wno-mismatched-new-delete)
 
 shoal_library(containers_core PURE
