@@ -57,12 +57,18 @@ def join(host: Host, manager: Host, role: str, interface: str) -> None:
             f"{host.name} cannot join: {json.loads(body)['message']}")
 
 
+def node_versions(manager: Host) -> dict[str, str]:
+    """The version that each node of the cluster has last reported, also if it is down."""
+    nodes = manager.nodes() if manager.is_member else []
+    return {f"Node {node['Hostname']} ({node['ID']})": node["EngineVersion"] for node in nodes}
+
+
 def up(hosts: list[Host], supply: Supply, options: argparse.Namespace) -> None:
     first = hosts[0]
     check_all((host for host in hosts if not host.is_member),
               lambda host: addresses.advertised(host, options.interface))
     managers = sum(node["Role"] == "manager" for node in first.nodes()) if first.is_member else 0
-    packages = supply.prepare([host for host in hosts if not host.status])
+    packages = supply.prepare([host for host in hosts if not host.status], node_versions(first))
     for host in hosts:
         if host.is_member:
             say(f"{host.name}: already a {host.status['Role']}")
@@ -103,7 +109,7 @@ def upgrade(hosts: list[Host], supply: Supply, options: argparse.Namespace) -> N
         retry(lambda: check_health(host, first), options.timeout)
     if not all(map(supply.is_current, hosts)):
         check_managers(first)
-    packages = supply.prepare(hosts)
+    packages = supply.prepare(hosts, node_versions(first))
     # The leader follows the other managers, so that the upgrade causes only one election.
     ranks = {node["ID"]: (node["Role"], node["ManagerStatus"] == "Leader")
              for node in first.nodes()}

@@ -29,13 +29,17 @@ def commit() -> str:
     return git("rev-parse", "--short=8", "HEAD") + ("-dirty" if changes else "")
 
 
+def release() -> str:
+    found = re.search(rb"project\(shoal VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_bytes())
+    return found[1].decode() if found else ""
+
+
 def version() -> str:
     """The version that a build will get. It is empty for an unpacked archive."""
-    release = re.search(rb"project\(shoal VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_bytes())
-    if not release or not (SOURCE / ".git").exists():
+    if not release() or not (SOURCE / ".git").exists():
         return ""
-    return subprocess.check_output([str(DEPLOY / "packaging/version"), release[1].decode(),
-                                    commit()], text=True).strip()
+    return subprocess.check_output([str(DEPLOY / "packaging/version"), release(), commit()],
+                                   text=True).strip()
 
 
 def files() -> Iterator[tuple[tarfile.TarInfo, bytes]]:

@@ -9,6 +9,7 @@ from . import apt, checkout
 from .builders import LocalBuilder, RemoteBuilder
 from .host import Host, check_all
 from .messages import Failure, say
+from .releases import check_step
 from .ssh import archive
 
 
@@ -71,11 +72,16 @@ class Supply:
                 say(f"Using {path}")
                 self.by_arch[arch] = Package(path)
 
-    def prepare(self, hosts: list[Host]) -> dict[Host, Package]:
-        """Returns a package for each host that needs one. The checks come before the builds."""
+    def prepare(self, hosts: list[Host], nodes: dict[str, str]) -> dict[Host, Package]:
+        """Returns a package for each host that needs one. The checks come before the builds.
+
+        `nodes` has the versions of the cluster's nodes, by their names.
+        """
         if self.builder and hosts:
             self._reuse_earlier_builds(hosts)
         check_all(hosts, self._check)
+        for version in {self._version_for(host) for host in hosts if not self.is_current(host)}:
+            check_step(nodes, version or checkout.release())
         missing = sorted({host.facts["arch"] for host in hosts if not self.is_current(host)}
                          - set(self.by_arch))
         if self.builder and missing:

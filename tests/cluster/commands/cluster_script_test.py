@@ -5,6 +5,7 @@ tests/package/ssh_test.py runs it with the real programs.
 """
 import ast
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -19,10 +20,14 @@ sys.path.append(str(SOURCE / "tests/package"))
 from built import oldest_python  # noqa: E402
 from private_apt import PrivateApt, write_script  # noqa: E402
 
+# The daemons report the real version, so the mock packages have versions of the same release.
+NEW = re.search(r"project\(shoal VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text())[1]
+OLD = f"{NEW}~git1"
+MAJOR, MINOR = map(int, NEW.split(".")[:2])
 UNPACK = """
 hostname >>"$MOCKS/installed"
 echo "$*" >"$MOCKS/unpacked"
-echo 2 >/run/version
+echo "$NEW" >/run/version
 rm -f /run/empty
 [ ! -e /run/breaks ] || kill "$(cat /run/breaks)"
 """
@@ -37,7 +42,7 @@ exec "$LAB" exec "${2#*@}" -- sh -c "mkdir -p /run/systemd/system; PATH=$MOCKS:\
 """,
     "dpkg-query": """
 case $* in *' shoal') ;; *) exec /usr/bin/dpkg-query "$@" ;; esac
-[ -e /run/empty ] || echo "installed $(cat /run/version || echo 1)"
+[ -e /run/empty ] || echo "installed $(cat /run/version || echo "$OLD")"
 """,
     "shoal": '[ ! -e /run/empty ] && PATH=${PATH#*:} exec shoal "$@"',
     "curl": """
@@ -46,6 +51,7 @@ printf '{"message": "not today"}%s' "$(head -n 1 /run/refusals)"
 sed -i 1d /run/refusals
 """,
     "docker": "exit 1",
+    "toolchain": '[ ! -e "$MOCKS/no-tools" ] || { echo "Shoal needs GCC" >&2; exit 1; }',
     "package": """
 echo "$*" >>"$MOCKS/builds"
 install -Dt "$MOCKS/../build/package" "$MOCKS"/*.deb
@@ -62,16 +68,21 @@ class ClusterScript(ContainerdTest):
         shutil.copytree(SOURCE / "deploy", self.mocks, ignore=shutil.ignore_patterns("containerd"))
         for name, text in MOCKS.items():
             write_script(self.mocks / name, text)
-        (self.mocks.parent / "CMakeLists.txt").write_text("project(shoal VERSION 2 LANGUAGES C)\n")
+        (self.mocks.parent / "CMakeLists.txt").write_text(f"project(shoal VERSION {NEW} C)\n")
         self.git("init")
         self.git("commit", "--allow-empty", "-m", "empty")
-        self.git("tag", "v2")
+        self.git("tag", f"v{NEW}")
         self.apt = PrivateApt(self.mocks.parent / "apt", UNPACK)
         self.arch = run("dpkg", "--print-architecture").stdout.strip()
-        self.deb = self.apt.build(self.mocks / f"shoal_2_{self.arch}.deb", "shoal", 2, "library")
+        self.deb = self.package(NEW)
         self.script = [oldest_python(), self.mocks / "cluster"]
         self.environment = {**self.lab.environment, **self.apt.environment, "MOCKS": self.mocks,
-                            "LAB": self.lab.PROGRAM, "PATH": f"{self.mocks}:{os.environ['PATH']}"}
+                            "LAB": self.lab.PROGRAM, "PATH": f"{self.mocks}:{os.environ['PATH']}",
+                            "OLD": OLD, "NEW": NEW}
+
+    def package(self, version):
+        return self.apt.build(self.mocks / f"shoal_{version}_{self.arch}.deb", "shoal", version,
+                              "library")
 
     def git(self, *arguments):
         run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", *arguments,
@@ -107,6 +118,10 @@ class ClusterScript(ContainerdTest):
                                ("h1 --interface lo", "needs exactly one address"),
                                (f"h1 --package {SOURCE}/README.md", "is not a package")):
             self.assertIn(message, self.cluster(f"up {hosts}", fails=True))
+        (self.mocks / "no-tools").touch()
+        self.assertIn("Shoal needs GCC\nNo host was changed", self.cluster("up h1", fails=True))
+        self.assertRegex(self.cluster("up h1 --build-on h2", fails=True),
+                         "(?s)h2 cannot build the package. Shoal needs GCC.*No host was changed")
         self.apt.set_installed(("other", 1, "absent"))
         self.assertIn("apt cannot install anything on h1", self.cluster("up h1", fails=True))
         self.assertFalse((self.mocks / "builds").exists())
@@ -145,22 +160,36 @@ class ClusterScript(ContainerdTest):
         self.assertEqual((self.mocks / "builds").read_text(), f"--arch {self.arch}\n")
 
     def test_4_an_upgrade_is_refused_before_the_build(self):
-        self.apt.set_installed(("shoal", 1), selection="hold")
-        for version, message in (3, "cannot return to 2"), (1, "`apt-mark unhold shoal`"):
+        self.apt.set_installed(("shoal", OLD), selection="hold")
+        for version, message in ((f"{NEW}.1", f"cannot return to {NEW}"),
+                                 (OLD, "`apt-mark unhold shoal`")):
             self.lab.on("h5", "sh", "-c", f"echo {version} >/run/version")
             self.assertIn(message, self.cluster("upgrade h5", fails=True))
         self.assertFalse((self.mocks / "builds").exists())
 
     def test_5_debug_symbols_are_upgraded_with_the_programs(self):
-        self.apt.set_installed(("shoal", 1), ("shoal-dbgsym", 1, "shoal (= 1)"))
-        symbols = self.mocks / f"shoal-dbgsym_2_{self.arch}.deb"
+        self.apt.set_installed(("shoal", OLD), ("shoal-dbgsym", OLD, f"shoal (= {OLD})"))
+        symbols = self.mocks / f"shoal-dbgsym_{NEW}_{self.arch}.deb"
         upgrade = f"upgrade h5 --package {self.deb}"
         self.assertRegex(self.cluster(upgrade, fails=True), f"provide {symbols}.*\nNo host was")
-        self.apt.build(symbols, "shoal-dbgsym", 2, "shoal (= 2)")
+        self.apt.build(symbols, "shoal-dbgsym", NEW, f"shoal (= {NEW})")
         self.cluster(upgrade)
         self.assertIn("shoal-dbgsym.deb", (self.mocks / "unpacked").read_text())
 
-    def test_6_the_code_suits_python_3_9(self):
+    def test_6_no_release_may_be_skipped(self):
+        following, too_new = (f"{MAJOR}.{MINOR + step}.0" for step in (1, 2))
+        (self.mocks.parent / "CHANGELOG.md").write_text(
+            f"## {following}\n\nThis release is commit `0123abc`.\n")
+        package = self.package(too_new)
+        self.lab.on("h4", "touch", "/run/empty")
+        for command in "upgrade h1", "up h1 h4":
+            errors = self.cluster(f"{command} --package {package}", fails=True)
+            self.assertRegex(errors, f"Node h2 .* runs {NEW}")  # The command did not name it.
+            self.assertRegex(errors, f"(?s)to {following} first.*commit 0123abc.*No host was")
+        self.assertFalse((self.mocks / "installed").exists())
+        self.cluster(f"upgrade h5 --package {self.package(following)}")
+
+    def test_7_the_code_suits_python_3_9(self):
         """The other cases run that version only if this machine has it."""
         for path in SOURCE.glob("deploy/servers/*.py"):
             text = path.read_text()
