@@ -8,6 +8,7 @@ import shutil
 import time
 
 import debian_root
+import host_tools
 from install_packages_test import ScratchTest
 from installed import HOSTS, make_package, report
 from private_apt import write_script
@@ -55,7 +56,10 @@ class BuildRoot(ScratchTest):
         return done.stdout + done.stderr
 
     def test_the_root_needs_no_keyring_and_is_kept(self):
-        self.start(debian_root.debian13())
+        self.start(debian_root.debian13(), host_tools.prefixes())
+        self.assertIn("sudo deploy/toolchain install", self.package())
+        self.assertFalse((self.root / "src/build").exists())
+        host_tools.add_programs(self.root)
         (self.root / "src/deploy/packages").write_text("")
         write_script(self.root / "src/deploy/build",
                      "cut -d . -f 1 /etc/debian_version >>build/runs; exit 1")
@@ -77,6 +81,12 @@ class BuildRoot(ScratchTest):
         self.assertEqual((self.root / "srv/debian12/build/runs").read_text(), "12\n12\n")
         self.assertNotIn("debian12", self.run_in("cat", "/proc/mounts").stdout)
 
+        # This compiler needs a file that the root does not get.
+        compiler = self.root / host_tools.PROGRAMS / "c++"
+        compiler.rename(self.root / "srv/c++")
+        write_script(compiler, 'exec /srv/c++ "$@"')
+        self.assertRegex(self.package(), "(?s)does not run.*does not work in a Debian 12 root")
+
 
 class VirtualMachines(ScratchTest):
     """deploy/vm on a Debian 13 that has only the essential packages and apt."""
@@ -89,7 +99,10 @@ mkdir /src/build/release/lib
 cp -a /usr/lib/shoal /src/build/release/lib"""
 
     def test_up_installs_and_builds_what_it_needs(self):
-        self.start(debian_root.debian13())
+        self.start(debian_root.debian13(), host_tools.prefixes())
+        refused = self.run_in("/src/deploy/vm", "up", "2", check=False)
+        self.assertIn("sudo deploy/toolchain install", refused.stderr)
+        host_tools.add_programs(self.root)
         shutil.copy(make_package(self.root.parent / "package"), self.root / "srv")
         write_script(self.root / "src/deploy/build", self.BUILD)
         self.assertNotIn("python3", self.installed())

@@ -25,7 +25,7 @@ esac
 
 
 class ScratchTest(unittest.TestCase):
-    def start(self, debian):
+    def start(self, debian, shared=()):
         CACHE.mkdir(parents=True, exist_ok=True)
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(dir=CACHE))) / "root"
         debian.unpack(self.root)
@@ -33,7 +33,7 @@ class ScratchTest(unittest.TestCase):
         for name in ("etc/resolv.conf", "etc/hosts"):
             shutil.copy(Path("/", name), self.root / name)
         (self.root / "etc/dpkg/dpkg.cfg.d/scratch").write_text("force-unsafe-io\n")
-        self.system = Sandbox(self.root, "scratch", own_network=False)
+        self.system = Sandbox(self.root, "scratch", own_network=False, shared=shared)
         self.addCleanup(self.system.close)
         self.run_in = self.system.run
 

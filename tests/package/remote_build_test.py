@@ -2,8 +2,9 @@
 """deploy/cluster builds on Debian 13 over real SSH, and the package runs a service on Debian 12.
 
 The server and the nodes are root file systems in namespaces, and each connection starts a real sshd
-in one of them. The server has this host's compiler cache. That cache only helps while the host's
-header packages are up to date. The user's machine has only the programs in USER_PROGRAMS.
+in one of them. The server has this host's compiler, CMake and compiler cache. That cache only helps
+while the host's header packages are up to date. The user's machine has only the programs in
+USER_PROGRAMS.
 """
 import os
 import re
@@ -14,6 +15,7 @@ import subprocess
 from pathlib import Path
 
 import debian_root
+import host_tools
 from built import oldest_python
 from debian_root import SLOW_SECONDS, SOURCE, DebianRoot, run
 from installed import HOSTS, SETTLE_SECONDS, report
@@ -60,8 +62,9 @@ class RemoteBuild(SandboxesTest):
             for address in debian_root.mirrors("Debian-Security")[:1]:
                 print(f"deb {address} trixie-security main", file=sources)
         cache = run("ccache", "--get-config", "cache_dir").stdout.strip()
+        prefixes = host_tools.prefixes()
         self.hosts["server"] = Sandbox(self.server, "server", own_network=False,
-                                       shared=(cache, "root/.cache/ccache"))
+                                       shared=[(cache, "root/.cache/ccache"), *prefixes])
         self.addCleanup(self.hosts["server"].close)
         self.on("server", "sh", "-c", "echo 127.0.1.1 server >>/etc/hosts")  # sudo looks it up.
         self.on("server", "useradd", "--create-home", "admin")
@@ -127,7 +130,10 @@ class RemoteBuild(SandboxesTest):
         self.assertRegex(self.finish(self.start(), 1),
                          "has 500 MB of memory.*\n.*has 9 MB free.*\nNo host was changed")
         self.on("server", "umount", "/var/cache", "/proc/meminfo")
+        self.assertRegex(self.finish(self.start(), 1),
+                         "(?s)PATH has no cmake.*deploy/toolchain install.*No host was changed")
         self.assertFalse((self.server / "usr/bin/mmdebstrap").exists())
+        host_tools.add_programs(self.server)
 
     def step_leftovers_with_a_mount(self):
         (self.server / "srv/precious").touch()

@@ -16,7 +16,8 @@ cd "$1"
 hostname "$2"
 mount --bind . .
 cd "$PWD"
-[ $# = 2 ] || mount --mkdir --bind "$3" "$4"
+shift 2
+while (($#)); do mount --mkdir --bind "$1" "$2"; shift 2; done
 mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
@@ -54,7 +55,7 @@ def remove_cgroup(cgroup):
 
 class Sandbox:
     def __init__(self, root, name, own_network, shared=()):
-        """`shared` is a directory of the host, and its relative path in the sandbox."""
+        """`shared` lists directories of the host, each with its relative path in the sandbox."""
         mounts = run("findmnt", "--types", "cgroup2", "--noheadings", "--output", "TARGET").stdout
         cgroups = Path(mounts.split()[0])
         for stale in cgroups.glob("shoal-sandbox-*"):  # A killed test leaves an empty cgroup.
@@ -65,8 +66,8 @@ class Sandbox:
         self.process = subprocess.Popen(
             [*join_cgroup(self.cgroup), "unshare", "--mount", "--uts", "--ipc", "--cgroup", "--pid",
              *(["--net"] if own_network else []), "--fork", "bash", "-ec", START, "init", root,
-             name, *shared], env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True)
+             name, *(path for pair in shared for path in pair)], env=ENVIRONMENT,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         if self.process.stdout.readline() != "ready\n":
             self.close()
             raise AssertionError(f"cannot start a sandbox in {root}")
