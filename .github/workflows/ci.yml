@@ -1,4 +1,5 @@
-# The steps only call the project's scripts, so each can be repeated on any Debian 12 machine.
+# Apart from the caches and the downloads of tools, the steps only call the project's scripts, so
+# each can be repeated on any Debian 12 machine.
 name: CI
 
 on:
@@ -9,6 +10,11 @@ on:
 
 permissions:
   contents: read
+
+env:
+  CCACHE_DIR: /var/cache/ccache
+  CCACHE_MAXSIZE: 2G
+  MICROMAMBA: /usr/local/bin/micromamba
 
 jobs:
   test:
@@ -23,8 +29,30 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: ${{ env.MICROMAMBA }}
+          init-shell: none
+          generate-run-shell: false
+      - run: deploy/toolchain install "$MICROMAMBA"
+      - uses: actions/setup-node@v4  # for the part lint
+        with:
+          node-version: 26
+      # A cache cannot be changed, so each run restores the latest one and saves a new one.
+      - uses: actions/cache/restore@v4
+        id: cache
+        with:
+          path: ${{ env.CCACHE_DIR }}
+          key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ccache-
       - run: .ci/run
+      - uses: actions/cache/save@v4
+        if: ${{ !cancelled() && steps.cache.outcome == 'success' }}  # also after a failed test
+        with:
+          path: ${{ env.CCACHE_DIR }}
+          key: ${{ steps.cache.outputs.cache-primary-key }}
 
+  # A release compiles everything anew, so that no cache can affect the packages.
   packages:
     if: github.ref_type == 'tag'
     needs: test
@@ -36,6 +64,12 @@ jobs:
         with:
           fetch-depth: 0  # The tag gives the packages their version.
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: ${{ env.MICROMAMBA }}
+          init-shell: none
+          generate-run-shell: false
+      - run: deploy/toolchain install --cross "$MICROMAMBA"
       - run: deploy/release
       - uses: actions/upload-artifact@v4
         with:
