@@ -9,8 +9,8 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-PLUGIN = Path(os.environ.get("SHOAL_BIN_DIR", SOURCE / "build/release/bin"),
-              "skip_system_headers.so").resolve()
+COMPILER = os.environ.get("CXX", "g++")
+NPM_CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal/npm"
 LIST = "tests/linting/exempt.txt"
 BAD_CPP = "inline int* {name}() {{ return 0; }}\n"
 GOOD_CPP = "inline int* {name}() {{ return nullptr; }}\n"
@@ -27,6 +27,10 @@ class Repository(unittest.TestCase):
         self.root = self.scratch / "repository"
         self.environment = {**os.environ, "XDG_CACHE_HOME": str(self.scratch / "cache"),
                             "GIT_CONFIG_GLOBAL": os.devnull}
+        # The cases share the installed JavaScript linters, and no other cache.
+        NPM_CACHE.mkdir(parents=True, exist_ok=True)
+        (self.scratch / "cache/shoal").mkdir(parents=True)
+        (self.scratch / "cache/shoal/npm").symlink_to(NPM_CACHE)
         for name in (".clang-tidy", ".flake8", ".gitignore"):
             self.write(name, (SOURCE / name).read_text())
         self.write("base/old.h", "#pragma once\n" + BAD_CPP.format(name="old"))
@@ -44,12 +48,11 @@ class Repository(unittest.TestCase):
         """Writes what CMake writes for a unity build with a precompiled header."""
         unity = self.write("build/release/Unity/unity_0_cxx.cxx",
                            f'#include "{self.root}/base/new.cc"\n')
-        command = (f"g++ -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized -std=gnu++23 "
-                   f"-Winvalid-pch -include {self.root}/build/cmake_pch.hxx -c {unity}")
+        command = (f"{COMPILER} -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized "
+                   f"-std=gnu++23 -Winvalid-pch -include {self.root}/build/cmake_pch.hxx "
+                   f"-c {unity}")
         self.write("build/release/compile_commands.json",
                    json.dumps([{"file": str(unity), "command": command}]))
-        (self.root / "build/release/bin").mkdir(exist_ok=True)
-        shutil.copy(PLUGIN, self.root / "build/release/bin")
 
     def write(self, name, text):
         path = self.root / name
@@ -87,12 +90,15 @@ class Linters(Repository):
             "base/new.cc": (BAD_CPP.format(name="f"), "modernize-use-nullptr"),
             "base/alone.h": (BAD_CPP.format(name="g"), "modernize-use-nullptr"),
             "tests/new_test.cc": (BAD_CPP.format(name="h"), "modernize-use-nullptr"),
+            "vxlan/new.c": ("#define TWICE(x) x * 2\n", "bugprone-macro-parentheses"),
             "tests/new.py": (BAD_PYTHON, "F401"),
             "tests/python-script": ("#!/usr/bin/python3 -B\n" + BAD_PYTHON, "F401"),
             "deploy/new.py": (UNTYPED, "no-untyped-def"),
             "deploy/python-script": ("#!/usr/bin/env python3\n" + UNTYPED, "no-untyped-def"),
             "deploy/new.sh": (BAD_SHELL, "SC2086"),
             "api/new.js": ("document.body.innerHTML = 'a';\n", "no-restricted-properties"),
+            "api/style.js": ("export const a = 1\n", "@stylistic/semi"),
+            "api/unused.js": ("const a = 1;\n", "no-unused-vars"),
             ".ci/shell-script": ("#!/usr/bin/env bash\nrm $1\n", "SC2086"),
         }
         for name, (text, finding) in planted.items():
@@ -105,6 +111,24 @@ class Linters(Repository):
     def test_javascript_must_agree_with_its_types(self):
         self.write("api/new.js", "/** @type {number} */\nexport const count = 'a';\n")
         self.assertRegex(self.lint(1), r"(?m)^api/new.js\(2,\d+\): error TS2322")
+
+    def test_javascript_needs_a_current_node(self):
+        self.write("api/new.js", "export const count = 1;\n")
+        self.lint(0)
+        programs = self.write("build/path/npm", "#!/bin/sh\n").parent
+        (programs / "npm").chmod(0o755)
+        self.environment["PATH"] = str(programs)
+        self.assertRegex(self.lint(2), "need Node.js 26 .* PATH has no node:")
+        self.write("build/path/node", "#!/bin/sh\necho v24.1.0\n").chmod(0o755)
+        self.assertRegex(self.lint(2), 'need Node.js 26 .* has version "v24.1.0"')
+
+    def test_a_missing_clang_tidy_is_an_error(self):
+        self.write("base/new.cc", GOOD_CPP.format(name="f"))
+        self.environment["PATH"] = str(self.root)
+        self.assertIn("clang-tidy-22 not found", self.lint(2))
+
+    def test_the_lock_file_names_no_registry(self):
+        self.assertNotIn('"resolved"', (SOURCE / "tests/linting/package-lock.json").read_text())
 
     def test_clean_new_files_pass_although_they_use_exempt_ones(self):
         self.write("base/new.cc", '#include "base/old.h"\n' + GOOD_CPP.format(name="f"))
@@ -131,14 +155,26 @@ class Linters(Repository):
         for name in ("new", "other"):
             self.assertRegex(output, rf"(?m)^base/{name}.cc:1:.*modernize-use-nullptr")
 
-    def test_valid_code_that_clang_rejects_passes_and_hides_no_finding(self):
-        code = "struct P { int a; };\nint f() { auto [a] = P{}; return [a] { return a; }(); }\n"
-        self.write("base/new.cc", code)
+    def test_the_standard_library_is_that_of_the_builds_compiler(self):
+        self.write("base/new.cc", "#include <version>\nstatic_assert(_GLIBCXX_RELEASE >= 16);\n")
         self.lint(0)
-        self.write("base/new.cc", code + BAD_CPP.format(name="g"))
-        self.assertIn("modernize-use-nullptr", self.lint(1))
 
-    def test_the_plugin_hides_no_finding_in_code_that_uses_system_headers(self):
+    def test_code_that_clang_cannot_parse_is_a_finding(self):
+        self.write("base/old.h", "int f() { return undeclared; }\n")
+        self.write("base/new.cc", '#include "base/old.h"\n')
+        self.assertRegex(self.lint(1), r"(?m)^base/old.h:1:.*clang-diagnostic-error")
+
+    def test_comparisons_and_callbacks_are_no_findings(self):
+        self.write("base/new.cc", """#include <compare>
+struct Key { int a; friend auto operator<=>(const Key&, const Key&) = default; };
+bool less(Key a, Key b) { return (a <=> b) < 0; }
+struct Big { Big(const Big&); int size() const; };
+template <typename Callback> int call(Callback callback) { return callback(); }
+int size(const Big& big) { return call([big] { return big.size(); }); }
+""")
+        self.lint(0)
+
+    def test_code_that_uses_system_headers_is_checked(self):
         self.write("base/new.cc", """#include <gtest/gtest.h>
 #include <algorithm>
 TEST(Macro, Body) { int* pointer = 0; }
@@ -150,24 +186,6 @@ size_t h(std::string copied) { return copied.size(); }
         for line in (3, 4, 5):
             self.assertRegex(output, rf"(?m)^base/new.cc:{line}:.*modernize-use-nullptr")
         self.assertRegex(output, r"(?m)^base/new.cc:6:.*performance-unnecessary-value-param")
-
-    def test_the_plugin_keeps_the_checks_out_of_system_headers(self):
-        self.write("system/library.h", BAD_CPP.format(name="f"))
-        self.write("base/new.cc", "#include <library.h>\n")
-
-        def findings(*options):
-            return subprocess.run(
-                ["clang-tidy", "--system-headers", "--header-filter=.*", *options, "base/new.cc",
-                 "--", "-isystem", "system"], cwd=self.root, capture_output=True, text=True,
-                check=True).stdout
-
-        self.assertIn("modernize-use-nullptr", findings())
-        self.assertEqual(findings(f"--load={PLUGIN}"), "")
-
-    def test_a_missing_plugin_is_an_error(self):
-        self.write("base/new.cc", GOOD_CPP.format(name="f"))
-        (self.root / "build/release/bin" / PLUGIN.name).unlink()
-        self.assertIn("install-packages test", self.lint(2))
 
     def test_a_missing_header_is_an_error(self):
         self.write("base/new.cc", '#include "proto/absent.pb.h"\n')
@@ -184,12 +202,12 @@ size_t h(std::string copied) { return copied.size(); }
     def test_a_second_checkout_uses_the_cache(self):
         self.write("base/new.cc", '#include "base/old.h"\n')
         self.lint(0)
-        entries = sorted((self.scratch / "cache").rglob("*.json"))
+        entries = sorted(self.scratch.glob("cache/shoal/clang-tidy/*.json"))
         self.assertEqual(len(entries), 1)
         self.root = shutil.copytree(self.root, self.scratch / "second")
         self.configure()
         self.lint(0)
-        self.assertEqual(sorted((self.scratch / "cache").rglob("*.json")), entries)
+        self.assertEqual(sorted(self.scratch.glob("cache/shoal/clang-tidy/*.json")), entries)
 
 
 class ExemptList(Repository):

@@ -4,13 +4,15 @@ compile_commands.json names unity files, and its commands hold GCC's warning opt
 precompiled headers. A source therefore gets only the definitions, include paths and language
 standard of the unity file that includes it. A header is checked as part of a linted source that
 includes it, or else alone. The chosen sources of one unity file are checked together, because
-clang-tidy spends most of its time parsing the system headers that they share. The plugin
-skip_system_headers.cc keeps the checks out of those headers.
+clang-tidy spends most of its time parsing the system headers that they share.
 
-A result is cached under a hash of clang-tidy's version, its configuration, the plugin's source, the
-flags, and the content of the files and of every project header they include. No absolute path
-enters the hash, so all checkouts share the cache.
+Clang would pick the standard library of the system's GCC, so it gets that of the build's compiler.
+
+A result is cached under a hash of clang-tidy's version, its configuration, the flags, and the
+content of the files and of every project header they include. No path of the checkout enters the
+hash, so all checkouts share the cache.
 """
+import functools
 import hashlib
 import json
 import os
@@ -24,12 +26,12 @@ from pathlib import Path
 
 from linting.sources import LintError
 
+CLANG_TIDY = "clang-tidy-22"
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 DIAGNOSTIC = re.compile(r"^(?P<path>\S[^:\n]*):\d+:\d+: (?:warning|error): .*\[(?P<check>\S+)\]$",
                         re.MULTILINE)
 COMPILE_ERROR = "clang-diagnostic-error"
 HEADER_SUFFIXES = (".h", ".hpp")
-PLUGIN_SOURCE = Path(__file__).with_name("skip_system_headers.cc")
 CACHE_SECONDS = 30 * 24 * 3600  # an unused result is deleted after this time
 
 
@@ -39,11 +41,19 @@ def portable_flags(command):
     for word in words:
         if word == "-isystem":
             flags.append(word + next(words))
-        elif word.startswith("-std="):
-            flags.append(word.replace("++23", "++2b"))  # clang 14 knows only the draft's name.
-        elif word.startswith(("-D", "-I")):
+        elif word.startswith(("-D", "-I", "-std=")):
             flags.append(word)
     return flags
+
+
+@functools.cache
+def library_flag(compiler: str) -> str:
+    """Returns the flag that makes clang use this GCC's standard library."""
+    try:
+        libgcc = subprocess.check_output([compiler, "-print-libgcc-file-name"], text=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        raise LintError(f"cannot run the build's compiler: {error}: configure again") from error
+    return f"--gcc-install-dir={Path(libgcc.strip()).parent.resolve()}"
 
 
 def entries_by_source(build):
@@ -64,18 +74,15 @@ class Tidy:
     def __init__(self, root, build, cache):
         self.root, self.build, self.cache = root, build, cache
         self.entries = entries_by_source(build)
-        self.plugin = build / "bin" / f"{PLUGIN_SOURCE.stem}.so"
-        if not self.plugin.exists():
-            raise LintError(f"{self.plugin} does not exist: run sudo deploy/install-packages test, "
-                            "then configure and build again")
         self.direct_includes = {}
-        version = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True,
+        version = subprocess.run([CLANG_TIDY, "--version"], capture_output=True, text=True,
                                  check=True).stdout
         self.tool = [re.findall(r"version \S+", version), (root / ".clang-tidy").read_text(),
-                     Path(__file__).read_text(), PLUGIN_SOURCE.read_text()]
+                     Path(__file__).read_text()]
 
     def findings(self, paths, jobs):
-        """Yields each finding in one of these files once."""
+        """Yields each finding in one of these files once, and each compile error wherever it is,
+        because clang does not check the code that it cannot parse."""
         files = [self.root / path for path in paths]
         sources = [file for file in files if file.suffix not in HEADER_SUFFIXES]
         covered = set().union(*map(self.closure, sources))
@@ -87,7 +94,7 @@ class Tidy:
         with ThreadPoolExecutor(jobs) as pool:
             for diagnostics in pool.map(self.diagnostics, groups.values()):
                 for path, text in diagnostics:
-                    if path in paths and text not in seen:
+                    if (path in paths or f"[{COMPILE_ERROR}]" in text) and text not in seen:
                         seen.add(text)
                         yield text
         for entry in self.cache.glob("*.json"):
@@ -118,7 +125,8 @@ class Tidy:
             shared = len(Path(os.path.commonpath([source, file])).parts)
             return source.is_file() and file in self.closure(source), shared
         source = file if file in self.entries else max(sorted(self.entries), key=closeness)
-        return portable_flags(self.entries[source]["command"])
+        command = self.entries[source]["command"]
+        return [library_flag(shlex.split(command)[0]), *portable_flags(command)]
 
     def relative(self, text):
         return str(text).replace(str(self.build), "<build>").replace(str(self.root), "<root>")
@@ -150,13 +158,10 @@ class Tidy:
         return INCLUDE.sub(lambda line: line[0] if Path(line[1]).resolve() in files else "", unity)
 
     def analyze(self, unit, files, flags):
-        # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing. With C++20's
-        # modules turned on, it preprocesses every header twice.
         done = subprocess.run(
-            ["nice", "clang-tidy", "--quiet", "--header-filter=.*", f"--load={self.plugin}",
-             f"--config-file={self.root / '.clang-tidy'}", unit, "--", "-x", "c++", "-w",
-             "-Xclang", "-fno-cxx-modules", "-ferror-limit=0", *flags, f"-I{self.root}",
-             f"-isystem{self.build}"],
+            ["nice", CLANG_TIDY, "--quiet", "--header-filter=.*",
+             f"--config-file={self.root / '.clang-tidy'}", unit, "--", "-w", "-ferror-limit=0",
+             *flags, f"-I{self.root}", f"-isystem{self.build}"],
             cwd=self.root, stdin=subprocess.DEVNULL, capture_output=True, text=True,
             errors="replace", check=False)
         output = done.stdout.replace(f"{self.root}/", "")
@@ -170,8 +175,6 @@ class Tidy:
         if crashed or "Running without flags" in done.stderr:
             raise LintError(f"clang-tidy failed on {name} with exit code {done.returncode}:\n"
                             f"{output}{done.stderr}")
-        # GCC decides what compiles. Clang 14 rejects some valid C++23, such as a lambda that
-        # captures a structured binding, and still runs its checks on the rest of the file.
         ends = [match.start() for match in matches[1:]] + [len(output)]
         return [(os.path.normpath(match["path"]), output[match.start():end].rstrip())
-                for match, end in zip(matches, ends) if match["check"] != COMPILE_ERROR]
+                for match, end in zip(matches, ends)]
