@@ -20,17 +20,10 @@ RaftId Recovery::stored_vote(RaftId vote) const {
   return active_ ? kAbstain : vote;
 }
 
-void Recovery::on_new_term() {
-  silent_ = false;
-  min_barrier_ = finished_barrier_ = acknowledged_ = 0;
-}
+void Recovery::on_new_term() { min_barrier_ = finished_barrier_ = 0; }
 
 bool Recovery::on_heartbeat(const Message& heartbeat, const Log& log) {
   if (forked_) return false;
-  if (heartbeat.index == 0 && heartbeat.commit > 0) {
-    on_old_heartbeat(heartbeat, log);
-    return false;
-  }
   const bool too_short = heartbeat.index > log.last_index();
   const bool replaced = has_other_entry(log, heartbeat.index, heartbeat.log_term);
   if (too_short) SHOAL_MARK("rollback: an acknowledged entry is missing");
@@ -47,21 +40,6 @@ bool Recovery::on_heartbeat(const Message& heartbeat, const Log& log) {
     finished_barrier_ = heartbeat.barrier;
   }
   return active_ && heartbeat.barrier < min_barrier_;
-}
-
-// An old leader sends only a commit index, which never exceeds what the follower acknowledged. It
-// appends no barrier, so the first entry of a later leader takes that role.
-void Recovery::on_old_heartbeat(const Message& heartbeat, const Log& log) {
-  acknowledged_ = std::max(acknowledged_, heartbeat.commit);
-  if (acknowledged_ > log.last_index()) {
-    active_ = silent_ = true;
-  } else if (!silent_ && log.term(log.committed()) == heartbeat.term) {
-    active_ = false;
-  }
-}
-
-void Recovery::on_mismatch(Index index) {
-  if (index <= acknowledged_) active_ = silent_ = true;
 }
 
 bool Recovery::admit(const Message& message, const Log& log) {

@@ -22,9 +22,6 @@ class Recovery {
   // Returns the value to store as the member's vote.
   RaftId stored_vote(RaftId vote) const;
   bool active() const { return active_; }
-  // The leader runs 0.2.0 or older, and would resend the same append without pause. The follower
-  // does not answer for the rest of the term, so that this leader shows it as unreachable.
-  bool silent() const { return silent_; }
   // The leader's log contradicts an entry that is committed here. Only a new member can fix that.
   bool diverged() const { return diverged_ || forked_; }
 
@@ -34,24 +31,18 @@ class Recovery {
   void on_fork() { active_ = forked_ = true; }
   // Returns whether the response must ask the leader for a new barrier.
   bool on_heartbeat(const Message& heartbeat, const Log& log);
-  // The log lacks the entry at `index`, which precedes an append.
-  void on_mismatch(Index index);
   // Returns false if the append or snapshot contradicts a committed entry, and must be dropped.
   bool admit(const Message& message, const Log& log);
   // The log now continues the leader's log.
   void on_accepted() { diverged_ = false; }
 
  private:
-  void on_old_heartbeat(const Message& heartbeat, const Log& log);
-
   bool active_;
   bool forked_;
   bool diverged_ = false;
   // The rest is valid for one term.
-  bool silent_ = false;
   Index min_barrier_ = 0;       // An earlier barrier may predate the loss. 0: none was requested.
   Index finished_barrier_ = 0;  // This barrier ended the last recovery.
-  Index acknowledged_ = 0;      // An old leader holds acknowledgements at least up to here.
 };
 
 }  // namespace shoal::raft

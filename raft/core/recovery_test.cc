@@ -84,12 +84,6 @@ class RecoveryTest : public ::testing::Test {
   }
   void deliver(Message message) {
     if (cut_.contains(message.from) || cut_.contains(message.to)) return;
-    if (old_version_.contains(message.from) || old_version_.contains(message.to)) {
-      message.recovering = false;
-      message.barrier = 0;
-      if (message.type == MessageType::kHeartbeat) message.index = message.log_term = 0;
-      if (message.type == MessageType::kHeartbeatResp) message.reject = false;
-    }
     history_.push_back(message);
     const RaftId to = message.to;
     core(to).receive(std::move(message), now_);
@@ -114,8 +108,7 @@ class RecoveryTest : public ::testing::Test {
   std::map<RaftId, InitialState> disks_;
   std::set<RaftId> cut_;
   std::set<RaftId> stalled_disks_;
-  std::set<RaftId> old_version_;  // Their messages lack the fields that 0.2.0 does not know.
-  bool snapshots_fail_ = false;   // Otherwise a transfer never ends.
+  bool snapshots_fail_ = false;  // Otherwise a transfer never ends.
   std::vector<Message> history_;
 };
 
@@ -173,26 +166,22 @@ TEST_F(RecoveryTest, ADeposedLeaderCommitsAndReadsNothingWithIt) {
 }
 
 TEST_F(RecoveryTest, AFormerLeaderDoesNotCommitItsOverwrittenEntries) {
-  for (const bool old_leader : {false, true}) {
-    cut_.clear();
-    form_group(3);
-    cut_ = {1};
-    for (int i = 0; i < 5; ++i) write();
-    const InitialState copy = disks_.at(1);
-    run_steps(30);
-    const RaftId next = leader();
-    cut_.clear();
-    run_steps(2);
-    if (old_leader) old_version_ = {next};
-    start_from(1, copy);
-    run_steps(1);
-    write(next);
-    EXPECT_TRUE(core(1).recovery().active());
-    EXPECT_EQ(core(1).log().term(core(1).log().committed()),
-              core(next).log().term(core(1).log().committed()));
-    run_steps(3);
-    if (!old_leader) expect_recovered(1);
-  }
+  form_group(3);
+  cut_ = {1};
+  for (int i = 0; i < 5; ++i) write();
+  const InitialState copy = disks_.at(1);
+  run_steps(30);
+  const RaftId next = leader();
+  cut_.clear();
+  run_steps(2);
+  start_from(1, copy);
+  run_steps(1);
+  write(next);
+  EXPECT_TRUE(core(1).recovery().active());
+  EXPECT_EQ(core(1).log().term(core(1).log().committed()),
+            core(next).log().term(core(1).log().committed()));
+  run_steps(3);
+  expect_recovered(1);
 }
 
 TEST_F(RecoveryTest, AFormerLeaderIsNotElectedTwiceInOneTerm) {
@@ -241,11 +230,10 @@ TEST_F(RecoveryTest, ReplayedMessagesStartNoRecovery) {
   EXPECT_EQ(core(1).log().last_index(), last);
 }
 
-TEST_F(RecoveryTest, AnOldFollowerIsStalledAndNothingSpins) {
+TEST_F(RecoveryTest, AFollowerThatRejectsEveryAppendIsStalledAndNothingSpins) {
   form_group(3);
-  old_version_ = {3};
   roll_back(3);
-  // An old follower answers each heartbeat, and rejects each append.
+  // The follower answers each heartbeat, and rejects each append.
   cut_ = {3};
   write();
   const Index match = core(1).progress().at(3).match;
@@ -264,18 +252,6 @@ TEST_F(RecoveryTest, AnOldFollowerIsStalledAndNothingSpins) {
     }
   }
   EXPECT_EQ(health(3), MemberHealth::kStalled);
-}
-
-TEST_F(RecoveryTest, AnOldLeaderSeesItAsUnreachableAndTheNextOneHealsIt) {
-  form_group(3);
-  old_version_ = {1, 2};
-  roll_back(3);
-  run_steps(15);
-  EXPECT_TRUE(core(3).recovery().active());
-  EXPECT_FALSE(core(1).recently_heard(3));
-  start_from(1, disks_.at(1));
-  run_steps(40);
-  expect_recovered(3);
 }
 
 TEST_F(RecoveryTest, AMemberThatCommittedOtherEntriesIsStalled) {

@@ -175,7 +175,6 @@ void Core::handle_append(Message& message) {
     return;
   }
   hear_leader(message);
-  if (recovery_.silent()) return;
   if (!recovery_.admit(message, log_)) {
     ++counters_.protocol_violations;
     return;
@@ -197,8 +196,6 @@ void Core::handle_append(Message& message) {
       break;
     case Log::AppendResult::kMismatch: {
       SHOAL_MARK("append: refused, the logs do not meet");
-      recovery_.on_mismatch(refused);
-      if (recovery_.silent()) return;
       const auto [hint, hint_term] = log_.find_conflict_by_term(refused, message.log_term);
       answer.reject = true;
       answer.index = refused;
@@ -276,7 +273,6 @@ void Core::handle_heartbeat(const Message& message) {
   const bool needs_barrier = recovery_.on_heartbeat(message, log_);
   // The forgotten vote of this term must not become free when the recovery ends.
   if (recovery_.active() || vote_ == kAbstain) vote_ = leader_;
-  if (recovery_.silent()) return;
   Message answer = to_peer(MessageType::kHeartbeatResp, message.from);
   answer.reject = needs_barrier;
   answer.barrier = message.barrier;

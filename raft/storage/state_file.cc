@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
 
 namespace shoal::raft {
@@ -136,12 +137,7 @@ Status StateFileWriter::write_part(std::string_view part, bool last) {
   const std::string sealed =
       sealer_.seal(format::snapshot_place(index_, term_, number_, last), part);
   ++number_;
-  for (size_t done = 0; done < sealed.size();) {
-    const ssize_t count = ::write(fd_, sealed.data() + done, sealed.size() - done);
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return system_error("cannot write", path_);
-    done += static_cast<size_t>(count);
-  }
+  if (!write_all(fd_, sealed, path_)) return system_error("cannot write", path_);
   // Part by part to the disk: an fsync of the log would wait for all that is on its way there.
   const auto length = static_cast<off_t>(sealed.size());
   (void)sync_file_range(fd_, written_, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);

@@ -126,9 +126,8 @@ void Cluster::draw_bounds() {
 raft::DriverConfig Cluster::config(RaftId id) {
   raft::DriverConfig config = base_;
   config.core.id = id;
-  // The later members act as an older release, so that the timeouts in a group are unequal.
-  const RaftId upgraded = 1 + seed_ / 3 % size_;
-  if (id > upgraded) config.core.calm_period = {};
+  // The later members never back off, so that the timeouts in a group are unequal.
+  if (id > 1 + seed_ / 3 % size_) config.core.calm_period = {};
   for (RaftId peer = 1; peer <= nodes_.size(); ++peer) {
     config.initial_peers.push_back({peer, address(peer), false});
   }
