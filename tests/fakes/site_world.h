@@ -91,7 +91,6 @@ struct SiteNode {
   std::map<PublicKey, HostPort> remembered;  // where it last met its peers
   SiteRouter* router = nullptr;
   bool relay = false;
-  uint8_t version = kMtuTunnelVersion;
   std::unique_ptr<TunnelCore> core;  // none: the node is down
   uint64_t starts = 0;
   std::map<uint32_t, Session> sessions;
@@ -144,9 +143,9 @@ class SiteWorld {
   // Also restarts a node.
   void start(SiteNode& node) {
     stop(node);
-    node.core = std::make_unique<TunnelCore>(
-        node.identity, as_bytes("sites"), node.address, rng, now, WallTime{now.nanoseconds},
-        TunnelTerms{1, Cipher::kChaCha20Poly1305, node.version});
+    node.core = std::make_unique<TunnelCore>(node.identity, as_bytes("sites"), node.address, rng,
+                                             now, WallTime{now.nanoseconds},
+                                             TunnelTerms{1, Cipher::kChaCha20Poly1305});
     node.report_at = now + Duration(rng.below(1'000'000'000));
     ++node.starts;
     node.core->set_role({node.relay, node.router != nullptr, kMaxDatagram}, now);
@@ -286,8 +285,7 @@ class SiteWorld {
     if (peer.second_address) known.other_addresses = {*peer.second_address};
     if (node.remembered.contains(peer.key()))
       known.other_addresses = {node.remembered.at(peer.key())};
-    if (peer.relay && std::min(node.version, peer.version) >= kMtuTunnelVersion)
-      known.tcp_ports = {peer.address};
+    if (peer.relay) known.tcp_ports = {peer.address};
     return known;
   }
 
@@ -346,7 +344,6 @@ class SiteWorld {
     } else if (const auto found = node.sessions.find(header->session);
                found != node.sessions.end()) {
       ++found->second.traffic.received;
-      found->second.traffic.from = sent.from;
       ++node.received[found->second.peer];
     }
   }

@@ -253,7 +253,6 @@ inline TunnelDrop TunnelNode::take(const HostPort& from, Bytes packet) {
   const TunnelDrop drop = session->second.open(packet, frame);
   if (drop != TunnelDrop::kNone) return drop;
   frames.push_back(std::move(frame));
-  session->second.traffic.from = from;
   core.note_traffic(header->session, session->second.traffic, world_.now());
   settle();
   return TunnelDrop::kNone;

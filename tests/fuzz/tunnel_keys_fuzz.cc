@@ -64,7 +64,7 @@ class Harness {
                                             TunnelNode::identity(argument)));
     } else if (act == 8 && !one.sessions.empty()) {
       ByteReader in(bytes);
-      const Traffic traffic{in.u64(), in.u64(), {}};
+      const Traffic traffic{in.u64(), in.u64()};
       one.core.note_traffic(one.sessions.begin()->first, traffic, world_.now());
       one.settle();
     }

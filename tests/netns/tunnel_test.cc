@@ -224,18 +224,6 @@ TEST_F(TunnelTest, TheFirstFramesWaitForKeysAndNoMoreThanThose) {
   EXPECT_EQ(counted.sent - before.sent, vxlan::Lane::kMostHeldOfPeer);
 }
 
-TEST_F(TunnelTest, APeerThatMovesIsFollowed) {
-  connect(Family::kV4);
-  ASSERT_TRUE(ping(inside(1), ip("10.0.1.2")));
-  lab_.in("h2", "ip addr add 192.168.90.99/24 dev eth0");
-  // Host 2 now sends from another address, as behind a NAT that has forgotten it.
-  lab_.in("h2",
-          "nft 'table ip moved { chain out { type nat hook postrouting priority 100; "
-          "udp dport 7947 snat to 192.168.90.99:5000; }; }'");
-  EXPECT_TRUE(ping(inside(2), ip("10.0.1.1")));
-  EXPECT_TRUE(TcpFlow(inside(1), inside(2), ip("10.0.1.2")).carry(4U << 20));
-}
-
 TEST_F(TunnelTest, StrangersAreCountedAndMessagesHandedOver) {
   connect(Family::kV4, 1);
   const HostPort to{vtep(2), kPort};

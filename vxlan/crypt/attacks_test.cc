@@ -258,8 +258,8 @@ TEST_F(Attack, EveryBitCounts) {
     if (frame) {
       ASSERT_TRUE(a.send(b, "frame"));
     } else {
-      a.core.note_traffic(a.current.at(b.key()).index, {100, 1, {}}, world.now());
-      a.core.note_traffic(a.current.at(b.key()).index, {200, 1, {}}, world.now() + seconds(11));
+      a.core.note_traffic(a.current.at(b.key()).index, {100, 1}, world.now());
+      a.core.note_traffic(a.current.at(b.key()).index, {200, 1}, world.now() + seconds(11));
       a.settle();
     }
     const SentPacket sent = world.heard.back();

@@ -91,7 +91,7 @@ void KeyExchange::check(const PublicKey& key, Instant now) {
 std::optional<Bytes> KeyExchange::seal(const PublicKey& key, ByteView message) {
   const auto it = peers_.find(key);
   Session* current = it == peers_.end() ? nullptr : it->second.find(it->second.current);
-  if (current == nullptr || current->version < kRelayTunnelVersion) return std::nullopt;
+  if (current == nullptr) return std::nullopt;
   return seal_message(current->remote_index, current->version, current->sent++, message,
                       current->send);
 }
@@ -103,10 +103,9 @@ void KeyExchange::note_use(const PublicKey& key, Instant now) {
   if (current->rekey_at == Instant::max()) renew(key, now);
 }
 
-uint8_t KeyExchange::version_of(const PublicKey& key, uint32_t index) {
+bool KeyExchange::has_session(const PublicKey& key, uint32_t index) {
   const auto it = peers_.find(key);
-  const Session* session = it == peers_.end() ? nullptr : it->second.find(index);
-  return session == nullptr ? 0 : session->version;
+  return it != peers_.end() && it->second.find(index) != nullptr;
 }
 
 bool KeyExchange::is_calling(const PublicKey& key) const {
@@ -131,7 +130,8 @@ bool KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
   const bool overdue = !session->used && (sent || received) && session->rekey_at == Instant::max();
   session->used = session->used || sent || received;
   if (received) {
-    heard(*peer, *session, traffic.from ? traffic.from : session->from, now);
+    // A record may have come from a relay, so its source says nothing about the peer.
+    heard(*peer, *session, session->from, now);
   } else if (sent && session->ping_at == Instant::max()) {
     session->silent_since = std::min(session->silent_since, now);
     if (now - session->silent_since >= kSilence) ping(*peer, *session, now);
@@ -318,7 +318,7 @@ KeyExchange::Session& KeyExchange::install(Peer& peer, uint32_t index, uint32_t 
                                  theirs.lanes, crypto::derive_key(keys.send, "shoal tunnel data"),
                                  crypto::derive_key(keys.receive, "shoal tunnel data"),
                                  derive_esp_key(keys.send), derive_esp_key(keys.receive),
-                                 session.expires, session.version});
+                                 session.expires});
   return session;
 }
 
@@ -351,9 +351,8 @@ void KeyExchange::heard(Peer& peer, Session& session, const Source& from, Instan
   const bool moved = from && peer.address != from;
   if (from) peer.address = session.from = from;
   // Path selection keeps the mappings of a peer that is known to be behind a NAT.
-  const bool selected = peer.known.behind_nat && session.version >= kRelayTunnelVersion;
-  const bool behind_nat =
-      !selected && peer.known.address && peer.address && peer.known.address != peer.address;
+  const bool behind_nat = !peer.known.behind_nat && peer.known.address && peer.address &&
+                          peer.known.address != peer.address;
   if (behind_nat != peer.behind_nat && peer.known.keep_alive == Duration::zero()) {
     peer.keep_alive_at = now;
   }

@@ -81,7 +81,6 @@ struct InstallKeys {
   EspKey esp_send;  // others, for the kernel's ESP
   EspKey esp_receive;
   Instant expires;  // at the latest, also when no RevokeKeys comes
-  uint8_t version = kBaseTunnelVersion;
 };
 // Frames to the peer are sealed with these keys and sent there, until the next UseKeys.
 struct UseKeys {
@@ -107,7 +106,6 @@ using KeyEffect = std::variant<SendPacket, InstallKeys, UseKeys, RevokeKeys, Mes
 struct Traffic {
   uint64_t sent = 0;
   uint64_t received = 0;
-  std::optional<HostPort> from;  // where the last authentic one came from
 };
 
 class KeyExchange {
@@ -158,12 +156,11 @@ class KeyExchange {
   void check(const PublicKey& key, Instant now);
   // With relays, a peer without an address can be called too.
   void set_has_relays(bool has_relays) { has_relays_ = has_relays; }
-  // Seals a message with the current keys. Returns nothing without keys of version 2 or later.
+  // Seals a message with the current keys. Returns nothing without keys.
   std::optional<Bytes> seal(const PublicKey& key, ByteView message);
   // The current keys carry more than probes, so they are renewed like keys that carry frames.
   void note_use(const PublicKey& key, Instant now);
-  // Returns 0 if the peer has no such session.
-  uint8_t version_of(const PublicKey& key, uint32_t index);
+  bool has_session(const PublicKey& key, uint32_t index);
   bool is_calling(const PublicKey& key) const;
   std::optional<Instant> heard_at(const PublicKey& key) const;
   // Since when it was called for keys and has not been heard; nothing when it was not, or has.
@@ -172,7 +169,7 @@ class KeyExchange {
   // All that comes to the tunnel's port but records, which are the data path's.
   // If `relayed` is set, `from` is a relay's address, and never becomes the peer's.
   TunnelDrop receive(const HostPort& from, ByteView packet, Instant now, bool relayed = false);
-  // For each session with traffic, every few seconds; at once when it comes from elsewhere.
+  // For each session with traffic, every few seconds.
   // Returns whether there was traffic since the last call.
   bool note_traffic(uint32_t index, const Traffic& traffic, Instant now);
 
@@ -188,13 +185,12 @@ class KeyExchange {
   struct Session {
     uint32_t index = 0;
     uint32_t remote_index = 0;
-    uint8_t version = kBaseTunnelVersion;  // the newest that both nodes speak
+    uint8_t version = kOldestTunnelVersion;  // the newest that both nodes speak
 
-    crypto::SecretKey send;  // of control packets, as the next four
+    crypto::SecretKey send;  // of control packets, as the next three
     crypto::SecretKey receive;
     uint64_t sent = 0;
-    uint64_t next = 0;  // the lowest counter not heard yet
-    // Since version 2, packets take several paths and may overtake each other.
+    // Packets take several paths and may overtake each other.
     Window<256> seen;
     std::optional<HostPort> from;  // where the peer spoke from, or its initiation came from
     bool confirmed = false;        // the peer has shown that it holds the keys

@@ -56,6 +56,7 @@ TunnelDrop KeyExchange::take_initiation(const HostPort& from, const Source& sour
   const auto theirs = TunnelTerms::read(ByteView(payload).subspan(kTimestampSize));
   const auto remote_index = static_cast<uint32_t>(number_at(packet, 4, kIndexSize));
   if (!theirs || remote_index > kMaxSession) return TunnelDrop::kForged;
+  if (theirs->max_version < kOldestTunnelVersion) return TunnelDrop::kVersion;
 
   Peer& peer = found->second;
   const uint64_t timestamp = number_at(payload, 0, kTimestampSize);
@@ -119,6 +120,7 @@ TunnelDrop KeyExchange::take_response(const Source& source, uint32_t index, Byte
     ++attempt.forged;
     return TunnelDrop::kForged;
   }
+  if (theirs->max_version < kOldestTunnelVersion) return TunnelDrop::kVersion;
   peer->attempt.reset();  // its index becomes the session's
   peer->heard_at = now;
   if (source) peer->address = source;
@@ -158,12 +160,8 @@ TunnelDrop KeyExchange::take_control(const Source& source, const TunnelHeader& h
   if (session == nullptr) return TunnelDrop::kUnknownIndex;
   if (header.version != session->version) return TunnelDrop::kVersion;
   const uint64_t counter = number_at(packet, kTunnelHeader, kCounterSize);
-  const bool in_order = session->version < kRelayTunnelVersion;
-  if (in_order ? counter < session->next : session->seen.seen(counter)) {
-    return TunnelDrop::kReplayed;
-  }
+  if (session->seen.seen(counter)) return TunnelDrop::kReplayed;
   if (header.type == PacketType::kMessage) {
-    if (in_order) return TunnelDrop::kVersion;
     std::optional<Bytes> message = open_message(packet, session->receive);
     if (!message) return TunnelDrop::kForged;
     session->seen.mark(counter);
@@ -175,7 +173,6 @@ TunnelDrop KeyExchange::take_control(const Source& source, const TunnelHeader& h
   }
   const std::optional<uint8_t> what = open_control(packet, session->receive);
   if (!what) return TunnelDrop::kForged;
-  session->next = counter + 1;
   session->seen.mark(counter);
   if (*what == static_cast<uint8_t>(Control::kEnd)) {
     revoke(*peer, index);

@@ -89,8 +89,8 @@ TunnelNode speaking(uint8_t max_version, TunnelWorld& world, uint8_t number) {
 }
 
 TEST(KeyExchange, MixedVersionsUseTheNewestThatBothSpeak) {
-  for (const uint8_t first : {1, 2, 16}) {
-    for (const uint8_t second : {1, 2, 16}) {
+  for (const uint8_t first : {3, 4, 16}) {
+    for (const uint8_t second : {3, 4, 16}) {
       SCOPED_TRACE(std::to_string(first) + " calls " + std::to_string(second));
       TunnelWorld world;
       TunnelNode a = speaking(first, world, 1);
@@ -112,6 +112,25 @@ TEST(KeyExchange, MixedVersionsUseTheNewestThatBothSpeak) {
       EXPECT_EQ(b.take(a.address, ping), TunnelDrop::kVersion);
     }
   }
+}
+
+TEST(KeyExchange, APeerBelowTheOldestVersionGetsNoSession) {
+  TunnelWorld world;
+  TunnelNode current(world, 1);
+  TunnelNode old = speaking(kOldestTunnelVersion - 1, world, 2);
+  current.meet(old);
+  old.meet(current);
+  old.send(current, "");
+  world.run(seconds(1));
+  const uint64_t initiations = current.core.dropped(TunnelDrop::kVersion);
+  EXPECT_GT(initiations, 0U);
+  world.lose = [&](const SentPacket& sent) {
+    return sent.from == old.address && sent.is(PacketType::kInitiation);
+  };
+  current.send(old, "");
+  world.run(seconds(10));
+  EXPECT_GT(current.core.dropped(TunnelDrop::kVersion), initiations) << "its response";
+  EXPECT_EQ(current.installed, 0U);
 }
 
 TEST(KeyExchange, LossReorderAndDuplicatesOnlyDelay) {
@@ -199,7 +218,7 @@ TEST(KeyExchange, RekeysByVolume) {
   Pair pair;
   pair.connect();
   const uint32_t before = pair.a.current.at(pair.b.key()).index;
-  pair.a.core.note_traffic(before, {KeyExchange::kRekeyPackets, 1, {}}, pair.world.now());
+  pair.a.core.note_traffic(before, {KeyExchange::kRekeyPackets, 1}, pair.world.now());
   pair.a.settle();
   pair.world.run(seconds(1));
   EXPECT_NE(pair.a.current.at(pair.b.key()).index, before);
@@ -356,7 +375,8 @@ TEST(KeyExchange, APeerMayMove) {
   pair.world.leave(pair.b);
   pair.b.address = TunnelNode::address_of(77);
   pair.world.join(pair.b);
-  ASSERT_TRUE(pair.b.send(pair.a, "from elsewhere"));
+  pair.b.core.check(pair.a.key(), pair.world.now());
+  pair.b.settle();
   pair.world.run(milliseconds(5));
   ASSERT_TRUE(pair.a.send(pair.b, "found"));
   pair.world.run(milliseconds(5));

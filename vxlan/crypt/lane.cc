@@ -57,7 +57,6 @@ ssize_t write_packet(int queue, const Coalescer::Packet& packet) {
 Lane::Session::Session(const TunnelSession& told, uint8_t lane,
                        std::shared_ptr<SharedSession> common)
     : peer(told.peer),
-      roams(told.roams),
       opening(make_aead(told.cipher, told.receive_key, EvpAead::Use::kOpen)),
       sealing(make_aead(told.cipher, told.send_key, EvpAead::Use::kSeal)),
       sealer(*sealing, lane, told.send_id),
@@ -363,12 +362,11 @@ void Lane::open(const ReceiveBatch::Datagram& datagram) {
       ++counters_.unknown;
       continue;
     }
-    open_record_of(*session, *header, record, datagram.from);
+    open_record_of(*session, *header, record);
   }
 }
 
-void Lane::open_record_of(Session& session, const RecordHeader& header, ByteView record,
-                          const SocketAddress& from) {
+void Lane::open_record_of(Session& session, const RecordHeader& header, ByteView record) {
   if (!coalescer_.ready()) deliver();
   SharedSession& shared = *session.shared;
   RecordVerdict verdict;
@@ -392,13 +390,6 @@ void Lane::open_record_of(Session& session, const RecordHeader& header, ByteView
   SharedSession::Count::add(session.count.received, 1);
   SharedSession::Count::add(session.count.bytes_received, record.size());
   if (!coalescer_.add(record.size() - kSealing, session.peer)) ++counters_.malformed;
-  if (!session.roams) return;
-  if (from == session.address && session.moves == shared.moves.load(std::memory_order_relaxed)) {
-    return;
-  }
-  // The peer moved, or its NAT chose another port.
-  shared.move(from);
-  follow(session);
 }
 
 void Lane::follow(Session& session) {

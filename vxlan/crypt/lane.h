@@ -81,7 +81,6 @@ class Lane {
     Session(const TunnelSession& told, uint8_t lane, std::shared_ptr<SharedSession> shared);
 
     PeerNumber peer;
-    bool roams;
     std::unique_ptr<Aead> opening;
     std::unique_ptr<Aead> sealing;
     RecordSealer sealer;
@@ -135,8 +134,7 @@ class Lane {
   bool receive();
   void receive_side(const void* source);
   void open(const ReceiveBatch::Datagram& datagram);
-  void open_record_of(Session& session, const RecordHeader& header, ByteView record,
-                      const SocketAddress& from);
+  void open_record_of(Session& session, const RecordHeader& header, ByteView record);
   void deliver();
 
   const uint8_t number_;

@@ -138,8 +138,7 @@ void NodeTunnel::report(const Peer& peer, Instant now) {
     const auto found = by_esp_.find(session);
     const EspKeeper::Packets esp = found == by_esp_.end() ? EspKeeper::Packets{} : found->second;
     core_.note_traffic(peer.known.key, session,
-                       {traffic.sent + esp.sent, traffic.received + esp.received, traffic.address},
-                       now);
+                       {traffic.sent + esp.sent, traffic.received + esp.received}, now);
     report_at_ = std::min(report_at_, now + report_every_);
   }
 }
@@ -177,9 +176,9 @@ void NodeTunnel::send(const SendPacket& packet, const Message* cause) {
 void NodeTunnel::carry_out(TunnelEffect& effect) {
   if (const auto* keys = std::get_if<InstallKeys>(&effect)) {
     Peer& peer = peers_.at(keys->peer);
-    const Status added = tunnel_->add_session({peer.number, keys->remote_lanes, keys->index,
-                                               keys->remote_index, keys->cipher, keys->receive,
-                                               keys->send, keys->version < kRelayTunnelVersion});
+    const Status added =
+        tunnel_->add_session({peer.number, keys->remote_lanes, keys->index, keys->remote_index,
+                              keys->cipher, keys->receive, keys->send});
     SHOAL_CHECK(added.ok(), "the core names sessions by numbers that are free and in bounds");
     if (esp_ != nullptr && peer.known.address) {
       esp_->install({keys->peer, peer.known.address->ip, keys->index, keys->remote_index,

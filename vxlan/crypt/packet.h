@@ -42,13 +42,10 @@ std::string_view to_string(TunnelDrop drop);
 inline constexpr size_t kMacSize = 16;
 using Mac16 = std::array<uint8_t, kMacSize>;
 
-// Every node speaks this protocol version, and handshakes always use it. The handshake negotiates
-// the version of the session.
+// Handshakes always use this protocol version. They negotiate the version of the session.
 inline constexpr uint8_t kBaseTunnelVersion = 1;
-// This version added messages, and with them relays and path selection.
-inline constexpr uint8_t kRelayTunnelVersion = 2;
-// This version added size probes, and with them messages of more than 321 bytes.
-inline constexpr uint8_t kMtuTunnelVersion = 3;
+// A peer that speaks only older versions gets no session.
+inline constexpr uint8_t kOldestTunnelVersion = 3;
 // The newest protocol version that this program speaks. The handshake can express up to 16.
 uint8_t newest_tunnel_version();
 

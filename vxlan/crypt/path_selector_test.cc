@@ -206,7 +206,6 @@ TEST(PathSelection, ARestartedPeerIsFoundThroughTheRelay) {
 
 TEST(PathSelection, ACheckIsAnsweredOnAnyPath) {
   TwoSites world(1, true, true);
-  world.second.version = kBaseTunnelVersion;
   world.second.relay = false;
   world.start_all();
   for (int round = 0; round < 2; ++round) {  // without keys, and with them
@@ -218,22 +217,6 @@ TEST(PathSelection, ACheckIsAnsweredOnAnyPath) {
       EXPECT_GT(world.a.core->keys().heard_at(peer->key()), asked);
       world.run(seconds(3));
     }
-  }
-}
-
-TEST(PathSelection, PeersOfVersionOneGetNothingNew) {
-  SiteWorld world;
-  SiteNode& old = world.add_relay();
-  old.version = kBaseTunnelVersion;
-  SiteNode& a = world.add_node();
-  SiteNode& gone = world.add_node();
-  world.start_all();
-  SiteWorld::stop(gone);
-  world.send_frame(a, gone);
-  EXPECT_LE(in_ms(world.talk(a, old, minutes(3))), 200);
-  EXPECT_EQ(a.path(old), PathKind::kDirect);
-  for (const TunnelDrop drop : {TunnelDrop::kVersion, TunnelDrop::kSize, TunnelDrop::kNotOurs}) {
-    EXPECT_EQ(old.core->keys().dropped(drop), 0U);
   }
 }
 
@@ -335,19 +318,6 @@ TEST(PathSelection, BothEndsFindTheMtuOfALineThatIsNarrowInOneDirection) {
     }
     limit = SIZE_MAX;
     world.talk(world.a, world.b, seconds(40));
-    EXPECT_EQ(world.a.core->max_datagram(world.b.key()), std::nullopt);
-  }
-}
-
-TEST(PathSelection, PeersAndRelaysOfVersionTwoGetNoSizeProbes) {
-  for (const bool old_relays : {false, true}) {
-    TwoSites world(1, true, true);
-    world.b.version = old_relays ? kMtuTunnelVersion : kRelayTunnelVersion;
-    world.first.version = world.second.version =
-        old_relays ? kRelayTunnelVersion : kMtuTunnelVersion;
-    world.a.router->max_upstream = 1000;
-    world.connect();
-    EXPECT_EQ(in_ms(world.talk(world.a, world.b, seconds(40))), 0);
     EXPECT_EQ(world.a.core->max_datagram(world.b.key()), std::nullopt);
   }
 }

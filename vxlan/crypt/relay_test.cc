@@ -27,7 +27,7 @@ class Relay : public ::testing::Test {
 
   // A relay cannot open the packet in an envelope, so any key will do.
   static Bytes message_of(uint32_t session) {
-    return seal_message(session, kRelayTunnelVersion, 0, encode_message(PathProbe{}), {});
+    return seal_message(session, kOldestTunnelVersion, 0, encode_message(PathProbe{}), {});
   }
   static RelayEnvelope to(const PublicKey& peer, uint32_t session = 7) {
     return {false, peer, message_of(session)};

@@ -28,8 +28,6 @@ struct TunnelSession {
   Cipher cipher = Cipher::kChaCha20Poly1305;
   crypto::SecretKey receive_key;
   crypto::SecretKey send_key;
-  // Records go to where the last one came from. Otherwise only seal_with() moves the session.
-  bool roams = true;
 };
 
 // Where the frames of one overlay go. Nothing is learnt from frames.
@@ -80,7 +78,6 @@ struct SessionTraffic {
   uint64_t received = 0;
   uint64_t bytes_sent = 0;
   uint64_t bytes_received = 0;
-  std::optional<HostPort> address;  // where the last record came from, or was told to go
 };
 
 // What the lanes share of a session: a peer's records may come to any of them.
@@ -120,8 +117,6 @@ struct SharedSession {
       all.bytes_sent += count.bytes_sent.load(std::memory_order_relaxed);
       all.bytes_received += count.bytes_received.load(std::memory_order_relaxed);
     }
-    const std::lock_guard lock(guard);
-    if (address.size != 0) all.address = address.host_port();
     return all;
   }
 

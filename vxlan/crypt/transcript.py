@@ -160,8 +160,6 @@ def transcript(version):
     for index, key in ((index_b, from_a), (index_a, from_b)):  # as the kernel is told them
         salt = blake(key, b"shoal tunnel esp salt")[:4]
         yield "esp", b"\x53" + index[1:] + blake(key, b"shoal tunnel esp") + salt
-    if version == 1:
-        return
 
     # The messages of docs/protocol/relays.md: a probe, a reply, an offer and an envelope.
     at_a, at_b = (bytes([4, 192, 0, 2, host]) + struct.pack(">H", 4790) for host in (1, 2))
@@ -173,8 +171,7 @@ def transcript(version):
 
 
 def main():
-    text = "".join(f"{name} {packet.hex()}\n"
-                   for version in (1, 2) for name, packet in transcript(version))
+    text = "".join(f"{name} {packet.hex()}\n" for name, packet in transcript(3))
     if sys.argv[1:2] != ["--check"]:
         sys.stdout.write(text)
         return 0

@@ -99,7 +99,6 @@ std::string conversation(uint8_t version) {
   }
   spoken += esp_line(keys.remote_index, keys.esp_send);
   spoken += esp_line(keys.index, keys.esp_receive);
-  if (version < kRelayTunnelVersion) return spoken;
 
   const PathProbe probe{1, 2};
   for (const TunnelMessage& message : std::vector<TunnelMessage>{
@@ -113,7 +112,7 @@ std::string conversation(uint8_t version) {
 TEST(Transcript, IsWhatAnIndependentComputationSays) {
   std::ifstream file(SHOAL_TRANSCRIPT);
   const std::string computed{std::istreambuf_iterator<char>(file), {}};
-  EXPECT_EQ(conversation(kBaseTunnelVersion) + conversation(kRelayTunnelVersion), computed);
+  EXPECT_EQ(conversation(kOldestTunnelVersion), computed);
 }
 
 }  // namespace

@@ -136,8 +136,6 @@ void TunnelCore::check(const PublicKey& key, Instant now) {
 void TunnelCore::note_traffic(const PublicKey& key, uint32_t index, Traffic traffic, Instant now) {
   Peer* const peer = find(key);
   if (peer == nullptr) return;
-  // Such a record may have come from a relay, so its source says nothing about the peer.
-  if (keys_.version_of(key, index) >= kRelayTunnelVersion) traffic.from.reset();
   if (keys_.note_traffic(index, traffic, now) && peer->paths) demand(key)->paths->note_traffic(now);
   settle(now);
 }
@@ -305,13 +303,12 @@ void TunnelCore::carry_out(std::vector<KeyEffect> effects, const Origin* origin,
       }
     } else if (auto* keys = std::get_if<InstallKeys>(&effect)) {
       effects_.emplace_back(std::move(*keys));
-    } else if (const auto* use = std::get_if<UseKeys>(&effect)) {
-      if (!peers_.at(use->peer).paths) effects_.emplace_back(*use);
     } else if (const auto* revoked = std::get_if<RevokeKeys>(&effect)) {
       Peer& peer = peers_.at(revoked->peer);
       if (peer.session == revoked->index) adopt_keys({revoked->peer, 0, {}}, nullptr, now);
       effects_.emplace_back(*revoked);
-    } else if (const auto* came = std::get_if<MessageCame>(&effect); origin != nullptr) {
+    } else if (const auto* came = std::get_if<MessageCame>(&effect);
+               came != nullptr && origin != nullptr) {
       take_message(peers_.at(came->peer), origin->path, came->message, now);
     }
   }
@@ -321,7 +318,7 @@ void TunnelCore::carry_out(std::vector<KeyEffect> effects, const Origin* origin,
 void TunnelCore::adopt_keys(const UseKeys& use, const Origin* origin, Instant now) {
   Peer& peer = peers_.at(use.peer);
   const bool changed = std::exchange(peer.session, use.index) != use.index;
-  if (keys_.version_of(use.peer, use.index) < kRelayTunnelVersion) {
+  if (!keys_.has_session(use.peer, use.index)) {
     peer.paths.reset();
     peer.sealing.reset();
     deadlines_.erase(use.peer);
@@ -371,7 +368,7 @@ void TunnelCore::run_selector(Peer& peer, Instant now) {
 void TunnelCore::run_mtu_search(Peer& peer, const PathSelector& paths, Instant now) {
   const TunnelPath path = paths.current();
   const auto takes_probes = [this](const Peer* each) {
-    return each != nullptr && keys_.version_of(each->known.key, each->session) >= kMtuTunnelVersion;
+    return each != nullptr && keys_.has_session(each->known.key, each->session);
   };
   if (!takes_probes(&peer) || (path.relay && !takes_probes(find(*path.relay)))) {
     return peer.mtu.path_changed();

@@ -3,6 +3,6 @@
 
 namespace shoal::vxlan {
 
-uint8_t newest_tunnel_version() { return kMtuTunnelVersion; }
+uint8_t newest_tunnel_version() { return kOldestTunnelVersion; }
 
 }  // namespace shoal::vxlan
