@@ -17,7 +17,7 @@ constexpr size_t kMinFanout = 4;
 constexpr size_t kHaveHead = 3 + kIdLength + 2;
 
 // As many as a message takes, each.
-std::vector<std::vector<uint32_t>> split(const std::vector<uint32_t>& tags) {
+std::vector<std::vector<uint32_t>> batches_of(const std::vector<uint32_t>& tags) {
   std::vector<std::vector<uint32_t>> parts;
   for (size_t at = 0; at < tags.size(); at += kMaxTags) {
     const auto first = tags.begin() + static_cast<std::ptrdiff_t>(at);
@@ -31,7 +31,7 @@ SharedBytes share(Bytes bytes) { return std::make_shared<const Bytes>(std::move(
 
 std::vector<SharedBytes> encode_haves(const NetworkId& network, const std::vector<uint32_t>& tags) {
   std::vector<SharedBytes> messages;
-  for (std::vector<uint32_t>& some : split(tags)) {
+  for (std::vector<uint32_t>& some : batches_of(tags)) {
     messages.push_back(share(encode_message(Have{network, std::move(some)})));
   }
   return messages;
@@ -290,7 +290,7 @@ void Spread::pull(Instant now) {
   }
   for (auto& [node, tags] : asked) {
     std::vector<SharedBytes> messages;
-    for (std::vector<uint32_t>& some : split(tags)) {
+    for (std::vector<uint32_t>& some : batches_of(tags)) {
       messages.push_back(share(encode_message(Pull{std::move(some)})));
     }
     send({node}, std::move(messages));

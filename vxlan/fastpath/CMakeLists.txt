@@ -1,5 +1,6 @@
 # BPF code is the same for amd64 and arm64, so a cross-build uses the host's clang too.
-find_program(SHOAL_BPF_CLANG NAMES clang clang-14 clang-19 REQUIRED NO_CMAKE_FIND_ROOT_PATH)
+find_program(SHOAL_BPF_CLANG NAMES clang clang-22 clang-19 clang-14
+  REQUIRED NO_CMAKE_FIND_ROOT_PATH)
 # For the BPF target, clang does not know where the kernel's <asm/types.h> is.
 list(TRANSFORM CMAKE_C_IMPLICIT_INCLUDE_DIRECTORIES PREPEND -idirafter OUTPUT_VARIABLE includes)
 set(object ${CMAKE_CURRENT_BINARY_DIR}/programs.bpf)

@@ -50,7 +50,7 @@ struct EdgeRule {
   uint16_t first_port = 0;
   uint16_t last_port = 0;
 
-  friend auto operator<=>(const EdgeRule&, const EdgeRule&) = default;  // NOLINT
+  friend auto operator<=>(const EdgeRule&, const EdgeRule&) = default;
 };
 
 // Returns the elements of an allow list, whose rules may overlap. An audited list drops nothing.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/strings.h"
+
 namespace shoal::vxlan {
 namespace {
 
@@ -28,12 +30,6 @@ constexpr char kNftablesReplies[] = "ct state established,related";
 
 void add_once(Sentences& out, std::string text) {
   if (std::find(out.begin(), out.end(), text) == out.end()) out.push_back(std::move(text));
-}
-
-std::string separated(const Sentences& parts, std::string_view separator) {
-  std::string out;
-  for (const std::string& part : parts) out.append(out.empty() ? "" : separator).append(part);
-  return out;
 }
 
 // An operator pastes the remedy into a root shell, so no name may contain shell syntax.
@@ -72,8 +68,8 @@ std::string iptables_place(const ForeignDrop& base, const RulePlace& rule) {
 
 std::string nftables_place(const ForeignDrop& base, const RulePlace& rule) {
   const std::string table = base.family + " " + shell_safe(base.table);
-  if (rule.chain.empty()) return separated({"add rule", table, shell_safe(base.chain)}, " ");
-  return separated(
+  if (rule.chain.empty()) return join({"add rule", table, shell_safe(base.chain)}, " ");
+  return join(
       {"insert rule", table, shell_safe(rule.chain), "position", std::to_string(rule.handle)}, " ");
 }
 
@@ -120,17 +116,17 @@ class Remedy {
   }
 
   std::string general_text() const {
-    std::string out = "run `" + separated(commands_, " && ") +
+    std::string out = "run `" + join(commands_, " && ") +
                       (reloads_firewalld_ ? " && firewall-cmd --reload`" : "`");
-    if (!saving_.empty()) out += ", and keep the rules after a reboot: " + separated(saving_, "; ");
+    if (!saving_.empty()) out += ", and keep the rules after a reboot: " + join(saving_, "; ");
     for (const std::string& note : notes_) out.append(". ").append(note);
     return out;
   }
 
   std::string text() const {
     if (exact_.empty()) return general_text();
-    return general_text() + ". To admit only the current networks, use `" +
-           separated(exact_, " && ") + "` for the forwarded packets instead";
+    return general_text() + ". To admit only the current networks, use `" + join(exact_, " && ") +
+           "` for the forwarded packets instead";
   }
 
  private:
@@ -163,10 +159,10 @@ class Remedy {
     for (const auto& [each, port] : ports()) {
       if (each == protocol) add_once(out, port);
     }
-    return separated(out, ",");
+    return join(out, ",");
   }
 
-  void run(const Sentences& words) { add_once(commands_, separated(words, " ")); }
+  void run(const Sentences& words) { add_once(commands_, join(words, " ")); }
 
   void add_firewalld(const ForeignDrop& drop) {
     reloads_firewalld_ = true;
@@ -236,7 +232,7 @@ class Remedy {
                             : "add the commands to the script that loads this firewall");
     }
     if (!drop.input) return add_iptables_forward(drop, program);
-    const std::string sources = separated(sources_, ",");
+    const std::string sources = join(sources_, ",");
     for (const char* protocol : {"tcp", "udp"}) {
       run({program, "-I INPUT -s", sources, "-p", protocol, "-m multiport --dports",
            ports_of(protocol), "-j ACCEPT"});
@@ -256,7 +252,7 @@ class Remedy {
       return;
     }
     const auto put = [](Sentences& out, const Sentences& words) {
-      add_once(out, separated(words, " "));
+      add_once(out, join(words, " "));
     };
     const auto create_chain = [&](Sentences& out) {
       put(out, {program, "-N", kEgressChain, "2>/dev/null ||", program, "-F", kEgressChain});
@@ -287,9 +283,9 @@ class Remedy {
     if (drop.input) {
       const std::string from =
           (needs_.cluster.local.is_v4() ? "ip saddr " : "ip6 saddr ") +
-          (sources_.size() == 1 ? sources_[0] : "{ " + separated(sources_, ", ") + " }");
+          (sources_.size() == 1 ? sources_[0] : "{ " + join(sources_, ", ") + " }");
       for (const char* protocol : {"tcp", "udp"}) {
-        rules.push_back(separated({from, protocol, "dport {", ports_of(protocol), "}"}, " "));
+        rules.push_back(join({from, protocol, "dport {", ports_of(protocol), "}"}, " "));
       }
       rules.push_back(from + " meta l4proto esp");
       rules.push_back(from + " " + kNftablesReplies);
@@ -320,9 +316,9 @@ class Remedy {
 
 std::string first_names(const std::set<std::string>& links) {
   Sentences names(links.begin(), links.end());
-  if (names.size() <= kMaxNamedLinks) return separated(names, ", ");
+  if (names.size() <= kMaxNamedLinks) return join(names, ", ");
   names.resize(kMaxNamedLinks);
-  return separated(names, ", ") + " and others";
+  return join(names, ", ") + " and others";
 }
 
 // Returns the iptables command for the table, or nothing if iptables does not manage the table.
@@ -358,7 +354,7 @@ std::string flow_conditions(const SamplePacket& packet, bool iptables) {
   } else if (!iptables) {
     out.push_back("meta l4proto " + protocol);
   }
-  return separated(out, " ");
+  return join(out, " ");
 }
 
 std::string admitting_command(const ForeignDrop& base, const RulePlace& rule,
@@ -396,7 +392,7 @@ std::string admitting_command(const ForeignDrop& base, const RulePlace& rule,
                        flow_conditions(flow, !nft)};
     if (replies) words.emplace_back(nft ? kNftablesReplies : kIptablesReplies);
     words.emplace_back(nft ? "accept" : verdict);
-    return separated(words, " ");
+    return join(words, " ");
   };
   // At the forward hook, the replies pass the same chain.
   if (query.link.empty() || packet.state != SamplePacket::State::kNew) return admit(packet, false);
@@ -426,8 +422,8 @@ std::string advise_on_packet(const ForeignDrop& base, const RulePlace& rule,
   const std::string chain = shell_safe(rule.chain.empty() ? base.chain : rule.chain);
   const std::string show =
       query.command_prefix +
-      (iptables.empty() ? separated({"nft -a list table", base.family, shell_safe(base.table)}, " ")
-                        : separated({iptables, "-L", chain, "-nv --line-numbers"}, " "));
+      (iptables.empty() ? join({"nft -a list table", base.family, shell_safe(base.table)}, " ")
+                        : join({iptables, "-L", chain, "-nv --line-numbers"}, " "));
   const SamplePacket& packet = query.packet;
   const bool to_other_bridge = base.has_docker && !query.link.empty() && packet.out != query.link &&
                                is_bridge_name(packet.out) && !packet.dnat &&
@@ -473,10 +469,10 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
                      ", so containers lose external connectivity or published ports");
   }
   if (input) losses.emplace_back("control, gossip or VXLAN packets from other nodes");
-  return HealthWarning{Code::kFirewallDropsTraffic,
-                       "the host firewall (" + separated(tables, ", ") + ") drops " +
-                           separated(losses, ", and it drops "),
-                       remedy.text()};
+  return HealthWarning{
+      Code::kFirewallDropsTraffic,
+      "the host firewall (" + join(tables, ", ") + ") drops " + join(losses, ", and it drops "),
+      remedy.text()};
 }
 
 HealthWarning advise_on_bypass(std::span<const ForeignDrop> chains, const FirewallNeeds& needs,

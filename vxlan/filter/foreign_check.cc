@@ -11,10 +11,10 @@
 #include <cerrno>
 #include <csignal>
 #include <filesystem>
-#include <sstream>
 #include <tuple>
 
 #include "base/runtime/files.h"
+#include "base/types/strings.h"
 #include "vxlan/filter/foreign_legacy.h"
 #include "vxlan/filter/foreign_nftables.h"
 #include "vxlan/netlink/dump.h"
@@ -334,8 +334,7 @@ bool has_chains_for(std::span<const FirewallQuery> queries) {
   alarm(seconds);
   const Result<std::string> found = work();
   const std::string& text = found ? *found : found.error().message;
-  const bool written =
-      write(STDOUT_FILENO, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  const bool written = write_all(STDOUT_FILENO, text, "a pipe").ok();
   _exit(found && written ? 0 : 1);
 }
 
@@ -349,13 +348,7 @@ Result<std::string> ask_child(const ChildWork& work, unsigned seconds) {
   if (child < 0) return errno_error(errno, "start a process");
   if (child == 0) run_child(work, seconds, writer.get());
   writer = UniqueFd();
-  std::string text;
-  std::array<char, 4096> chunk{};
-  for (ssize_t size = -1; size != 0;) {
-    size = read(reader.get(), chunk.data(), chunk.size());
-    if (size < 0 && errno != EINTR) break;
-    if (size > 0) text.append(chunk.data(), static_cast<size_t>(size));
-  }
+  Result<std::string> text = read_all(reader.get(), "a pipe", SIZE_MAX);
   int status = 0;
   while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
   if (WIFSIGNALED(status)) {
@@ -364,7 +357,7 @@ Result<std::string> ask_child(const ChildWork& work, unsigned seconds) {
                               : "the process that reads the rules died of signal " +
                                     std::to_string(WTERMSIG(status)));
   }
-  if (WEXITSTATUS(status) != 0) return internal_error(text);
+  if (text && WEXITSTATUS(status) != 0) return internal_error(*text);
   return text;
 }
 
@@ -394,13 +387,15 @@ Result<std::vector<std::optional<FirewallDrop>>> find_firewall_drops(
   std::vector<std::optional<FirewallDrop>> out(queries.size());
   if (queries.empty() || !has_chains_for(queries)) return out;
   const ChildWork work = [&] { return answer_queries(queries); };
-  std::istringstream fields(SHOAL_TRY(ask_child(work, kQuerySeconds)));
+  const std::string text = SHOAL_TRY(ask_child(work, kQuerySeconds));
+  constexpr size_t kFields = 4;
+  std::vector<std::string_view> fields = split(text, '\0');
+  fields.resize(kFields * out.size());
+  auto field = fields.begin();
   for (std::optional<FirewallDrop>& answer : out) {
     FirewallDrop drop;
-    std::string flags;
-    for (std::string* field : {&flags, &drop.table, &drop.rule, &drop.remedy}) {
-      std::getline(fields, *field, '\0');
-    }
+    const std::string_view flags = *field++;
+    for (std::string* part : {&drop.table, &drop.rule, &drop.remedy}) *part = *field++;
     drop.certain = flags.starts_with('c');
     drop.rejects = flags.ends_with('r');
     if (!drop.rule.empty()) answer = std::move(drop);

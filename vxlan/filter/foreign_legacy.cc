@@ -14,6 +14,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/number.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan::foreign {
@@ -116,13 +117,16 @@ Effect effect_of(ByteView rule, size_t next, const SamplePacket& packet) {
   return out;
 }
 
+// A chain is named by the offset of its first entry.
+size_t offset_of_chain(const std::string& chain) { return parse_number<size_t>(chain).value(); }
+
 // `policy` is the offset of the base chain's last entry, which holds its policy.
 template <typename V>
 Fate fate_in(ByteView entries, size_t first, size_t policy, const SamplePacket& packet,
              Culprit* culprit) {
   const ChainEffects effects = [&](const std::string& chain) {
     std::vector<Effect> out;
-    for (size_t at = std::stoul(chain); at != policy;) {
+    for (size_t at = offset_of_chain(chain); at != policy;) {
       const size_t size = read_at<typename V::Entry>(entries, at).next_offset;
       if (size == 0 || at + size > entries.size()) break;
       out.push_back(effect_of<V>(entries.subspan(at, size), at + size, packet));
@@ -184,9 +188,11 @@ Result<std::vector<BaseChain>> read_chains(const std::string& table) {
       const Fate result = fate_in<V>(*entries, first, policy, packet, culprit);
       if (culprit == nullptr) return result;
       if (Culprit& rule = *culprit; rule && !rule->chain.empty()) {
-        const size_t offset = std::stoul(rule->chain);
+        const size_t offset = offset_of_chain(rule->chain);
         rule->chain = offset == first ? name : user_chain_at(*entries, offset);
-        if (!rule->entry.empty()) rule->entry = user_chain_at(*entries, std::stoul(rule->entry));
+        if (!rule->entry.empty()) {
+          rule->entry = user_chain_at(*entries, offset_of_chain(rule->entry));
+        }
       }
       return result;
     };

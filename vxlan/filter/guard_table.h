@@ -69,7 +69,7 @@ struct GuardMember {
   Mac mac;           // zero: none. The link-local address that derives from it is included.
   std::vector<Ip> ips;
 
-  friend auto operator<=>(const GuardMember&, const GuardMember&) = default;  // NOLINT
+  friend auto operator<=>(const GuardMember&, const GuardMember&) = default;
 };
 
 // Returns the address that Linux derives from a MAC (RFC 4291, appendix A).

@@ -64,7 +64,7 @@ struct MapElement {
   static MapElement make(std::string_view map, const Fields& key, const Fields& value = {}) {
     return {map, key.bytes(), {}, value.bytes()};
   }
-  friend auto operator<=>(const MapElement&, const MapElement&) = default;  // NOLINT
+  friend auto operator<=>(const MapElement&, const MapElement&) = default;
 };
 
 namespace nft {

@@ -1,9 +1,9 @@
 #include "vxlan/filter/vip_table.h"
 
 #include <array>
-#include <charconv>
 #include <cstring>
 
+#include "base/types/number.h"
 #include "vxlan/filter/dnat_record.h"
 #include "vxlan/filter/nft_encode.h"
 
@@ -176,10 +176,9 @@ std::set<VipChain> vip_chains_of(std::span<const std::string> names) {
   for (const std::string& name : names) {
     for (const Family family : {Family::kV4, Family::kV6}) {
       const std::string_view stem = words_of(family).chain;
-      VipChain chain{family, 0};
       if (!name.starts_with(stem)) continue;
-      std::from_chars(name.data() + stem.size(), name.data() + name.size(), chain.size);
-      if (chain.size != 0) out.insert(chain);
+      const uint32_t size = leading_number<uint32_t>(name.substr(stem.size())).value_or(0);
+      if (size != 0) out.insert({family, size});
     }
   }
   return out;

@@ -16,7 +16,7 @@ struct AllowedPorts {
   uint16_t first = 0;
   uint16_t last = 0;  // inclusive
 
-  friend auto operator<=>(const AllowedPorts&, const AllowedPorts&) = default;  // NOLINT
+  friend auto operator<=>(const AllowedPorts&, const AllowedPorts&) = default;
 };
 
 // A packet belongs to a peer if it has the peer's source MAC and one of its source addresses. The
@@ -29,7 +29,7 @@ struct AllowedPeer {
   // This is true for a node's ingress endpoint, which forwards the packets of outside clients.
   bool any_address = false;
 
-  friend auto operator<=>(const AllowedPeer&, const AllowedPeer&) = default;  // NOLINT
+  friend auto operator<=>(const AllowedPeer&, const AllowedPeer&) = default;
 };
 
 struct InboundRule {

@@ -34,7 +34,7 @@ struct OpenFlow {
   HostPort local;
   HostPort peer;
 
-  friend auto operator<=>(const OpenFlow&, const OpenFlow&) = default;  // NOLINT
+  friend auto operator<=>(const OpenFlow&, const OpenFlow&) = default;
 };
 
 }  // namespace shoal::vxlan

@@ -51,7 +51,7 @@ struct PolicyRule {
   bool inverted = false;
   bool has_other_selectors = false;
 
-  friend auto operator<=>(const PolicyRule&, const PolicyRule&) = default;  // NOLINT
+  friend auto operator<=>(const PolicyRule&, const PolicyRule&) = default;
 };
 
 }  // namespace shoal::vxlan

@@ -10,9 +10,9 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <string>
 
+#include "base/types/number.h"
 #include "vxlan/model/model.h"
 
 namespace shoal::vxlan {
@@ -33,7 +33,7 @@ inline MtuChoice choose_mtu(const DesiredEndpoint& desired, uint32_t previous, u
   const std::string noted = plain + " mtu=";
   uint32_t own = 0;
   if (port_alias.starts_with(noted)) {
-    std::from_chars(port_alias.data() + noted.size(), port_alias.data() + port_alias.size(), own);
+    own = leading_number<uint32_t>(port_alias.substr(noted.size())).value_or(0);
   }
   // The note changes only with the network's MTU, so a workload's change causes no operation.
   if (previous == desired.mtu) {

@@ -1,8 +1,8 @@
 #include "vxlan/plan/provided.h"
 
 #include <algorithm>
-#include <sstream>
 
+#include "base/types/strings.h"
 #include "vxlan/plan/endpoint_mtu.h"
 #include "vxlan/plan/plan_handover.h"
 
@@ -57,15 +57,13 @@ std::string to_text(const Provisions& provisions) {
 
 Provisions parse_provisions(std::string_view text) {
   Provisions provisions;
-  std::istringstream lines{std::string(text)};
-  for (std::string line; std::getline(lines, line);) {
-    char kind = 0;
-    std::string prefix;
-    std::string endpoint;
-    std::istringstream(line) >> kind >> prefix >> endpoint;
-    const Result<Prefix> parsed = Prefix::parse(prefix);
-    if (!parsed || std::string_view("eiarx").find(kind) == std::string_view::npos) continue;
-    provisions.insert({static_cast<Provision::Kind>(kind), EndpointId(endpoint), *parsed});
+  for (const std::string_view line : split(text, '\n')) {
+    std::vector<std::string_view> words = split_words(line);
+    words.resize(3);
+    const Result<Prefix> prefix = Prefix::parse(words[1]);
+    if (!prefix || words[0].size() != 1 || !std::string_view("eiarx").contains(words[0])) continue;
+    provisions.insert(
+        {static_cast<Provision::Kind>(words[0][0]), EndpointId(std::string(words[2])), *prefix});
   }
   return provisions;
 }

@@ -30,7 +30,7 @@ struct Provision {
   EndpointId endpoint{};
   Prefix prefix{};
 
-  friend auto operator<=>(const Provision&, const Provision&) = default;  // NOLINT
+  friend auto operator<=>(const Provision&, const Provision&) = default;
 };
 
 using Provisions = std::set<Provision>;
