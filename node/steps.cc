@@ -1,8 +1,6 @@
 // Carries out the steps of the membership core; see membership/steps.h.
 #include "node/membership/steps.h"
 
-#include <fmt/args.h>
-
 #include <algorithm>
 #include <array>
 #include <filesystem>
@@ -390,11 +388,9 @@ class RealDaemon final : public membership::DaemonSteps {
     context_.preempt(canceled,
                      [this, force, done = std::move(done)] { done(context_.member.leave(force)); });
   }
-  void log(Level level, const std::string& format, const Values& values) override {
+  void log(Level level, const std::string& pattern, const Values& values) override {
     constexpr std::array kLevels = {log::Level::kInfo, log::Level::kWarn, log::Level::kError};
-    fmt::dynamic_format_arg_store<fmt::format_context> arguments;
-    for (const std::string& value : values) arguments.push_back(value);
-    log::write_formatted(kLevels.at(static_cast<size_t>(level)), "node", format, arguments);
+    log::write_values(kLevels.at(static_cast<size_t>(level)), "node", pattern, values);
   }
   void set_move_warning(std::optional<HealthWarning> warning) override {
     warning ? move_health_.raise(*std::move(warning)) : move_health_.clear();

@@ -4,6 +4,9 @@
 #include <cctype>
 #include <optional>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
+
 namespace shoal::node {
 namespace {
 
@@ -20,12 +23,9 @@ bool is_on_docker_bridge(const InterfaceAddress& item) {
 }
 
 std::string list(const std::vector<InterfaceAddress>& addresses) {
-  std::string out;
-  for (const InterfaceAddress& item : addresses) {
-    if (!out.empty()) out += ", ";
-    out += item.address.str() + " (" + item.interface + ")";
-  }
-  return out;
+  return join(addresses, ", ", [](const InterfaceAddress& item) {
+    return format("{} ({})", item.address.str(), item.interface);
+  });
 }
 
 // The only one of the best family, or the reason why there is none.

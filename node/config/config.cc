@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <functional>
 #include <iterator>
 
 #include "base/codec/nearest.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/ipam/subnet_index.h"
 #include "model/rules/rules.h"
 #include "node/address/addresses.h"
@@ -80,7 +81,7 @@ Result<std::string> public_address_of(const Value& value, std::string_view key) 
 
 Result<std::string> level_of(const Value& value, std::string_view key) {
   constexpr std::array<std::string_view, 4> kLevels = {"debug", "info", "warn", "error"};
-  auto level = manager::folded(SHOAL_TRY(as<std::string>(value, key, "a string")));
+  auto level = to_lowercase(SHOAL_TRY(as<std::string>(value, key, "a string")));
   if (std::find(kLevels.begin(), kLevels.end(), level) != kLevels.end()) return level;
   return wrong(value, key,
                "invalid level " + told(level) + ": expected debug, info, warn or error");
@@ -115,11 +116,7 @@ std::optional<uint32_t> word_of(std::string_view text) {
     base = kind == 'x' ? 16 : kind == 'b' ? 2 : 8;
     text.remove_prefix(kind == 'x' || kind == 'b' || kind == 'o' ? 2 : 1);
   }
-  uint32_t word = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, code] = std::from_chars(text.data(), end, word, base);
-  if (code != std::errc() || stop != end) return std::nullopt;
-  return word;
+  return parse_number<uint32_t>(text, base);
 }
 
 Result<vxlan::PacketMark> mark_of(const Value& value, std::string_view key) {
@@ -399,7 +396,7 @@ Result<IgnoredKey> ignored_key(const Value& value, std::string_view name, Dialec
     if (only_for_toml) return wrong(value, told(name), "unknown key; it works only in shoald.toml");
     std::ranges::copy(ignored_docker_keys(), std::back_inserter(names));
   }
-  const std::string lower = manager::folded(name);
+  const std::string lower = to_lowercase(name);
   const std::string_view close = likely_meant(lower, names);
   if (close.empty()) {
     if (dialect != Dialect::kDocker) return wrong(value, told(name), "unknown key");

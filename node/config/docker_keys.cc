@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/strings.h"
+
 namespace shoal::node {
 namespace {
 
@@ -70,19 +72,6 @@ bool asks_for_more(std::string_view key, const Value& value) {
          std::ranges::count(kMatchingValues, std::pair(key, std::string_view(*text))) == 0;
 }
 
-void add_words(std::string_view text, std::vector<std::string_view>& out) {
-  while (!text.empty()) {
-    out.push_back(text.substr(0, text.find(' ')));
-    text.remove_prefix(std::min(out.back().size() + 1, text.size()));
-  }
-}
-
-bool has_word(std::string_view text, std::string_view word) {
-  std::vector<std::string_view> words;
-  add_words(text, words);
-  return std::ranges::count(words, word) != 0;
-}
-
 }  // namespace
 
 std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
@@ -98,14 +87,14 @@ std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
     return IgnoredKey{ignored + ": " + std::string(reason), rules_off};
   }
   if (std::ranges::count(ignored_docker_keys(), key) == 0) return std::nullopt;
-  return IgnoredKey{"unsupported " + ignored,
-                    has_word(kUnappliedKeys, key) && asks_for_more(key, value)};
+  return IgnoredKey{
+      "unsupported " + ignored,
+      std::ranges::contains(split_words(kUnappliedKeys), key) && asks_for_more(key, value)};
 }
 
 std::vector<std::string_view> ignored_docker_keys() {
-  std::vector<std::string_view> out;
-  add_words(kUnappliedKeys, out);
-  add_words(kInertKeys, out);
+  std::vector<std::string_view> out = split_words(kUnappliedKeys);
+  out.append_range(split_words(kInertKeys));
   for (const KeyReason& each : kUnnecessaryKeys) out.push_back(each.key);
   for (const KeyReason& each : kSecurityKeys) out.push_back(each.key);
   return out;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "model/container/name_rules.h"
 #include "model/network_protections.h"
 #include "model/rules/rules.h"
@@ -50,7 +51,7 @@ void adapt_log_level(Table& root, Config& out) {
   constexpr std::pair<const char*, const char*> kLevels[] = {
       {"trace", "debug"}, {"warning", "warn"}, {"fatal", "error"}, {"panic", "error"}};
   for (const auto& [theirs, ours] : kLevels) {
-    if (manager::folded(*level) != theirs) continue;
+    if (to_lowercase(*level) != theirs) continue;
     out.notes.push_back("log-level " + told(*level) + " is treated as " + told(ours));
     *level = ours;
   }
@@ -81,7 +82,7 @@ void adapt_default_bridge(Table& root, Config& out) {
     }
     return;
   }
-  if (bridge != nullptr && !bridge->empty() && manager::folded(*bridge) != "none") {
+  if (bridge != nullptr && !bridge->empty() && to_lowercase(*bridge) != "none") {
     note_unapplied(
         "option \"bridge\" is ignored: Shoal creates its own default bridge instead of " +
             told(*bridge),
@@ -124,7 +125,7 @@ void adapt_dns(Table& root, Config& out) {
 void adapt_pool_fields(Table& pool, Config& out) {
   Table fields;
   for (auto& [name, value] : pool) {
-    const std::string lower = manager::folded(name);
+    const std::string lower = to_lowercase(name);
     if (lower == "base" || lower == "size") {
       fields[lower] = std::move(value);
     } else {

@@ -8,7 +8,7 @@
 namespace shoal::node {
 namespace {
 
-// A manager of 0.2.0 refuses a node that reports more than 16 KiB in fields that it does not know.
+// A manager refuses a node whose engine labels and generic resources exceed 16 KiB together.
 // Each of the two lists gets less than half of that.
 constexpr size_t kMaxListBytes = 7U << 10;
 constexpr size_t kEntryOverhead = 16;  // the encoding of one entry, at most

@@ -3,6 +3,7 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
 #include "base/runtime/standard_streams.h"
+#include "base/types/strings.h"
 #include "containers/host/runtimes.h"
 #include "containers/logs/log_settings.h"
 #include "model/rules/rules.h"
@@ -50,7 +51,7 @@ Result<Config> load_config(const std::string& path) {
   if (!text) return text.error().wrap("configuration file");
   // No TOML document starts with a brace.
   const bool is_json =
-      path == "-" ? skip_space(*text).starts_with('{') : manager::folded(path).ends_with(".json");
+      path == "-" ? skip_space(*text).starts_with('{') : to_lowercase(path).ends_with(".json");
   const Dialect dialect = is_json ? Dialect::kDocker : Dialect::kShoal;
   const auto root = dialect == Dialect::kDocker ? parse_json(*text) : parse_toml(*text);
   if (!root) return root.error().wrap(path);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/types/strings.h"
 #include "model/placement/runtime.h"
 #include "model/rules/rules.h"
 #include "node/config/value_errors.h"
@@ -31,7 +32,7 @@ class RuntimeReader {
     Table options;
     // Go's JSON decoder ignores the case of field names.
     for (const auto& [field, held] : SHOAL_TRY(as<Table>(value, subject_, "a table"))) {
-      const std::string lower = manager::folded(field);
+      const std::string lower = to_lowercase(field);
       if (is_empty_text(held)) continue;
       if (lower == "path") {
         SHOAL_TRY(take(held, field, runtime.path));
@@ -73,7 +74,7 @@ class RuntimeReader {
   }
 
   Status take_runc_option(const Value& value, const std::string& field, ShimOptions& out) {
-    const std::string lower = manager::folded(field);
+    const std::string lower = to_lowercase(field);
     if (lower == "binaryname") return take(value, field, out.binary_name);
     if (lower == "root") return take(value, field, out.root);
     if (lower == "shimcgroup") return take(value, field, out.shim_cgroup);
@@ -86,7 +87,7 @@ class RuntimeReader {
   }
 
   Status take_shim_option(const Value& value, const std::string& field, ShimOptions& out) {
-    const std::string lower = manager::folded(field);
+    const std::string lower = to_lowercase(field);
     if (lower == "typeurl") return take(value, field, out.type_url);
     if (lower == "configpath") return take(value, field, out.config_path);
     return skip(value, field, "TypeUrl and ConfigPath");

@@ -1,11 +1,12 @@
 #include "node/config/registries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <set>
 
 #include "base/types/ip.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/rules/rules.h"
 #include "node/config/value_errors.h"
 
@@ -15,7 +16,7 @@ namespace {
 // Removes "http://" or "https://" from the start of `text` and returns it in lower case.
 std::string take_scheme(std::string_view& text) {
   for (const std::string_view scheme : {"http://", "https://"}) {
-    if (manager::folded(text.substr(0, scheme.size())) != scheme) continue;
+    if (to_lowercase(text.substr(0, scheme.size())) != scheme) continue;
     text.remove_prefix(scheme.size());
     return std::string(scheme);
   }
@@ -33,13 +34,10 @@ bool is_registry_host(std::string_view host) {
 
 // Returns HOST[:PORT] in lower case, or nothing if `text` has another form.
 std::optional<std::string> registry_address(std::string_view text) {
-  std::string address = manager::folded(text);
+  std::string address = to_lowercase(text);
   std::string_view host = address;
   if (const size_t colon = host.rfind(':'); colon != host.npos && !host.ends_with(']')) {
-    uint16_t port = 0;
-    const char* const last = host.data() + host.size();
-    const auto [end, error] = std::from_chars(host.data() + colon + 1, last, port);
-    if (error != std::errc() || end != last) return std::nullopt;
+    if (!parse_number<uint16_t>(host.substr(colon + 1))) return std::nullopt;
     host = host.substr(0, colon);
   }
   if (!is_registry_host(host)) return std::nullopt;

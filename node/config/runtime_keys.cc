@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
 #include "model/container/ulimit.h"
 #include "model/rules/rules.h"
 #include "node/config/value_errors.h"
@@ -36,7 +37,7 @@ Result<worker::DefaultUlimits> default_ulimits_of(const Value& value, std::strin
     std::string name = label;
     worker::DefaultUlimit limit;
     for (const auto& [field, held] : SHOAL_TRY(as<Table>(given, path, "a table: Soft, Hard"))) {
-      const std::string lower = manager::folded(field);
+      const std::string lower = to_lowercase(field);
       if (lower == "name" && !is_empty_text(held)) {
         name = SHOAL_TRY(as<std::string>(held, path + " Name", "a string"));
       } else if (lower == "soft") {

@@ -7,13 +7,13 @@
 #include <future>
 #include <mutex>
 #include <set>
-#include <sstream>
 #include <vector>
 
 #include "api/docker/http/server.h"
 #include "api/libnetwork/plugin.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/number.h"
 #include "containers/engine/container_shutdown.h"
 #include "containers/host/host_shutdown.h"
 #include "node/host/overlay_removal.h"
@@ -147,10 +147,15 @@ std::vector<worker::NamespaceRef> attached_namespaces(const Paths& paths) {
   std::error_code error;
   for (fs::directory_iterator at(paths.run_dir + "/names", error), end; !error && at != end;
        at.increment(error)) {
+    const std::string name = at->path().filename();
+    std::string_view rest = name;
+    const auto device = consume_number<uint64_t>(rest);
+    if (!device || !rest.starts_with('-')) continue;
+    const auto inode = leading_number<uint64_t>(rest.substr(1));
+    if (!inode) continue;
     worker::NamespaceRef netns;
-    std::istringstream name(at->path().filename().string());
-    char dash = 0;
-    if (!(name >> netns.device >> dash >> netns.inode) || dash != '-') continue;
+    netns.device = *device;
+    netns.inode = *inode;
     if (Result<std::string> path = read_file(at->path() / "netns")) netns.path = std::move(*path);
     found.push_back(std::move(netns));
   }

@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <condition_variable>
 #include <cstring>
 #include <filesystem>
@@ -22,6 +21,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/shortage_log.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/number.h"
 #include "diagnose/observe/host/checks.h"
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/message.h"
@@ -47,9 +47,7 @@ std::optional<uint64_t> read_proc_number(const std::string& path, std::string_vi
   if (!text) return std::nullopt;
   const size_t start = text->find_first_of("0123456789", text->find(label));
   if (start == std::string::npos) return std::nullopt;
-  uint64_t value = 0;
-  const auto parsed = std::from_chars(text->data() + start, text->data() + text->size(), value);
-  return parsed.ec == std::errc() ? std::optional(value) : std::nullopt;
+  return leading_number<uint64_t>(std::string_view(*text).substr(start));
 }
 
 uint64_t read_sysctl_or_zero(const std::string& key) {

@@ -228,9 +228,6 @@ std::optional<HealthWarning> CertificateKeeper::renewal_warning() const {
         "leave --force` and join again";
   } else if (error.code == ErrorClass::kPermissionDenied) {
     out.remedy = "run `shoal leave --force`, and join the cluster again";
-  } else if (error.code == ErrorClass::kUnimplemented) {
-    out.cause = "the managers run an older shoald, which cannot renew an expired certificate";
-    out.remedy = "upgrade the managers, or run `shoal leave --force` and join again";
   }
   return out;
 }

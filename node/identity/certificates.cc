@@ -218,7 +218,7 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
   ca::IssueCertificateRequest request;
   const NewKeys keys = SHOAL_TRY(offer_new_keys(request, ""));
   out.private_key = keys.main.private_key;
-  request.set_token(std::string(trim_space(token)));  // Older managers do not trim it.
+  request.set_token(token);
   *request.mutable_description() = manager::wire::to_wire(description);
   request.set_availability(manager::wire::to_wire(availability));
   request.set_avoid_swarm_vnis(avoid_swarm_vnis);
@@ -317,11 +317,9 @@ Result<Renewed> unlock_certificate(const Identity& identity, const std::string& 
   SHOAL_TRY(ask_managers(managers, Duration::zero(), clock, stop, [&](const HostPort& address) {
     const auto stub =
         ca::Ca::NewStub(manager::joining_channel(identity.root_certificate, address.str()));
-    const Status status = call_once(stop, [&](grpc::ClientContext& context) {
+    return call_once(stop, [&](grpc::ClientContext& context) {
       return stub->UnlockCertificate(&context, request, &response);
     });
-    const bool older = !status && status.error().code == ErrorClass::kUnimplemented;
-    return older ? Status(unavailable("it runs an older shoald")) : status;
   }));
   // The manager that answered may lag, and this node must not go back to its roots.
   if (manager::verify_issuer(response.certificate(), identity.root_certificate)) {

@@ -6,16 +6,15 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <optional>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/types/ip.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal::node {
 namespace {
@@ -24,9 +23,10 @@ namespace {
 constexpr size_t kMaxRecordedMacs = 16;
 
 std::string first_word_of(const char* path) {
-  std::string word;
-  std::ifstream(path) >> word;
-  return word;
+  const Result<std::string> text = read_file(path);
+  if (!text) return {};
+  const std::vector<std::string_view> words = split_words(*text);
+  return words.empty() ? "" : std::string(words.front());
 }
 
 // Bridges and Shoal's own links get addresses that a clone would get too, so they never count.
@@ -87,14 +87,14 @@ std::string encode_host_record(const HostRecord& record) {
 
 HostRecord decode_host_record(std::string_view text) {
   HostRecord out;
-  std::istringstream in{std::string(text)};
-  for (std::string key, value; in >> key >> value;) {
+  const std::vector<std::string_view> words = split_words(text);
+  for (size_t i = 0; i + 1 < words.size(); i += 2) {
+    const std::string_view key = words[i];
+    const std::string_view value = words[i + 1];
     if (key == "boot") out.boot = value;
     if (key == "machine") out.machine = value;
-    if (key == "mac") out.macs.insert(value);
-    if (key == "copied") {
-      std::from_chars(value.data(), value.data() + value.size(), out.copied_at.nanoseconds);
-    }
+    if (key == "mac") out.macs.emplace(value);
+    if (key == "copied") out.copied_at.nanoseconds = leading_number<int64_t>(value).value_or(0);
   }
   return out;
 }

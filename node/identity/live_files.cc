@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <system_error>
 
+#include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal::node {
@@ -19,8 +20,7 @@ class MemoryFile {
 
   Status replace(const std::string& content) {
     UniqueFd next(memfd_create("shoal-identity", MFD_CLOEXEC));
-    const bool written = next.get() >= 0 && ::write(next.get(), content.data(), content.size()) ==
-                                                static_cast<ssize_t>(content.size());
+    const bool written = next.valid() && write_all(next.get(), content, "the certificate").ok();
     if (!written || (fd_ >= 0 && dup3(next.get(), fd_, O_CLOEXEC) < 0)) {
       return resource_exhausted("cannot keep this node's certificate in memory: " +
                                 std::generic_category().message(errno));

@@ -7,8 +7,8 @@
 namespace shoal::node::membership {
 namespace {
 
-// A plain renewal gives a manager's certificate during a promotion, after autolock was turned off,
-// and under a leader of an older release.
+// A plain renewal gives a manager's certificate during a promotion, and after autolock was turned
+// off.
 Result<Renewed> ask_other_managers(const Steps& steps, const std::optional<std::string>& key) {
   const SessionView session = steps.worker.session();
   Result<Renewed> proved = key ? steps.daemon.prove_unlock(session.known_managers, *key)

@@ -206,7 +206,7 @@ void LocalManager::check_raft_address(const Identity& identity) {
       Code::kManagerAddressStale,
       "this manager moved to " + identity.advertise.str() + ", but its raft address is still " +
           configured->str(),
-      "check that the other managers can reach the new address, and upgrade any that run 0.1.0; "
+      "check that the other managers can reach the new address; "
       "if all managers moved at the same time, run `shoal init --force-new-cluster` on one"});
 }
 

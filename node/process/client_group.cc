@@ -9,13 +9,13 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
 #include <vector>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/number.h"
 #include "model/quote.h"
 
 namespace shoal::node {
@@ -43,10 +43,7 @@ Result<gid_t> look_up_group(const std::string& name) {
     buffer.resize(buffer.size() * 2);
   }
   if (found != nullptr) return found->gr_gid;
-  gid_t id = 0;
-  const char* const end = name.data() + name.size();
-  const auto [stop, error] = std::from_chars(name.data(), end, id);
-  if (error == std::errc() && stop == end && id != kInvalidGroup) return id;
+  if (const auto id = parse_number<gid_t>(name); id && *id != kInvalidGroup) return *id;
   if (code != 0 && code != ENOENT) {
     return unavailable("cannot look up group " + quote_input(name) + ": " + std::strerror(code));
   }

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdlib>
@@ -15,6 +14,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/types/number.h"
 
 namespace shoal::node {
 namespace {
@@ -37,10 +37,8 @@ std::string take_variable(const char* name) {
 }
 
 std::optional<std::chrono::microseconds> parse_watchdog_interval(const std::string& text) {
-  uint64_t timeout = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, timeout);
-  if (error != std::errc() || stop != end || timeout == 0) {
+  const uint64_t timeout = parse_number<uint64_t>(text).value_or(0);
+  if (timeout == 0) {
     log::warn(kLog, "ignored WATCHDOG_USEC because it is not a positive number value={}", text);
     return std::nullopt;
   }
