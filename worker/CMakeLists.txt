@@ -39,8 +39,6 @@ shoal_library(worker_network SHELL FOLDERS .
   EXCEPT assembly dataplane/process dns supply tasks
   DEPS containers_plugins gossip_driver model_security model_spec proto_rpc proto_stubs vxlan_fastpath
        vxlan_tunnel worker_dataplane_wire worker_dns_server worker_network_core)
-# At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
-target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)
 
 shoal_library(worker_runtime_core PURE
   SOURCES tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc

@@ -42,7 +42,7 @@ void check(const std::array<std::string, 6>& part) {
   SHOAL_CHECK(lines(render_resolv_conf(joined, "")) <= 4, "the lines of resolv.conf");
   SHOAL_CHECK(lines(render_resolv_conf({}, part[3] + "\n" + part[4])) <= 5, "as of the host's");
   SpaceNames twice = joined;
-  join(twice, joined);
+  merge_names(twice, joined);
   SHOAL_CHECK(twice == joined, "the same again adds nothing");
 }
 

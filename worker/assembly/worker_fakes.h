@@ -23,9 +23,7 @@ class FakeManagers final : public ManagerCalls {
               std::function<void(Result<Lease>)> done) override {
     ++attach_calls;
     attach_deadline = deadline;
-    std::optional<Error> error = attach_error;
-    if (refuses_long_names && spec.name.size() > 63) error = invalid_argument("invalid name");
-    Result<Lease> answer = error ? Result<Lease>(*error) : Result<Lease>(lease(id, network, spec));
+    Result<Lease> answer = attach_error ? Result<Lease>(*attach_error) : lease(id, network, spec);
     loop_.post([done, answer] { done(answer); });
   }
   void detach(const EndpointId& id, std::function<void(Status)> done) override {
@@ -61,7 +59,6 @@ class FakeManagers final : public ManagerCalls {
   std::map<EndpointId, manager::Endpoint> leases;
   NodeId node;  // It owns the leases.
   bool up = true;
-  bool refuses_long_names = false;  // as 0.1.0 does
   std::optional<Error> attach_error;
   std::optional<Error> detach_error;
   std::optional<Error> rename_error;

@@ -1,17 +1,15 @@
-#include "model/container/long_names.h"
 #include "worker/assembly/worker_test_host.h"
 
 namespace shoal::worker {
 namespace {
 
-TEST(WorkerNames, OldManagersLeaseALongNameUnderItsAbbreviation) {
+TEST(WorkerNames, ALongNameIsLeasedWhole) {
   Host host;
-  host.managers.refuses_long_names = true;
   const std::string name(200, 'a');
   const Result<Attached> attached = host.attach("front", "/ns/a", name);
   ASSERT_TRUE(attached.ok());
   EXPECT_EQ(attached->endpoint.spec.name, name);
-  EXPECT_EQ(host.managers.leases.at(attached->endpoint.id).spec.name, abbreviate_name(name));
+  EXPECT_EQ(host.managers.leases.at(attached->endpoint.id).spec.name, name);
   EXPECT_EQ(host.attach("front", "/ns/b", name).error().code, ErrorClass::kAlreadyExists);
   EXPECT_FALSE(host.attach("front", "/ns/b", name + " ").ok());
   EXPECT_TRUE(host.detach(name).ok());

@@ -258,7 +258,7 @@ TEST_F(ServicesOfAWorker, BackendsGoToTheLogUntilItOutgrowsTheCache) {
   }
   EXPECT_EQ(host_.disk.cluster_writes, whole + 1);
   host_.worker.reset();
-  EXPECT_EQ(host_.disk.cluster_writes, whole + 2) << "an older release reads no log";
+  EXPECT_EQ(host_.disk.cluster_writes, whole + 1) << "a stop keeps the log";
 }
 
 TEST_F(ServicesOfAWorker, AFailedWriteOfTheLogIsFollowedByAWholeOne) {

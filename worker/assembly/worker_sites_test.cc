@@ -22,7 +22,6 @@ class WorkerSites : public testing::Test {
       manager::Node& node = nodes_[id];
       node.id = id;
       node.description.hostname = name;
-      node.description.state_version = manager::kNatVersion;
       node.description.tunnel_key.assign(manager::kTunnelKeySize, static_cast<char>(++number));
       node.addresses = {{}, HostPort{kVtep, 7946}, kVtep};
       node.addresses.virtual_address = Ip::v4({247, 83, 0, number});
@@ -119,14 +118,10 @@ TEST_F(WorkerSites, AClearNetworkAcrossNatWarnsInsteadOfProbing) {
   EXPECT_EQ(reconcile(host_.kernel.state, 1500).probes.size(), 1U);
 }
 
-TEST_F(WorkerSites, WarnsOfOldNodesAndOfAMissingRelay) {
+TEST_F(WorkerSites, WarnsOfAMissingRelay) {
   nodes_[kOther].spec.labels = {{manager::kRelayLabel, "false"}};
   send_nodes();
   EXPECT_THAT(warnings(), testing::StartsWith("no-relay: "));
-  nodes_[kThird].description.state_version = manager::kNatVersion - 1;
-  send_nodes();
-  EXPECT_THAT(warnings(), testing::EndsWith("upgrade shoald on node third\n"));
-  EXPECT_EQ(nat_warnings(nodes_, kOther).at(0).code, "nat-needs-upgrade");
 }
 
 TEST_F(WorkerSites, ARelayRunsTheTunnelWhileAnyNetworkIsEncrypted) {

@@ -167,7 +167,7 @@ std::function<void(Status)> AssignmentCache::begin_write() {
 }
 
 void AssignmentCache::flush() {
-  if (whole_due_ || log_entries_ != 0) save_now();
+  if (whole_due_ || delayed_) write();
 }
 
 void AssignmentCache::retry_if_failed() {

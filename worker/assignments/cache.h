@@ -38,7 +38,7 @@ class AssignmentCache {
   void save_now();
   // The cluster's settings or the gossip seeds may have changed.
   void save_cluster_soon();
-  // Starts a whole write if the cache file alone is out of date. Older releases read no log.
+  // Starts a delayed write now.
   void flush();
   void retry_if_failed();
 

@@ -22,7 +22,7 @@ struct PortTranslation {
   uint16_t last = 0;
   uint16_t target = 0;
 
-  friend auto operator<=>(const PortTranslation&, const PortTranslation&) = default;  // NOLINT
+  friend auto operator<=>(const PortTranslation&, const PortTranslation&) = default;
 };
 
 struct AllowListSpec {
@@ -38,7 +38,7 @@ struct AllowListSpec {
   // allows the second too.
   bool relayed = false;
 
-  friend auto operator<=>(const AllowListSpec&, const AllowListSpec&) = default;  // NOLINT
+  friend auto operator<=>(const AllowListSpec&, const AllowListSpec&) = default;
 };
 
 // A text that cannot be parsed allows nothing.

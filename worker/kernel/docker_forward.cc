@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 #include <set>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/program.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -24,10 +25,9 @@ bool is_plain_link_name(const std::string& name) {
 std::set<std::string> docker_bridges(const std::vector<std::string>& rules) {
   std::set<std::string> bridges;
   for (const std::string& rule : rules) {
-    std::istringstream words(rule);
-    std::string skipped, flag, bridge;
-    words >> skipped >> skipped >> flag >> bridge;
-    if (flag == "-o" && rule.ends_with(" -j DOCKER")) bridges.insert(bridge);
+    if (!rule.ends_with(" -j DOCKER")) continue;
+    const std::vector<std::string_view> words = split_words(rule);
+    if (words.size() > 3 && words[2] == "-o") bridges.emplace(words[3]);
   }
   return bridges;
 }
@@ -52,9 +52,7 @@ Status apply_with_iptables(const std::string& program, const std::vector<std::st
 
 std::string plan_docker_forward(const std::string& listing, const std::vector<std::string>& links) {
   const std::string jump = "FORWARD -j SHOAL-FORWARD";
-  std::vector<std::string> lines;
-  std::istringstream text(listing);
-  for (std::string line; std::getline(text, line);) lines.push_back(line);
+  const auto lines = std::ranges::to<std::vector<std::string>>(split(listing, '\n'));
   std::vector<std::string> present;
   std::string last_in_forward;
   bool has_ufw = false;

@@ -5,8 +5,8 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 
+#include "base/types/number.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/socket.h"
@@ -40,9 +40,7 @@ Result<uint64_t> start_time_of(int32_t pid) {
     at = stat.find(' ', at + 1);
     if (at == std::string::npos) return uint64_t{0};
   }
-  uint64_t ticks = 0;
-  std::from_chars(stat.data() + at + 1, stat.data() + stat.size(), ticks);
-  return ticks;
+  return leading_number<uint64_t>(stat.substr(at + 1)).value_or(0);
 }
 
 Status check_process(const NamespaceRef& ref) {

@@ -15,7 +15,7 @@ struct PublishedFlow {
   uint16_t published = 0;
   uint16_t target = 0;
 
-  friend auto operator<=>(const PublishedFlow&, const PublishedFlow&) = default;  // NOLINT
+  friend auto operator<=>(const PublishedFlow&, const PublishedFlow&) = default;
 };
 
 }  // namespace shoal::worker

@@ -108,9 +108,7 @@ void OverlayLeases::ask(const RequestPtr& request) {
   request->name_released = false;
   ports_.managers.hurry();
   const AllocateRequest& asked = request->asked;
-  manager::EndpointSpec spec = with_terms(asked);
-  if (request->abbreviated) spec.name = abbreviate_name(spec.name);
-  ports_.managers.attach(asked.id, asked.network, spec, asked.terms, asked.deadline,
+  ports_.managers.attach(asked.id, asked.network, with_terms(asked), asked.terms, asked.deadline,
                          [this, watch = lifetime_.watch(), request](Result<Lease> lease) {
                            if (!watch.ended()) on_answer(request, std::move(lease));
                          });
@@ -120,16 +118,8 @@ void OverlayLeases::on_answer(const RequestPtr& request, Result<Lease> lease) {
   if (lease && lease->endpoint.id != request->asked.id) {
     return finish(request, internal_error("the manager answered with another endpoint's lease"));
   }
-  // An old leader calls a long name invalid, and a new one reports its old followers.
-  const bool refused = !lease && (lease.error().code == ErrorClass::kInvalidArgument ||
-                                  lease.error().code == ErrorClass::kUnimplemented);
-  if (refused && !request->abbreviated && is_long_name(request->asked.spec.name)) {
-    request->abbreviated = true;
-    return ask(request);
-  }
   if (lease) {
     manager::EndpointSpec& spec = lease->endpoint.spec;
-    if (request->abbreviated) spec.name = request->asked.spec.name;
     // The terms were not the user's request.
     spec.addresses = request->asked.spec.addresses;
     spec.mac = request->asked.spec.mac;
@@ -146,9 +136,8 @@ void OverlayLeases::on_answer(const RequestPtr& request, Result<Lease> lease) {
 
 void OverlayLeases::on_refused(const RequestPtr& request, Error error) {
   const bool taken = error.code == ErrorClass::kAlreadyExists;
-  // A manager before 0.2.0 cannot assign a MAC, and a network may have other subnets now.
-  const bool of_terms = taken || error.code == ErrorClass::kInvalidArgument ||
-                        error.code == ErrorClass::kUnimplemented;
+  // A network may have other subnets now.
+  const bool of_terms = taken || error.code == ErrorClass::kInvalidArgument;
   if (of_terms && !request->fallbacks.empty()) {
     request->asked.terms = std::move(request->fallbacks.back());
     request->fallbacks.pop_back();
@@ -211,11 +200,7 @@ void OverlayLeases::rename(const EndpointId& id, const std::string& name,
   ports_.managers.rename(
       id, name, ports_.clock.now() + kManagerTimeout,
       [watch = lifetime_.watch(), done = std::move(done)](const Status& renamed) {
-        if (watch.ended()) return;
-        if (renamed || renamed.error().code != ErrorClass::kUnimplemented) return done(renamed);
-        done(unimplemented(
-            "renaming an endpoint on an overlay network needs a newer shoald on all managers: "
-            "upgrade them, or stop the container before you rename it"));
+        if (!watch.ended()) done(renamed);
       });
 }
 

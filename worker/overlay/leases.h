@@ -4,8 +4,6 @@
 //   - A release is retried until a manager confirms it. The endpoint's record stays until then.
 //   - If the managers refuse a name or an address that this host may be about to release, the
 //     request waits for that release and is repeated. This is normal after a power failure.
-//   - If a manager is too old for a long name, the lease gets the name's abbreviation. This host
-//     and gossip still use the whole name.
 //   - A parked lease is resumed without a call, unless this host's identity is in doubt.
 //   - If the managers refuse a container's previous addresses, the request is repeated with fewer.
 //
@@ -72,7 +70,6 @@ class OverlayLeases {
     std::optional<Error> name_in_use;   // set while the request waits for a release
     bool name_released = false;         // a release of that name finished during the call
     std::vector<LeaseTerms> fallbacks;  // for `asked.terms`; the last one is tried first
-    bool abbreviated = false;
     bool timed_out = false;
     std::unique_ptr<Timer> timer;
   };

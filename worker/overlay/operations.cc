@@ -1,8 +1,8 @@
 #include "worker/overlay/operations.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/types/number.h"
 #include "model/container/project.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
@@ -74,11 +74,8 @@ OverlayNetwork overlay_of(const manager::Network& network) {
   out.esp = manager::is_by_esp(network.spec);
   const auto option = network.spec.options.find(kMtuOption);
   if (option != network.spec.options.end()) {
-    const std::string& text = option->second;
     // The managers checked it; what cannot be read leaves the path's own MTU.
-    uint32_t mtu = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mtu);
-    if (error == std::errc() && end == text.data() + text.size()) out.underlay_mtu = mtu;
+    if (const auto mtu = parse_number<uint32_t>(option->second)) out.underlay_mtu = *mtu;
   }
   return out;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/types/strings.h"
 #include "model/container/ipv6_option.h"
 #include "model/rules/rules.h"
 #include "worker/host/drivers/endpoint_options.h"
@@ -169,8 +170,8 @@ NameLimits OverlayDriver::name_limits(const NetworkId& id) const {
     const ServiceView* const service = context_.catalogue().service(service_id);
     for (const ServiceView::Network& on : service->networks) {
       if (on.id != id) continue;
-      limits.services.insert(manager::folded(service->name));
-      for (const std::string& alias : on.aliases) limits.services.insert(manager::folded(alias));
+      limits.services.insert(to_lowercase(service->name));
+      for (const std::string& alias : on.aliases) limits.services.insert(to_lowercase(alias));
     }
   }
   return limits;
@@ -196,17 +197,11 @@ Result<NetworkId> OverlayDriver::validate(AttachRequest& request) const {
 }
 
 void OverlayDriver::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
-  const std::optional<Mac> mac = request.spec.mac;
   const bool resumed = request.resumed.has_value();
-  leases_.acquire(std::move(request), [this, mac, resumed,
+  leases_.acquire(std::move(request), [this, resumed,
                                        done = std::move(done)](const Result<Lease>& lease) {
     if (!lease) return done(lease.error());
     if (resumed) return done(lease->endpoint);
-    if (mac && lease->endpoint.mac != *mac) {
-      // This class of error makes the caller release the lease.
-      return done(unavailable(
-          "the leader is too old to assign a requested MAC address: upgrade all managers"));
-    }
     std::vector<Ip> ips;
     for (const Prefix& address : lease->endpoint.addresses) ips.push_back(address.ip);
     parts_.peers.drop_taken(lease->network.id, lease->endpoint.id.str(), ips, lease->endpoint.mac);

@@ -1,5 +1,6 @@
 #include "worker/policy/identity_index.h"
 
+#include "base/types/strings.h"
 #include "model/rules/rules.h"
 
 namespace shoal::worker {
@@ -13,7 +14,7 @@ bool IdentityIndex::put(const EndpointIdentity& identity) {
   all_[identity.id] = shared;
   (identity.ingress ? ingress_ : by_service_[identity.service])[identity.id] = shared;
   if (!identity.ingress && identity.service.empty()) {
-    by_name_.emplace(manager::folded(identity.name), shared);
+    by_name_.emplace(to_lowercase(identity.name), shared);
   }
   const auto peer = std::make_shared<NamedPeer>();
   peer->identity = shared;
@@ -46,7 +47,7 @@ IdentityIndex::PeerPtr IdentityIndex::unlink(const EndpointId& id) {
     group->second.erase(identity.id);
     if (group->second.empty()) by_service_.erase(group);
   }
-  const auto [first, last] = by_name_.equal_range(manager::folded(identity.name));
+  const auto [first, last] = by_name_.equal_range(to_lowercase(identity.name));
   for (auto named = first; named != last; ++named) {
     if (named->second != peer->identity) continue;
     by_name_.erase(named);
@@ -74,7 +75,7 @@ const IdentityIndex::Identities& IdentityIndex::of_service(const ServiceId& serv
 
 std::vector<IdentityPtr> IdentityIndex::containers_named(const std::string& name) const {
   std::vector<IdentityPtr> out;
-  const auto [first, last] = by_name_.equal_range(manager::folded(name));
+  const auto [first, last] = by_name_.equal_range(to_lowercase(name));
   for (auto named = first; named != last; ++named) out.push_back(named->second);
   return out;
 }

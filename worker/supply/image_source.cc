@@ -54,8 +54,6 @@ class GrpcImageSource final : public ImageSource {
     stub_.reset();
     lock.unlock();
     switch (status.error_code()) {
-      case grpc::StatusCode::UNIMPLEMENTED:
-        return unimplemented("it runs an older shoald, which does not supply images");
       case grpc::StatusCode::DEADLINE_EXCEEDED:
         return deadline_exceeded("it did not answer in time");
       case grpc::StatusCode::RESOURCE_EXHAUSTED:

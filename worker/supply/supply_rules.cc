@@ -1,9 +1,10 @@
 #include "worker/supply/supply_rules.h"
 
 #include <algorithm>
-#include <sstream>
 #include <utility>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
 
@@ -27,8 +28,14 @@ std::string encode_receipt(const ImageReceipt& receipt) {
 }
 
 ImageReceipt decode_receipt(const std::string& text) {
+  std::vector<std::string_view> words = split_words(text);
+  words.resize(3);
   ImageReceipt receipt;
-  std::istringstream(text) >> receipt.named_at >> receipt.from_registry >> receipt.named_by;
+  const auto named_at = parse_number<decltype(receipt.named_at)>(words[0]);
+  if (!named_at) return receipt;
+  receipt.named_at = *named_at;
+  receipt.from_registry = words[1] == "1";
+  receipt.named_by = words[2];
   return receipt;
 }
 

@@ -2,8 +2,7 @@
 // when a task that has not started is given up. It is a pure core with one owner.
 //
 // It acts only while the node's status in the store names the hang. The scheduler then avoids the
-// node, so a replacement goes elsewhere if it can. A 0.3.0 leader never stores that status, and
-// would count a task that was given up as a failure.
+// node, so a replacement goes elsewhere if it can.
 #pragma once
 
 #include <map>

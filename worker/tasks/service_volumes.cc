@@ -1,10 +1,10 @@
 #include "worker/tasks/service_volumes.h"
 
 #include <filesystem>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/strings.h"
 #include "containers/engine/containers.h"
 
 namespace shoal::worker {
@@ -17,9 +17,9 @@ ServiceVolumes::ServiceVolumes(Containers& containers, SessionClient& session, S
       path_(containers.places().directory + "/removed-volumes"),
       timer_(strand.make_timer()) {
   const Result<std::string> saved = read_file(path_);
-  std::istringstream lines(saved ? *saved : "");
-  for (std::string name; unreported_.size() < kMaxUnreported && std::getline(lines, name);) {
-    if (check_volume_name(name)) unreported_.insert(name);
+  for (const std::string_view line : split(saved ? std::string_view(*saved) : "", '\n')) {
+    const std::string name(line);
+    if (unreported_.size() < kMaxUnreported && check_volume_name(name)) unreported_.insert(name);
   }
   report_later();
 }

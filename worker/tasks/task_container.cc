@@ -1,8 +1,8 @@
 #include "worker/tasks/task_container.h"
 
 #include <chrono>
-#include <sstream>
 
+#include "base/types/format.h"
 #include "model/container/name_rules.h"
 #include "model/container/project.h"
 #include "model/generic_resources.h"
@@ -155,10 +155,10 @@ std::string why_unready(const containers::Health& health, uint32_t failures,
            std::to_string(health.retries()) + " times" + failed_check +
            ": test the command with `shoal exec`, or increase --health-start-period";
   }
-  std::ostringstream seconds;
-  seconds << std::chrono::duration<double>(Duration(health.interval())).count();
-  return "health check has not passed yet" + failed_check + ": the next check runs within " +
-         seconds.str() + " s; wait, or reduce --health-interval";
+  return format(
+      "health check has not passed yet{}: the next check runs within {:g} s; wait, or reduce "
+      "--health-interval",
+      failed_check, std::chrono::duration<double>(Duration(health.interval())).count());
 }
 
 }  // namespace

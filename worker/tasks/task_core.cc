@@ -457,7 +457,7 @@ void TaskCore::become(const TaskId& id, Held& held, TaskState state, std::string
   status.reason = reason;
   status.message = std::move(said);
   if (held.container) status.container = held.container->id;
-  // is_known() ignores these two, because older managers do not store them.
+  // is_known() ignores the PID and the ports.
   const bool runs = state == TaskState::kRunning && held.has(State::kRuns);
   status.pid = runs ? held.container->pid : 0;
   status.ports.clear();

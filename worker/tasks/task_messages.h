@@ -23,7 +23,7 @@ std::string task_message_of(std::string_view text);
 std::string why_failed(const TaskId& id, const TaskContainer& container);
 
 // Returns whether a report of `status` would tell the managers nothing new. It ignores the
-// reason, which older managers do not store.
+// reason, which a status that an older release stored lacks.
 bool is_known(const manager::TaskStatus& status, const manager::TaskStatus& by_managers);
 
 }  // namespace shoal::worker

@@ -30,8 +30,8 @@ struct GroupSet {
   friend bool operator==(const GroupSet&, const GroupSet&) = default;
 };
 
-// The groups of a node, which may be this one. A node has no entry if it runs 0.1.0, or if its
-// first report has not arrived yet.
+// The groups of a node, which may be this one. A node has no entry if its first report has not
+// arrived yet.
 struct RemoteGroups {
   NetworkId network;
   NodeId node;  // RemoteEndpoint has its VTEP.

@@ -116,7 +116,7 @@ struct RemoteEndpoint {
   NodeId node;
   bool gate = false;  // It has the name of a node's ingress endpoint.
 
-  friend auto operator<=>(const RemoteEndpoint&, const RemoteEndpoint&) = default;  // NOLINT
+  friend auto operator<=>(const RemoteEndpoint&, const RemoteEndpoint&) = default;
 };
 
 // Where a node stands towards NAT and relays (model/nat.h).

@@ -15,7 +15,7 @@ Beacon beacon_at(uint64_t stamp, int seconds_left = 900) {
 TEST(Beacons, EveryBitIsAuthenticated) {
   const crypto::Key key{1};
   const Bytes datagram = encode_beacon(beacon_at(7), key);
-  EXPECT_TRUE(is_port_probe(datagram)) << "0.2.0 ignores it";
+  EXPECT_TRUE(is_port_probe(datagram));
   EXPECT_EQ(parse_beacon(datagram), beacon_at(7));
   EXPECT_TRUE(is_authentic_beacon(datagram, key));
   EXPECT_FALSE(is_authentic_beacon(datagram, crypto::Key{2}));

@@ -46,10 +46,10 @@ std::vector<BeaconSender::Datagram> BeaconSender::tick(Instant now, WallTime wal
   if (now >= next_send_) {
     next_send_ = now + kBeaconInterval;
     stamp_ = std::max(stamp_ + 1, static_cast<uint64_t>(wall.nanoseconds / 1'000'000));
-    // Every second beacon keeps the form that older nodes read.
-    said_runs_ = !said_runs_ && !released_ && silence < kStall && last_request_ >= answered_at_;
+    const bool daemon_runs = !released_ && silence < kStall && last_request_ >= answered_at_;
     const Beacon beacon{beacons_.self, stamp_,
-                        std::chrono::duration_cast<std::chrono::seconds>(until_ - now), said_runs_};
+                        std::chrono::duration_cast<std::chrono::seconds>(until_ - now),
+                        daemon_runs};
     // The start differs, so that a full socket buffer does not always hit the same nodes.
     const std::vector<BeaconTarget>& targets = beacons_.targets;
     const size_t first = rng_.below(targets.size());

@@ -59,7 +59,6 @@ class BeaconSender {
   Instant early_until_;  // The early targets get beacons until then, even if the daemon runs.
   Instant all_until_;    // The same holds for all targets.
   Instant answered_at_;  // A request from then on shows that the daemon has answered gossip.
-  bool said_runs_ = false;
   Instant next_send_;
   Instant next_deadline_ = Instant::max();
   uint64_t stamp_ = 0;

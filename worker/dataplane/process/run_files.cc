@@ -1,26 +1,17 @@
 #include "worker/dataplane/process/run_files.h"
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
 #include <cerrno>
 
+#include "base/runtime/files.h"
+#include "base/types/format.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/dataplane/wire/connection.h"
 
 namespace shoal::worker::dataplane {
-namespace {
-
-// A daemon that knows this process takes this second lock first (node/process/daemon_locks.h).
-bool has_current_daemon(int directory) {
-  struct flock lock {};
-  lock.l_type = F_WRLCK;
-  return fcntl(directory, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
-}
-
-}  // namespace
 
 Result<RunFiles> RunFiles::open(const std::string& run_dir) {
   RunFiles files;
@@ -37,10 +28,7 @@ Result<RunFiles> RunFiles::open(const std::string& run_dir) {
   }
   // Only operators and scripts read the text, so a full disk must not keep the process from
   // working.
-  const std::string pid = std::to_string(getpid()) + "\n";
-  if (ftruncate(pid_file, 0) == 0) {
-    [[maybe_unused]] const ssize_t written = write(pid_file, pid.data(), pid.size());
-  }
+  if (ftruncate(pid_file, 0) == 0) (void)write_all(pid_file, format("{}\n", getpid()), kPidName);
 
   unlinkat(directory, kSocketName, 0);
   files.listener_ = UniqueFd(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -64,22 +52,6 @@ UniqueFd RunFiles::accept() const {
 bool RunFiles::removed() const {
   struct stat file {};
   return fstat(pid_file_.get(), &file) == 0 && file.st_nlink == 0;
-}
-
-// Every daemon holds a shared lock on the run directory. A test of that lock would make a daemon
-// that starts at that moment fail, so it is made only after a daemon has changed the directory.
-bool RunFiles::has_older_daemon() {
-  struct stat directory {};
-  if (fstat(directory_.get(), &directory) != 0) return false;
-  const bool changed =
-      directory.st_mtim.tv_sec != changed_.tv_sec || directory.st_mtim.tv_nsec != changed_.tv_nsec;
-  changed_ = directory.st_mtim;
-  if (!changed || has_current_daemon(directory_.get())) return false;
-  if (flock(directory_.get(), LOCK_EX | LOCK_NB) != 0) {
-    return errno == EWOULDBLOCK && !has_current_daemon(directory_.get());
-  }
-  flock(directory_.get(), LOCK_UN);
-  return false;
 }
 
 }  // namespace shoal::worker::dataplane

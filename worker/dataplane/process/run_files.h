@@ -3,7 +3,6 @@
 // They are opened as root. All other methods work without privileges.
 #pragma once
 
-#include <ctime>
 #include <string>
 
 #include "base/runtime/unique_fd.h"
@@ -21,16 +20,12 @@ class RunFiles {
   UniqueFd accept() const;
   // No daemon can find this process once its PID file is gone.
   bool removed() const;
-  // Call it once per tick. It tells whether a daemon runs that does not know this process, such as
-  // version 0.2.0 after a downgrade. That daemon needs the tunnel's port and devices.
-  bool has_older_daemon();
 
  private:
   UniqueFd directory_;
   UniqueFd pid_file_;
   UniqueFd listener_;
   uid_t owner_ = 0;
-  timespec changed_{};  // The directory's modification time at the last tick.
 };
 
 }  // namespace shoal::worker::dataplane

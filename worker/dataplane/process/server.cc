@@ -167,7 +167,6 @@ void Server::expire_parts(Instant now) {
 
 const char* Server::tick() {
   if (files_.removed()) return "the run directory was removed";
-  if (!daemon_ && files_.has_older_daemon()) return "an older shoald has taken over";
   // The first check after the daemon's last request ends one tick later. A suspended daemon counts
   // as gone.
   const bool alone = ++silent_ticks_ >= (daemon_ ? kStuckTicks : 2);

@@ -3,8 +3,7 @@
 //
 //   | port probe marker 8 | "beac" | sender's node ID 25 | stamp 8 | seconds left 4 | tag 16 |
 //
-// The marker makes a 0.2.0 node ignore it. With "runs" in place of "beac", it says that the daemon
-// runs again after a stall. Nodes up to 0.5.0 ignore that form.
+// With "runs" in place of "beac", it says that the daemon runs again after a stall.
 //
 // Pure.
 #pragma once

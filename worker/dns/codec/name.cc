@@ -1,8 +1,9 @@
 #include "worker/dns/codec/name.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
+
+#include "base/types/number.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -17,8 +18,9 @@ std::optional<Ip> reversed_v4(std::string_view text) {
     const size_t dot = i > 0 ? text.find('.') : text.size();
     if (dot == std::string_view::npos || dot == 0 || dot > 3) return std::nullopt;
     if (dot > 1 && text[0] == '0') return std::nullopt;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + dot, bytes[i]);
-    if (error != std::errc() || end != text.data() + dot) return std::nullopt;
+    const auto byte = parse_number<uint8_t>(text.substr(0, dot));
+    if (!byte) return std::nullopt;
+    bytes[i] = *byte;
     text.remove_prefix(i > 0 ? dot + 1 : dot);
   }
   return Ip::v4(bytes);
@@ -29,11 +31,9 @@ std::optional<Ip> reversed_v6(std::string_view text) {
   std::array<uint8_t, 16> bytes{};
   for (size_t i = 0; i < 32; ++i) {
     if (i < 31 && text[2 * i + 1] != '.') return std::nullopt;
-    uint8_t nibble = 0;
-    const char* digit = &text[2 * i];
-    const auto [end, error] = std::from_chars(digit, digit + 1, nibble, 16);
-    if (error != std::errc() || end != digit + 1) return std::nullopt;
-    bytes[15 - i / 2] |= static_cast<uint8_t>(nibble << (i % 2 * 4));
+    const auto nibble = parse_number<uint8_t>(text.substr(2 * i, 1), 16);
+    if (!nibble) return std::nullopt;
+    bytes[15 - i / 2] |= static_cast<uint8_t>(*nibble << (i % 2 * 4));
   }
   return Ip::v6(bytes);
 }

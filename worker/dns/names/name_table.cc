@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/ports/ports.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -82,19 +83,13 @@ Bucket without_tasks(const Bucket& bucket) {
   return out;
 }
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(ascii_lower(static_cast<uint8_t>(c)));
-  return out;
-}
-
 // The lower-case names of an entry that can be asked for, each once.
 std::vector<std::string> index_names(const NameEntry& entry) {
   std::vector<std::string> names;
   const auto add = [&names](std::string_view text) {
     if (text.empty() || !Name::from_text(text)) return;
     if (text.ends_with('.')) text.remove_suffix(1);
-    if (!text.empty()) names.push_back(lower(text));
+    if (!text.empty()) names.push_back(to_lowercase(text));
   };
   add(entry.name);
   add(entry.short_id);
@@ -258,7 +253,7 @@ void NameTable::upsert(NameEntry entry) {
   network->id = entry.network;
   if (network->name != entry.network_name) {
     network->name = entry.network_name;
-    network->key = lower(entry.network_name);
+    network->key = to_lowercase(entry.network_name);
   }
   network->by_link_only = entry.by_link_only;
   const auto [at, is_new] = network->entries.try_emplace(entry.key);
@@ -331,7 +326,9 @@ void NameTable::reserve(const std::string& project, const std::string& holder,
   auto& holders = reservations_->projects[project];
   holders.erase(holder);
   for (const auto& [network, list] : names) {
-    for (const std::string& name : list) holders[holder].emplace_back(lower(network), lower(name));
+    for (const std::string& name : list) {
+      holders[holder].emplace_back(to_lowercase(network), to_lowercase(name));
+    }
   }
   if (holders.empty()) reservations_->projects.erase(project);
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
+
 namespace shoal::worker::dns {
 namespace {
 
@@ -13,12 +15,9 @@ constexpr std::string_view kKeyword = "nameserver";
 std::vector<UpstreamAddress> upstreams_of_resolv_conf(std::string_view text) {
   std::vector<UpstreamAddress> upstreams;
   const Ip self = Ip::v4(0x7f00000b);
-  while (!text.empty()) {
-    const size_t newline = text.find('\n');
-    std::string_view line = text.substr(0, newline);
-    text.remove_prefix(newline == std::string_view::npos ? text.size() : newline + 1);
+  for (std::string_view line : split(text, '\n')) {
     // The keyword starts the line (resolv.conf(5)); only blanks may be before it.
-    line.remove_prefix(std::min(line.find_first_not_of(kBlank), line.size()));
+    line = trim(line, kBlank);
     if (!line.starts_with(kKeyword)) continue;
     line.remove_prefix(kKeyword.size());
     const size_t start = line.find_first_not_of(kBlank);

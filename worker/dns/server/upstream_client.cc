@@ -10,7 +10,8 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
-#include <charconv>
+
+#include "base/types/number.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -29,9 +30,7 @@ uint32_t interface_index(int socket_fd, const std::string& zone) {
   if (ioctl(socket_fd, SIOCGIFINDEX, &request) == 0) {
     return static_cast<uint32_t>(request.ifr_ifindex);
   }
-  uint32_t index = 0;
-  const char* const end = zone.data() + zone.size();
-  return std::from_chars(zone.data(), end, index).ptr == end ? index : 0;
+  return parse_number<uint32_t>(zone).value_or(0);
 }
 
 boost::asio::ip::address to_asio(const Ip& ip, uint32_t scope) {

@@ -1,9 +1,9 @@
 #include "worker/host/drivers/option_values.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/codec/unicode.h"
+#include "base/types/number.h"
 
 namespace shoal::worker {
 namespace {
@@ -49,10 +49,8 @@ Result<std::string> parse_ifname_option(std::string_view key, std::string_view v
 }
 
 Result<uint32_t> parse_mtu_option(std::string_view key, std::string_view value) {
-  uint32_t mtu = 0;
-  const auto [end, code] = std::from_chars(value.data(), value.data() + value.size(), mtu);
-  const bool number = code == std::errc() && end == value.data() + value.size();
-  if (number && (mtu == 0 || (mtu >= kSmallestMtu && mtu <= kLargestMtu))) return mtu;
+  const auto mtu = parse_number<uint32_t>(value);
+  if (mtu && (*mtu == 0 || (*mtu >= kSmallestMtu && *mtu <= kLargestMtu))) return *mtu;
   return bad_option(
       key, value,
       "expected " + std::to_string(kSmallestMtu) + " to " + std::to_string(kLargestMtu) + " bytes");

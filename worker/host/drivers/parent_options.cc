@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <span>
 #include <string_view>
 #include <vector>
 
 #include "base/codec/nearest.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "worker/host/drivers/option_values.h"
 
 namespace shoal::worker {
@@ -37,19 +38,17 @@ template <typename T, size_t kCount>
 Status choose(std::string_view key, std::string_view value,
               const std::array<Choice<T>, kCount>& choices, T& out) {
   std::array<std::string_view, kCount> names;
-  std::string all;
   for (size_t i = 0; i < kCount; ++i) {
     if (choices[i].name == value) {
       out = choices[i].value;
       return ok_status();
     }
     names[i] = choices[i].name;
-    all += (i == 0 ? "" : ", ") + std::string(names[i]);
   }
   const std::string meant(likely_meant(value, names));
-  return bad_option(
-      key, value,
-      (meant.empty() ? "valid" : "did you mean \"" + meant + "\"? Valid") + " values: " + all);
+  return bad_option(key, value,
+                    (meant.empty() ? "valid" : "did you mean \"" + meant + "\"? Valid") +
+                        " values: " + shoal::join(names, ", "));
 }
 
 // What ends in a point and digits names an 802.1q link. Whether it is there already is the kernel's
@@ -61,9 +60,8 @@ Status parse_parent(std::string_view key, std::string_view value, ParentOptions&
     return ok_status();
   const std::string_view id = value.substr(point + 1);
   if (id.find_first_not_of("0123456789") != std::string_view::npos) return ok_status();
-  uint32_t number = 0;
-  const auto [end, code] = std::from_chars(id.data(), id.data() + id.size(), number);
-  if (code != std::errc() || number == 0 || number > kLargestVlan || id.front() == '0') {
+  const uint32_t number = parse_number<uint32_t>(id).value_or(0);
+  if (number == 0 || number > kLargestVlan || id.front() == '0') {
     return bad_option(
         key, value,
         "expected a VLAN ID from 1 to " + std::to_string(kLargestVlan) + ", as in eth0.100");

@@ -7,13 +7,13 @@
 #include <cerrno>
 #include <filesystem>
 #include <optional>
-#include <sstream>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/strings.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/kernel/uplinks.h"
 
@@ -90,8 +90,9 @@ Status keep_routers(const std::string& marker, std::vector<std::string> changed)
 
 // The reverse; what somebody else has changed since stays.
 Status release_routers(const std::string& marker) {
-  std::istringstream names(SHOAL_TRY(read_marker(marker)));
-  for (std::string name; std::getline(names, name);) {
+  const std::string names = SHOAL_TRY(read_marker(marker));
+  for (const std::string_view line : split_words(names, "\n")) {
+    const std::string name(line);
     const Result<std::string> value = read_file("/proc/sys/" + accept_ra_of(name), kSysctlSize);
     if (value && *value == "2\n") SHOAL_TRY(vxlan::write_sysctl(accept_ra_of(name), "1", true));
   }

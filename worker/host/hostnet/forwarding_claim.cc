@@ -7,13 +7,13 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
-#include <sstream>
 #include <string>
 #include <utility>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/strings.h"
 #include "vxlan/filter/host_table.h"
 #include "vxlan/netlink/errno_error.h"
 
@@ -37,8 +37,8 @@ std::vector<std::string> forwarding_keys(Family family) {
 // sysctl.d(5) allows spaces, dots or slashes, and a leading "-". The last assignment wins.
 bool enables_forwarding(const std::string& text, const std::vector<std::string>& keys) {
   bool enabled = false;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
+  for (const std::string_view written : split(text, '\n')) {
+    std::string line(written);
     std::erase_if(line, [](char each) { return each == ' ' || each == '\t' || each == '\r'; });
     std::replace(line.begin(), line.end(), '.', '/');
     if (line.starts_with('-')) line.erase(0, 1);

@@ -1,10 +1,11 @@
 #include "worker/host/hostnet/policy_routing.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/model/host_bridge.h"
 #include "vxlan/netlink/dump.h"
@@ -19,9 +20,7 @@ bool is_routable(const Ip& ip) { return !ip.is_loopback() && !ip.is_link_local()
 // Returns 0 if the interface is gone.
 int ipv4_setting(const std::string& link, const std::string& name) {
   const Result<std::string> text = read_file("/proc/sys/net/ipv4/conf/" + link + "/" + name);
-  int value = 0;
-  if (text.ok()) std::istringstream(*text) >> value;
-  return value;
+  return text ? parse_number<int>(trim(*text)).value_or(0) : 0;
 }
 
 // The kernel applies the larger of the two values.
@@ -97,10 +96,10 @@ Status PolicyRouting::validate_marks_on(const vxlan::NamespaceFd& host,
                                         const std::set<std::string>& links) {
   if (!enabled_) {
     const Result<std::string> text = read_file(marker_);
-    std::istringstream lines(text.ok() ? *text : std::string());
-    std::set<std::string> listed;
-    for (std::string link; std::getline(lines, link);) listed.insert(link);
-    enabled_ = std::move(listed);
+    enabled_.emplace();
+    if (text) {
+      for (const std::string_view link : split_words(*text, "\n")) enabled_->emplace(link);
+    }
   }
   std::set<std::string>& enabled = *enabled_;
   if (links.empty() && enabled.empty()) return ok_status();

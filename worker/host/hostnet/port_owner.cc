@@ -4,15 +4,17 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <set>
-#include <sstream>
 
 #include "base/runtime/files.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -22,22 +24,17 @@ namespace fs = std::filesystem;
 constexpr size_t kCommSize = 64;  // the kernel's names have 15 bytes
 
 // "00000000:1F90": an address in hexadecimal, a colon, the port.
-std::optional<uint16_t> port_of(const std::string& local) {
+std::optional<uint16_t> port_of(std::string_view local) {
   const size_t colon = local.find(':');
-  if (colon == std::string::npos) return std::nullopt;
-  uint16_t number = 0;
-  const char* const end = local.data() + local.size();
-  const auto [stop, code] = std::from_chars(local.data() + colon + 1, end, number, 16);
-  return code == std::errc() && stop == end ? std::optional(number) : std::nullopt;
+  return colon == local.npos ? std::nullopt : parse_number<uint16_t>(local.substr(colon + 1), 16);
 }
 
 // The kernel prints an address as 32-bit words, each as a number in the host's byte order.
-std::optional<Ip> address_of(const std::string& local) {
+std::optional<Ip> address_of(std::string_view local) {
   constexpr size_t kDigits = 8;
   std::vector<uint8_t> bytes;
   for (size_t at = 0; at + kDigits <= std::min(local.find(':'), local.size()); at += kDigits) {
-    uint32_t word = 0;
-    std::from_chars(&local[at], &local[at + kDigits], word, 16);
+    const uint32_t word = parse_number<uint32_t>(local.substr(at, kDigits), 16).value_or(0);
     std::ranges::copy(std::bit_cast<std::array<uint8_t, 4>>(word), std::back_inserter(bytes));
   }
   const Result<Ip> ip = Ip::from_bytes(bytes);
@@ -55,23 +52,31 @@ bool may_conflict(const Ip& bound, const Ip& wanted) {
          (is_mapped && may_conflict(Ip::v4(static_cast<uint32_t>(bound.number())), wanted));
 }
 
-// Inodes of the sockets that have the port, by /proc/net/tcp and its like: sl, local, remote,
-// state, queues, timer, retransmits, uid, timeout, inode.
-void add_inodes(const std::string& file, const Ip& ip, uint16_t port, std::set<std::string>& out) {
+struct ListedSocket {
+  std::string_view local;
+  std::string_view state;
+  std::string_view inode;
+};
+
+// Visits the sockets in /proc/net/tcp or its like. The columns are sl, local, remote, state,
+// queues, timer, retransmits, uid, timeout and inode. A busy host's list is too long to hold.
+void visit_sockets(const std::string& file, const std::function<void(const ListedSocket&)>& visit) {
   std::ifstream in(file);
   std::string line;
   std::getline(in, line);  // the titles
   while (std::getline(in, line)) {
-    std::istringstream fields(line);
-    std::string field;
-    std::string local;
-    for (int i = 0; i < 10 && fields >> field; ++i) {
-      if (i == 1) local = field;
-    }
-    if (field == "0" || port_of(local) != port) continue;
-    const std::optional<Ip> bound = address_of(local);
-    if (!bound || may_conflict(*bound, ip)) out.insert("socket:[" + field + "]");
+    const std::vector<std::string_view> fields = split_words(line);
+    if (fields.size() >= 10) visit({fields[1], fields[3], fields[9]});
   }
+}
+
+// Adds the inodes of the sockets that have the port.
+void add_inodes(const std::string& file, const Ip& ip, uint16_t port, std::set<std::string>& out) {
+  visit_sockets(file, [&](const ListedSocket& each) {
+    if (each.inode == "0" || port_of(each.local) != port) return;
+    const std::optional<Ip> bound = address_of(each.local);
+    if (!bound || may_conflict(*bound, ip)) out.insert(format("socket:[{}]", each.inode));
+  });
 }
 
 bool has_socket(const fs::path& process, const std::set<std::string>& sockets) {
@@ -130,9 +135,12 @@ std::string PortClaim::find_holder(const PortBinding& binding) {
 }
 
 PortRange ephemeral_ports() {
-  PortRange range;
-  std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> range.first >> range.last;
-  return range;
+  const Result<std::string> text = read_file("/proc/sys/net/ipv4/ip_local_port_range");
+  if (!text) return {};
+  const std::vector<std::string_view> ports = split_words(*text);
+  if (ports.size() != 2) return {};
+  return {parse_number<uint16_t>(ports[0]).value_or(0),
+          parse_number<uint16_t>(ports[1]).value_or(0)};
 }
 
 std::set<uint16_t> client_ports(PortProtocol protocol) {
@@ -142,14 +150,10 @@ std::set<uint16_t> client_ports(PortProtocol protocol) {
   std::set<uint16_t> clients;
   std::set<uint16_t> servers;
   for (const std::string& file : {base, base + "6"}) {
-    std::ifstream in(file);
-    std::string line;
-    std::getline(in, line);  // the titles
-    while (std::getline(in, line)) {
-      std::string slot, local, remote, state;
-      std::istringstream(line) >> slot >> local >> remote >> state;
-      if (const auto port = port_of(local)) (state == serving ? servers : clients).insert(*port);
-    }
+    visit_sockets(file, [&](const ListedSocket& each) {
+      const auto port = port_of(each.local);
+      if (port) (each.state == serving ? servers : clients).insert(*port);
+    });
   }
   std::erase_if(clients, [&](uint16_t port) { return servers.contains(port); });
   return clients;

@@ -1,9 +1,12 @@
 #include "worker/host/local/book.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "base/types/check.h"
 #include "base/types/error_reason.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/container/ipv6_option.h"
 #include "model/container/long_names.h"
 #include "model/ipam/ipam_driver.h"
@@ -20,12 +23,9 @@ constexpr size_t kToldNames = 3;  // in a refusal; the rest is counted
 std::string told(std::string_view text) { return "\"" + manager::printable(text) + "\""; }
 
 std::string told(const std::vector<std::string>& names) {
-  std::string out;
-  for (size_t i = 0; i < names.size() && i < kToldNames; ++i) {
-    out += (out.empty() ? "" : ", ") + names[i];
-  }
-  if (names.size() <= kToldNames) return out;
-  return out + " and " + std::to_string(names.size() - kToldNames) + " more";
+  const std::string out = shoal::join(names | std::views::take(kToldNames), ", ");
+  return names.size() <= kToldNames ? out
+                                    : format("{} and {} more", out, names.size() - kToldNames);
 }
 
 bool plugins_own_addresses(const manager::NetworkSpec& spec) {
@@ -208,7 +208,7 @@ Status Book::remove(const NetworkId& id) {
 }
 
 bool Book::has_name(const Entry& entry, std::string_view name) {
-  return entry.names.contains(manager::folded(name));
+  return entry.names.contains(to_lowercase(name));
 }
 
 Status Book::check_mac(const Entry& entry, const Mac& mac) {
@@ -223,7 +223,7 @@ Status Book::check_mac(const Entry& entry, const Mac& mac) {
 
 void Book::hold(Entry& entry, const manager::Endpoint& endpoint) {
   const manager::Endpoint& holder = entry.endpoints.emplace(endpoint.id, endpoint).first->second;
-  entry.names.insert(manager::folded(endpoint.spec.name));
+  entry.names.insert(to_lowercase(endpoint.spec.name));
   homes_.emplace(endpoint.id, entry.network.id);
   for (const Prefix& address : holder.addresses) entry.space->take(address.ip, &holder);
 }
@@ -299,12 +299,12 @@ Status Book::rename(const EndpointId& id, const std::string& name) {
   SHOAL_TRY(manager::check_endpoint_name(name));
   Entry& entry = networks_.at(home->second);
   std::string& held = entry.endpoints.at(id).spec.name;
-  if (manager::folded(held) != manager::folded(name) && has_name(entry, name)) {
+  if (to_lowercase(held) != to_lowercase(name) && has_name(entry, name)) {
     return already_exists("network " + told(entry.network.spec.name) +
                           " already has an endpoint named " + told(name) + ": choose another name");
   }
-  entry.names.erase(manager::folded(held));
-  entry.names.insert(manager::folded(name));
+  entry.names.erase(to_lowercase(held));
+  entry.names.insert(to_lowercase(name));
   held = name;
   return ok_status();
 }
@@ -315,7 +315,7 @@ void Book::release(const EndpointId& id) {
   Entry& entry = networks_.at(home->second);
   const auto holder = entry.endpoints.find(id);
   for (const Prefix& address : holder->second.addresses) entry.space->release(address.ip);
-  entry.names.erase(manager::folded(holder->second.spec.name));
+  entry.names.erase(to_lowercase(holder->second.spec.name));
   entry.endpoints.erase(holder);
   homes_.erase(home);
 }

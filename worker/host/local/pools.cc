@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/strings.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -13,19 +15,20 @@ bool is_of(const manager::SubnetSpec& subnet, Family family) {
 
 Result<Prefix> draw(Family family, std::optional<uint8_t> length, std::span<const LocalPool> pools,
                     const manager::SubnetIndex& index, std::span<const Prefix> taken) {
-  std::string names;
+  std::vector<std::string> names;
   for (const LocalPool& pool : pools) {
     if (pool.base.ip.family() != family) continue;
     const uint8_t wanted = length.value_or(pool.length);
     if (wanted < pool.base.length) continue;
     if (const auto subnet = index.first_free(pool.base, wanted, taken)) return *subnet;
-    names += (names.empty() ? "" : ", ") + pool.base.str();
+    names.push_back(pool.base.str());
   }
   const std::string what = family == Family::kV4 ? "IPv4" : "IPv6";
   if (names.empty()) {
     return resource_exhausted("this host has no suitable " + what + " address pool: use --subnet");
   }
-  return resource_exhausted("the " + what + " address pools of this host (" + names +
+  return resource_exhausted("the " + what + " address pools of this host (" +
+                            shoal::join(names, ", ") +
                             ") have no free subnet that avoids its networks and routes: remove "
                             "unused networks, or use --subnet");
 }

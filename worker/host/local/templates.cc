@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/types/strings.h"
 #include "model/rules/rules.h"
 
 namespace shoal::worker {
@@ -13,12 +14,12 @@ std::string told(std::string_view text) { return "\"" + manager::printable(text)
 class Given {
  public:
   void add(bool given, std::string_view flag) {
-    if (given) text_ += (text_.empty() ? "" : ", ") + std::string(flag);
+    if (given) flags_.emplace_back(flag);
   }
-  const std::string& text() const { return text_; }
+  std::string text() const { return shoal::join(flags_, ", "); }
 
  private:
-  std::string text_;
+  std::vector<std::string> flags_;
 };
 
 }  // namespace

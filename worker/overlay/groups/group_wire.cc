@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
 
+#include "base/types/number.h"
+#include "base/types/strings.h"
 #include "vxlan/model/groups.h"
 #include "worker/overlay/reconcile/replication.h"
 
@@ -129,23 +130,9 @@ Bytes mld_query(const Mac& from) {
   return packet;
 }
 
-// Removes the text up to and including the first of `separators`, and returns it without that.
-std::string_view take_until(std::string_view& text, std::string_view separators) {
-  const std::string_view taken = text.substr(0, text.find_first_of(separators));
-  text.remove_prefix(std::min(taken.size() + 1, text.size()));
-  return taken;
-}
-
-std::string_view take_word(std::string_view& line) {
-  line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
-  return take_until(line, " \t");
-}
-
-// Returns 0 for a word that is no number.
-uint32_t word_value(std::string_view word, int base) {
-  uint32_t number = 0;
-  std::from_chars(word.data(), word.data() + word.size(), number, base);
-  return number;
+// Returns the number that starts the text, or 0.
+uint32_t word_value(std::string_view text, int base) {
+  return leading_number<uint32_t>(text, base).value_or(0);
 }
 
 }  // namespace
@@ -177,12 +164,12 @@ Bytes render_group_query(Family family, const Mac& from, const Mac& to) {
 std::vector<Ip> parse_proc_igmp(std::string_view text, int link_index) {
   std::vector<Ip> groups;
   bool wanted = false;
-  while (!text.empty()) {
-    std::string_view line = take_until(text, "\n");
+  for (const std::string_view line : split_words(text, "\n")) {
+    const std::string_view fields = trim(line);
     if (!line.starts_with('\t')) {
-      wanted = word_value(take_word(line), 10) == static_cast<uint32_t>(link_index);
+      wanted = word_value(fields, 10) == static_cast<uint32_t>(link_index);
     } else if (wanted) {
-      const uint32_t number = word_value(take_word(line), 16);
+      const uint32_t number = word_value(fields, 16);
       groups.push_back(Ip::v4(std::bit_cast<std::array<uint8_t, 4>>(number)));
     }
   }
@@ -192,11 +179,10 @@ std::vector<Ip> parse_proc_igmp(std::string_view text, int link_index) {
 // Each line starts with an interface's index, its name, and a group as 32 hexadecimal digits.
 std::vector<Ip> parse_proc_igmp6(std::string_view text, int link_index) {
   std::vector<Ip> groups;
-  while (!text.empty()) {
-    std::string_view line = take_until(text, "\n");
-    if (word_value(take_word(line), 10) != static_cast<uint32_t>(link_index)) continue;
-    take_word(line);
-    const std::string_view digits = take_word(line);
+  for (const std::string_view line : split(text, '\n')) {
+    const std::vector<std::string_view> words = split_words(line, " \t");
+    if (words.size() < 3 || word_value(words[0], 10) != static_cast<uint32_t>(link_index)) continue;
+    const std::string_view digits = words[2];
     std::array<uint8_t, 16> bytes{};
     if (digits.size() != 2 * bytes.size()) continue;
     for (size_t i = 0; i < bytes.size(); ++i) {

@@ -22,7 +22,7 @@ constexpr int kMaxMisses = 2;
 constexpr int kMaxSteps = 16;
 constexpr int kMaxUnansweredWithProbes = 2;
 constexpr int kMaxUnconfirmed = 5;
-// A peer that has never answered is probably too old, and gets fewer queries.
+// A peer that has never answered gets fewer queries.
 constexpr int kMaxUnconfirmedStranger = 3;
 
 // One or two gaps are outages, such as a peer that sets up its network, and no steady loss.
@@ -248,7 +248,7 @@ std::optional<PathVerdict> Examination::find_fault(const Handshake& own, bool se
 
 std::string_view Examination::why_unknown() const {
   if (peer_unready_) return "the peer has not set up the network for path checks";
-  if (!introduced_) return "the peer does not answer path checks; its shoald may be too old";
+  if (!introduced_) return "the peer does not answer path checks";
   if (unconfirmed_ > 2) return "the peer's shoald does not answer";
   return evidence_.keyless ? "the nodes are still exchanging keys" : "the results are inconsistent";
 }

@@ -2,7 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <tuple>
+
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -62,11 +66,9 @@ std::string name_peers(const std::vector<const PathStatus*>& paths) {
   names.reserve(paths.size());
   for (const PathStatus* path : paths) names.push_back(path->hostname);
   std::ranges::sort(names);
-  std::string out = std::to_string(names.size()) + " nodes (";
-  for (size_t i = 0; i < std::min(names.size(), kMaxNamedPeers); ++i) {
-    out += (i == 0 ? "" : ", ") + names[i];
-  }
-  return out + (names.size() > kMaxNamedPeers ? ", ...)" : ")");
+  return format("{} nodes ({}{})", names.size(),
+                shoal::join(names | std::views::take(kMaxNamedPeers), ", "),
+                names.size() > kMaxNamedPeers ? ", ..." : "");
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ struct PathReport {
   bool ready = false;   // The sender checks this path too, on the same network.
   Handshake handshake;
   PerKind<std::optional<uint32_t>> received{};  // the number of the last probe
-  // The packets from the asking node that the sender's source filter has dropped. 0.2.0 omits it.
+  // The packets from the asking node that the sender's source filter has dropped.
   std::optional<uint32_t> dropped;
 };
 

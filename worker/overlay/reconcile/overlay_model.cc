@@ -14,7 +14,7 @@ namespace {
 Error no_key(const OverlayNetwork& network, const Ip& host) {
   return unavailable("network " + network.name + " is encrypted, and the node at " + host.str() +
                      " has no key yet: its endpoints are unreachable until its shoald connects to "
-                     "a manager or is upgraded to a version that supports encrypted networks");
+                     "a manager");
 }
 
 }  // namespace

@@ -21,9 +21,7 @@ void add_site_addresses(const SiteAddresses& known, const Site& own, const manag
   for (const HostPort& port : ports->second) {
     if (port.ip != host.vtep) add({port.ip, tunnel_port});
   }
-  if (host.site.relay && node.description.state_version >= manager::kStreamsVersion) {
-    host.tcp_ports = ports->second;
-  }
+  if (host.site.relay) host.tcp_ports = ports->second;
 }
 
 std::vector<HostPort> site_seeds(const SiteAddresses& known, const Site& own,

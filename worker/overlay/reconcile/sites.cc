@@ -1,8 +1,11 @@
 #include "worker/overlay/reconcile/sites.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "model/nat.h"
 
 namespace shoal::worker {
@@ -14,21 +17,9 @@ constexpr size_t kMaxNamedNodes = 5;
 
 // Returns "node a", or "nodes a, b and 3 more".
 std::string named_nodes(const std::set<std::string>& names) {
-  std::string out = names.size() == 1 ? "node" : "nodes";
-  size_t count = 0;
-  for (const std::string& name : names) {
-    if (++count <= kMaxNamedNodes) out += (count == 1 ? " " : ", ") + name;
-  }
-  if (count > kMaxNamedNodes) out += " and " + std::to_string(count - kMaxNamedNodes) + " more";
-  return out;
-}
-
-template <typename Condition>
-std::set<std::string> hostnames_if(const NodesById& nodes, const Condition& condition) {
-  std::set<std::string> out;
-  for (const auto& [id, node] : nodes) {
-    if (condition(node)) out.insert(node.description.hostname);
-  }
+  std::string out = format("{} {}", names.size() == 1 ? "node" : "nodes",
+                           shoal::join(names | std::views::take(kMaxNamedNodes), ", "));
+  if (names.size() > kMaxNamedNodes) out += format(" and {} more", names.size() - kMaxNamedNodes);
   return out;
 }
 
@@ -89,35 +80,13 @@ std::optional<VirtualNetwork> plan_virtual_network(const WorkerState& state, uin
 }
 
 std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& self) {
-  std::vector<HealthWarning> out;
   const auto own = nodes.find(self);
-  if (own == nodes.end()) return out;
-  const manager::Node& node = own->second;
-  if (node.spec.role == manager::Role::kManager) {
-    const auto hidden = hostnames_if(nodes, [](const manager::Node& each) {
-      return manager::is_behind_nat(each) && manager::predates_relays(each);
-    });
-    if (!hidden.empty()) {
-      out.push_back({Code::kNatNeedsUpgrade,
-                     "overlay networks cannot reach " + named_nodes(hidden) +
-                         " behind NAT, because the shoald there is too old",
-                     "upgrade shoald on all nodes"});
-    }
-  }
-  if (!manager::is_behind_nat(node)) return out;
-  if (const auto old = hostnames_if(nodes, manager::predates_relays); !old.empty()) {
-    out.push_back(
-        {Code::kNatNeedsUpgrade,
-         std::string("this node is behind NAT, and its overlay networks reach ") +
-             (node.addresses.virtual_address ? "only upgraded nodes"
-                                             : "no other site until all nodes are upgraded"),
-         "upgrade shoald on " + named_nodes(old)});
-  } else if (hostnames_if(nodes, manager::is_relay).empty()) {
-    out.push_back({Code::kNoRelay, "this node is behind NAT, and the cluster has no relay",
-                   "run `shoal node update --label-add shoal.relay=true NODE` for a node that all "
-                   "others can reach"});
-  }
-  return out;
+  if (own == nodes.end() || !manager::is_behind_nat(own->second)) return {};
+  if (std::ranges::any_of(nodes | std::views::values, manager::is_relay)) return {};
+  return {
+      HealthWarning{Code::kNoRelay, "this node is behind NAT, and the cluster has no relay",
+                    "run `shoal node update --label-add shoal.relay=true NODE` for a node that all "
+                    "others can reach"}};
 }
 
 HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port) {

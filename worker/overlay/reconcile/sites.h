@@ -44,7 +44,7 @@ Mac virtual_mac(const Ip& address);
 // `link_mtu` is that of the link with the data path address.
 std::optional<VirtualNetwork> plan_virtual_network(const WorkerState& state, uint32_t link_mtu);
 
-// Returns the warnings about `self` behind NAT. A manager also warns for nodes that are too old to.
+// Returns the warnings about `self` behind NAT.
 std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& self);
 // Returns the warning of a node that reaches the relays with these hostnames only over TCP.
 HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port);

@@ -52,8 +52,7 @@ void write_in_place(const std::string& path, const std::string& content) {
   const Result<std::string> old = read_file(path);
   if (old && *old == content) return;
   const UniqueFd fd(open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  const auto size = static_cast<ssize_t>(content.size());
-  if (!fd.valid() || write(fd.get(), content.data(), content.size()) != size) {
+  if (!fd.valid() || !write_all(fd.get(), content, path)) {
     log::warn(kLog, "cannot write a file path={} error={}", path, std::strerror(errno));
   }
 }

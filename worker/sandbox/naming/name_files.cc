@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
+#include "base/types/strings.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -19,16 +22,15 @@ constexpr std::string_view kLoopbackV6 =
 
 std::vector<std::string> words(std::string_view line) {
   std::vector<std::string> out;
-  while (true) {
-    line.remove_prefix(std::min(line.find_first_not_of(kBlank), line.size()));
-    if (line.empty() || line.front() == '#' || line.front() == ';') return out;
-    const size_t end = std::min(line.find_first_of(kBlank), line.size());
-    out.emplace_back(line.substr(0, end));
-    line.remove_prefix(end);
+  for (const std::string_view word : split_words(line, kBlank)) {
+    if (word.front() == '#' || word.front() == ';') break;
+    out.emplace_back(word);
   }
+  return out;
 }
 
-// The first, without its end; `text` is the rest afterwards.
+// Removes the first line from `text`, and returns it without its newline. A container can fill its
+// hosts file with newlines, so split() would need 16 times the file's size.
 std::string_view take_line(std::string_view& text) {
   const std::string_view line = text.substr(0, text.find('\n'));
   text.remove_prefix(std::min(line.size() + 1, text.size()));
@@ -36,10 +38,7 @@ std::string_view take_line(std::string_view& text) {
 }
 
 void add_line(std::string& to, std::string_view keyword, const std::vector<std::string>& words) {
-  if (words.empty()) return;
-  to += keyword;
-  for (const std::string& word : words) to += " " + word;
-  to += "\n";
+  if (!words.empty()) to += format("{} {}\n", keyword, shoal::join(words, " "));
 }
 
 bool is_ndots(const std::string& option) { return option.starts_with(kNdots); }
@@ -88,8 +87,7 @@ std::string qualified(const std::string& hostname, const std::string& domainname
 // resolv.conf(5): the last of `search` and `domain` counts, `options` add up.
 ResolvConf parse_resolv_conf(std::string_view text) {
   ResolvConf out;
-  while (!text.empty()) {
-    const std::string_view whole = take_line(text);
+  for (const std::string_view whole : split(text, '\n')) {
     std::vector<std::string> line = words(whole);
     if (line.empty()) continue;
     const std::string keyword = line.front();

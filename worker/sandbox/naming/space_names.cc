@@ -1,8 +1,9 @@
 #include "worker/sandbox/naming/space_names.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "base/types/number.h"
 
 namespace shoal::worker {
 namespace {
@@ -20,11 +21,8 @@ void append(std::vector<T>& to, const std::vector<T>& from) {
 }
 
 bool asks_for_ndots(const std::string& option) {
-  if (!option.starts_with(kNdots)) return false;
-  unsigned value = 0;
-  const char* const end = option.data() + option.size();
-  const auto [stop, error] = std::from_chars(option.data() + kNdots.size(), end, value);
-  return error == std::errc() && stop == end && value > 0;
+  return option.starts_with(kNdots) &&
+         parse_number<unsigned>(option.substr(kNdots.size())).value_or(0) > 0;
 }
 
 void add_host(SpaceNames& to, const std::string& name, const std::vector<Ip>& ips) {
@@ -83,10 +81,10 @@ void add_names(SpaceNames& to, const manager::Endpoint& endpoint, const manager:
     more.options.push_back(option);
     if (asks_for_ndots(option)) more.resolver.keeps_single_labels = true;
   }
-  join(to, std::move(more));
+  merge_names(to, std::move(more));
 }
 
-void join(SpaceNames& to, SpaceNames later) {
+void merge_names(SpaceNames& to, SpaceNames later) {
   if (to.hostname.empty()) to.hostname = std::move(later.hostname);
   append(to.resolver.servers, later.resolver.servers);
   append(to.resolver.links, later.resolver.links);

@@ -66,7 +66,7 @@ struct SpaceNames {
 // manager may have let it pass) is left out.
 void add_names(SpaceNames& to, const manager::Endpoint& endpoint, const manager::Network& network);
 // Adds those of a later attachment.
-void join(SpaceNames& to, SpaceNames later);
+void merge_names(SpaceNames& to, SpaceNames later);
 
 // What the host's configuration says.
 struct NameDefaults {

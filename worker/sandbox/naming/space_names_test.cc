@@ -107,7 +107,7 @@ TEST_F(AddNames, EachSettingHasItsPlace) {
 TEST_F(AddNames, HostGatewayIsWhereTheConfigurationSaysElseOnTheOwnBridge) {
   const auto hosts = [&](const std::vector<Ip>& configured) {
     SpaceNames seen = names();
-    join(seen, names());
+    merge_names(seen, names());
     add_defaults(seen, {.host_gateway = configured});
     std::string out;
     for (const HostsLine& line : seen.hosts) out += line.names + "=" + line.ip.str() + " ";

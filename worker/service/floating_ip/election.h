@@ -32,7 +32,7 @@ struct FloatingIpFitness {
   bool in_majority = false;  // It serves some port, and its gossip reaches over half the nodes.
   uint16_t local = 0;        // The services that prefer local tasks, and have one on the node.
 
-  friend auto operator<=>(const FloatingIpFitness&, const FloatingIpFitness&) = default;  // NOLINT
+  friend auto operator<=>(const FloatingIpFitness&, const FloatingIpFitness&) = default;
 };
 
 struct FloatingIpCandidacy {

@@ -17,7 +17,7 @@ struct MeshFaults {
     uint16_t number = 0;
     std::optional<Ip> address{};  // if it is published at a single one
 
-    friend auto operator<=>(const Port&, const Port&) = default;  // NOLINT
+    friend auto operator<=>(const Port&, const Port&) = default;
   };
 
   bool unconfigured = false;  // The kernel refuses the mesh's interface, routes or rules.
