@@ -9,7 +9,7 @@ usage: check.py [--root DIR] [--cache FILE]   exit code 1 if a rule is broken
 """
 import argparse
 import json
-import subprocess
+import shutil
 import sys
 import time
 from pathlib import Path
@@ -29,12 +29,16 @@ import text_rules
 import tree as source_tree
 
 
+def read_ratchet(root: str | Path) -> dict:
+    ratchet_file = Path(root) / "tests/structure/ratchet.json"
+    return json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
+
+
 def violations(root, cache=None, formatting=True):
     tree = source_tree.load(root)
-    ratchet_file = Path(root) / "tests/structure/ratchet.json"
-    ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
+    ratchet = read_ratchet(root)
     return [*layering.check(tree), *folder_cycles.check(tree), *text_rules.check(tree, ratchet),
-            *(text_rules.check_format(tree, cache) if formatting else ()),
+            *(text_rules.check_format(tree, ratchet, cache) if formatting else ()),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
             *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree),
             *single_copy.check(tree), *elapsed_time.check(tree), *status_text.check(tree)]
@@ -52,17 +56,14 @@ def main():
         print("\n".join(layering.lone_headers(source_tree.load(arguments.root))))
         return 0
     begun = time.monotonic()
-    # Other versions lay out the same code differently.
-    formatting = "version 14." in subprocess.check_output(["clang-format", "--version"], text=True)
-    if not formatting and not arguments.no_format:
-        print("format (structure.format) ... skipped 'needs clang-format 14, as in Debian 12'")
-    if not arguments.format_shard:
-        found = violations(arguments.root, arguments.cache, formatting and not arguments.no_format)
-    elif formatting:
-        found = list(text_rules.check_format(source_tree.load(arguments.root), arguments.cache,
+    if not arguments.no_format and not shutil.which(text_rules.CLANG_FORMAT):
+        sys.exit(f"{text_rules.CLANG_FORMAT} not found: run sudo deploy/install-packages test")
+    if arguments.format_shard:
+        found = list(text_rules.check_format(source_tree.load(arguments.root),
+                                             read_ratchet(arguments.root), arguments.cache,
                                              *arguments.format_shard))
     else:
-        found = []
+        found = violations(arguments.root, arguments.cache, not arguments.no_format)
     for violation in found:
         print(violation)
     print(f"{len(found)} violations, {time.monotonic() - begun:.2f} s")

@@ -2,6 +2,7 @@
 """Every rule is broken once, in a tree made for it, and must be seen; the sound tree passes."""
 import json
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -134,6 +135,25 @@ class Planted(unittest.TestCase):
         self.expect_duplicate("base/types/lifetime.h", "std::shared_ptr<int> alive_;",
                               "auto alive = std::weak_ptr(alive_);")
 
+    def test_a_second_format(self):
+        self.expect_duplicate("base/types/format.h", 'auto a = std::format("{}", 1);',
+                              "auto a = std::vformat(pattern, arguments);",
+                              'auto a = std::format_to(out, "{}", 1);')
+
+    def test_a_second_number_parser(self):
+        self.expect_duplicate("base/types/number.h", "auto a = std::from_chars(begin, end, b);",
+                              "long a = strtol(text, &end, 10);", "int a = std::stoi(text);",
+                              "auto a = ::strtoull(text, &end, 8);", "int a = atoi(text);",
+                              "double a = std::strtod(text, &end);")
+
+    def test_the_helpers_and_their_users_are_no_duplicates(self):
+        self.plant("base/types/format.cc", "auto a = std::vformat(pattern, arguments);\n")
+        self.plant("base/types/number.h", "auto a = std::from_chars(begin, end, b);\n")
+        self.plant("raft/a_test.cc", "int a = std::stoi(text);\n")
+        self.plant("raft/a.cc", "// Unlike std::format and atoi(), ...\n"
+                   'auto a(std::format_string<int> b) { return format("{}", stop(store(1))); }\n')
+        self.assertEqual(list(check.single_copy.check(source_tree.load(self.root))), [])
+
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
         self.plant("base/types/codes.h", '#pragma once\n\nX(kNoSpace, "no-space", kDisk)\n')
@@ -147,21 +167,6 @@ class Planted(unittest.TestCase):
     def test_an_include_across_layers_is_named(self):
         self.plant("raft/core/core.cc", '#include "raft/core/core.h"\n\n#include "gossip/wire.h"\n')
         self.expect("raft/core/core.cc", 'may not include "gossip/wire.h"')
-
-    def test_a_try_comes_first_in_its_list(self):
-        for statement in ("return Pair{name, SHOAL_TRY(read())};",
-                          "return Both(Pair{{1, 2}, text(SHOAL_TRY(read()))});",
-                          "const Pair pair = {SHOAL_TRY(one()), SHOAL_TRY(two())};"):
-            self.plant("raft/core/core.cc",
-                       "Result<Pair> f(int a, int b) {\n  " + statement + "\n}\n")
-            self.expect("raft/core/core.cc", "SHOAL_TRY after another element")
-        self.plant("raft/core/core.cc",
-                   "Foo::Foo() : a_(1), b_(2) {\n"
-                   "  const std::map<int, int> all = SHOAL_TRY(read());\n"
-                   "  for (const auto& [a, b] : SHOAL_TRY(read())) call(a, SHOAL_TRY(read()));\n"
-                   "  return Pair{SHOAL_TRY(read(\"{,\")), 1};\n"
-                   "}\n")
-        self.assertEqual([str(v) for v in check.violations(self.root) if "SHOAL_TRY" in v.rule], [])
 
     def test_only_tests_include_tests(self):
         self.plant("tests/README.md", README)
@@ -257,11 +262,16 @@ class Planted(unittest.TestCase):
             self.expect(path, "CreatedAt")
 
     def test_pure_files(self):
-        for include in ("thread", "mutex", "fstream", "random", "sys/socket.h", "spdlog/spdlog.h",
-                        "fmt/format.h", "boost/asio.hpp", "google/protobuf/message.h"):
+        for include in ("thread", "mutex", "fstream", "random", "sys/socket.h", "iostream",
+                        "print", "boost/asio.hpp", "boost/locale.hpp", "google/protobuf/message.h"):
             with self.subTest(include):
                 self.plant("raft/core/core.h", f"#pragma once\n\n#include <{include}>\n")
                 self.expect("raft/core/core.h", f"PURE, and may not include {include}")
+
+    def test_pure_files_may_format_and_convert_text(self):
+        self.plant("raft/core/core.h",
+                   "#pragma once\n\n#include <boost/locale/utf.hpp>\n#include <format>\n")
+        self.assertEqual(check.violations(self.root), [])
 
     def test_pure_files_read_no_clock(self):
         self.plant("raft/core/core.cc", '#include "raft/core/core.h"\n\n'
@@ -341,11 +351,32 @@ class Planted(unittest.TestCase):
             self.assertEqual([(v.path, v.rule) for v in found],
                              [("raft/core/core.h", "not formatted")])
 
+    def test_an_old_layout_is_bounded_and_only_shrinks(self):
+        cache = self.root / "cache"
+        self.ratchet(format={"gossip/wire.h": 1})
+        old = "#pragma once\nvoid a(int B::*member);\n"
+        self.plant("gossip/wire.h", old)
+        self.assertEqual(check.violations(self.root, cache), [])
+        self.plant("gossip/wire.h", old + "int  b;\n")
+        self.expect("gossip/wire.h", "not formatted in 2 places, at most 1")
+        self.plant("gossip/wire.h", SOUND["gossip/wire.h"])
+        self.expect("tests/structure/ratchet.json", "gossip/wire.h, not 0")
+        (self.root / "gossip/wire.h").unlink()
+        self.expect("tests/structure/ratchet.json", "gossip/wire.h, not 0")
+
+    def test_the_format_is_never_skipped(self):
+        for options in ([], ["--format-shard", "0", "8"]):
+            done = subprocess.run([sys.executable, "-B", check.__file__, "--root", self.root,
+                                   *options], env={"PATH": str(self.root)}, capture_output=True,
+                                  text=True, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("clang-format-22 not found", done.stderr)
+
     def test_exactly_one_shard_checks_the_format_of_a_file(self):
         self.plant("raft/core/core.h", "#pragma once\nint  a( );\n")
         tree = check.source_tree.load(self.root)
         found = [each.path for shard in range(8)
-                 for each in check.text_rules.check_format(tree, None, shard, 8)]
+                 for each in check.text_rules.check_format(tree, {}, None, shard, 8)]
         self.assertEqual(found, ["raft/core/core.h"])
 
     def test_symbols(self):

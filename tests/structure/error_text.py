@@ -9,7 +9,6 @@ from tree import Violation
 
 # The functions that may read the text, and the sender that offers nothing else.
 EDGES = {
-    "with_released_reason": "Shoal 0.1.0 and 0.2.0",
     "with_grpc_reason": "gRPC",
     "is_loss": "gRPC",
     "connection_error": "gRPC",

@@ -81,9 +81,10 @@ IMPURE = [
      "one strand owns all cores: no thread and no lock inside"),
     (r"fstream|filesystem|fcntl\.h|unistd\.h|sys/(stat|file|mman)\.h|dirent\.h",
      "files are the shell's: return what is to be written as an effect"),
-    (r"iostream|syslog\.h|spdlog/.*|fmt/.*", "logging is the shell's: return it, or use Trace"),
-    # Boost.JSON reads and writes memory, nothing else.
-    (r"sys/socket\.h|sys/epoll\.h|netdb\.h|netlink/.*|linux/.*|boost/(?!json[./]).*|grpc.*",
+    (r"iostream|print|syslog\.h", "logging is the shell's: return it, or use Trace"),
+    # Boost.JSON and the UTF converters of Boost.Locale read and write memory, nothing else.
+    (r"sys/socket\.h|sys/epoll\.h|netdb\.h|netlink/.*|linux/.*|grpc.*"
+     r"|boost/(?!json[./]|locale/utf\.hpp).*",
      "sockets are the shell's: return what is to be sent as an effect"),
     (r"google/protobuf/.*|.*\.pb\.h|proto/.*",
      "the wire format is the shell's: translate at the edge into values of the model"),
@@ -95,8 +96,8 @@ CLOCK = re.compile(r"\b(system|steady|high_resolution|utc|file)_clock\b|\bclock_
 
 # (files, what their code may not contain, why). Tests are exempt.
 SYSTEM_IO = (r"#\s*include <((sys|linux|asm|net|netinet|netlink|arpa|boost|grpc\w*|openssl)/.*"
-             r"|spdlog/.*|(unistd|fcntl|poll|netdb|ifaddrs|dirent|time|stdio)\.h"
-             r"|fstream|filesystem|iostream|cstdio|ctime)>")
+             r"|(unistd|fcntl|poll|netdb|ifaddrs|dirent|time|stdio)\.h"
+             r"|fstream|filesystem|iostream|print|cstdio|ctime)>")
 FORBIDDEN_CODE = [
     (r"diagnose/verdict/", rf"{SYSTEM_IO}|{CLOCK.pattern}|#\s*include <(thread|future|random)>",
      "a verdict does no I/O: take what you need as an observation"),

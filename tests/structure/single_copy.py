@@ -17,6 +17,16 @@ RULES = [
     (r"shared_ptr<(int|bool)> \w+_\b|weak_ptr(<\w+>)?\(alive_\)",
      {"base/types/lifetime.h", "base/runtime/strand.cc", "raft/driver/driver.h",
       "raft/transport/transport.h"}, "base/types/lifetime.h"),
+    # Each direct call also compiles the whole formatting engine into its object file.
+    (r"\bstd::v?format(_to(_n)?)?\b", {"base/types/format.cc"}, "base/types/format.h"),
+    (r"(?<![\w.>])(from_chars|sto(i|u?ll?|f|l?d)|ato(i|ll?|f))\(",
+     {"base/types/number.h"}, "base/types/number.h"),
+    # These functions also take spaces, "+" and "0x". The files must accept that syntax, in options,
+    # Compose files and resolv.conf.
+    (r"(?<![\w.>])strto(u?ll?|[ui]max|f|l?d)\(",
+     {"cli/commands/arguments.cc", "cli/deploy/plan/settings.cc", "model/settings/kinds.cc",
+      "model/settings/option_values.cc", "diagnose/verdict/trace/name_verdict.cc"},
+     "base/types/number.h"),
 ]
 
 

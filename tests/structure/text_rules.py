@@ -1,4 +1,5 @@
 """Rules on the text of files: lengths, words, READMEs, format. Exceptions: ratchet.json."""
+import collections
 import concurrent.futures
 import hashlib
 import os
@@ -9,6 +10,7 @@ from pathlib import Path
 
 from tree import Violation
 
+CLANG_FORMAT = "clang-format-22"  # Other versions lay out the same code differently.
 MAX_LINE = 100
 MAX_FILE = 500
 MAX_README, MIN_README = 25, 10
@@ -30,13 +32,6 @@ WORDS = [
 ]
 
 
-# What comes before the brace of a block, as opposed to that of a braced list.
-BLOCK = re.compile(r"(\)|:|\b(const|override|noexcept|else|do|try|mutable)|->[^;{}()]*"
-                   r"|\b(namespace|struct|class|enum|union)\b[^;{}()]*)\s*$")
-QUOTED = re.compile(r'"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])+\'|//[^\n]*')
-TEMPLATE = re.compile(r"(?<=\w)<[^<>;(){}]*>")
-
-
 def is_script(tree, path):
     return "." not in os.path.basename(path) and tree.text(path).startswith("#!")
 
@@ -50,8 +45,6 @@ def check(tree, ratchet):
         if not path.startswith("tests/structure/") and (
                 suffix in SOURCE | {".md", ".txt"} or is_script(tree, path)):
             yield from _check_words(tree, path)
-    for path in tree.cpp():
-        yield from _check_try(tree, path)
     yield from _check_readmes(tree, ratchet, used)
     for kind, names in used.items():
         for name in sorted(set(ratchet.get(kind, [])) - names):
@@ -86,44 +79,6 @@ def _check_words(tree, path):
             yield Violation(path, line, f'"{match[0]}"', why)
 
 
-def _check_try(tree, path):
-    if "SHOAL_TRY(" not in tree.text(path):
-        return
-    blank = lambda match: " " * len(match[0])
-    text = QUOTED.sub(blank, tree.text(path))
-    while (shorter := TEMPLATE.sub(blank, text)) != text:
-        text = shorter
-    for match in re.finditer(r"\bSHOAL_TRY\(", text):
-        if _later_in_a_list(text, match.start()):
-            yield Violation(path, text.count("\n", 0, match.start()) + 1,
-                            "SHOAL_TRY after another element of a braced list",
-                            "GCC 12 does not destroy what was made before it: name it first")
-
-
-def _later_in_a_list(text, at):
-    """Whether an element comes before this place in a braced list of its statement."""
-    inside, comma = 0, False
-    for i in range(at - 1, -1, -1):
-        char = text[i]
-        if char in ")]}":
-            inside += 1
-        elif inside and char in "([{":
-            inside -= 1
-        elif inside:
-            continue
-        elif char == ";":
-            return False
-        elif char == ",":
-            comma = True
-        elif char in "([{":
-            if char == "{" and BLOCK.search(text, max(0, i - 200), i):
-                return False
-            if char == "{" and comma:
-                return True
-            comma = False
-    return False
-
-
 def _check_readmes(tree, ratchet, used):
     tops = {path.split("/")[0] for path in tree.files
             if "/" in path and Path(path).suffix in {".h", ".cc", ".py", ".proto"}}
@@ -146,28 +101,43 @@ def _check_readmes(tree, ratchet, used):
                                 "purpose, who may use it, in what order to read it: no more")
 
 
-def check_format(tree, cache, shard=0, shards=1):
-    """clang-format of what has changed since it was last seen right; `cache`: a file, or None."""
+def check_format(tree, ratchet, cache, shard=0, shards=1):
+    """clang-format of what has changed since it was last seen right; `cache`: a file, or None.
+
+    Files that are exempt from the linters keep the layout of an earlier clang-format. The ratchet
+    bounds the number of places in which each of them differs, so the rest is still checked.
+    """
     style = tree.text(".clang-format") if ".clang-format" in tree.files else ""
+    bounds = ratchet.get("format", {})
     # A file stays in its shard when others are added, so the shard's cache stays useful.
-    files = [p for p in tree.cpp() if zlib.crc32(p.encode()) % shards == shard]
-    digest = {p: hashlib.sha256((style + tree.text(p)).encode()).hexdigest() for p in files}
+    in_shard = lambda path: zlib.crc32(path.encode()) % shards == shard
+    files = list(filter(in_shard, tree.cpp()))
+    digest = {p: hashlib.sha256((CLANG_FORMAT + style + tree.text(p)).encode()).hexdigest()
+              for p in files}
     known = set()
     if cache and os.path.exists(cache):
         known = set(Path(cache).read_text(encoding="ascii").split())
     changed = [p for p in files if digest[p] not in known]
 
     def misformatted(paths):
-        done = subprocess.run(["clang-format", "--style=file", "--dry-run", *paths],
+        done = subprocess.run([CLANG_FORMAT, "--style=file", "--dry-run", *paths],
                               cwd=tree.root, capture_output=True, text=True, check=True)
         return re.findall(r"^(\S+?):\d+:\d+: warning: .*-Wclang-format", done.stderr, re.MULTILINE)
 
     workers = os.cpu_count() or 1
     chunks = [chunk for chunk in (changed[i::workers] for i in range(workers)) if chunk]
     with concurrent.futures.ThreadPoolExecutor(workers) as pool:
-        bad = {path for paths in pool.map(misformatted, chunks) for path in paths}
+        bad = collections.Counter(p for paths in pool.map(misformatted, chunks) for p in paths)
     if cache:
         good = sorted({digest[p] for p in files if p not in bad})
         Path(cache).write_text("\n".join(good), encoding="ascii")
-    for path in sorted(bad):
-        yield Violation(path, 1, "not formatted", "run: clang-format -i " + path)
+    for path in sorted(bad.keys() | filter(in_shard, bounds)):
+        if path not in bounds:
+            yield Violation(path, 1, "not formatted", f"run: {CLANG_FORMAT} -i {path}")
+        elif bad[path] > bounds[path]:
+            yield Violation(path, 1, f"not formatted in {bad[path]} places, at most {bounds[path]}",
+                            f"format what you changed: {CLANG_FORMAT} -i --lines=FROM:TO {path}")
+        elif bad[path] < bounds[path]:
+            yield Violation("tests/structure/ratchet.json", 1,
+                            f'"format" allows {bounds[path]} places in {path}, not {bad[path]}',
+                            "the ratchet only shrinks: lower the number, or remove it at 0")
