@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)  # `deploy/toolchain --help` says how to install it.
-project(shoal VERSION 0.6.0 LANGUAGES C CXX)
+project(shoal VERSION 0.7.0 LANGUAGES C CXX)
 
 # libFuzzer is part of clang, so only that build has another compiler than GCC.
 if(NOT SHOAL_FUZZ)
