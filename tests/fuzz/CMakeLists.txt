@@ -4,18 +4,25 @@
 #
 # By default it becomes an ordinary test: its corpus and a fixed number of mutations with a fixed
 # seed. The program fuzz_corpora holds all targets, and bin/TARGET is a link to it.
-# With -DSHOAL_FUZZ=ON (clang only), each target is a libFuzzer program instead:
-#   cmake -B build/fuzz -G Ninja -DSHOAL_TESTS=ON -DSHOAL_FUZZ=ON \
-#     -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_C_COMPILER=clang \
-#     -DCMAKE_BUILD_TYPE=Dev -DCMAKE_CXX_FLAGS=-Wno-unknown-warning-option \
+# With -DSHOAL_FUZZ=ON, each target is a libFuzzer program instead. That needs the packages clang-22
+# and libclang-rt-22-dev, and clang must use the standard library of GCC 16:
+#   gcc=$(dirname "$(g++ -print-libgcc-file-name)")
+#   cmake -B build/fuzz -G Ninja -DSHOAL_TESTS=ON -DSHOAL_FUZZ=ON -DCMAKE_BUILD_TYPE=Dev \
+#     -DCMAKE_CXX_COMPILER=clang++-22 -DCMAKE_C_COMPILER=clang-22 \
+#     -DCMAKE_CXX_FLAGS="--gcc-install-dir=$gcc -Wno-unknown-warning-option" \
 #     -DSHOAL_SANITIZE=address,undefined,fuzzer-no-link && ninja -C build/fuzz dns_codec_fuzz
 #   build/fuzz/bin/dns_codec_fuzz -max_len=4096 tests/fuzz/corpus/dns
 option(SHOAL_FUZZ "Build the fuzz targets as libFuzzer programs (needs clang)" OFF)
-if(SHOAL_FUZZ AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  message(FATAL_ERROR "SHOAL_FUZZ needs clang: libFuzzer is part of it")
-endif()
-
-if(NOT SHOAL_FUZZ)
+if(SHOAL_FUZZ)
+  try_compile(suitable SOURCE_FROM_CONTENT suitable.cc [[
+    #include <version>
+    static_assert(__clang_major__ >= 22 && _GLIBCXX_RELEASE >= 16);
+    int main() {}]] NO_CACHE)
+  if(NOT suitable)
+    message(FATAL_ERROR "SHOAL_FUZZ needs clang 22, for libFuzzer, with the standard library of "
+                        "GCC 16. The top of ${CMAKE_CURRENT_LIST_FILE} shows the command.")
+  endif()
+else()
   file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
   # This object is separate because only it holds the path of the checkout, which ccache cannot share.
   add_library(fuzz_table OBJECT ${CMAKE_CURRENT_BINARY_DIR}/table.cc)
