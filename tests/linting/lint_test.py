@@ -44,11 +44,11 @@ class Repository(unittest.TestCase):
         self.commit()
         self.configure()
 
-    def configure(self):
+    def configure(self, compiler=COMPILER):
         """Writes what CMake writes for a unity build with a precompiled header."""
         unity = self.write("build/release/Unity/unity_0_cxx.cxx",
                            f'#include "{self.root}/base/new.cc"\n')
-        command = (f"{COMPILER} -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized "
+        command = (f"{compiler} -DPLANTED=0 -I{self.root} -Werror -Wno-maybe-uninitialized "
                    f"-std=gnu++23 -Winvalid-pch -include {self.root}/build/cmake_pch.hxx "
                    f"-c {unity}")
         self.write("build/release/compile_commands.json",
@@ -156,8 +156,15 @@ class Linters(Repository):
             self.assertRegex(output, rf"(?m)^base/{name}.cc:1:.*modernize-use-nullptr")
 
     def test_the_standard_library_is_that_of_the_builds_compiler(self):
-        self.write("base/new.cc", "#include <version>\nstatic_assert(_GLIBCXX_RELEASE >= 16);\n")
+        gcc = "build/lib/gcc/x86_64-linux-gnu/99"
+        self.write(f"{gcc}/include/c++/version", "#define _GLIBCXX_RELEASE 99\n")
+        compiler = self.write("build/g++", f"#!/bin/sh\necho {self.root}/{gcc}/libgcc.a\n")
+        compiler.chmod(0o755)
+        self.configure(compiler)
+        self.write("base/new.cc", "#include <version>\nstatic_assert(_GLIBCXX_RELEASE == 99);\n")
         self.lint(0)
+        compiler.unlink()
+        self.assertIn("cannot run the build's compiler", self.lint(2))
 
     def test_code_that_clang_cannot_parse_is_a_finding(self):
         self.write("base/old.h", "int f() { return undeclared; }\n")
