@@ -6,9 +6,12 @@ install(TARGETS shoal shoald shoal-dataplane shoal-log RUNTIME COMPONENT shoal)
 install(PROGRAMS $<TARGET_FILE_DIR:shoald>/shoal-state TYPE BIN COMPONENT shoal)  # a symbolic link
 
 # shoald loads prometheus-cpp from lib/shoal, so it does not depend on the distribution's version.
-# The build tree has no such directory, and there the loader finds the system's library.
+# The build tree has no such copy, and there the loader finds the system's library.
 set_target_properties(shoald PROPERTIES
-  INSTALL_RPATH "$ORIGIN/../lib/shoal" BUILD_WITH_INSTALL_RPATH TRUE)
+  INSTALL_RPATH "${SHOAL_DAEMON_RPATH}" BUILD_WITH_INSTALL_RPATH TRUE)
+if(NOT SHOAL_SANITIZE)
+  set_target_properties(shoal-dataplane PROPERTIES SKIP_BUILD_RPATH TRUE)  # It has libstdc++ inside.
+endif()
 file(REAL_PATH "${SHOAL_PROMETHEUS}" prometheus_file)
 execute_process(COMMAND ${CMAKE_COMMAND} -E env LC_ALL=C ${CMAKE_READELF} --dynamic "${prometheus_file}"
                 OUTPUT_VARIABLE prometheus_dynamic COMMAND_ERROR_IS_FATAL ANY)
@@ -17,21 +20,7 @@ if(prometheus_dynamic MATCHES "soname: \\[([^]]+)\\]")
   install(FILES "${prometheus_file}" DESTINATION "${private_libraries}" RENAME "${CMAKE_MATCH_1}"
     COMPONENT shoal)
 endif()
-
-# A GCC that is not the distribution's needs its own libstdc++, which other hosts lack, so that goes
-# into lib/shoal too. Linking it statically would give shoald two copies, because prometheus-cpp,
-# Snappy and jemalloc load the shared one.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
-                OUTPUT_VARIABLE libstdcxx OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-if(IS_ABSOLUTE "${libstdcxx}" AND NOT CMAKE_CROSSCOMPILING)
-  file(REAL_PATH "${libstdcxx}" libstdcxx)
-  if(NOT libstdcxx MATCHES "^(/usr)?/lib")
-    set(stripped ${CMAKE_BINARY_DIR}/libstdc++.so.6)
-    execute_process(COMMAND ${CMAKE_STRIP} --strip-unneeded -o "${stripped}" "${libstdcxx}"
-                    COMMAND_ERROR_IS_FATAL ANY)
-    install(FILES "${stripped}" DESTINATION "${private_libraries}" COMPONENT shoal)
-  endif()
-endif()
+install(FILES ${SHOAL_LIBSTDCXX} DESTINATION "${private_libraries}" COMPONENT shoal)
 
 # Podman searches lib/cni below /usr and /usr/local, and Debian keeps its CNI plugins there. The
 # example stays out of /etc/cni/net.d, where a runtime could take it as its default network.

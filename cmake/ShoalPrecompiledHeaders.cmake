@@ -7,14 +7,14 @@
 #   optimized_test     the same at -O1
 #
 # The kinds shell and test also share the template instantiations of instances.h.
-# gRPC, Asio and fmt are left out: they slow down the sources that do not use them.
+# gRPC and Asio are left out: they slow down the sources that do not use them.
 # If a header is rebuilt in place, after its options changed, ccache does not share it or the objects
 # that use it with other checkouts. Delete the build directory to share them again.
 # The dev preset turns precompiled headers off, so that it notices a missing #include.
 
 set(SHOAL_HEADERS_pure
-  algorithm array atomic charconv chrono compare cstdint cstring deque functional map memory optional
-  set span string string_view unordered_map utility variant vector)
+  algorithm array atomic charconv chrono compare cstdint cstring deque format functional map memory
+  optional ranges set span string string_view unordered_map utility variant vector)
 set(SHOAL_HEADERS_shell ${SHOAL_HEADERS_pure}
   condition_variable filesystem mutex thread
   google/protobuf/generated_message_reflection.h google/protobuf/generated_message_util.h
@@ -30,7 +30,7 @@ set(SHOAL_KINDS_WITH_INSTANCES shell test)
 set(SHOAL_OPTIONS_pure -O1)
 set(SHOAL_OPTIONS_shell -O1)
 set(SHOAL_OPTIONS_test -O0)
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   list(APPEND SHOAL_OPTIONS_test -ffold-simple-inlines)  # no functions for std::move and its kin
 endif()
 set(SHOAL_OPTIONS_optimized_test -O1)

@@ -96,6 +96,8 @@ function(shoal_link_statically name)
     __cxa_thread_atexit_impl sched_yield strfromf128 strtof128)
   list(TRANSFORM functions PREPEND LINKER:--undefined=)
   target_link_options(${name} PRIVATE -static-pie ${functions})
+  # A static program with a run path crashes in glibc before main().
+  set_target_properties(${name} PROPERTIES SKIP_BUILD_RPATH TRUE)
 endfunction()
 
 function(shoal_benchmark name)

@@ -73,9 +73,15 @@ if(megabytes_per_compiler GREATER_EQUAL 3800)
 endif()
 
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
-# The source is kept free of warnings only for the current GCC and for Debian 12's.
-if(SHOAL_WERROR AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION MATCHES "^(16|12)")
+# The source is kept free of warnings only for GCC 16.
+if(SHOAL_WERROR AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION MATCHES "^16")
   add_compile_options(-Werror)
+endif()
+# A GCC that was built for a glibc before 2.30 does not know that timed waits can use the monotonic
+# clock, so they would follow the wall clock when it is set back. Debian's GCC defines these three.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1 _GLIBCXX_USE_PTHREAD_RWLOCK_CLOCKLOCK=1)
+if(NOT SHOAL_SANITIZE MATCHES "thread")  # As in libstdc++: ThreadSanitizer may not intercept it.
+  add_compile_definitions(_GLIBCXX_USE_PTHREAD_MUTEX_CLOCKLOCK=1)
 endif()
 # Unity builds include sources by absolute path. Without this option, that path would reach __FILE__,
 # and a checkout in another directory would miss the cache.
@@ -97,3 +103,32 @@ if(SHOAL_SANITIZE)
   endif()
 endif()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+
+# Debian's libstdc++ is too old for this compiler, so the programs load a copy of the compiler's own
+# from lib/shoal, in the build tree as in an installation. Linking it statically would give shoald
+# two copies, because prometheus-cpp, Snappy and jemalloc load the shared one.
+function(shoal_compiler_library result name)
+  separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${flags} -print-file-name=${name}
+                  OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  if(NOT IS_ABSOLUTE "${path}")
+    message(FATAL_ERROR "${CMAKE_CXX_COMPILER} has no ${name}")
+  endif()
+  file(REAL_PATH "${path}" ${result})
+  return(PROPAGATE ${result})
+endfunction()
+shoal_compiler_library(libstdcxx libstdc++.so)
+set(SHOAL_LIBSTDCXX ${CMAKE_BINARY_DIR}/lib/shoal/libstdc++.so.6)
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/lib/shoal)
+# A running program may have the previous copy mapped, so it is replaced and never overwritten.
+execute_process(COMMAND ${CMAKE_STRIP} --strip-unneeded -o ${CMAKE_BINARY_DIR}/libstdc++.new ${libstdcxx}
+                COMMAND_ERROR_IS_FATAL ANY)
+file(RENAME ${CMAKE_BINARY_DIR}/libstdc++.new ${SHOAL_LIBSTDCXX})
+set(CMAKE_BUILD_RPATH ${CMAKE_BINARY_DIR}/lib/shoal)
+set(SHOAL_DAEMON_RPATH "$ORIGIN/../lib/shoal")
+if(SHOAL_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  shoal_compiler_library(sanitizer libasan.so)  # The other sanitizers' libraries are beside it.
+  cmake_path(GET sanitizer PARENT_PATH sanitizer)
+  list(APPEND CMAKE_BUILD_RPATH ${sanitizer})
+  list(APPEND SHOAL_DAEMON_RPATH ${sanitizer})
+endif()

@@ -23,6 +23,10 @@ add_subdirectory(property)
 add_subdirectory(scripts)
 add_subdirectory(vm)
 
+shoal_test(timed_waits_test ALONE toolchain/timed_waits_test.cc)
+shoal_wrap_options(options toolchain/timed_waits_test.cc "__wrap_")
+target_link_options(timed_waits_test PRIVATE ${options})
+
 # The tests of the tools, and those that need the command line and the daemon in one program.
 shoal_test(tools_test FOLDERS . DEPS api_docker cli gossip_core raft_script_engine)
 target_compile_definitions(tools_test PRIVATE SHOAL_SOURCE_DIR=".")
