@@ -24,11 +24,6 @@ inline const char* noun_of(FileKind kind) {
   return kind == FileKind::kSecret ? "secret" : "config";
 }
 
-// Of commands that have to do with them, and of nodes that can give them to tasks (version_of()).
-inline constexpr uint32_t kFilesVersion = 5;
-// The same for files with a template driver.
-inline constexpr uint32_t kTemplatedFilesVersion = 10;
-
 inline constexpr char kGoTemplateDriver[] = "golang";
 
 struct TaskFile {

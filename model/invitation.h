@@ -11,9 +11,6 @@
 
 namespace shoal::manager {
 
-// An older node takes every invitation for a sign that its session is lost.
-inline constexpr uint32_t kBusyInvitationVersion = 13;
-
 struct Invitation {
   // This many IPv6 addresses fit into a note. The encoder leaves out the rest.
   static constexpr size_t kMaxManagers = 9;

@@ -15,13 +15,9 @@
 
 namespace shoal::manager {
 
-// Nodes of this command version know relays and virtual addresses.
-inline constexpr uint32_t kNatVersion = 10;
 // The node label that adds a relay ("true") or removes a manager from the relays ("false").
 inline constexpr char kRelayLabel[] = "shoal.relay";
 inline constexpr char kRemoteLabel[] = "shoal.remote";
-// Managers of this command version accept the tunnel on their cluster port.
-inline constexpr uint32_t kStreamsVersion = 11;
 inline constexpr size_t kMaxAlternates = 6;
 
 // It lies in 240.0.0.0/4, which is reserved, so that neither a LAN nor Tailscale uses it. The

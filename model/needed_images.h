@@ -15,9 +15,6 @@ namespace shoal::manager {
 struct Service;
 struct TaskSpec;
 
-// Nodes of this command version get images from managers.
-inline constexpr uint32_t kImageSupplyVersion = 11;
-
 // Returns whether `reference` is "sha256:" and 64 hexadecimal digits.
 bool is_image_id(std::string_view reference);
 bool is_tag_key(std::string_view key);

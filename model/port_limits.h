@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 
 namespace shoal::manager {
 
@@ -13,11 +12,5 @@ inline constexpr size_t kMaxClusterPorts = 65'536;
 // With client affinity, each port has at least 1,024 hash buckets per address family on every node.
 // This many ports are two million nftables elements, which take hundreds of megabytes.
 inline constexpr size_t kMaxAffinityPorts = 1024;
-
-// A node or manager before this version cannot decode a service with more than kMaxOlderPorts, and
-// cannot start a task with more than kMaxOlderHostPorts.
-inline constexpr uint32_t kManyPortsVersion = 8;
-inline constexpr size_t kMaxOlderPorts = 8192;
-inline constexpr size_t kMaxOlderHostPorts = 4096;
 
 }  // namespace shoal::manager

@@ -1,10 +1,8 @@
 // The only code that reads the message of a node's or a task's status.
 //
-// Releases 0.1.0 to 0.4.0 store and send a sentence instead of conditions and reasons. model/wire
-// decodes the sentence of each status that arrives without types, so all other code sees types.
-//
-// An older manager applies only the sentence. A command therefore needs kConditionsVersion if its
-// types say more than its sentence does. All managers must decode alike, so never change a result.
+// Releases 0.1.0 to 0.4.0 stored a sentence instead of conditions and reasons. model/wire decodes
+// the sentence of each status that has no types, so all other code sees types. All managers must
+// decode alike, so never change a result.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +13,6 @@
 #include "model/services.h"
 
 namespace shoal::manager {
-
-inline constexpr uint32_t kConditionsVersion = 12;
 
 // Returns at most one condition. Its end is 0 if the sentence has no valid time.
 NodeConditions released_conditions(std::string_view message);

@@ -13,8 +13,6 @@
 
 namespace shoal::manager {
 
-// The version of the commands that record releases, and of those that move a service with its data.
-inline constexpr uint32_t kReleasesVersion = 13;
 inline constexpr char kChangedInLabel[] = "deployed-in-release";
 inline constexpr size_t kKeptReleases = 5;
 // A release must fit into one raft entry.

@@ -92,10 +92,6 @@ struct Restart {
   friend bool operator==(const Restart&, const Restart&) = default;
 };
 
-// The version of commands that carry registry credentials, an image digest or platforms, and of
-// nodes that use them (version_of()).
-inline constexpr uint32_t kRegistryVersion = 7;
-
 // A login to one registry. It never appears in a response or a log line.
 struct RegistryCredentials {
   std::string registry;  // "HOST[:PORT]", as in an image name; Docker Hub is "docker.io"
@@ -182,8 +178,6 @@ struct UpdateStatus {
   friend bool operator==(const UpdateStatus&, const UpdateStatus&) = default;
 };
 
-// The version of commands that create or run scheduled jobs.
-inline constexpr uint32_t kSchedulesVersion = 11;
 // A schedule that is further ahead of the clock than this has seen a wrong clock.
 inline constexpr Duration kMaxScheduleLead = std::chrono::hours(1);
 
@@ -256,7 +250,7 @@ struct TaskStatus {
   std::string message;  // why, in a sentence
   int32_t exit_code = 0;
   std::string container;  // its id on the node
-  // Only a running task has these two. A report with them needs kServiceUpdatesVersion.
+  // Only a running task has these two.
   uint32_t pid = 0;
   std::vector<ServicePort> ports;  // on its host; empty if it has more than kMaxReportedPorts
   TaskReason reason{};             // Decisions read this, and never the message.

@@ -12,8 +12,6 @@
 
 namespace shoal::manager {
 
-// The version of the commands that carry slot records.
-inline constexpr uint32_t kSlotRecordsVersion = 11;
 // A slot that moves to a further node forgets its oldest home.
 inline constexpr size_t kMaxHomesOfSlot = 16;
 // The default task history is five tasks. See SlotRecord::counted_before.

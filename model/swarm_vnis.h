@@ -10,8 +10,6 @@
 namespace shoal::manager {
 
 inline constexpr Vni kFirstUpperVni{1U << 23};
-// The command version that has CreateNetwork::first_vni.
-inline constexpr uint32_t kUpperVniVersion = 10;
 
 // Returns kConflict if one of the networks could break a Swarm on the default VXLAN port.
 Status check_no_swarm_vnis(const Cluster& cluster, std::span<const Network* const> networks);

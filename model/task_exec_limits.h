@@ -15,7 +15,6 @@ inline constexpr size_t kMaxTaskExecsPerNode = 32;
 // The connections of `shoal port-forward` count separately, so that they cannot lock out a shell.
 inline constexpr size_t kMaxTaskConnectionsPerNode = 64;
 inline constexpr size_t kMaxTaskExecSteps = 3 * (kMaxTaskExecsPerNode + kMaxTaskConnectionsPerNode);
-inline constexpr uint32_t kPortForwardVersion = 11;
 // A node answers a step after this time if the process has neither output nor room for input.
 inline constexpr Duration kTaskExecWait = std::chrono::seconds(2);
 // A process has this time between SIGHUP and SIGKILL.

@@ -27,9 +27,6 @@ namespace shoal::manager {
 // How long a released address rests. Longer than what may still remember its last holder: gossip's
 // spreading of the removal, neighbour caches (60 s is Linux' gc_stale_time), short DNS answers.
 inline constexpr Duration kQuarantine = std::chrono::seconds(60);
-// The version of raft commands that may end a quarantine early (Command::reuse_quarantined).
-inline constexpr uint32_t kAddressReuseVersion = 7;
-inline constexpr uint32_t kAvoidedAddressesVersion = 12;  // of Command::avoided
 
 class AddressSpace {
  public:

@@ -4,7 +4,6 @@
 // shim such as io.containerd.runsc.v1, which needs no configuration.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -15,8 +14,6 @@ namespace shoal::manager {
 
 inline constexpr char kStockRuntime[] = "runc";
 inline constexpr char kRuncShim[] = "io.containerd.runc.v2";
-// The version of commands that carry a task's runtime.
-inline constexpr uint32_t kRuntimesVersion = 11;
 inline constexpr size_t kMaxRuntimeName = 64;
 
 // Every node has runc under both of its names.

@@ -33,8 +33,7 @@ std::string folded(std::string_view name);
 Status check_name(std::string_view noun, std::string_view name);
 // An endpoint's name may be longer than other names (model/container/long_names.h).
 Status check_endpoint_name(std::string_view name);
-// A rule list of a service's policy may exceed the limits of other labels, up to kMaxPolicyText. A
-// command with such a label needs kPolicyVersion.
+// A rule list of a service's policy may exceed the limits of other labels, up to kMaxPolicyText.
 bool is_long_policy_label(std::string_view key, std::string_view value);
 Status check_labels(std::string_view noun, const Labels& labels);
 

@@ -5,18 +5,12 @@
 // back. An update that omits one therefore keeps it, and only an explicit empty value clears it.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "model/settings/json_input.h"
 
 namespace shoal::settings {
-
-// An older manager stores the extensions, but its clients can neither see nor change them.
-inline constexpr uint32_t kExtensionsManagerVersion = 11;
-// A worker of this version or later applies all extensions, because its containers have them.
-inline constexpr uint32_t kExtensionsWorkerVersion = 9;
 
 // Returns the JSON names of the extensions that are set, such as "Devices".
 std::vector<std::string> extensions_in(gotemplate::Value spec);
