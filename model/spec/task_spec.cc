@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/unicode.h"
+#include "base/template/characters.h"
 #include "base/template/template.h"
 #include "model/data_ties.h"
 #include "model/port.h"
