@@ -1,8 +1,15 @@
 #include "base/types/strings.h"
 
 #include <algorithm>
+#include <span>
 
 namespace shoal {
+
+std::string abbreviated_list(const std::vector<std::string>& items, size_t max) {
+  if (items.size() <= max) return join(items, ", ");
+  return join(std::span(items).first(max), ", ") + " and " + std::to_string(items.size() - max) +
+         " more";
+}
 
 std::vector<std::string_view> split(std::string_view text, char separator) {
   std::vector<std::string_view> parts;

@@ -23,6 +23,9 @@ std::string join(Range&& items, std::string_view separator, TextOf text_of = {})
   return text;
 }
 
+// Returns "a, b, c", or "a, b and 1 more" if there are more than `max` items.
+std::string abbreviated_list(const std::vector<std::string>& items, size_t max = 5);
+
 // Cuts at each separator and keeps empty parts, so the result is never empty.
 std::vector<std::string_view> split(std::string_view text, char separator);
 // Cuts at each of the characters in `separators`, and drops empty parts.

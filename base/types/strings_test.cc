@@ -21,6 +21,12 @@ TEST(Join, ConvertsEachItem) {
   EXPECT_EQ(join(ports, "", [](const auto& port) { return std::to_string(port.second); }), "5380");
 }
 
+TEST(AbbreviatedList, CountsTheItemsBeyondTheLimit) {
+  EXPECT_EQ(abbreviated_list({}), "");
+  EXPECT_EQ(abbreviated_list({"a", "b"}, 2), "a, b");
+  EXPECT_EQ(abbreviated_list({"a", "b", "c", "d"}, 2), "a, b and 2 more");
+}
+
 TEST(Split, KeepsEmptyParts) {
   EXPECT_EQ(split("", ','), Views{""});
   EXPECT_EQ(split("a b", ','), Views{"a b"});
