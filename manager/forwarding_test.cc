@@ -18,6 +18,7 @@ class DialedSession {
         key == kOnBehalfOfMetadata ? stub_->ForwardSession(&context_) : stub_->Session(&context_);
     dispatch::WorkerMessage hello;
     hello.mutable_register_()->mutable_description()->set_hostname("w");
+    hello.mutable_register_()->mutable_description()->set_state_version(state_version());
     hello.mutable_register_()->mutable_host()->set_host_id(host_id);
     stream_->Write(hello);
   }

@@ -100,6 +100,13 @@ TEST_F(ManagerTest, TokensDecideWhoJoins) {
   EXPECT_EQ(info.claims.node, joiner.id);
 }
 
+TEST_F(ManagerTest, ANodeBelowTheClusterVersionCannotJoin) {
+  const auto status = enrol(add_host("j"), token(Role::kManager), *hosts_[0],
+                            make_signing_request().value(), oldest_version());
+  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNIMPLEMENTED);
+  EXPECT_THAT(status.error_message(), HasSubstr("install Shoal"));
+}
+
 TEST_F(ManagerTest, ARepeatedJoinRequestDoesNotLeaveASecondNode) {
   Host& a = *hosts_[0];
   Host& b = add_manager("b", a);
@@ -228,6 +235,7 @@ TEST_F(ManagerTest, ASessionIsToldOfChangesAndEndsWhenTheNodeIsRemoved) {
   auto stream = stub->Session(&context);
   dispatch::WorkerMessage hello;
   hello.mutable_register_()->mutable_description()->set_hostname("w");
+  hello.mutable_register_()->mutable_description()->set_state_version(state_version());
   ASSERT_TRUE(stream->Write(hello));
   dispatch::ManagerMessage message;
   ASSERT_TRUE(stream->Read(&message));
@@ -277,6 +285,7 @@ TEST_F(ManagerTest, ASessionThatReportsNonsenseIsEnded) {
   auto stream = stub->Session(&context);
   dispatch::WorkerMessage message;
   message.mutable_register_()->mutable_description()->set_hostname("w");
+  message.mutable_register_()->mutable_description()->set_state_version(state_version());
   ASSERT_TRUE(stream->Write(message));
   auto& report = *message.mutable_tasks()->add_reports();
   report.set_task_id(endpoint_id());

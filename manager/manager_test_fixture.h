@@ -68,12 +68,13 @@ class ManagerTest : public ::testing::Test {
 
   // The first half of `shoal join`: a certificate for the token, from `at`.
   grpc::Status enrol(Host& host, const std::string& join_token, Host& at,
-                     const SigningRequest& key = make_signing_request().value()) {
+                     const SigningRequest& key = make_signing_request().value(),
+                     uint32_t version = state_version()) {
     ca::IssueCertificateRequest request;
     request.set_csr(key.csr);
     request.set_token(join_token);
     request.mutable_description()->set_hostname(std::filesystem::path(host.dir).filename());
-    request.mutable_description()->set_state_version(state_version());
+    request.mutable_description()->set_state_version(version);
     ca::IssueCertificateResponse response;
     grpc::ClientContext context;
     set_deadline(context);

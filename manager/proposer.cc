@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "manager/recovery/verdict.h"
+#include "manager/store/cluster_version.h"
 #include "manager/wire/store_wire.h"
 
 namespace shoal::manager {
@@ -42,12 +43,11 @@ raft::DriverConfig driver_config(raft::RaftId id, std::vector<raft::Member> peer
 
 void Proposer::propose(Command command, AnswerDone done) {
   const Store& store = replica_.store();
-  if (const Status known = store.check_version(version_of(command.operation)); !known) {
-    return done(known.error());
-  }
   if (!is_status_report(command.operation)) {
     if (const Status writable = replica_.check_writable(); !writable) return done(writable.error());
   }
+  const auto* raise = std::get_if<RaiseClusterVersion>(&command.operation);
+  command.version = raise != nullptr ? raise->version : cluster_version(store);
   command.avoided = store.addresses_to_avoid(command.operation);
   command.reuse_quarantined =
       store.needs_address_reuse(command.operation, pending_addresses_ + command.avoided.size());

@@ -1,5 +1,7 @@
 #include "manager/quorum.h"
 
+#include "base/types/strings.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -8,13 +10,7 @@ constexpr size_t kNamed = 5;  // of the missing; more do not help anybody
 }  // namespace
 
 std::string listed(const std::vector<std::string>& names) {
-  std::string out;
-  for (size_t i = 0; i < names.size() && i < kNamed; ++i) {
-    if (i > 0) out += ", ";
-    out += names[i];
-  }
-  if (names.size() > kNamed) out += " and " + std::to_string(names.size() - kNamed) + " more";
-  return out;
+  return abbreviated_list(names, kNamed);
 }
 
 HealthWarning quorum_warning(const QuorumView& quorum) {

@@ -42,8 +42,8 @@ std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
       Code::kManagerRolledBack,
       "the manager on this node restarted from an older copy of its files, and does not vote until "
       "it has caught up",
-      "it catches up automatically; if this lasts, start the other managers, and upgrade those "
-      "that run 0.2.0 or older. Do not force a new cluster on this node"};
+      "it catches up automatically; if this lasts, start the other managers. Do not force a new "
+      "cluster on this node"};
 }
 
 std::optional<HealthWarning> member_warning(const raft::MemberStatus& member,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/cluster_version.h"
 #include "model/releases.h"
 #include "model/services.h"
 #include "model/slot_record.h"
@@ -87,13 +88,12 @@ struct CreateService {
   ServiceSpec spec;
   std::optional<RegistryCredentials> registry_credentials;
   // A service with a port on the routing mesh also gets a virtual IP on the ingress network.
-  // It needs kServiceUpdatesVersion.
   bool ingress_vip = false;
   std::vector<SlotRecord> slots{};  // They replace the stored records, whatever their versions.
-  bool scheduled = false;           // The job waits for its times. It needs kSchedulesVersion.
-  bool stopped = false;             // It needs kReleasesVersion.
+  bool scheduled = false;           // The job waits for its times.
+  bool stopped = false;
 };
-// What an update does to a job's ScheduleState. All but kNone need kSchedulesVersion.
+// What an update does to a job's ScheduleState.
 enum class ScheduleStep : uint8_t {
   kNone,     // The service has no schedule from now on.
   kKeep,     // It has one.
@@ -101,13 +101,13 @@ enum class ScheduleStep : uint8_t {
   kStart,    // The leader starts a run, and leaves the spec as it is.
   kEnd,      // The leader ends the run, likewise.
 };
-// What an update does to Service::stopped. All but kKeep need version 12.
+// What an update does to Service::stopped.
 enum class RunState : uint8_t {
   kKeep,
   kStop,  // This and the next one leave the spec as it is.
   kStart,
   kStartAndUpdate,
-  kStopAndUpdate,  // It needs kReleasesVersion.
+  kStopAndUpdate,
 };
 struct UpdateService {
   ServiceId id;
@@ -115,7 +115,7 @@ struct UpdateService {
   ServiceSpec spec;
   bool rollback = false;  // to the spec before, whatever `spec` says
   std::optional<RegistryCredentials> registry_credentials;  // none: the stored ones stay
-  // Each of the next four fields needs kServiceUpdatesVersion.
+
   bool ingress_vip = false;      // as in CreateService
   bool new_revision = false;     // The task spec gets an unused number, even if it is unchanged.
   bool automatic = false;        // The rollback follows a failure, and drops the failed spec.
@@ -129,29 +129,17 @@ struct UpdateService {
   WallTime decided_at{};
   RunState run_state = RunState::kKeep;
 
-  // These two need kEarlierSpecVersion.
   bool keeps_earlier = false;  // The service begins to keep Service::earlier.
   bool to_earlier = false;     // The rollback returns to that spec.
-  // The rollback goes to `spec`, which is its target with the present data. It needs
-  // kReleasesVersion.
+  // The rollback goes to `spec`, which is its target with the present data.
   bool adapted = false;
 };
-inline constexpr uint32_t kEarlierSpecVersion = 12;
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
   ServiceId id;
-  // Otherwise a project's releases go with its last service. It needs kReleasesVersion.
+  // Otherwise a project's releases go with its last service.
   bool keeps_releases = false;
 };
-
-// The version of commands that keep the addresses of a stable slot (the label shoal.stable).
-inline constexpr uint32_t kStableSlotsVersion = 10;
-// The same version, which 0.3.0 brought, for the commands that change how services are updated.
-inline constexpr uint32_t kServiceUpdatesVersion = kStableSlotsVersion;
-// The same version, for the commands that reserve or assign generic resources.
-inline constexpr uint32_t kGenericResourcesVersion = kStableSlotsVersion;
-// This command version brought evictions that can be undone, and the setting of the eviction hold.
-inline constexpr uint32_t kEvictionVersion = 11;
 
 struct PlacedTask {
   TaskId id;
@@ -213,9 +201,6 @@ struct RemoveFile {
   TaskFileId id;
 };
 
-// Nodes of this command version also follow a rotation of the root CA.
-inline constexpr uint32_t kCaRotationVersion = 8;
-
 // Does nothing while a rotation is in progress.
 struct StartCaRotation {
   std::string old_root_certificate;  // that signed the cross certificate
@@ -231,9 +216,6 @@ struct FinishCaRotation {
 struct SetCertificateGrace {
   Duration period{};
 };
-
-// This command version brought what the Docker Engine API needs.
-inline constexpr uint32_t kDockerApiVersion = 9;
 
 // Removes a network that only stopping tasks still use. Its name is free immediately. The record
 // stays (Network::removed_name) until the command that releases its last endpoint.
@@ -286,7 +268,6 @@ struct RecordSlots {
   std::vector<SlotRecord> slots;
 };
 
-inline constexpr uint32_t kRecoveryVersion = 13;
 inline constexpr size_t kMaxQuarantinedAtOnce = 4096;
 // Stores what a node has reported to a restored or forced cluster. Idempotent.
 struct RecoverNode {
@@ -323,19 +304,21 @@ struct RelocateServices {
   std::vector<SlotRecord> slots{};  // as in CreateService
 };
 
+// Refused while a node has reported an older version. It never lowers the version.
+struct RaiseClusterVersion {
+  uint32_t version = 0;
+};
+
+// Old entries are replayed, so the effect of an operation never changes: a new effect is a new
+// operation, or a new field.
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
-                 SetFileData, RecordSlots, RecoverNode, RecordRelease, RelocateServices>;
-
-// An operation is of the version that brought it; one whose effect changes is a new operation.
-// Nothing is proposed that a manager cannot apply.
-uint32_t version_of(const Operation& operation);
-// That of the newest operations that this program can apply.
-uint32_t state_version();
+                 SetFileData, RecordSlots, RecoverNode, RecordRelease, RelocateServices,
+                 RaiseClusterVersion>;
 
 struct Command {
   WallTime proposed_at;
@@ -348,12 +331,12 @@ struct Command {
   // Of a request that was tried before: an index that was applied before the first try. 0: the
   // first try.
   uint64_t since = 0;
-  // If true, a subnet without a free address reuses its oldest quarantined one. That changes the
-  // outcome, so such a command has version kAddressReuseVersion (model/ipam/address_space.h).
+  // If true, a subnet without a free address reuses its oldest quarantined one.
   bool reuse_quarantined = false;
-  // The fixed addresses of stopped containers, which are allocated last. A command that has some
-  // has version kAvoidedAddressesVersion.
+  // The fixed addresses of stopped containers, which are allocated last.
   std::set<Ip> avoided{};
+  // The proposer sets it to the cluster version. A manager of an older release stops at the entry.
+  uint32_t version = oldest_version();
 };
 
 using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,

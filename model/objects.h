@@ -137,8 +137,6 @@ struct NameSettings {
 
 // The size of each list of a policy, in bytes. It holds 10,000 rules with subnets and ports.
 inline constexpr size_t kMaxPolicyText = 256U << 10;
-// The version of commands that carry a network policy, and of nodes that enforce one.
-inline constexpr uint32_t kPolicyVersion = 10;
 
 // A network policy as its labels spell it; model/policy/rules.h parses it. An absent direction is
 // open.
@@ -243,7 +241,7 @@ struct NodeDescription {
   std::string kernel;
   std::vector<std::string> features;
   std::vector<Prefix> host_routes;  // what its own networking uses; no overlay may overlap it
-  uint32_t state_version = 0;  // the newest commands it can apply as a manager; 0: of version 1
+  uint32_t state_version = 0;       // of its program (model/cluster_version.h)
   // Its X25519 key in tunnels, the public half. It comes by the node's own session and no other
   // way. Of another length than kTunnelKeySize: none (empty: of an older version).
   std::string tunnel_key;
@@ -366,8 +364,8 @@ struct ClusterSettings {
   uint64_t force_rotate = 0;                  // Docker's clients change it to rotate the root CA.
   WallTime updated_at;
   Unknown unknown;
-  // How long the tasks of nodes that fell silent together are held. It needs kEvictionVersion. A
-  // command without it leaves it unchanged, because Docker's clients do not know it.
+  // How long the tasks of nodes that fell silent together are held. A command without it
+  // leaves it unchanged, because Docker's clients do not know it.
   std::optional<Duration> eviction_hold{};
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
@@ -403,6 +401,8 @@ struct Cluster {
   std::optional<Duration> certificate_grace;
   ClusterSettings settings;
   Unknown unknown;
+  // 0 until it is first raised. Read it with cluster_version() (manager/store/cluster_version.h).
+  uint32_t cluster_version = 0;
 
   // Returns the roots that nodes must trust, as PEM.
   std::string trusted_roots() const {

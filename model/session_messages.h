@@ -23,6 +23,7 @@ struct Registered {
   bool forwarded = false;  // The manager at the other end is a follower.
   // The assignments follow only after the node has sent its holdings (proto/dispatch.proto).
   bool asks_holdings = false;
+  NodeId manager{};  // Only a worker sets this, from the certificate at the other end.
 };
 
 // Whole, on every change.
@@ -37,8 +38,9 @@ struct ClusterInfo {
   bool encrypt_by_default = false;
   // For `status`: a clone of this node, and on a manager also the warnings of other nodes.
   std::vector<HealthWarning> warnings;
-  std::string root_certificates;  // Cluster::trusted_roots(); empty from an older leader
+  std::string root_certificates;  // Cluster::trusted_roots(); empty in a cache of 0.1.0
   bool checking_nat = false;      // The leader has not decided yet whether the node is behind NAT.
+  uint32_t cluster_version = 0;   // 0 from a leader of 0.6.0
 
   friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;
 };
@@ -106,9 +108,6 @@ struct ServiceView {
 
   friend bool operator==(const ServiceView&, const ServiceView&) = default;
 };
-
-// Nodes of this command version understand BackendEdit. Older ones get the whole ServiceView.
-inline constexpr uint32_t kBackendEditsVersion = 11;
 
 // Adds, replaces or removes one backend of a service that the node knows.
 struct BackendEdit {

@@ -5,6 +5,8 @@
 #include "api/view/swarm_view.h"
 #include "api/view/values.h"
 #include "base/codec/unicode.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 
 namespace shoal::cli {
 namespace {
@@ -34,9 +36,16 @@ std::string floating_ip_text(const control::FloatingIp& ip) {
   } else {
     out += " " + ip.state() + (ip.mac().empty() ? "" : " by " + ip.mac());
   }
-  std::string services;
-  for (const std::string& name : ip.services()) services += (services.empty() ? "" : ", ") + name;
-  return out + " (" + escape_line(services) + ")\n";
+  return out + " (" + escape_line(join(ip.services(), ", ")) + ")\n";
+}
+
+std::string cluster_version_text(const control::StatusResponse& status) {
+  if (status.cluster_version().empty()) return "";
+  const std::string line = "Cluster version: " + status.cluster_version();
+  if (status.outdated_nodes().empty()) return line + "\n";
+  const std::vector<std::string> nodes(std::from_range, status.outdated_nodes());
+  return format("{} ({} waits for {})\n", line, status.version(),
+                escape_line(abbreviated_list(nodes)));
 }
 
 }  // namespace
@@ -75,6 +84,8 @@ Value status_document(const control::StatusResponse& status) {
                                      {"Services", list_value(ip.services())}}));
   }
   document.set("FloatingIPs", floating_ips);
+  document.set("ClusterVersion", status.cluster_version());
+  document.set("OutdatedNodes", list_value(status.outdated_nodes()));
   document.set("EncryptByDefault", status.encrypt_by_default());
   document.set("Networks", status.networks());
   document.set("Endpoints", status.endpoints());
@@ -121,7 +132,7 @@ std::string join_text(const control::JoinResponse& joined) {
 std::string status_text(const control::StatusResponse& status) {
   std::string out = "Cluster:    " + membership_text(status);
   if (!status.cluster_id().empty()) out += " (" + status.cluster_id() + ")";
-  out += "\nVersion:    " + status.version() + "\n";
+  out += "\nVersion:    " + status.version() + "\n" + cluster_version_text(status);
   if (status.membership() == control::StatusResponse::INACTIVE) {
     out +=
         "This host is not part of a cluster: create one with `shoal init`, or join one with `shoal "
@@ -158,11 +169,6 @@ std::string status_text(const control::StatusResponse& status) {
   }
   out += dropped_frames_text(status);
   for (const auto& warning : status.health()) out += "WARNING:    " + health_text(warning) + "\n";
-  // A daemon of 0.1.0 sends no codes.
-  if (!status.health().empty()) return out;
-  for (const auto& warning : status.warnings()) {
-    out += "WARNING:    " + escape_line(warning) + "\n";
-  }
   return out;
 }
 

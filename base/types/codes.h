@@ -111,7 +111,6 @@ enum CodeTrait : uint8_t {
   X(kMetricsUnavailable, "metrics-unavailable", kHealth, kWarning, 0) \
   X(kMtuBlackHole, "mtu-black-hole", kHealth, kError, 0) \
   X(kNatCutsNetwork, "nat-cuts-network", kHealth, kWarning, 0) \
-  X(kNatNeedsUpgrade, "nat-needs-upgrade", kHealth, kWarning, 0) \
   X(kNeighborTableFull, "neighbor-table-full", kLimits, kWarning, kDropsTraffic) \
   X(kNoHealthyTask, "no-healthy-task", kHealth, kError, 0) \
   X(kNoLeader, "no-leader", kHealth, kError, 0) \
@@ -173,6 +172,7 @@ enum CodeTrait : uint8_t {
   X(kTooManySourceRoutes, "too-many-source-routes", kHealth, kWarning, 0) \
   X(kUnknownAddress, "unknown-address", kHealth, kError, 0) \
   X(kUnknownName, "unknown-name", kHealth, kError, kFailsRequests) \
+  X(kVersionMismatch, "version-mismatch", kHealth, kError, 0) \
   X(kVersionSkew, "version-skew", kHealth, kNote, 0) \
   X(kVolumeFull, "volume-full", kHealth, kWarning, 0) \
   X(kVolumeLeftBehind, "volume-left-behind", kHealth, kWarning, 0) \

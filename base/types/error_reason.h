@@ -21,9 +21,12 @@ enum class ErrorReason : uint16_t {
   kNotInCluster = 10,
   kOutOfSequence = 11,   // The object changed after the caller had read it.
   kWrongUnlockKey = 12,  // The key is well formed, but does not open this manager.
-  kOlderNodes = 13,      // A root CA rotation must wait until all nodes are upgraded.
+  // 13 is retired.
   kNoSuchService = 14,
   kNodeRemoved = 15,  // The subject is the generation of the cluster that removed the caller.
+  // The node or its leader is too old for a session. In the second case, the subject is its
+  // address.
+  kVersionMismatch = 16,
 
   // Networks, and the names of objects.
   kAmbiguousPrefix = 20,  // Several IDs start with the given text.

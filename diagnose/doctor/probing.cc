@@ -235,7 +235,7 @@ void Prober::collect(const std::vector<Flow*>& flows) {
             flow->attempts = flow->full_size_attempts = 0;
             continue;
           }
-          if (answer->counts()) flow->measured = flow->datagrams;
+          flow->measured = flow->datagrams;
           const std::vector<uint32_t> tried = sizes_to_try(*flow);
           for (const auto& arrival : answer->arrivals()) {
             if (arrival.sender() != flow->from || arrival.kind() != flow->kind) continue;

@@ -4,10 +4,9 @@
 
 #include "base/codec/bytes.h"
 #include "base/runtime/log.h"
-#include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "manager/control/commands.h"
 #include "manager/security/token.h"
-#include "manager/security/unlock_proof.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 
@@ -30,16 +29,9 @@ Duration from_seconds(uint64_t seconds) {
 }
 
 std::string node_names(const Store& store, const std::vector<const Node*>& nodes) {
-  std::string out;
-  for (size_t i = 0; i < std::min(nodes.size(), kNamedInRefusal); ++i) {
-    out += (i == 0 ? "" : ", ") + store.node_name(nodes[i]->id);
-  }
-  if (nodes.size() <= kNamedInRefusal) return out;
-  return out + " and " + std::to_string(nodes.size() - kNamedInRefusal) + " more";
-}
-
-bool follows_rotation(const Node* node) {
-  return node->description.state_version >= kCaRotationVersion;
+  std::vector<std::string> names;
+  for (const Node* node : nodes) names.push_back(store.node_name(node->id));
+  return abbreviated_list(names, kNamedInRefusal);
 }
 
 Result<Command> start_rotation(Replica& replica, uint64_t cert_expiry_seconds) {
@@ -53,13 +45,6 @@ Result<Command> start_rotation(Replica& replica, uint64_t cert_expiry_seconds) {
         "cannot change --cert-expiry while a CA rotation is in progress: wait for it with `shoal "
         "ca "
         "--rotate`, then try again");
-  }
-  std::vector<const Node*> older = store.nodes();
-  std::erase_if(older, follows_rotation);
-  if (!older.empty()) {
-    return unimplemented("cannot rotate the root CA, because an older shoald runs on " +
-                         node_names(store, older) + ": upgrade or remove these nodes first")
-        .because(ErrorReason::kOlderNodes);
   }
   start.rotation =
       SHOAL_TRY(make_next_root({cluster->root_certificate, cluster->root_key}, replica.wall()));
@@ -101,20 +86,6 @@ std::vector<HealthWarning> down_node_warnings(const Store& store, const Cluster&
   return out;
 }
 
-std::vector<HealthWarning> autolock_warnings(const Store& store, const Cluster& cluster) {
-  if (cluster.unlock_key.empty()) return {};
-  std::vector<const Node*> older = store.nodes();
-  std::erase_if(older, [](const Node* node) {
-    return node->spec.role != Role::kManager ||
-           node->description.state_version >= kSealedManagerKeyVersion;
-  });
-  if (older.empty()) return {};
-  return {{Code::kAutolockIncomplete,
-           "autolock does not protect the managers' keys, because an older shoald runs on " +
-               node_names(store, older),
-           "upgrade and unlock these managers"}};
-}
-
 }  // namespace
 
 std::vector<const Node*> nodes_with_other_roots(const Store& store) {
@@ -123,9 +94,9 @@ std::vector<const Node*> nodes_with_other_roots(const Store& store) {
   const std::string digest = roots_digest(cluster->trusted_roots());
   std::vector<const Node*> nodes = store.nodes();
   std::erase_if(nodes, [&](const Node* node) {
-    // An older node reports no digest. It can only have joined after the last rotation.
-    return node->description.roots_digest == digest ||
-           (!cluster->ca_rotation && !follows_rotation(node));
+    // A record of 0.1.0 has no digest, and is newer than the last rotation.
+    const std::string& reported = node->description.roots_digest;
+    return reported == digest || (!cluster->ca_rotation && reported.empty());
   });
   return nodes;
 }
@@ -208,15 +179,10 @@ void CaSupervisor::stop() {
 void CaSupervisor::check() {
   const Store& store = replica_.store();
   const Cluster* cluster = store.cluster();
-  if (cluster == nullptr) return health_.clear();
-  std::vector<HealthWarning> warnings = autolock_warnings(store, *cluster);
-  if (!replica_.is_leader()) return health_.set(std::move(warnings));
+  if (cluster == nullptr || !replica_.is_leader()) return health_.clear();
   std::vector<const Node*> pending;
   if (cluster->ca_rotation) pending = nodes_with_other_roots(store);
-  for (HealthWarning& each : down_node_warnings(store, *cluster, pending, replica_.wall())) {
-    warnings.push_back(std::move(each));
-  }
-  health_.set(std::move(warnings));
+  health_.set(down_node_warnings(store, *cluster, pending, replica_.wall()));
   if (cluster->ca_rotation && pending.empty()) finish_rotation(*cluster->ca_rotation);
 }
 

@@ -6,8 +6,8 @@
 #include "manager/api/call_context.h"
 #include "manager/api/certificate_grant.h"
 #include "manager/control/commands.h"
-#include "manager/orchestrator/network_labels.h"
 #include "manager/security/token.h"
+#include "manager/store/cluster_version.h"
 #include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 
@@ -188,13 +188,7 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
     node.description = SHOAL_TRY(wire::from_wire(request.description()));
     node.description.tunnel_key.clear();  // taken in the node's own session only
     node.certified_role = role;
-    if (replica_.store().cluster()->ca_rotation &&
-        node.description.state_version < kCaRotationVersion) {
-      return conflict(
-          "this node runs an older shoald, which cannot join while the root CA is being rotated: "
-          "upgrade it, or join after the rotation");
-    }
-    SHOAL_TRY(check_node_enforces_policies(replica_.store(), node.description));
+    SHOAL_TRY(check_node_version(replica_.store(), node.description));
     if (request.avoid_swarm_vnis()) {
       SHOAL_TRY(check_no_swarm_vnis(*replica_.store().cluster(), replica_.store().networks()));
     }

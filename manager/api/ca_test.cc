@@ -51,7 +51,7 @@ class CaTest : public ::testing::Test, public Replica {
   // The node says what a node of this version says once it has followed the cluster's roots.
   void report(const std::string& name, WallTime expiry) {
     NodeDescription description = test_node(name).description;
-    description.state_version = kCaRotationVersion;
+    description.state_version = state_version();
     description.roots_digest = roots_digest(store_.cluster()->trusted_roots());
     description.certificate_expires_at = expiry;
     apply(UpdateNode{.id = id_of<NodeId>(name), .description = description});
@@ -224,14 +224,6 @@ TEST_F(CaTest, TheGracePeriodLimitsHowLongANodeMayBeAway) {
   EXPECT_EQ(recover(identity), "granted") << "the node was never away";
   apply(SetCertificateGrace{Duration::zero()});
   EXPECT_THAT(recover(identity), HasSubstr("grace period"));
-}
-
-TEST_F(CaTest, ARotationIsRefusedWhileANodeRunsAnOlderVersion) {
-  EXPECT_THAT(rotate(), HasSubstr("an older shoald runs on h2"));
-  EXPECT_FALSE(store_.cluster()->ca_rotation);
-  EXPECT_TRUE(nodes_with_other_roots(store_).empty());
-  EXPECT_EQ(version_of(StartCaRotation{}), kCaRotationVersion);
-  EXPECT_EQ(version_of(SetCertificateGrace{}), kCaRotationVersion);
 }
 
 TEST_F(CaTest, ARotationBridgesBothRootsAndThenRetiresTheOldOne) {

@@ -4,11 +4,11 @@
 #include <grpcpp/grpcpp.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <optional>
 #include <string>
 
+#include "base/types/number.h"
 #include "manager/api/cluster_call.h"
 #include "manager/api/replica.h"
 #include "model/security/credentials.h"
@@ -33,9 +33,7 @@ inline std::string request_id_of(const grpc::CallbackServerContext& context) {
 inline uint64_t retried_since(const grpc::CallbackServerContext& context) {
   const std::string text = metadata_of(context, kRetryMetadata);
   if (text.empty()) return 0;
-  uint64_t since = 0;
-  std::from_chars(text.data(), text.data() + text.size(), since);
-  return std::max<uint64_t>(since, 1);
+  return std::max<uint64_t>(parse_number<uint64_t>(text).value_or(0), 1);
 }
 
 // The caller's, at most kMostCallDeadline away; kDefaultCallDeadline when it set none.

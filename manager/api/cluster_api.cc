@@ -5,7 +5,6 @@
 
 #include "base/types/error_reason.h"
 #include "manager/api/ca_rotation.h"
-#include "manager/api/file_calls.h"
 #include "manager/api/project_calls.h"
 #include "manager/api/raft_status.h"
 #include "manager/api/rebalance_call.h"
@@ -40,13 +39,6 @@ RemoteTry remote_of(const ClusterCall& call) {
 }
 
 bool is_read(ClusterMethod method) { return rpc::info(method).access == rpc::Access::kRead; }
-
-// An older leader does not know these methods, so the manager that receives the call serves it.
-// It can read the store, and it refuses a change because not all managers could apply it.
-bool is_new_in_version_9(ClusterMethod method) {
-  return method == ClusterMethod::kInspectCluster || method == ClusterMethod::kUpdateSettings ||
-         method == ClusterMethod::kUpdateFile;
-}
 
 // Only the leader has sessions. A diagnosis must not wait for an election, and a step of an exec
 // must not happen twice, except for its stop.
@@ -86,9 +78,6 @@ void ClusterApi::start(const CallPtr& call) {
     return call->done(inspect_cluster(*call));
   }
   LeaderCalls::Call leader_call;
-  leader_call.anywhere =
-      (is_new_in_version_9(call->method) && !replica_.store().check_version(kDockerApiVersion)) ||
-      is_premature_file_update(replica_.store(), *call);
   leader_call.request_id = call->request_id;
   leader_call.deadline = rpc::bounded(call->deadline);
   leader_call.forwarded = call->forwarded;
@@ -116,11 +105,9 @@ void ClusterApi::start(const CallPtr& call) {
     if (call->running) call->detach();
     if (!status && status.error().reason == ErrorReason::kUnknownMethod) {
       // With that reason, the client would blame this node's daemon.
-      const bool relayed =
-          call->method == ClusterMethod::kCallNode || call->method == ClusterMethod::kExecInTask;
-      status = unimplemented(relayed ? "the leader is too old to relay calls to nodes: upgrade it"
-                                     : "the leader runs an older shoald, which does not support "
-                                       "this request: upgrade all managers first");
+      status = unimplemented(
+          "the leader runs an older shoald, which does not support this request: upgrade all "
+          "managers first");
     }
     call->done(std::move(status));
   };

@@ -1,6 +1,4 @@
 // Secrets and configs: made, removed and looked at; see cluster_api.h.
-#include "manager/api/file_calls.h"
-
 #include "base/crypto/crypto.h"
 #include "manager/api/cluster_api.h"
 #include "manager/control/files.h"
@@ -45,22 +43,6 @@ Result<TaskFile> wanted_file(const Store& store, const shoal::control::UpdateFil
 
 }  // namespace
 
-bool is_premature_file_update(const Store& store, const ClusterCall& call) {
-  if (call.method == ClusterMethod::kCreateFile) {
-    return !request_of<shoal::control::CreateFileRequest>(call).file().template_driver().empty() &&
-           !store.check_version(kTemplatedFilesVersion);
-  }
-  if (call.method != ClusterMethod::kUpdateFile || store.check_version(kServiceUpdatesVersion)) {
-    return false;
-  }
-  const auto& asked = request_of<shoal::control::UpdateFileRequest>(call);
-  if (asked.replace_data()) return true;
-  const Result<TaskFile> wanted = wire::from_wire(asked.wanted());
-  if (!wanted || wanted->data.empty() || !has_rolling_updates(wanted->labels)) return false;
-  const auto stored = store.find_file(wanted->kind, asked.file());
-  return stored && !crypto::constant_time_equal(as_bytes(wanted->data), as_bytes((*stored)->data));
-}
-
 void ClusterApi::create_file(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done) {
   const control::Request request{now.request_id, now.retried_since};
   const auto build = [this, call, request]() -> Result<Command> {
@@ -95,7 +77,7 @@ void ClusterApi::remove_file(const CallPtr& call, const LeaderCalls::Call& now, 
   });
 }
 
-// An update that changes nothing writes nothing, so it also works beside older managers.
+// An update that changes nothing writes nothing.
 void ClusterApi::update_file(const CallPtr& call, StatusDone done) {
   replica_.read([this, call, done = std::move(done)](const Status& status) {
     if (!status) return done(status);

@@ -87,7 +87,6 @@ void attempt_move_phase(Replica& replica, const std::shared_ptr<ClusterCall>& ca
 }  // namespace
 
 Status answer_releases(const Store& store, const ClusterCall& call) {
-  SHOAL_TRY(store.check_version(kReleasesVersion));
   const auto& request = request_of<shoal::control::GetReleasesRequest>(call);
   const auto found = store.histories().find(request.project());
   if (found == store.histories().end()) return ok_status();
@@ -103,7 +102,6 @@ Status answer_releases(const Store& store, const ClusterCall& call) {
 void serve_release_step(Replica& replica, const std::shared_ptr<ClusterCall>& call,
                         StatusDone done) {
   const auto build = [&replica, call]() -> Result<Command> {
-    SHOAL_TRY(replica.store().check_version(kReleasesVersion));
     const auto& step = request_of<shoal::control::RecordReleaseRequest>(*call).step();
     return control::propose(replica.store(), SHOAL_TRY(wire::from_wire(step)),
                             {replica.wall(), replica.rng()});

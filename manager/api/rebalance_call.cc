@@ -55,7 +55,6 @@ void store_moves(Replica& replica, std::vector<TaskMove> moves, StatusDone done)
 
 // Fills in the response, and returns the moves to store.
 Result<std::vector<TaskMove>> answer_rebalance(const Store& store, const ClusterCall& call) {
-  SHOAL_TRY(store.check_version(kServiceUpdatesVersion));
   const auto& request = request_of<RebalanceServicesRequest>(call);
   const std::vector<std::string> names(request.services().begin(), request.services().end());
   const auto plan = SHOAL_TRY(control::plan_rebalance(store, names, summarize_container));

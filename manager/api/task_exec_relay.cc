@@ -37,24 +37,8 @@ Result<std::string> command_line_of(const agent::TaskExecRequest::Start& start) 
   return std::string(utf8_prefix(line, kMaxEventCommand)) + "...";
 }
 
-Status check_forwarding(const Store& store, const NodeId& id) {
-  const Node* const node = store.node(id);
-  if (node == nullptr || node->description.state_version >= kPortForwardVersion) return ok_status();
-  return unimplemented(
-      "node " + store.node_name(id) +
-      " runs an older shoald, which does not support `shoal port-forward`: upgrade it");
-}
-
 Result<agent::TaskExecResponse> exec_response_of(const Result<std::string>& answer,
-                                                 const agent::TaskExec& exec,
                                                  const std::string& node) {
-  if (!answer && answer.error().code == ErrorClass::kUnimplemented) {
-    return unimplemented(
-        "node " + node + " runs an older shoald, which does not support " +
-        (exec.service_id().empty()
-             ? "--node: upgrade it, or run the command on that node"
-             : "`shoal service exec`: upgrade it, or run `shoal exec` on that node"));
-  }
   if (!answer) return answer.error();
   agent::TaskExecResponse response;
   if (response.ParseFromString(*answer)) return response;
@@ -152,8 +136,6 @@ void TaskExecRelay::relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline 
     replica_.rng().fill(random);
     request.mutable_exec()->set_id(to_hex(random));
     if (const uint32_t port = request.start().port(); port != 0) {
-      const Status supported = check_forwarding(replica_.store(), NodeId(exec->node_id()));
-      if (!supported) return done(supported);
       request.mutable_exec()->set_port(port);
     } else {
       // This event comes first, so that no command runs without one if the node's answer is lost.
@@ -168,8 +150,7 @@ void TaskExecRelay::relay(const std::shared_ptr<rpc::Call>& call, rpc::Deadline 
   auto answered = [this, call, request = std::move(request), manager, command,
                    done = std::move(done)](const Result<std::string>& answer) {
     const agent::TaskExec& exec = request.exec();
-    auto response =
-        exec_response_of(answer, exec, replica_.store().node_name(NodeId(exec.node_id())));
+    auto response = exec_response_of(answer, replica_.store().node_name(NodeId(exec.node_id())));
     if (!response) return done(response.error());
     response->clear_exec();
     if (request.has_start()) *response->mutable_exec() = exec;

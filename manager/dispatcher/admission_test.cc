@@ -20,7 +20,7 @@ class Admissions : public ServicesTest {
     for (const char node : std::string("0123456789cdefgh")) {
       add_node(node);
       blocked_.insert(static_cast<StreamId>(node));
-      register_node(static_cast<StreamId>(node), node, kBackendEditsVersion);
+      register_node(static_cast<StreamId>(node), node);
     }
     ASSERT_EQ(blocked_.size(), AdmissionQueue::kMaxInFlight);
   }
@@ -88,8 +88,7 @@ TEST_F(Admissions, NoNodeSeesAPartlyLoadedView) {
 TEST_F(Admissions, ALargeChangeComesInSlicesAndBusySessionsShareTheRest) {
   elect();
   add_node('c');
-  for (const char node : {'b', 'c'})
-    register_node(static_cast<StreamId>(node), node, kBackendEditsVersion);
+  for (const char node : {'b', 'c'}) register_node(static_cast<StreamId>(node), node);
   start_many(3 * kDispatchSlice);
   const auto edits = [this] {
     size_t count = 0;

@@ -98,6 +98,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
   if (const auto* node = std::get_if<Node>(&change.object)) {
     note_node(*node, change.removed, now);
   } else if (std::holds_alternative<Cluster>(change.object)) {
+    if (cluster_version(store_) != common_.cluster_version) close_outdated_streams();
     common_stale_ = true;
     for (const NodeId& held : liveness_.settings_changed(now)) reconsider(held);
   } else if (const auto* network = std::get_if<Network>(&change.object)) {
@@ -122,6 +123,7 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
   const auto known = public_.find(node.id);
   board_.note_changed();
   nat_.node_changed(node.id);
+  version_raiser_.review();
   if (removed) {
     const Error error = node_removed_error(node.id, *store_.cluster());
     board_.report(node.id, {});
@@ -164,6 +166,7 @@ void Dispatcher::refresh_common() {
   info.gossip_keys = cluster->gossip_keys;
   info.data_path_port = cluster->data_path_port;
   info.encrypt_by_default = cluster->encrypt_by_default;
+  info.cluster_version = cluster_version(store_);
   info.root_certificates = cluster->trusted_roots();
   const auto& removed = cluster->removed_nodes;
   for (size_t i = removed.size() - std::min(removed.size(), kMaxRemovedNodesTold);
@@ -224,7 +227,7 @@ void Dispatcher::begin_round(Instant now) {
   for (const std::weak_ptr<Backlog>& each : backlogs_) {
     const std::shared_ptr<Backlog> older = each.lock();
     older->changed.add(changed_);
-    older->news.clear();
+    older->news.reset();
   }
   const auto round = std::make_shared<Backlog>();
   round->changed = std::exchange(changed_, {});
@@ -321,9 +324,8 @@ std::vector<Told> Dispatcher::assignments_for(Session& session) {
   if (session.greet) {
     news = everything();
   } else if (session.missed) {
-    const auto [shared, is_new] = session.missed->news.try_emplace(session.takes_edits);
-    if (is_new) shared->second = news_of(session.missed->changed, session.takes_edits);
-    news = shared->second;
+    if (!session.missed->news) session.missed->news = news_of(session.missed->changed);
+    news = *session.missed->news;
   }
   std::vector<Assignments> own = own_lists(session);
   std::vector<Told> out;
@@ -351,7 +353,7 @@ const SharedNews& Dispatcher::large_view(const ServiceView& view) {
   return news;
 }
 
-std::vector<SharedNews> Dispatcher::news_of(const Common& changed, bool takes_edits) {
+std::vector<SharedNews> Dispatcher::news_of(const Common& changed) {
   Parts parts;
   std::vector<SharedNews> large;
   for (const NodeId& id : changed.nodes) {
@@ -371,7 +373,7 @@ std::vector<SharedNews> Dispatcher::news_of(const Common& changed, bool takes_ed
   std::set<ServiceId> whole = changed.services;
   for (const auto& [id, tasks] : changed.backends) {
     const ServiceView* view = views_.view(id);
-    if (!takes_edits || view == nullptr) whole.insert(id);
+    if (view == nullptr) whole.insert(id);
     if (whole.contains(id)) continue;
     for (const TaskId& task : tasks) {
       BackendEdit edit{id, task};

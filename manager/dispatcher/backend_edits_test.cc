@@ -1,5 +1,4 @@
-// A change of one backend is sent alone. A node of an older version, which gets whole views, is
-// the oracle.
+// A change of one backend is sent alone. The whole views of a new session are the oracle.
 #include <gtest/gtest.h>
 
 #include "manager/dispatcher/services_fixture.h"
@@ -14,10 +13,10 @@ class BackendEdits : public ServicesTest {
  public:
   using Mirror = std::map<ServiceId, ServiceView>;
 
-  void upgrade(char node) {
+  void reconnect(char node) {
     inbox_[static_cast<StreamId>(node)].clear();
     dispatcher_.closed(static_cast<StreamId>(node), now_);
-    register_node(static_cast<StreamId>(node), node, kBackendEditsVersion);
+    register_node(static_cast<StreamId>(node), node);
   }
 
   void read_into(Mirror& mirror, StreamId stream) {
@@ -26,7 +25,7 @@ class BackendEdits : public ServicesTest {
       for (const ServiceId& id : update.removed_services) mirror.erase(id);
       for (const ServiceView& view : update.services) mirror[view.id] = view;
       for (const BackendEdit& edit : update.backend_edits) {
-        ASSERT_EQ(stream, 'b') << "an older node would ignore it";
+        ASSERT_EQ(stream, 'b') << "the oracle gets no edits";
         ServiceView::Backends& backends = mirror.at(edit.service).backends;
         backends.erase({.task = edit.task});
         if (edit.backend) backends.insert(*edit.backend);
@@ -66,7 +65,6 @@ class BackendEdits : public ServicesTest {
 };
 
 TEST_F(BackendEdits, AddUpToTheWholeViewsAlsoInABusySession) {
-  upgrade('b');
   Mirror whole;
   Mirror edited;
   std::vector<ServiceId> services;
@@ -77,6 +75,7 @@ TEST_F(BackendEdits, AddUpToTheWholeViewsAlsoInABusySession) {
     blocked_.clear();
     dispatcher_.written('b', now_);
     pump();
+    reconnect('a');
     read_into(whole, 'a');
     read_into(edited, 'b');
     ASSERT_EQ(edited, whole) << step;
@@ -99,7 +98,7 @@ TEST_F(BackendEdits, OfferedAndSentPartsAddUpToTheWholeViews) {
     PartOffer offer;
     for (const PartPtr& part : held) offer.push_back(part->digest);
     dispatcher_.closed('b', now_);
-    register_node('b', 'b', kBackendEditsVersion, offer);
+    register_node('b', 'b', state_version(), offer);
 
     PartList& parts = history.emplace_back(held);
     for (const uint32_t position : parts_.at('b').outdated) parts.at(position) = nullptr;
@@ -116,6 +115,7 @@ TEST_F(BackendEdits, OfferedAndSentPartsAddUpToTheWholeViews) {
       resumed.at(ServiceId(edit.service_id()))
           .backends.insert(wire::from_wire(edit)->backend.value_or(ServiceView::Backend()));
     }
+    reconnect('a');
     read_into(whole, 'a');
     ASSERT_EQ(resumed, whole) << step;
     ASSERT_EQ(sum.assignments().nodes_size(), std::ssize(store_.nodes()));
@@ -125,8 +125,6 @@ TEST_F(BackendEdits, OfferedAndSentPartsAddUpToTheWholeViews) {
 }
 
 TEST_F(BackendEdits, HoldTheTaskUntilEveryNodeHasAppliedThem) {
-  upgrade('a');
-  upgrade('b');
   const TaskId task = run_one(create(spec_of("web")), 'a');
   clear();
   stop(task);
@@ -139,7 +137,6 @@ TEST_F(BackendEdits, HoldTheTaskUntilEveryNodeHasAppliedThem) {
 }
 
 TEST_F(BackendEdits, OfATaskWithoutANetworkGoOnlyToItsOwnNode) {
-  upgrade('b');
   ServiceSpec spec = spec_of("batch");
   spec.task.networks.clear();
   const ServiceId batch = create(spec);
@@ -162,8 +159,6 @@ class GrowingCluster : public BackendEdits {
   };
 
   explicit GrowingCluster(uint32_t size) {
-    upgrade('a');
-    upgrade('b');
     NetworkSpec wide;
     wide.name = "wide";
     wide.subnets.emplace_back().subnet = *Prefix::parse("10.128.0.0/16");

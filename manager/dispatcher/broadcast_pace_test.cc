@@ -13,7 +13,7 @@ class LargeClusterTest : public ServicesTest {
   NodeId join() {
     Node node;
     node.id = draw_id<NodeId>();
-    node.description.hostname = node.id.str();
+    node.description = {.hostname = node.id.str(), .state_version = state_version()};
     apply(control::create_node(store_, node, draw()));
     const StreamId stream = kFirstStream + joined_.size();
     dispatcher_.opened(stream, node.id, now_);

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/format.h"
 #include "manager/dispatcher/dispatcher.h"
-#include "manager/orchestrator/network_labels.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {
@@ -23,7 +24,7 @@ std::string host_text(const NodeDescription& description, const NodeAddresses& a
 
 void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
                             Instant now, HostClaim host, SessionOrigin origin,
-                            std::optional<PartOffer> offer, bool reports_holdings) {
+                            std::optional<PartOffer> offer) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   Session& session = it->second;
@@ -34,16 +35,9 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
                                     "--force` on it, and join it again"));
     return;
   }
+  if (refuse_outdated(stream, description)) return;
   if (const Status own = check_tunnel_key(node, description.tunnel_key); !own) {
     return close(stream, own.error());
-  }
-  // This refuses only a downgrade. An older release accepted any label, so a cluster in the middle
-  // of its upgrade can have a policy, and must keep its older nodes.
-  const Node* stored = store_.node(node);
-  if (stored != nullptr && stored->description.state_version >= kPolicyVersion) {
-    if (const Status able = check_node_enforces_policies(store_, description); !able) {
-      return close(stream, able.error());
-    }
   }
   // One attempt per host is enough, and an abandoned one must not displace its successor.
   for (const auto& [other, claim] : std::map(claims_)) {
@@ -58,10 +52,33 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
   }
   unregistered_.erase({session.register_by, stream});
   if (encode_part_ != nullptr) session.offer = std::move(offer);
-  session.reports_holdings = reports_holdings;
   claims_[stream] = {
       std::move(description), std::move(addresses), std::move(host), now, now + wait, origin};
   judge_claim(stream, now);
+}
+
+// The node is then cut off like any other without a session, and this warning gives the reason.
+bool Dispatcher::refuse_outdated(StreamId stream, const NodeDescription& description) {
+  const Status allowed = check_node_version(store_, description);
+  if (allowed) return false;
+  const NodeId node = sessions_.at(stream).node;
+  close(stream, allowed.error());
+  if (by_node_.contains(node)) return true;
+  board_.report(node,
+                {{Code::kVersionMismatch,
+                  format("the node gets no session, because it runs Shoal {} and the cluster "
+                         "needs {} or later",
+                         printable(description.version), release_name(cluster_version(store_))),
+                  format("install Shoal {} on the node", release_name(state_version()))}});
+  return true;
+}
+
+// A node may have registered with the previous release while the version was being raised.
+void Dispatcher::close_outdated_streams() {
+  for (const auto& [stream, claim] : std::map(claims_)) refuse_outdated(stream, claim.description);
+  for (const auto& [node, stream] : std::unordered_map(by_node_)) {
+    refuse_outdated(stream, *description_of(node));
+  }
 }
 
 Dispatcher::Verdict Dispatcher::verdict_on(StreamId stream, Instant now) const {
@@ -73,12 +90,7 @@ Dispatcher::Verdict Dispatcher::verdict_on(StreamId stream, Instant now) const {
   if (host.clone) return Verdict::kRefuse;
   if (held) {
     const Session& holder = sessions_.at(*held);
-    // 0.1.0 sends no host ID, and its clones keep the original's address, so the hostname decides.
-    const bool same_name =
-        known.description && known.description->hostname == claim.description.hostname;
-    const bool same_host = holder.host_id.empty() || host.host_id.empty()
-                               ? same_name && !host.unconfirmed
-                               : holder.host_id == host.host_id;
+    const bool same_host = holder.host_id == host.host_id;
     const bool same_address = known.addresses && known.addresses->gossip == claim.addresses.gossip;
     // The older stream is one whose end has not been noticed yet.
     if (*held == stream || (same_address && same_host)) {
@@ -152,14 +164,12 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   }
   by_node_[node] = stream;
   session.registered = true;
-  if (session.reports_holdings && !session.announced && store_.recovering_nodes().contains(node) &&
+  if (!session.announced && store_.recovering_nodes().contains(node) &&
       store_.node(node)->recovery.must_report()) {
     session.holdings = HoldingsStage::kAsked;
   }
   // A returning node must report its ended tasks before their evictions are undone.
   queue_greeting(stream, liveness_.is_down(node));
-  session.takes_edits = claim.description.state_version >= kBackendEditsVersion;
-  if (!session.takes_edits) ++sessions_without_edits_;
   session.ack_due = false;
   session.host_id = std::move(claim.host.host_id);
   session.probation_until =

@@ -20,6 +20,7 @@ class ClaimsTest : public DispatcherTest {
     dispatcher_.opened(stream, node_id('a'), now_);
     NodeDescription description;
     description.hostname = "host" + std::to_string(address);
+    description.state_version = state_version();
     NodeAddresses addresses;
     addresses.gossip = HostPort{Ip::v4(0x0a000000U + address), 7946};
     dispatcher_.registered(stream, description, addresses, now_, std::move(host));
@@ -69,13 +70,6 @@ TEST_F(ClaimsTest, ACloneBehindTheSameNatIsRefused) {
 
 TEST_F(ClaimsTest, AMemorySnapshotAtAnotherAddressIsRefused) {
   claim(kSecond, 2, {.host_id = "original"});
-  answer(kOriginal);
-  EXPECT_TRUE(refused(kSecond));
-}
-
-TEST_F(ClaimsTest, ACloneThatRunsTheFirstReleaseIsKnownByItsHostname) {
-  dispatcher_.opened(kSecond, node_id('a'), now_);
-  dispatcher_.registered(kSecond, {.hostname = "clone"}, node().addresses, now_);
   answer(kOriginal);
   EXPECT_TRUE(refused(kSecond));
 }

@@ -117,18 +117,6 @@ TEST_F(ServiceCredentials, ForeignCredentialsAndABadDigestAreRefused) {
   EXPECT_THAT(refusal(spec, "one.test"), HasSubstr("invalid image digest"));
 }
 
-TEST_F(ServiceCredentials, CredentialsDigestsAndPlatformsNeedNewManagers) {
-  const ServiceSpec plain = web("web");
-  EXPECT_EQ(version_of(CreateService{service_, plain}), 4U);
-  EXPECT_EQ(version_of(CreateService{service_, plain, login("docker.io", "x")}), 7U);
-  ServiceSpec pinned = plain;
-  pinned.task.image_digest = "sha256:" + std::string(64, 'a');
-  EXPECT_EQ(version_of(UpdateService{service_, 0, pinned}), 7U);
-  ServiceSpec placed = plain;
-  placed.task.placement.platforms = {"linux/arm64"};
-  EXPECT_EQ(version_of(UpdateService{service_, 0, placed}), 7U);
-}
-
 TEST(ImageRegistry, IsTheFirstPartOfTheNameIfThatLooksLikeAHost) {
   for (const char* image : {"nginx", "nginx:1.27", "team/app", "index.docker.io/team/app"}) {
     EXPECT_EQ(image_registry(image), "docker.io") << image;

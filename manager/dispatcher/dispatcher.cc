@@ -32,7 +32,6 @@ void Dispatcher::step_down(const Error& reason) {
   for (const auto& [stream, session] : sessions_) closes_.push_back({stream, reason, false});
   sessions_.clear();
   by_node_.clear();
-  sessions_without_edits_ = 0;
   liveness_.clear();
   registrations_.clear();
   wishes_.clear();
@@ -62,6 +61,7 @@ void Dispatcher::step_down(const Error& reason) {
   board_.clear();
   nat_.clear();
   recovery_reports_.clear();
+  version_raiser_.clear();
   address_checks_.clear();
   claims_.clear();
 }
@@ -85,11 +85,12 @@ void Dispatcher::store_replaced(Instant now) {
     wishes_.insert(node->id);
   }
   refresh_common();
-  begin_services(now);
+  begin_services();
   for (const Network* network : store_.networks()) shared_parts_.network_changed(network->id);
   for (const ServiceView* view : views_.views()) shared_parts_.service_changed(view->id);
   recovery_waits_.load();
   recovery_reports_.review();
+  version_raiser_.review();
   identities_.begin();
   for (const auto& [node, stream] : by_node_) queue_greeting(stream, false);
 }
@@ -253,7 +254,6 @@ void Dispatcher::forget_stream(StreamId stream) {
     nat_.session_ended(owner->first);
     liveness_.session_closed(owner->first);
     by_node_.erase(owner);
-    if (!it->second.takes_edits) --sessions_without_edits_;
   }
   unregistered_.erase({it->second.register_by, stream});
   writing_.erase({it->second.write_by, stream});
@@ -294,7 +294,7 @@ Instant Dispatcher::next_deadline() const {
   }
   if (board_.changed()) next = std::min(next, next_share_);
   next = std::min({next, board_.next_deadline(), nat_.next_deadline(), reports_.next_deadline(),
-                   recovery_reports_.next_deadline()});
+                   recovery_reports_.next_deadline(), version_raiser_.next_deadline()});
   if (yielded_) return next;
   if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
   return std::min({next, views_.next_deadline(), gate_.next_deadline(), start_gate_.next_deadline(),
@@ -410,7 +410,7 @@ bool Dispatcher::send_changes(std::vector<Send>& out, Instant now) {
     }
     work += session.tasks.size() + session.endpoints.size();
     // The first backlog is free, so that the other sessions can share it before it grows again.
-    if (session.missed && session.missed->news.empty() && backlogs++ != 0) {
+    if (session.missed && !session.missed->news && backlogs++ != 0) {
       for (const auto& [service, tasks] : session.missed->changed.backends) work += tasks.size();
     }
     start_write(batch(stream, now), out, now);
@@ -444,6 +444,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
     for (RecoverNode& command : recovery_reports_.take_commands(now)) {
       effects.commands.emplace_back(std::move(command));
     }
+    if (const auto raise = version_raiser_.take_command(now)) effects.commands.emplace_back(*raise);
     if (common_stale_) refresh_common();
     share_health(now);
   }

@@ -17,17 +17,18 @@
 // While the leader is behind (leader_load.h), it ends no stream for being slow.
 //
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
-// The leader then decides whether the node is behind NAT (nat_watch.h).
+// The leader then decides whether the node is behind NAT (nat_watch.h). A node below the cluster
+// version is refused, and the version rises when the last node has caught up (version_raiser.h).
 //
 // What all sessions are told alike is collected once and shared; sessions that have missed the
 // same changes share those too. Lists come in messages of kMaxListed objects. In a large
 // cluster, changes to nodes and to services' backends are collected for longer (broadcast_pace.h).
 //
 // Of services all nodes have the same view (service_views.h). When only backends change, a node
-// gets these alone, unless it is too old to understand that. A node gets its own tasks with their
-// endpoints, never before these; one that is not wanted any more is told to it at once, and that it
-// may stop when no node leads to it any longer (stop_gate.h). What a node says of its tasks goes
-// into the store (task_reports.h) and comes back as a change of the task: that is its receipt.
+// gets these alone. A node gets its own tasks with their endpoints, never before these; one that is
+// not wanted any more is told to it at once, and that it may stop when no node leads to it any
+// longer (stop_gate.h). What a node says of its tasks goes into the store (task_reports.h) and
+// comes back as a change of the task: that is its receipt.
 //
 // A node that enforces a network policy gets the identities of its peers (identity_feed.h), and a
 // new endpoint waits until those nodes know it (start_gate.h).
@@ -66,6 +67,7 @@
 #include "manager/dispatcher/start_gate.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
+#include "manager/dispatcher/version_raiser.h"
 #include "manager/liveness/liveness.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/store/store.h"
@@ -177,7 +179,7 @@ class Dispatcher {
   void opened(StreamId stream, const NodeId& node, Instant now);
   void registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
                   Instant now, HostClaim host = {}, SessionOrigin origin = {},
-                  std::optional<PartOffer> offer = {}, bool reports_holdings = false);
+                  std::optional<PartOffer> offer = {});
   // Returns true once for a session that was asked for its holdings. The server then stores them,
   // and calls holdings_stored().
   bool take_holdings(StreamId stream);
@@ -271,7 +273,7 @@ class Dispatcher {
   // The changes since one round, for all sessions that have been sent nothing since then.
   struct Backlog {
     Common changed;
-    std::map<bool, std::vector<SharedNews>> news;  // made on demand, by Session::takes_edits
+    std::optional<std::vector<SharedNews>> news;  // made on demand
   };
   enum class HoldingsStage { kNotAsked, kAsked, kStoring, kStored };
   struct Session {
@@ -289,9 +291,7 @@ class Dispatcher {
     bool announced = false;  // Registered has been sent.
     bool greet = false;      // It waits in admissions_ for its complete assignments.
     std::optional<PartOffer> offer;
-    bool reports_holdings = false;
     HoldingsStage holdings = HoldingsStage::kNotAsked;
-    bool takes_edits = false;  // See kBackendEditsVersion.
     bool cluster_dirty = false;
     // New gossip keys are followed by a round of services, whose acknowledgement confirms them.
     uint64_t sent_key = 0;
@@ -366,7 +366,7 @@ class Dispatcher {
   std::vector<Told> assignments_for(Session& session);
   std::vector<Told> answer_offer(Session& session, const PartOffer& offer,
                                  PartDifference& difference);
-  std::vector<SharedNews> news_of(const Common& changed, bool takes_edits);
+  std::vector<SharedNews> news_of(const Common& changed);
   // Of a service with more than kSmallView backends: made once for all who are told of it.
   const SharedNews& large_view(const ServiceView& view);
   // Returns the shared objects for a node that makes no offer.
@@ -376,6 +376,9 @@ class Dispatcher {
   static PublicNode public_part(const Node& node);
 
   // claims.cc
+  // Closes the stream, and returns true, if its node is below the cluster version.
+  bool refuse_outdated(StreamId stream, const NodeDescription& description);
+  void close_outdated_streams();
   Verdict verdict_on(StreamId stream, Instant now) const;
   void judge_claim(StreamId stream, Instant now);
   void judge_claims(Instant now);
@@ -396,7 +399,7 @@ class Dispatcher {
   void renew_identities(const std::set<ServiceId>& policies, Instant now);
 
   // services.cc
-  void begin_services(Instant now);
+  void begin_services();
   void load_nodes(Instant now);
   void renew_services(Instant now);
   void tell_node_of(const Task& task);
@@ -434,7 +437,6 @@ class Dispatcher {
   StreamId last_served_ = 0;  // of dirty_
   const EncodePart encode_part_;
   SharedParts shared_parts_;
-  size_t sessions_without_edits_ = 0;  // of those in by_node_
   std::vector<SharedNews> everything_;
   Instant everything_until_;
   ServiceViews views_;
@@ -450,6 +452,7 @@ class Dispatcher {
   RecoveryReports recovery_reports_;
   const SummarizeContainer summarize_;
   RecoveryWaits recovery_waits_;
+  VersionRaiser version_raiser_{store_, kProposeAgain};
   std::vector<AddressCheck> address_checks_;
   Instant next_share_;
   std::map<StreamId, Claim> claims_;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
@@ -22,10 +23,12 @@ inline NodeId node_id(char c) { return NodeId(std::string(kIdLength, c)); }
 
 class DispatcherTest : public ::testing::Test {
  protected:
-  explicit DispatcherTest(Duration period = Cluster().heartbeat_period, NodeId self = {})
+  explicit DispatcherTest(Duration period = Cluster().heartbeat_period, NodeId self = {},
+                          uint32_t version = state_version())
       : dispatcher_(store_, rng_, std::move(self), nullptr, wire::encode_part) {
     Cluster cluster;
     cluster.heartbeat_period = period;
+    cluster.cluster_version = version;
     cluster.root_certificate = "certificate";
     cluster.root_key = "key";
     Node manager;
@@ -76,6 +79,9 @@ class DispatcherTest : public ::testing::Test {
         auto& inbox = inbox_[send.stream];
         for (const Told& told : send.messages) {
           inbox.push_back(joined(told));
+          if (const auto* lists = std::get_if<Assignments>(&inbox.back())) {
+            history_[send.stream].push_back(*lists);
+          }
           if (told.shared) shared_[send.stream].push_back(told.shared);
         }
         if (!blocked_.contains(send.stream)) dispatcher_.written(send.stream, now_);
@@ -113,12 +119,13 @@ class DispatcherTest : public ::testing::Test {
     now_ = end;
     pump();
   }
-  void register_node(StreamId stream, char c, uint32_t state_version = 0,
+  void register_node(StreamId stream, char c, uint32_t version = state_version(),
                      std::optional<PartOffer> offer = {}) {
     dispatcher_.opened(stream, node_id(c), now_);
     NodeDescription description;
     description.hostname = std::string(1, c);
-    description.state_version = state_version;
+    description.version = version < oldest_version() ? "0.5.0" : release_name(version);
+    description.state_version = version;
     NodeAddresses addresses;
     addresses.gossip = HostPort{Ip::v4(0x0a000000U + static_cast<uint32_t>(c)), 7946};
     dispatcher_.registered(stream, description, addresses, now_, {}, {}, std::move(offer));
@@ -134,6 +141,7 @@ class DispatcherTest : public ::testing::Test {
   }
   NodeState state(char c) { return store_.node(node_id(c))->status.state; }
 
+  std::map<StreamId, std::deque<Assignments>> history_;  // Tests never clear it.
   SeededRng rng_{3};
   Store store_;
   uint64_t index_ = 0;

@@ -251,26 +251,6 @@ TEST_F(DispatcherTest, ATunnelKeyOfAnotherNodeIsRefused) {
   EXPECT_EQ(store_.node(node_id('b'))->description.tunnel_key, "");
 }
 
-TEST_F(DispatcherTest, APolicyRefusesADowngradedNodeButNotOneThatAwaitsItsUpgrade) {
-  add_node('a');
-  add_node('b');
-  register_node(1, 'a');
-  dispatcher_.described(1, {.hostname = "a", .state_version = kPolicyVersion}, now_);
-  pump();
-  ServiceSpec spec{.name = "db", .labels = {{"shoal.allow.out", "none"}}};
-  spec.task.image = "db";
-  apply(Command{{1}, 2, CreateService{ServiceId(std::string(kIdLength, 's')), spec}});
-  for (const char node : {'a', 'b'}) {
-    dispatcher_.opened(node, node_id(node), now_);
-    dispatcher_.registered(node, {.hostname = {node}, .state_version = kDockerApiVersion}, {},
-                           now_);
-  }
-  pump();
-  EXPECT_EQ(closed_['a'].code, ErrorClass::kUnimplemented);
-  EXPECT_THAT(closed_['a'].message, HasSubstr("network policy of service \"db\""));
-  EXPECT_FALSE(closed_.contains('b'));
-}
-
 TEST_F(DispatcherTest, ARemovedNodeIsRefused) {
   add_node('a');
   register_node(1, 'a');

@@ -79,21 +79,6 @@ TEST_F(SentFiles, AReadyTaskHasItBeforeItStarts) {
   EXPECT_EQ(news('a'), "+s");
 }
 
-TEST_F(SentFiles, AnOlderNodeNeverGetsATemplate) {
-  NodeDescription upgraded;
-  upgraded.state_version = kTemplatedFilesVersion;
-  dispatcher_.described('b', upgraded, now_);
-  run(CreateFile{{.id = id<TaskFileId>('s'),
-                  .name = "s",
-                  .data = "content",
-                  .template_driver = kGoTemplateDriver}});
-  run(CreateService{id<ServiceId>('w'), web("s")});
-  place('t', 'a');
-  place('u', 'b');
-  EXPECT_EQ(news('a'), "");
-  EXPECT_EQ(news('b'), "+s");
-}
-
 TEST_F(SentFiles, OnlyNodesWithATaskThatUsesItHaveOneWhileItDoes) {
   make_secret('s');
   make_secret('x');

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/types/strings.h"
 #include "model/health_report.h"
 #include "model/node_conditions.h"
 
@@ -36,9 +37,7 @@ HealthWarning held_warning(std::string cause) {
 std::string codes_of(const std::vector<HealthWarning>& warnings) {
   std::set<std::string> codes;
   for (const HealthWarning& warning : warnings) codes.insert(warning.code.name());
-  std::string out;
-  for (const std::string& code : codes) out += (out.empty() ? "" : ", ") + code;
-  return out;
+  return join(codes, ", ");
 }
 
 }  // namespace
@@ -102,17 +101,19 @@ HealthWarning HealthBoard::clone_warning(const NodeId& node, const Clone& clone)
 
 std::vector<HealthWarning> HealthBoard::of(const Node& node) const {
   std::vector<HealthWarning> out;
+  const auto report = reports_.find(node.id);
+  const bool is_outdated =
+      report != reports_.end() &&
+      std::ranges::count(report->second, Code::kVersionMismatch, &HealthWarning::code) != 0;
   if (is_held(node)) {
     out.push_back(held_warning(node.status.message));
-  } else if (is_cut_off(node)) {
+  } else if (is_cut_off(node) && !is_outdated) {
     out.push_back(is_daemon_down(node) ? daemon_down_warning(node) : no_session_warning(node));
   }
   if (const auto clone = clones_.find(node.id); clone != clones_.end()) {
     out.push_back(clone_warning(node.id, clone->second));
   }
-  if (const auto report = reports_.find(node.id); report != reports_.end()) {
-    out.insert(out.end(), report->second.begin(), report->second.end());
-  }
+  if (report != reports_.end()) out.append_range(report->second);
   return out;
 }
 

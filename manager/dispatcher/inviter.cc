@@ -23,7 +23,7 @@ void Inviter::tick(Instant now) {
     if (!may_gossip) continue;
     if (!dispatcher_.stream_of(node->id)) {
       missing.push_back(node->id);
-    } else if (invitation.busy && node->description.state_version >= kBusyInvitationVersion) {
+    } else if (invitation.busy) {
       // The node may still wait for the first answer on its stream, or for any later one.
       waiting.push_back(node->id);
     }

@@ -168,17 +168,8 @@ std::set<NodeId> NatWatch::take_changed() {
   return std::exchange(changed_, {});
 }
 
-// An old node that joins later must not take the addresses from the nodes that depend on them.
 bool NatWatch::may_allocate() const {
-  bool needed = false;
-  bool in_use = false;
-  bool all_new = true;
-  for (const Node* node : store_.nodes()) {
-    needed = needed || is_behind_nat(*node);
-    in_use = in_use || virtual_address_in_use(node->addresses);
-    all_new = all_new && !predates_relays(*node);
-  }
-  return needed && (all_new || in_use) && store_.check_version(kNatVersion).ok();
+  return std::ranges::any_of(store_.nodes(), [](const Node* node) { return is_behind_nat(*node); });
 }
 
 void NatWatch::allocate() {
@@ -190,7 +181,7 @@ void NatWatch::allocate() {
   }
   for (const Node* node : nodes) {
     if (node->addresses.virtual_address || allocated_.contains(node->id)) continue;
-    if (!node->addresses.gossip || predates_relays(*node)) continue;
+    if (!node->addresses.gossip) continue;
     if (std::ranges::count(node->description.features, kTunnelFeature) == 0) continue;
     const std::optional<Ip> ip = free_virtual_address(node->id, taken);
     if (!ip) return;

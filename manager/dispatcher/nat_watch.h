@@ -32,7 +32,7 @@ inline constexpr Duration kNatRecheckInterval = std::chrono::seconds(10);
 // Where a session comes from.
 struct SessionOrigin {
   std::optional<Ip> observed;  // by a manager; absent: the node is not judged
-  std::optional<Ip> source;    // by the node; releases before 0.3.0 do not report it
+  std::optional<Ip> source;    // by the node, if it has found its route
   bool forwarded = false;
 };
 

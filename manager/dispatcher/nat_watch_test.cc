@@ -13,14 +13,13 @@ class NatDetection : public DispatcherTest {
   NatDetection() { connect('m', Ip::v4({192, 0, 2, 1}), Ip::v4({192, 0, 2, 1})); }
 
   // The node's host has `own`, and the leader sees `observed`.
-  void connect(char c, const Ip& own, const Ip& observed, uint32_t version = kNatVersion,
-               std::optional<Ip> source = {}) {
+  void connect(char c, const Ip& own, const Ip& observed, std::optional<Ip> source = {}) {
     if (store_.node(node_id(c)) == nullptr) add_node(c);
     if (streams_.contains(c)) dispatcher_.closed(streams_[c], now_);
     streams_[c] = ++last_stream_;
     NodeDescription description;
     description.hostname = std::string(1, c);
-    description.state_version = version;
+    description.state_version = state_version();
     description.features = {kTunnelFeature};
     dispatcher_.opened(streams_[c], node_id(c), now_);
     dispatcher_.registered(streams_[c], description, {{}, HostPort{own, 7946}, own}, now_, {},
@@ -92,8 +91,8 @@ TEST_F(NatDetection, AForwardedSessionDecidesOnlyForANewNodeOrAddress) {
 TEST_F(NatDetection, ProxiesSecondInterfacesAndForwardedPortsAreNotNat) {
   reachable_ = {'p'};
   connect('p', public_, router_);
-  connect('i', private_, public_, kNatVersion, public_);
-  connect('f', router_, router_, kNatVersion, private_);
+  connect('i', private_, public_, public_);
+  connect('f', router_, router_, private_);
   EXPECT_FALSE(last_info('i').checking_nat);
   EXPECT_FALSE(last_info('f').checking_nat);
   pass(seconds(1));
@@ -151,20 +150,6 @@ TEST_F(NatDetection, ANodeThatAnswersLaterIsNoLongerBehindNat) {
   reachable_ = {'a'};
   pass(kNatRecheckInterval);
   EXPECT_FALSE(addresses('a').nat_address);
-}
-
-TEST_F(NatDetection, VirtualAddressesWaitForOldNodesAndOutlastALaterOne) {
-  connect('o', public_, public_, kNatVersion - 1);
-  connect_hidden('a');
-  EXPECT_TRUE(addresses('a').nat_address);
-  EXPECT_FALSE(addresses('a').virtual_address);
-  connect('o', public_, public_);
-  EXPECT_TRUE(addresses('a').virtual_address);
-
-  connect('l', public_, public_, kNatVersion - 1);
-  connect_hidden('b');
-  EXPECT_TRUE(addresses('b').virtual_address);
-  EXPECT_FALSE(addresses('l').virtual_address);
 }
 
 TEST_F(NatDetection, ANodeBehindNatIsNeitherManagerNorRelay) {

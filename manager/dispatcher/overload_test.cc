@@ -13,7 +13,7 @@ class OverloadTest : public ServicesTest {
     for (size_t i = 0; i < kNodes; ++i) {
       Node node;
       node.id = nodes_.emplace_back(draw_id<NodeId>());
-      node.description.hostname = node.id.str();
+      node.description = {.hostname = node.id.str(), .state_version = state_version()};
       apply(control::create_node(store_, node, draw()));
       dispatcher_.opened(kFirstStream + i, node.id, now_);
       dispatcher_.registered(kFirstStream + i, node.description, {}, now_);

@@ -19,11 +19,10 @@ class RecoveryReportsTest : public ServicesTest {
     task_ = place(db_, 'b');
   }
 
-  void connect(bool reports_holdings, StreamId stream = kStream) {
+  void connect(StreamId stream = kStream) {
     const Node node = *store_.node(node_id('a'));
     dispatcher_.opened(stream, node.id, now_);
-    dispatcher_.registered(stream, node.description, node.addresses, now_, {}, {}, {},
-                           reports_holdings);
+    dispatcher_.registered(stream, node.description, node.addresses, now_);
     pump();
   }
   void hold(const Holdings& holdings) {
@@ -34,7 +33,7 @@ class RecoveryReportsTest : public ServicesTest {
     pump();
   }
   void greet(StreamId stream = kStream) {
-    connect(true, stream);
+    connect(stream);
     ASSERT_TRUE(dispatcher_.take_holdings(stream));
     dispatcher_.holdings_stored(stream);
     pump();
@@ -72,7 +71,7 @@ class RecoveryReportsTest : public ServicesTest {
 };
 
 TEST_F(RecoveryReportsTest, AnAwaitedNodeGetsItsAssignmentsAfterItsHoldingsAreStored) {
-  connect(true);
+  connect();
   EXPECT_TRUE(told<Registered>(kStream).at(0).asks_holdings);
   report_unknown({});
   EXPECT_TRUE(recovery().must_report()) << "the node has no assignments to compare with";
@@ -94,7 +93,7 @@ TEST_F(RecoveryReportsTest, AnAssignedTaskStartsOnlyWhenTheUnknownOneHasStopped)
   report_unknown({});
   EXPECT_FALSE(waits(task_));
   EXPECT_TRUE(store_.recovering_nodes().empty());
-  connect(true, kStream + 1);
+  connect(kStream + 1);
   EXPECT_FALSE(told<Registered>(kStream + 1).at(0).asks_holdings);
   EXPECT_FALSE(dispatcher_.take_holdings(kStream + 1));
 }
@@ -138,10 +137,7 @@ TEST_F(RecoveryReportsTest, AnAwaitedNodeThatHadNotRegisteredIsNotRemoved) {
   EXPECT_EQ(store_.node(node_id('d')), nullptr);
 }
 
-TEST_F(RecoveryReportsTest, AnOlderNodeIsServedButHasNotReported) {
-  connect(false);
-  EXPECT_FALSE(told<Registered>(kStream).at(0).asks_holdings);
-  EXPECT_FALSE(told<Assignments>(kStream).empty());
+TEST_F(RecoveryReportsTest, AReleaseEndsTheWaitForANodeThatHasNotReported) {
   EXPECT_TRUE(waits(task_));
   spec_.labels[kReleaseLabel] = recovery_token(store_);
   run(UpdateService{db_, 0, spec_});

@@ -121,7 +121,6 @@ void DispatcherServer::over(StreamId id) {
                life_signs_);
   forwarder_.over(id);
   forwarded_by_.erase(id);
-  callable_.erase(id);
   sources_.erase(id);
   tunnels_.erase(id);
   relayed_.session_ended(id, "the connection was closed");
@@ -171,11 +170,10 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     if (!registration) {
       return stream->second->finish(to_grpc(registration.error()), "", false);
     }
-    if (message.register_().answers_calls()) callable_.insert(id);
     registration->host.clone = message.has_clone();
     core_.registered(id, std::move(registration->description), std::move(registration->addresses),
                      clock_.now(), std::move(registration->host), origin_of(id, sent),
-                     std::move(registration->offer), sent.reports_holdings());
+                     std::move(registration->offer));
   } else if (message.has_description()) {
     auto description = wire::from_wire(message.description());
     if (!description) return stream->second->finish(to_grpc(description.error()), "", false);

@@ -151,7 +151,6 @@ class DispatcherServer {
   std::unique_ptr<Timer> catch_up_timer_;
   std::unique_ptr<Timer> push_timer_;
   std::unordered_map<StreamId, std::shared_ptr<SessionStream>> streams_;
-  std::unordered_set<StreamId> callable_;  // The nodes on these streams answer relayed calls.
   RelayedCalls relayed_;
   std::unordered_map<StreamId, Ip> sources_;
   std::unordered_map<StreamId, common::TunnelSummary> tunnels_;

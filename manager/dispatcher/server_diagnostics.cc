@@ -21,9 +21,6 @@ Result<StreamId> DispatcherServer::callable_stream(const Node& node) const {
   if (!stream || !streams_.contains(*stream)) {
     return unavailable("node " + name + " has no session with the leader");
   }
-  if (!callable_.contains(*stream)) {
-    return unimplemented("node " + name + " is too old to answer diagnostic calls: upgrade it");
-  }
   if (!relayed_.has_room(*stream)) {
     return resource_exhausted("too many calls are waiting for node " + name + ": try again");
   }

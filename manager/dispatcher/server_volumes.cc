@@ -26,8 +26,6 @@ void DispatcherServer::sync_volumes(const Unary& call, const dispatch::SyncVolum
   const Node* node = store.node(call.caller.node);
   if (node == nullptr) return end(not_found("no such node: " + call.caller.node.str()));
   if (!request.removed().empty()) {
-    // The node repeats its report until the tasks' homes have become records.
-    if (const Status stored = store.check_version(kSlotRecordsVersion); !stored) return end(stored);
     RecordSlots op = control::forget_volumes(store, node->id,
                                              {request.removed().begin(), request.removed().end()});
     if (!op.slots.empty()) {

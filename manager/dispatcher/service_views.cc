@@ -76,7 +76,7 @@ std::vector<ServicePort> ports_of(const Service& service, PublishMode mode) {
   return with_port_labels(std::move(out), parse_service_labels(service.spec));
 }
 
-void ServiceViews::begin(Instant now) {
+void ServiceViews::begin() {
   clear();
   News nobody;
   for (const Service* service : store_.services()) {
@@ -84,7 +84,6 @@ void ServiceViews::begin(Instant now) {
     // With these two set, renew_service() does not visit the tasks.
     told.labels = service->spec.labels;
     told.host_ports = ports_of(*service, PublishMode::kHost);
-    told.at = now;
     renew_service(*service, told, nobody);
   }
 }
@@ -160,7 +159,6 @@ void ServiceViews::renew_unshared(size_t max_tasks, News& news) {
 
 ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
   News news;
-  if (spaced_) max_tasks = SIZE_MAX;  // Each slice would send whole views.
   size_t reviewed = 0;
   for (auto it = changed_.begin(); it != changed_.end();) {
     Changed& changed = it->second;
@@ -174,7 +172,7 @@ ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
       slice.tasks.insert(slice.tasks.end(), changed.tasks.extract(changed.tasks.begin()));
     }
     reviewed += slice.tasks.size();
-    renew(it->first, slice, now, news);
+    renew(it->first, slice, news);
     changed.overdue = true;
     it = changed.tasks.empty() ? changed_.erase(it) : std::next(it);
   }
@@ -182,7 +180,7 @@ ServiceViews::News ServiceViews::renew(Instant now, size_t max_tasks) {
   return news;
 }
 
-void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant now, News& news) {
+void ServiceViews::renew(const ServiceId& id, const Changed& changed, News& news) {
   const Service* service = store_.service(id);
   const auto before = told_.find(id);
   if (service == nullptr) {
@@ -205,7 +203,6 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
   }
   tasks = renew_backends(std::move(tasks), told, news);
   if (!fresh && !tasks.empty()) news.backends[id].merge(tasks);
-  if (news.services.contains(id) || news.backends.contains(id)) told.at = now;
 }
 
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
@@ -307,15 +304,12 @@ std::vector<Ip> ServiceViews::usable_ips(const Endpoint& endpoint, const TaskSpe
 Instant ServiceViews::due(const ServiceId& id) const {
   const auto told = told_.find(id);
   if (told == told_.end()) return Instant{};
-  const size_t backends = told->second.view.backends.size();
   // A new service never waits, and may take the name or a port that this one has just given up.
   const Service* service = store_.service(id);
   const bool same_spec = service != nullptr && service->spec_version == told->second.spec_version;
   // The labels hold the policy, which must not arrive later than a task that needs it.
   if (service != nullptr && !same_spec && service->spec.labels != told->second.labels) return {};
-  const Instant held_until = same_spec ? held_until_ : Instant{};
-  if (!spaced_ || backends <= kSmallView) return held_until;
-  return std::max(held_until, told->second.at + kViewSpacing * static_cast<int64_t>(backends));
+  return same_spec ? held_until_ : Instant{};
 }
 
 Instant ServiceViews::next_deadline() const {

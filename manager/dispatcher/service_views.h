@@ -27,10 +27,6 @@
 
 namespace shoal::manager {
 
-// A node before kBackendEditsVersion gets all backends of a view with each change. While there is
-// such a node, a view changes again only after so long for each of them. This costs its session
-// 2 MB/s at most, and a service of up to 200 nothing.
-inline constexpr Duration kViewSpacing = std::chrono::microseconds(100);
 inline constexpr size_t kSmallView = 200;  // backends
 
 using BackendIds = std::map<ServiceId, std::set<TaskId>>;
@@ -44,7 +40,7 @@ class ServiceViews {
       : store_(store), disables_ipv6_(disables_ipv6) {}
 
   // Starts with views that have no backends. Call load() for each task, and then greet all nodes.
-  void begin(Instant now);
+  void begin();
   void load(const Task& task);
   void clear();
 
@@ -68,8 +64,6 @@ class ServiceViews {
   News renew(Instant now, size_t max_tasks);
   // Before `time`, renew() reports only services that were created, updated or removed.
   void hold_until(Instant time) { held_until_ = time; }
-  // Whether some node gets whole views; see kViewSpacing.
-  void set_spaced(bool spaced) { spaced_ = spaced; }
   // When renew() has something that was held back.
   Instant next_deadline() const;
 
@@ -90,7 +84,6 @@ class ServiceViews {
     Labels labels;
     std::vector<ServicePort> host_ports;
     uint64_t spec_version = 0;
-    Instant at;
     // The slots and IDs of the tasks that their nodes cannot stop. They follow their successors.
     std::set<std::pair<uint32_t, TaskId>> unstoppable;
     bool of_project = false;
@@ -110,7 +103,7 @@ class ServiceViews {
 
   void note_task(const Task& task, bool removed);
   void renew_unshared(size_t max_tasks, News& news);
-  void renew(const ServiceId& id, const Changed& changed, Instant now, News& news);
+  void renew(const ServiceId& id, const Changed& changed, News& news);
   // Whether this changed the view.
   bool renew_service(const Service& service, Told& told, News& news) const;
   // Returns the tasks whose backends changed, which may include other starting tasks.
@@ -126,7 +119,6 @@ class ServiceViews {
   std::map<ServiceId, Changed> changed_;
   BackendIds changed_unshared_;  // They cause no broadcast, so they never wait.
   Instant held_until_;
-  bool spaced_ = false;
 };
 
 // Whether the task is to stop: it is unwanted, or its host is shutting down.

@@ -8,7 +8,6 @@
 #include "manager/store/revocable.h"
 #include "model/project_data.h"
 #include "model/registry.h"
-#include "model/released_sentences.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
 
@@ -62,8 +61,8 @@ bool Dispatcher::read_logs(const NodeId& node, ReadLogs read) {
 
 // What the former leader knew of who follows what is gone: all that was still running and is not
 // wanted waits anew.
-void Dispatcher::begin_services(Instant now) {
-  views_.begin(now);
+void Dispatcher::begin_services() {
+  views_.begin();
   large_views_.clear();
   std::set<NodeId> awaited;
   for (const Node* node : store_.nodes()) {
@@ -94,7 +93,6 @@ void Dispatcher::load_nodes(Instant now) {
 }
 
 void Dispatcher::renew_services(Instant now) {
-  views_.set_spaced(sessions_without_edits_ != 0);
   ServiceViews::News news = views_.renew(now, kDispatchSlice);
   const Common changed{.services = std::move(news.services), .backends = std::move(news.backends)};
   if (changed.has_services()) gate_.begin_round(store_.applied_index());
@@ -108,7 +106,7 @@ void Dispatcher::renew_services(Instant now) {
   }
   for (const auto& [service, task, node] : news.unshared) {
     const std::optional<StreamId> stream = stream_of(node);
-    if (!stream || !sessions_.at(*stream).takes_edits) continue;
+    if (!stream) continue;
     sessions_.at(*stream).backends[service].insert(task);
     if (!sessions_.at(*stream).writing) dirty_.insert(*stream);
   }
@@ -129,7 +127,6 @@ void Dispatcher::tell_node_of(const Task& task) {
 
 // A whole view replaces the service's backends on the node, so the node's own ones follow it.
 std::vector<BackendEdit> Dispatcher::unshared_backends(const Session& session) const {
-  if (!session.takes_edits) return {};
   BackendIds ids = session.greet ? BackendIds() : session.backends;
   if (session.greet || (session.missed && !session.missed->changed.services.empty())) {
     for (const Task* task : store_.tasks_of_node(session.node)) {
@@ -179,11 +176,6 @@ void Dispatcher::resend_credentials(const Service& service) {
 std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) const {
   std::map<TaskFileId, const TaskFile*> out;
   if (store_.file_bytes() == 0) return out;
-  // The scheduler avoids an older node, which would mount a template unexpanded. This covers a node
-  // that was downgraded after it got its tasks.
-  const NodeDescription* description = description_of(node);
-  const bool expands =
-      description != nullptr && description->state_version >= kTemplatedFilesVersion;
   for (const Task* task : store_.tasks_of_node(node)) {
     // One that is pending waits for the node to have room.
     const bool needs_them =
@@ -194,7 +186,7 @@ std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) c
     if (spec == nullptr) continue;
     for (const FileUse& use : spec->files) {
       const TaskFile* file = store_.file(use.file, use.data_version);
-      if (file != nullptr && (expands || !use.templated)) out.emplace(delivery_id(use), file);
+      if (file != nullptr) out.emplace(delivery_id(use), file);
     }
   }
   return out;
@@ -232,9 +224,8 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   }
   out.host_ports = ports_of(*service, PublishMode::kHost);
   control::add_slot_settings(store_, *service, out);
-  // An older manager could not store the reason that such a task reports.
-  out.may_recover = task.status.state < TaskState::kRunning && summarize_ &&
-                    may_recover(*service, summarize_) && store_.check_version(kConditionsVersion);
+  out.may_recover =
+      task.status.state < TaskState::kRunning && summarize_ && may_recover(*service, summarize_);
   return out;
 }
 

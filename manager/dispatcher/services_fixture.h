@@ -128,10 +128,25 @@ class ServicesTest : public DispatcherTest {
     const auto all = told<Assignments>(stream);
     return all.empty() ? Assignments() : all.back();
   }
+  // Returns each view that an update since clear() has sent or edited, as the node then has it.
   std::vector<ServiceView> views(StreamId stream) {
     std::vector<ServiceView> out;
-    for (const Assignments& one : told<Assignments>(stream)) {
-      out.insert(out.end(), one.services.begin(), one.services.end());
+    std::map<ServiceId, ServiceView> known;
+    size_t cleared = history_[stream].size() - told<Assignments>(stream).size();
+    for (const Assignments& one : history_[stream]) {
+      std::vector<ServiceId> changed;
+      for (const ServiceView& view : one.services) known[changed.emplace_back(view.id)] = view;
+      for (const BackendEdit& edit : one.backend_edits) {
+        ServiceView::Backends& backends = known.at(edit.service).backends;
+        backends.erase({.task = edit.task});
+        if (edit.backend) backends.insert(*edit.backend);
+        if (!std::ranges::contains(changed, edit.service)) changed.push_back(edit.service);
+      }
+      if (cleared > 0) {
+        --cleared;
+        continue;
+      }
+      for (const ServiceId& id : changed) out.push_back(known.at(id));
     }
     return out;
   }

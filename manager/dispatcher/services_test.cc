@@ -323,29 +323,6 @@ TEST_F(DispatchTest, AFloodOfReportsIsOneCommandInTwentyMilliseconds) {
   EXPECT_EQ(store_.task(other)->status.state, TaskState::kRunning);
 }
 
-// Views of thousands of tasks are not sent to all nodes with each of them.
-TEST_F(DispatchTest, ALargeServiceIsToldLessOften) {
-  const ServiceId web = create(spec_of("web"));
-  constexpr uint32_t kTasks = kSmallView + 40;
-  std::vector<TaskReport> reports = place_many(web, kTasks);
-  const TaskReport late = reports.back();
-  reports.pop_back();
-  tell('a', std::move(reports));
-  pump();
-  ASSERT_EQ(views('b').back().backends.size(), kTasks - 1);
-  clear();
-  become(late.id, TaskState::kRunning);
-  EXPECT_THAT(views('b'), IsEmpty());
-  advance(kViewSpacing * kTasks);
-  ASSERT_EQ(views('b').size(), 1U);
-  EXPECT_EQ(views('b')[0].backends.size(), kTasks);
-
-  clear();
-  stop(late.id);
-  EXPECT_THAT(views('b'), IsEmpty());
-  EXPECT_EQ(may_stop(late.id), false) << "nodes still lead to it";
-}
-
 TEST_F(DispatchTest, ALargeServiceIsToldToAllInOnePiece) {
   const ServiceId web = create(spec_of("web"));
   blocked_ = {'a', 'b'};

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "manager/store/stable_addresses.h"
-#include "model/released_sentences.h"
 
 namespace shoal::manager {
 namespace {
@@ -29,8 +28,6 @@ void stamp(TaskStatus& status, const TaskStatus& known, WallTime wall) {
 }  // namespace
 
 void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, WallTime wall) {
-  const bool stores_details = store_.check_version(kServiceUpdatesVersion).ok();
-  const bool stores_reasons = store_.check_version(kConditionsVersion).ok();
   for (TaskReport& report : reports) {
     const Task* task = store_.task(report.id);
     if (task == nullptr || task->node_id != node) continue;
@@ -38,12 +35,9 @@ void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, Wall
     const auto before = waiting.reports.find(report.id);
     const TaskStatus& known = before == waiting.reports.end() ? task->status : before->second;
     stamp(report.status, known, wall);
-    if (!stores_details || report.status.state != TaskState::kRunning) {
+    if (report.status.state != TaskState::kRunning) {
       report.status.pid = 0;
       report.status.ports.clear();
-    }
-    if (!stores_reasons) {
-      report.status.reason = released_reason(report.status.state, report.status.message);
     }
     if (!is_news(known, report.status)) continue;
     waiting.reports.insert_or_assign(report.id, std::move(report.status));

@@ -32,6 +32,7 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
   for (const HealthWarning& warning : message.warnings) *info.add_warnings() = to_wire(warning);
   info.set_root_certificates(message.root_certificates);
   info.set_checking_nat(message.checking_nat);
+  info.set_cluster_version(message.cluster_version);
 }
 
 void put(dispatch::ManagerMessage& out, const Assignments& message) {

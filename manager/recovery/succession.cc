@@ -137,7 +137,7 @@ void Succession::tell_rival() {
   self.set_generation(generation().value_or(0));
   self.set_address(address_.str());
   self.set_verdict(ca::Successor::YIELD);
-  send(rival, &self, 0, [this, rival](const grpc::Status& status) {
+  send(rival, &self, [this, rival](const grpc::Status& status) {
     asking_.erase(rival);
     if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
       return rival_health_.raise(refused_choice_warning(rival));
@@ -200,20 +200,15 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
 
 // The former managers' side.
 
-void Succession::send(const std::string& address, const ca::Successor* news, uint64_t claimed,
+void Succession::send(const std::string& address, const ca::Successor* news,
                       std::function<void(const grpc::Status&)> done) {
   ca::CompareGenerationsRequest request;
   request.set_generation(generation().value_or(0));
   if (news != nullptr) *request.mutable_successor() = *news;
-  const auto finish = [this, address, claimed, done = std::move(done)](
+  const auto finish = [this, address, done = std::move(done)](
                           const grpc::Status& status,
                           const ca::CompareGenerationsResponse& response) {
     ca::Successor found = status.ok() ? response.successor() : ca::Successor();
-    // A manager before 0.3.0 can neither compare nor yield, and demotes whoever connects.
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-      found.set_generation(claimed);
-      found.set_verdict(ca::Successor::YIELD);
-    }
     const auto is_there = [&](const Replica::Peer& peer) { return peer.address.str() == address; };
     if (found.generation() > generation().value_or(0) &&
         std::ranges::any_of(replica_.peers(), is_there)) {
@@ -226,7 +221,7 @@ void Succession::send(const std::string& address, const ca::Successor* news, uin
   ports_.compare(address, request, lifetime_.guard(finish));
 }
 
-void Succession::ask(const HostPort& address, uint64_t claimed) {
+void Succession::ask(const HostPort& address) {
   if (!running_ || yielding_ || !generation() || address == address_) return;
   // While there is a leader, raft's own calls would show that a peer has begun a later generation.
   if (claimed == 0 && successor() == nullptr && replica_.leader_raft_id() != 0 &&
@@ -235,8 +230,7 @@ void Succession::ask(const HostPort& address, uint64_t claimed) {
   }
   const std::string target = address.str();
   if (!asking_.insert(target).second) return;
-  send(target, successor(), claimed,
-       [this, target](const grpc::Status&) { asking_.erase(target); });
+  send(target, successor(), [this, target](const grpc::Status&) { asking_.erase(target); });
 }
 
 void Succession::learn(ca::Successor news) {
@@ -355,7 +349,7 @@ void Succession::announce_and_yield(const std::vector<Replica::Peer>& peers) {
     health_.clear();
     ports_.yield();
   };
-  for (const Replica::Peer& peer : peers) send(peer.address.str(), &successor_, 0, count_down);
+  for (const Replica::Peer& peer : peers) send(peer.address.str(), &successor_, count_down);
   count_down(grpc::Status::OK);
 }
 

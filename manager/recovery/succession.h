@@ -56,9 +56,8 @@ class Succession {
   // generation is the operator's choice, and everyone yields to it.
   Status record(const Store& store, const Baseline& baseline);
 
-  // Asks the manager at `address` whether it belongs to a later generation. `claimed` is the
-  // generation that it has named in a raft refusal, or 0.
-  void ask(const HostPort& address, uint64_t claimed = 0);
+  // Asks the manager at `address` whether it belongs to a later generation.
+  void ask(const HostPort& address);
   Status answer(const Caller& caller, const ca::CompareGenerationsRequest& request,
                 ca::CompareGenerationsResponse& response);
   // Carries out the operator's decision for the successor.
@@ -73,7 +72,7 @@ class Succession {
 
  private:
   std::optional<uint64_t> generation() const;
-  void send(const std::string& address, const ca::Successor* news, uint64_t claimed,
+  void send(const std::string& address, const ca::Successor* news,
             std::function<void(const grpc::Status&)> done);
   void learn(ca::Successor news);
   void tick();

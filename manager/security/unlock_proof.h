@@ -11,9 +11,6 @@
 
 namespace shoal::manager {
 
-// The state version of the first release that keeps no manager's key in the clear.
-inline constexpr uint32_t kSealedManagerKeyVersion = 13;
-
 // The first proof derives from the manager's data key, so no rotation changes it. The worker's
 // certificate carries its digest, which every renewal copies.
 std::string proof_of_state(const crypto::Key& node_secret);

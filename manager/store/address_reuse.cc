@@ -41,7 +41,7 @@ std::vector<const Store::NetworkState*> Store::allocating_networks(
 
 bool Store::needs_address_reuse(const Operation& operation, uint64_t pending) const {
   const uint64_t needed = addresses_needed(operation);
-  if (needed == 0 || !check_version(kAddressReuseVersion)) return false;
+  if (needed == 0) return false;
   return std::ranges::any_of(allocating_networks(operation), [&](const NetworkState* state) {
     return !state->addresses.has_free(needed + pending);
   });
@@ -50,7 +50,7 @@ bool Store::needs_address_reuse(const Operation& operation, uint64_t pending) co
 std::set<Ip> Store::addresses_to_avoid(const Operation& operation) const {
   constexpr size_t kMaxAvoided = 1024;
   std::set<Ip> out;
-  if (addresses_needed(operation) == 0 || !check_version(kAvoidedAddressesVersion)) return out;
+  if (addresses_needed(operation) == 0) return out;
   for (const NetworkState* state : allocating_networks(operation)) {
     const AddressSpace& space = state->addresses;
     for (const auto& [id, node] : nodes_) {

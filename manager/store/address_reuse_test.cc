@@ -18,11 +18,10 @@ class AddressReuseTest : public StoreTest {
     }
   }
 
-  void upgrade_manager(uint32_t version = kAddressReuseVersion, std::vector<Ip> fixed = {}) {
+  void report_fixed_addresses(std::vector<Ip> fixed) {
     UpdateNode update;
     update.id = id_of<NodeId>("h1");
-    update.description.emplace().state_version = version;
-    update.description->local_ranges.fixed = std::move(fixed);
+    update.description.emplace().local_ranges.fixed = std::move(fixed);
     EXPECT_EQ(refusal(update), "");
   }
 
@@ -36,7 +35,6 @@ class AddressReuseTest : public StoreTest {
 };
 
 TEST_F(AddressReuseTest, TheOldestAddressComesFirst) {
-  upgrade_manager();
   for (const auto& [name, address] : {std::pair("b", "10.9.0.5"), {"c", "10.9.0.3"}}) {
     const Outcome outcome = propose(attach_op("tiny", "h2", name));
     ASSERT_TRUE(outcome.answer.ok()) << outcome.answer.error().message;
@@ -47,16 +45,10 @@ TEST_F(AddressReuseTest, TheOldestAddressComesFirst) {
 }
 
 TEST_F(AddressReuseTest, AnEntryOfAnOldLogIsStillRefused) {
-  upgrade_manager();
   EXPECT_THAT(refusal(attach_op("tiny", "h2", "b")), testing::HasSubstr("2 quarantined"));
 }
 
-TEST_F(AddressReuseTest, NothingIsReusedWhileAManagerIsOld) {
-  EXPECT_FALSE(propose(attach_op("tiny", "h2", "b")).answer.ok());
-}
-
-TEST_F(AddressReuseTest, ACommandKeepsItsVersionWhileAddressesAreFree) {
-  upgrade_manager();
+TEST_F(AddressReuseTest, NothingIsReusedWhileAddressesAreFree) {
   EXPECT_EQ(refusal(network_op("wide")), "");
   EXPECT_FALSE(store_.needs_address_reuse(attach_op("wide", "h2", "b"), 252));
   EXPECT_TRUE(store_.needs_address_reuse(attach_op("wide", "h2", "b"), 253));
@@ -64,7 +56,6 @@ TEST_F(AddressReuseTest, ACommandKeepsItsVersionWhileAddressesAreFree) {
 }
 
 TEST_F(AddressReuseTest, VirtualIpsAndTasksReuseAddresses) {
-  upgrade_manager();
   CreateService create{id_of<ServiceId>("web"), {}};
   create.spec.name = "web";
   create.spec.task.image = "web:1";
@@ -78,7 +69,7 @@ TEST_F(AddressReuseTest, VirtualIpsAndTasksReuseAddresses) {
 }
 
 TEST_F(AddressReuseTest, TheFixedAddressOfAStoppedContainerComesLast) {
-  upgrade_manager(kAvoidedAddressesVersion, {ip("10.9.0.2"), ip("10.9.0.5"), ip("10.8.0.5")});
+  report_fixed_addresses({ip("10.9.0.2"), ip("10.9.0.5"), ip("10.8.0.5")});
   EXPECT_THAT(store_.addresses_to_avoid(attach_op("tiny", "h2", "b")),
               testing::ElementsAre(ip("10.9.0.5")));
   for (const auto& [name, address] : {std::pair("b", "10.9.0.3"), {"c", "10.9.0.5"}}) {
@@ -86,11 +77,6 @@ TEST_F(AddressReuseTest, TheFixedAddressOfAStoppedContainerComesLast) {
     ASSERT_TRUE(outcome.answer.ok()) << outcome.answer.error().message;
     EXPECT_EQ(std::get<Endpoint>(*outcome.answer).addresses[0].ip, ip(address));
   }
-}
-
-TEST_F(AddressReuseTest, NothingIsAvoidedWhileAManagerIsOld) {
-  upgrade_manager(kAvoidedAddressesVersion - 1, {ip("10.9.0.5")});
-  EXPECT_THAT(store_.addresses_to_avoid(attach_op("tiny", "h2", "b")), testing::IsEmpty());
 }
 
 }  // namespace

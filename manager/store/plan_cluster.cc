@@ -180,6 +180,18 @@ Result<Store::Plan> Store::plan(const SetCertificateGrace& op, const Context& co
   return Plan{after, {{after, false}}};
 }
 
+Result<Store::Plan> Store::plan(const RaiseClusterVersion& op, const Context& context) const {
+  if (op.version <= cluster_->cluster_version) return Plan{*cluster_, {}};
+  // An older node may have joined since the proposal.
+  if (!outdated_nodes(nodes(), op.version).empty()) {
+    return conflict("cannot raise the cluster version, because a node runs an older release");
+  }
+  Cluster after = *cluster_;
+  after.cluster_version = op.version;
+  after.version = context.index;
+  return Plan{after, {{after, false}}};
+}
+
 Result<Store::Plan> Store::plan(const SetClusterSettings& op, const Context& context) const {
   SHOAL_TRY(check_sequence(op.expected_version, cluster_->version, "the cluster"));
   SHOAL_TRY(check_settings(op.settings));

@@ -18,8 +18,7 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   const std::string& network_name = state->network.spec.name;
   if (state->network.spec.swarm_scope) {
     return conflict("node " + node_name(op.node_id) + " cannot use the swarm-scoped network \"" +
-                    network_name +
-                    "\" yet: try again, and upgrade shoald there if it is older than 0.3.0")
+                    network_name + "\" yet: try again")
         .because(ErrorReason::kNetworkNotOnHost);
   }
   const bool of_node =
@@ -151,7 +150,9 @@ Result<Store::Plan> Store::plan(const DetachEndpoint& op, const Context& context
   }
   Plan result{*found, {}};
   plan_release(*found, context.now, result.changes);
-  if (!context.request.empty()) {  // See model/forced_release.h.
+  // A forced release has the endpoint's ID as its request ID. It is remembered, so that the
+  // endpoint's container is not reconnected.
+  if (!context.request.empty()) {
     remember_removal(context.request, NetworkId(op.id.str()), context.index, result.changes);
   }
   return result;

@@ -156,8 +156,8 @@ Status Store::check_networks(const ServiceSpec& spec) const {
   return ok_status();
 }
 
-// An older manager refuses every shared port. This one does so too while the cluster has an older
-// node, so that all replicas agree.
+// A shared port is refused while a stored node is older than 0.4.0. Entries that were refused for
+// this reason must be refused again when the log is replayed.
 Status Store::check_port_free(const ServicePort& port, const ServiceId& self) const {
   const auto found = published_.find({port.protocol, port.published});
   if (found == published_.end()) return ok_status();
@@ -404,7 +404,7 @@ Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context)
   for (const Endpoint* vip : vips_of(op.id)) plan_release(*vip, context.now, result.changes);
   for (const Task* task : tasks_of(op.id)) {
     if (task->status.state == TaskState::kPending || task->is_over()) {
-      // Only a command of kStableSlotsVersion leaves endpoints to such a task.
+      // Only ReportTasks::keep_addresses leaves endpoints to such a task.
       for (const Endpoint* kept : endpoints_of_task(task->id)) {
         plan_release(*kept, context.now, result.changes);
       }

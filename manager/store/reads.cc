@@ -1,6 +1,8 @@
 #include <algorithm>
+#include <ranges>
 
 #include "base/types/error_reason.h"
+#include "base/types/strings.h"
 #include "manager/store/store.h"
 #include "model/rules/rules.h"
 
@@ -25,10 +27,8 @@ std::vector<typename Map::const_iterator> with_prefix(const Map& map, std::strin
 // "network prefix 3k is ambiguous: 3ka..., 3kb... and more".
 template <typename Iterators>
 Error ambiguous_prefix(const std::string& noun, std::string_view text, const Iterators& hits) {
-  std::string names;
-  for (size_t i = 0; i < hits.size() && i < kNamedInRefusal; ++i) {
-    names += (names.empty() ? "" : ", ") + hits[i]->first.str();
-  }
+  const std::string names = join(hits | std::views::take(kNamedInRefusal), ", ",
+                                 [](const auto& hit) { return hit->first.str(); });
   return conflict(noun + " prefix " + printable(text) + " is ambiguous: " + names +
                   (hits.size() > kNamedInRefusal ? " and more" : ""))
       .because(ErrorReason::kAmbiguousPrefix);
@@ -241,16 +241,6 @@ std::vector<const Node*> Store::nodes() const {
   std::vector<const Node*> result;
   for (const auto& [id, node] : nodes_) result.push_back(&node);
   return result;
-}
-
-Status Store::check_version(uint32_t version) const {
-  for (const auto& [raft_id, id] : raft_ids_) {
-    const uint32_t can = std::max(nodes_.at(id).description.state_version, uint32_t{1});
-    if (can >= version) continue;
-    return unimplemented("this request needs a newer shoald on all managers, but manager " +
-                         node_name(id) + " runs an older version: upgrade it first");
-  }
-  return ok_status();
 }
 
 std::string Store::node_name(const NodeId& id) const {

@@ -12,8 +12,6 @@ namespace {
 void make_manager(Node& node, const Refounding& how) {
   node.spec.role = node.certified_role = Role::kManager;
   node.raft_id = how.raft_id;
-  // The stored version may be older, and would block the nodes' first reports.
-  node.description.state_version = state_version();
   node.addresses.control = how.control;
   node.version = how.index;
 }

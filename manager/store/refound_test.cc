@@ -40,7 +40,6 @@ TEST_F(StoreRefoundTest, OneManagerIsLeftAndEverythingElseStays) {
   EXPECT_EQ(after.manager_count(), 1U);
   const Node* self = after.node(id_of<NodeId>("h1"));
   EXPECT_EQ(self->raft_id, 77U);
-  EXPECT_TRUE(after.check_version(kRecoveryVersion).ok());
   EXPECT_EQ(self->addresses.control->str(), "10.1.2.3:2377");
   const Node* other = after.node(id_of<NodeId>("h4"));
   EXPECT_EQ(other->spec.role, Role::kWorker);

@@ -42,11 +42,8 @@ TEST_F(EndpointRenameTest, Refusals) {
   refused_with({id_of<EndpointId>("none"), web.node_id, "front"}, "not_found");
 }
 
-TEST_F(EndpointRenameTest, ALongNameNeedsVersion9AndCollidesWithItsAbbreviation) {
+TEST_F(EndpointRenameTest, ALongNameCollidesWithItsAbbreviation) {
   const std::string name(255, 'a');
-  EXPECT_EQ(version_of(attach_as("long", name)), kDockerApiVersion);
-  EXPECT_EQ(version_of(attach_as("short", abbreviate_name(name))), 1U);
-  EXPECT_EQ(version_of(RenameEndpoint()), kDockerApiVersion);
   EXPECT_EQ(refusal(attach_as("short", abbreviate_name(name))), "");
   EXPECT_THAT(refusal(attach_as("long", name)), testing::StartsWith("already_exists"));
   EXPECT_EQ(detach("short"), "");

@@ -9,8 +9,7 @@ namespace shoal::manager {
 
 inline bool has_stable_addresses(const Store& store, const ServiceId& id) {
   const Service* service = store.service(id);
-  return service != nullptr && parse_slot_labels(service->spec).stable &&
-         store.check_version(kStableSlotsVersion).ok();
+  return service != nullptr && parse_slot_labels(service->spec).stable;
 }
 
 // Fills in ReportTasks::keep_addresses.

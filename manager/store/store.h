@@ -148,11 +148,9 @@ class Store {
   uint64_t spec_version(const Node& node) const;
   uint64_t cluster_spec_version() const { return cluster_spec_version_; }
   size_t manager_count() const { return managers_; }
-  // Refuses (kUnimplemented, naming a node) what not all managers of the raft group can apply.
-  Status check_version(uint32_t version) const;
   // Decides Command::reuse_quarantined before a proposal. It is true only if the operation could
-  // run out of free addresses and all managers support the flag, so that other commands keep their
-  // version. `pending` is the sum of addresses_needed() over the proposals not yet applied.
+  // run out of free addresses. `pending` is the sum of addresses_needed() over the proposals not
+  // yet applied.
   bool needs_address_reuse(const Operation& operation, uint64_t pending = 0) const;
   // Decides Command::avoided before a proposal.
   std::set<Ip> addresses_to_avoid(const Operation& operation) const;
@@ -234,6 +232,7 @@ class Store {
   Result<Plan> plan(const StartCaRotation& op, const Context& context) const;
   Result<Plan> plan(const FinishCaRotation& op, const Context& context) const;
   Result<Plan> plan(const SetCertificateGrace& op, const Context& context) const;
+  Result<Plan> plan(const RaiseClusterVersion& op, const Context& context) const;
   Result<Plan> plan(const SetClusterSettings& op, const Context& context) const;
   // plan_service.cc
   Result<Plan> plan(const CreateService& op, const Context& context) const;

@@ -1,5 +1,3 @@
-#include "manager/store/swarm_scope.h"
-
 #include "manager/store/store_fixture.h"
 
 namespace shoal::manager {
@@ -15,8 +13,6 @@ class SwarmScopeTest : public StoreTest {
     return op;
   }
 };
-
-TEST_F(SwarmScopeTest, ItNeedsUpgradedManagers) { EXPECT_EQ(version_of(macvlan("lan")), 10U); }
 
 TEST_F(SwarmScopeTest, ItTakesNoSubnetAndNoVniAlsoAfterALoad) {
   for (const char* name : {"lan", "dmz", "old"}) ASSERT_EQ(refusal(macvlan(name)), "");
@@ -39,7 +35,6 @@ TEST_F(SwarmScopeTest, TheManagersAllocateNothingOnIt) {
   create.spec.task.image = "web:1";
   create.spec.task.networks = {{lan, {}, {}}, {id_of<NetworkId>("shop"), {}, {}}};
   const Service web = std::get<Service>(*run(create).answer);
-  EXPECT_TRUE(uses_swarm_scope(store_, web));
   ChangeTasks change;
   change.service = web.id;
   change.revision = web.revision;
@@ -47,7 +42,7 @@ TEST_F(SwarmScopeTest, TheManagersAllocateNothingOnIt) {
   ASSERT_EQ(refusal(change), "");
   EXPECT_EQ(store_.endpoints_of(id_of<NetworkId>("shop")).size(), 2U);
   EXPECT_EQ(store_.endpoints_of(lan).size(), 0U);
-  EXPECT_THAT(refusal(attach_op("lan", "h2", "box")), testing::HasSubstr("upgrade shoald there"));
+  EXPECT_THAT(refusal(attach_op("lan", "h2", "box")), testing::HasSubstr("yet: try again"));
   EXPECT_THAT(refusal(RemoveNetwork{lan}), testing::HasSubstr("in use by service \"web\""));
 }
 

@@ -5,12 +5,12 @@
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <type_traits>
 
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/number.h"
 #include "manager/tables/parallel_load.h"
 #include "manager/wire/store_wire.h"
 #include "raft/storage/rocksdb_options.h"
@@ -134,11 +134,9 @@ Result<uint64_t> Tables::load_applied() const {
   if (!found.ok()) return disk_error(path_, found);
   const auto applied = sealer_.open(kAppliedKey, sealed);
   if (!applied) return damaged("the applied index: " + applied.error().message);
-  uint64_t index = 0;
-  const char* end = applied->data() + applied->size();
-  const auto [rest, error] = std::from_chars(applied->data(), end, index);
-  if (error != std::errc() || rest != end) return damaged("the applied index is not a number");
-  return index;
+  const std::optional<uint64_t> index = parse_number<uint64_t>(*applied);
+  if (!index) return damaged("the applied index is not a number");
+  return *index;
 }
 
 Result<Tables::Content> Tables::load() const {

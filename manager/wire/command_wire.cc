@@ -307,6 +307,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.finish_ca_rotation());
     case store::Command::kSetCertificateGrace:
       return Operation(SetCertificateGrace{Duration(message.set_certificate_grace().period())});
+    case store::Command::kRaiseClusterVersion:
+      return Operation(RaiseClusterVersion{message.raise_cluster_version().version()});
     case store::Command::kCreateService:
       return read(message.create_service());
     case store::Command::kUpdateService:

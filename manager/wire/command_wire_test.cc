@@ -23,16 +23,14 @@ TEST(WireTest, OnlyANewLeadersCommandRequestsAMac) {
   EXPECT_EQ(mac_in(bytes + "\x08\x01"), std::nullopt);
 }
 
-TEST(WireTest, ReadyAndAdoptedTasksNeedTheVersionOfServiceUpdates) {
+TEST(WireTest, ReadyAndAdoptedTasksSurviveTheWire) {
   const ChangeTasks plain{.service = ServiceId(kId), .revision = 2};
-  EXPECT_LT(version_of(plain), kServiceUpdatesVersion);
   std::vector<ChangeTasks> changes(4, plain);
   changes[0].create = {{.id = TaskId(kId), .node = NodeId(kId), .ready = true, .note = "why"}};
   changes[1].start = {TaskId(kId)};
   changes[2].adopt = {TaskId(kId)};
   changes[3].update = UpdateStatus{.state = UpdateState::kUpdating, .stop_first_reason = "port"};
   for (const ChangeTasks& change : changes) {
-    EXPECT_EQ(version_of(change), kServiceUpdatesVersion);
     const auto command = wire::decode_command(wire::encode_command({{1}, 2, change}));
     ASSERT_TRUE(command.ok()) << command.error().message;
     const auto& back = std::get<ChangeTasks>(command->operation);

@@ -91,6 +91,9 @@ void put(store::Command& out, const FinishCaRotation& op) {
 void put(store::Command& out, const SetCertificateGrace& op) {
   out.mutable_set_certificate_grace()->set_period(op.period.count());
 }
+void put(store::Command& out, const RaiseClusterVersion& op) {
+  out.mutable_raise_cluster_version()->set_version(op.version);
+}
 void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_id(op.id.str());
   *out.mutable_create_service()->mutable_spec() = to_wire(op.spec);

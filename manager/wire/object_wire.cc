@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "base/types/format.h"
 #include "manager/wire/store_messages.h"
 #include "manager/wire/store_wire.h"
 #include "model/wire/checks.h"
@@ -132,6 +133,7 @@ store::Cluster to_wire(const Cluster& cluster) {
   if (cluster.ca_rotation) *out.mutable_ca_rotation() = to_wire(*cluster.ca_rotation);
   if (cluster.certificate_grace) out.set_certificate_grace(cluster.certificate_grace->count());
   if (cluster.settings != ClusterSettings()) *out.mutable_settings() = to_wire(cluster.settings);
+  out.set_cluster_version(cluster.cluster_version);
   put_unknown(cluster.unknown, out);
   return out;
 }
@@ -186,6 +188,12 @@ Result<Cluster> from_wire(const store::Cluster& cluster) {
     out.certificate_grace = Duration(cluster.certificate_grace());
   }
   out.settings = SHOAL_TRY(wire::from_wire(cluster.settings()));
+  out.cluster_version = cluster.cluster_version();
+  if (out.cluster_version > state_version()) {
+    return unimplemented(
+        format("the cluster has been upgraded beyond Shoal {}: upgrade this shoald",
+               release_name(state_version())));
+  }
   out.unknown = SHOAL_TRY(unknown_of(cluster));
   return out;
 }

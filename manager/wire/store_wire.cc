@@ -11,8 +11,6 @@
 #include <memory>
 
 #include "manager/wire/store_messages.h"
-#include "model/forced_release.h"
-#include "model/ipam/address_space.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 
@@ -24,6 +22,8 @@ constexpr uint32_t kVersionTag = 1 << 3;      // a number
 constexpr uint32_t kObjectsTag = 2 << 3 | 2;  // of a length
 // The cluster object remembers removed nodes; everything else is far smaller.
 constexpr uint32_t kMaxObject = 64U << 20;
+// Entries before this version may hold a requested MAC address that was never applied.
+constexpr uint32_t kRequestedMacVersion = 9;
 
 // Map entries in order, so that equal objects give equal bytes on every manager.
 std::string serialize(const google::protobuf::Message& message) {
@@ -75,12 +75,7 @@ Result<Object> read_object(std::string_view bytes, const char* record, const cha
 
 std::string encode_command(const Command& command) {
   store::Command message;
-  const uint32_t reuse_version = command.reuse_quarantined ? kAddressReuseVersion : 0;
-  const uint32_t avoid_version = command.avoided.empty() ? 0 : kAvoidedAddressesVersion;
-  const bool forced =
-      std::holds_alternative<DetachEndpoint>(command.operation) && !command.request.empty();
-  message.set_version(std::max({version_of(command.operation), reuse_version, avoid_version,
-                                forced ? kForcedReleaseVersion : 0}));
+  message.set_version(command.version);
   for (const Ip& ip : command.avoided) message.add_avoided_addresses(ip.str());
   message.set_reuse_quarantined(command.reuse_quarantined);
   message.set_proposed_at(command.proposed_at.nanoseconds);
@@ -100,18 +95,17 @@ Result<Command> decode_command(std::string_view bytes) {
   if (!message.request().empty() && !is_id(message.request())) {
     return data_loss("a raft entry cannot be read: its request ID is invalid");
   }
-  // An older leader passes a requested MAC address on as an unknown field, and generates another.
   auto* const attach = std::get_if<AttachEndpoint>(&*operation);
-  if (attach != nullptr && message.version() < kDockerApiVersion) attach->spec.mac.reset();
+  if (attach != nullptr && message.version() < kRequestedMacVersion) attach->spec.mac.reset();
   std::set<Ip> avoided;
   for (const std::string& text : message.avoided_addresses()) {
     const auto ip = Ip::parse(text);
     if (!ip) return data_loss("a raft entry cannot be read: an avoided address is invalid");
     avoided.insert(*ip);
   }
-  return Command{{message.proposed_at()}, message.seed(),  std::move(*operation),
-                 message.request(),       message.since(), message.reuse_quarantined(),
-                 std::move(avoided)};
+  return Command{{message.proposed_at()}, message.seed(),   std::move(*operation),
+                 message.request(),       message.since(),  message.reuse_quarantined(),
+                 std::move(avoided),      message.version()};
 }
 
 std::string encode_object(const Object& object) { return serialize(to_wire(object)); }

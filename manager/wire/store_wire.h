@@ -16,7 +16,7 @@
 
 namespace shoal::manager::wire {
 
-// Of the form of a snapshot; a command has the version of its operation. A higher one than is known
+// Of the form of a snapshot; a command has the cluster version. A higher one than is known
 // is refused (a newer manager wrote it). A new kind of object needs no new form.
 inline constexpr uint32_t kSnapshotVersion = 1;
 inline constexpr size_t kMaxPem = 64U << 10;  // a certificate or key, bytes

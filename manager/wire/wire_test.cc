@@ -323,15 +323,27 @@ TEST(WireTest, ATunnelKeyThatIsNoneIsReadAllTheSame) {
   EXPECT_TRUE(*back == Object(odd));
 }
 
-TEST(WireTest, OnlyACommandThatReusesAddressesNeedsVersion7) {
+TEST(WireTest, ACommandKeepsItsVersionAndItsReuseOfAddresses) {
   for (const bool reuse : {false, true}) {
     Command command{{1}, 2, operations()[2]};
     command.reuse_quarantined = reuse;
+    command.version = reuse ? 13 : 14;
     const std::string bytes = wire::encode_command(command);
     // The version is field 1, so its varint is the second byte.
-    EXPECT_EQ(bytes[1], reuse ? 7 : 1);
+    EXPECT_EQ(bytes[1], reuse ? 13 : 14);
     EXPECT_EQ(wire::decode_command(bytes)->reuse_quarantined, reuse);
   }
+}
+
+TEST(WireTest, AClusterOfALaterVersionIsRefusedWithAdvice) {
+  Cluster raised = cluster();
+  raised.cluster_version = state_version();
+  EXPECT_TRUE(wire::decode_object(wire::encode_object(raised)).value() == Object(raised));
+  ++raised.cluster_version;
+  const auto back = wire::decode_object(wire::encode_object(raised));
+  ASSERT_FALSE(back.ok());
+  EXPECT_EQ(back.error().code, ErrorClass::kUnimplemented);
+  EXPECT_THAT(back.error().message, HasSubstr("upgrade this shoald"));
 }
 
 TEST(WireTest, ANewerFormatIsRefusedWithAdvice) {

@@ -10,7 +10,7 @@
 namespace shoal::manager::wire {
 namespace {
 
-// A 0.1.0 manager cannot decode a spec with more than kMaxUnknown bytes of newer fields.
+// Every manager must accept the same specs, so this limit can rise only with the cluster version.
 constexpr size_t kMaxDockerForm = kMaxUnknown - 1024;
 
 // Enumerations of both sides have the same order, so that one table serves both ways.

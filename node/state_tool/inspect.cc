@@ -158,6 +158,9 @@ struct CommandText {
   std::string operator()(const manager::RelocateServices& op) const {
     return "relocate " + std::to_string(op.services.size()) + " services";
   }
+  std::string operator()(const manager::RaiseClusterVersion& op) const {
+    return "raise the cluster version to " + std::to_string(op.version);
+  }
   std::string operator()(const manager::RecoverNode& op) const {
     return "report of node " + op.id.str() + " after a recovery";
   }

@@ -1,6 +1,9 @@
 // Collects the health warnings of this node; see status.h.
 #include "base/runtime/health.h"
 
+#include "base/types/error_reason.h"
+#include "base/types/format.h"
+#include "base/version/version.h"
 #include "containers/logs/collector_warnings.h"
 #include "manager/security/data_key.h"
 #include "model/network_protections.h"
@@ -35,6 +38,14 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
 void add_protection_warnings(std::vector<HealthWarning>& out,
                              const std::vector<const manager::Network*>& networks) {
   for (HealthWarning& each : manager::protection_warnings(networks)) out.push_back(std::move(each));
+}
+
+// The leader's refusal says what to install. The subject marks this node's refusal of its leader.
+HealthWarning version_warning(const Error& error) {
+  const std::string cause = "this node has no session, and keeps its tasks (" + error.message + ")";
+  if (error.subject.empty()) return {Code::kVersionMismatch, cause, "upgrade this node"};
+  return {Code::kVersionMismatch, cause,
+          format("upgrade all other nodes to Shoal {} now, starting with the managers", version())};
 }
 
 void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
@@ -85,6 +96,8 @@ void add_cluster_warnings(const Context& c, std::vector<HealthWarning>& out) {
                                        "`shoal leave --force`, then join again"
                                      : "it was probably removed, but its tasks keep running; "
                                        "use `shoal leave --force`, then join again"});
+  } else if (error.reason == ErrorReason::kVersionMismatch) {
+    out.push_back(version_warning(error));
   } else if (!error.message.empty() && !session.is_reconnecting(c.clock.now()) &&
              !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({Code::kNoManager, "no manager is reachable (" + error.message + ")",

@@ -59,6 +59,17 @@ void fill_managers(const Context& c, control::StatusResponse& out) {
   }
 }
 
+void fill_cluster_version(const worker::Worker& worker, control::StatusResponse& out) {
+  const uint32_t version = worker.cluster()->cluster_version;
+  out.set_cluster_version(std::string(manager::release_name(version)));
+  if (version >= manager::state_version()) return;
+  std::vector<const manager::Node*> nodes;
+  for (const auto& [id, node] : worker.catalogue().nodes()) nodes.push_back(&node);
+  for (const std::string& name : manager::outdated_nodes(nodes, manager::state_version())) {
+    out.add_outdated_nodes(name);
+  }
+}
+
 void fill_raft(const Context& c, control::StatusResponse& out) {
   if (!c.manager) return;
   const manager::ManagerStatus status = c.manager->manager().status();
@@ -129,6 +140,7 @@ control::StatusResponse describe_status(const Context& c) {
     *out.mutable_node() = manager::wire::to_wire(snapshot.cluster->node);
     out.set_encrypt_by_default(snapshot.cluster->encrypt_by_default);
   }
+  if (worker.cluster()) fill_cluster_version(worker, out);
   fill_managers(c, out);
   for (const gossip::MemberInfo& member : snapshot.members) {
     control::StatusResponse::Member& item = *out.add_members();

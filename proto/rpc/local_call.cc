@@ -182,8 +182,6 @@ Result<bool> LocalCall::receive(google::protobuf::MessageLite& message) {
 }
 
 Error LocalCall::read_reason(Error error) {
-  // A daemon before 0.3.0 sends no reason. It closes the connection when this side is shut down.
-  (void)shutdown(connection_.get(), SHUT_WR);
   until_ = now() + kReasonTimeout;
   std::array<uint8_t, kCallFrameHeader> bytes{};
   const auto header =
@@ -194,7 +192,7 @@ Error LocalCall::read_reason(Error error) {
       return with_encoded_reason(std::move(error), std::string(payload.begin(), payload.end()));
     }
   }
-  return with_released_reason(std::move(error));
+  return error;
 }
 
 }  // namespace shoal::rpc

@@ -250,6 +250,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
           if (self->session_.is_current(number) && std::holds_alternative<Registered>(input)) {
             self->fence_.on_registered(self->stream_->generation(), self->session_.managers());
             self->save_generation();
+            std::get<Registered>(input).manager = self->stream_->manager();
             if (std::get<Registered>(input).asks_holdings) {
               self->asked_stream_ = number;
               self->stream_->send_holdings(self->observer_.holdings());

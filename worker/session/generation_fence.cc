@@ -1,10 +1,10 @@
 #include "worker/session/generation_fence.h"
 
-#include <charconv>
-
 #include "base/codec/bytes.h"
 #include "base/codec/crc32c.h"
 #include "base/types/error_reason.h"
+#include "base/types/number.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 namespace {
@@ -22,8 +22,6 @@ void GenerationFence::on_registered(std::optional<uint64_t> generation,
   expired_ = false;
   confirmed_ = generation;
   if (generation) advance(*generation, managers);
-  // An older leader may have restored a backup of any generation, so the record proves nothing.
-  if (!generation) record_.generation.reset();
 }
 
 void GenerationFence::on_lost(Instant now) {
@@ -44,13 +42,10 @@ bool GenerationFence::tick(Instant now) {
 
 bool GenerationFence::confirms_removal(const Error& error) const {
   if (error.reason != ErrorReason::kNodeRemoved) return false;
-  const std::string& text = error.subject;
-  uint64_t generation = 0;
-  if (std::from_chars(text.data(), text.data() + text.size(), generation).ec != std::errc()) {
-    return false;
-  }
-  const uint64_t own = record_.generation.value_or(generation);
-  return generation == own || (generation > own && may_advance());
+  const std::optional<uint64_t> generation = parse_number<uint64_t>(error.subject);
+  if (!generation) return false;
+  const uint64_t own = record_.generation.value_or(*generation);
+  return *generation == own || (*generation > own && may_advance());
 }
 
 Instant GenerationFence::next_deadline() const {
@@ -65,14 +60,12 @@ std::string encode_generation(const GenerationFence::Record& record) {
 }
 
 GenerationFence::Record decode_generation(std::string_view text) {
-  std::string_view fields = text.substr(0, text.rfind(' ') + 1);
+  const std::string_view fields = text.substr(0, text.rfind(' ') + 1);
   if (fields.empty() || text != with_checksum(fields)) return {};
   GenerationFence::Record out;
-  while (!fields.empty()) {
-    const std::string_view field = fields.substr(0, fields.find(' '));
-    fields.remove_prefix(field.size() + 1);
+  for (const std::string_view field : split_words(fields)) {
     if (!out.generation) {
-      std::from_chars(field.data(), field.data() + field.size(), out.generation.emplace());
+      out.generation = parse_number<uint64_t>(field).value_or(0);
     } else if (const auto manager = HostPort::parse(std::string(field))) {
       out.former_managers.push_back(*manager);
     }

@@ -24,7 +24,7 @@ class GenerationFence {
 
   // The part that outlives a restart.
   struct Record {
-    std::optional<uint64_t> generation;  // absent until a leader of 0.3.0 or later names one
+    std::optional<uint64_t> generation;  // absent until a leader names one
     // The managers of the previous generation. The operator may still choose their side.
     std::vector<HostPort> former_managers;
 

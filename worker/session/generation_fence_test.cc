@@ -50,12 +50,6 @@ TEST(GenerationFence, ANodeNeverGoesBack) {
   EXPECT_EQ(fence.record(), (GenerationFence::Record{7, {}}));
 }
 
-TEST(GenerationFence, ALeaderOfAnOlderVersionClearsTheRecord) {
-  GenerationFence fence({7, {}}, Instant{});
-  fence.on_registered(std::nullopt, {});
-  EXPECT_FALSE(fence.record().generation);
-}
-
 TEST(GenerationFence, ADamagedRecordIsEmpty) {
   const GenerationFence::Record record{1'700'000'000'000, former_managers()};
   const std::string text = encode_generation(record);

@@ -1,6 +1,6 @@
 #include "worker/session/known_addresses.h"
 
-#include "base/codec/option_text.h"
+#include "base/types/strings.h"
 
 namespace shoal::worker {
 
@@ -18,13 +18,13 @@ std::string encode_known_addresses(const KnownAddresses& known) {
 KnownAddresses decode_known_addresses(std::string_view text) {
   KnownAddresses out;
   // A last line without its end was cut off.
-  for (const std::string& line : split_at(text.substr(0, text.rfind('\n') + 1), '\n')) {
-    const std::vector<std::string> words = split_at(line, ' ');
+  for (const std::string_view line : split(text.substr(0, text.rfind('\n') + 1), '\n')) {
+    const std::vector<std::string_view> words = split(line, ' ');
     if (words.size() != 3 || (words[0] != "manager" && words[0] != "peer")) continue;
     auto& entries = words[0] == "manager" ? out.managers : out.peers;
-    const Result<HostPort> address = HostPort::parse(words[2]);
+    const Result<HostPort> address = HostPort::parse(std::string(words[2]));
     if (address && is_id(words[1]) && entries.size() < KnownAddresses::kMaxEntries) {
-      entries[NodeId(words[1])] = *address;
+      entries[NodeId(std::string(words[1]))] = *address;
     }
   }
   return out;

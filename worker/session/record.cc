@@ -6,6 +6,8 @@
 #include <optional>
 #include <string_view>
 
+#include "base/types/number.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -32,9 +34,10 @@ std::optional<LeaseRank> parse_rank_tag(std::string_view tag) {
   LeaseRank rank;
   for (uint64_t* const number : {&rank.generation, &rank.index}) {
     if (!tag.starts_with('.')) return std::nullopt;
-    const auto [end, error] = std::from_chars(tag.begin() + 1, tag.end(), *number, kRankBase);
-    if (error != std::errc()) return std::nullopt;
-    tag = {end, tag.end()};
+    tag.remove_prefix(1);
+    const std::optional<uint64_t> parsed = consume_number<uint64_t>(tag, kRankBase);
+    if (!parsed) return std::nullopt;
+    *number = *parsed;
   }
   return tag.empty() && rank != LeaseRank() ? std::optional(rank) : std::nullopt;
 }

@@ -25,7 +25,7 @@ struct LeaseRank {
   uint64_t generation = 0;  // of the cluster
   uint64_t index = 0;       // of the raft entry; 0 for a lease of 0.5.0 or earlier
 
-  friend auto operator<=>(const LeaseRank&, const LeaseRank&) = default;  // NOLINT
+  friend auto operator<=>(const LeaseRank&, const LeaseRank&) = default;
 };
 
 struct EndpointRecord {

@@ -4,6 +4,9 @@
 #include <map>
 #include <utility>
 
+#include "base/types/error_reason.h"
+#include "base/types/format.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -209,7 +212,7 @@ void Session::got_no_answer(Instant now) {
   if (!managers_.empty() && managers_[next_manager_ % managers_.size()] == current_)
     ++next_manager_;
   if (!redirect_ || redirect_->leader != current_ || now - redirect_->since < kOpenTimeout) return;
-  // If this follower is too old to forward, the other managers get their turns afterwards.
+  // If this follower does not forward, the other managers get their turns afterwards.
   if (std::exchange(redirect_->unreachable, true)) return;
   hint_ = redirect_->follower;
   deadline_ = now;
@@ -277,6 +280,7 @@ void Session::on(Registered registered, Instant now) {
   if (state_ != State::kOpening) return;
   state_ = State::kActive;
   active_since_ = now;
+  leader_ = registered.forwarded ? NodeId() : registered.manager;
   if (registered.forwarded && redirect_) {
     forwarded_to_ = redirect_->leader;
     next_probe_ = now + jittered(probe_interval_);
@@ -297,6 +301,10 @@ void Session::on(Registered registered, Instant now) {
 
 void Session::on(ClusterInfo cluster, Instant) {
   learn_managers(cluster);
+  cluster_version_ = cluster.cluster_version;
+  for (const manager::Node& node : cluster.managers) {
+    if (forwarded_to_ && node.addresses.control == forwarded_to_) leader_ = node.id;
+  }
   effects_.push_back(DeliverCluster{std::move(cluster)});
 }
 
@@ -324,10 +332,30 @@ void Session::on(Assignments assignments, Instant now) {
     append(partial_, assignments);
   }
   if (more) return;
+  if (const Status supported = check_leader_version(); !supported) {
+    close_and_lose(supported.error(), now);
+    deadline_ = now + jittered(kBackoffMax);
+    return;
+  }
   if (partial_.lists_all_shared()) fold_backend_edits(partial_);
   partial_.more = false;
   partial_.sequence = sequence_;
   effects_.push_back(DeliverAssignments{std::exchange(partial_, {})});
+}
+
+// A leader up to 0.6.0 names no cluster version, so its own record decides. A later leader's record
+// may still be old, after all daemons were upgraded together.
+Status Session::check_leader_version() const {
+  const uint32_t oldest = manager::oldest_version();
+  if (!partial_.complete || cluster_version_ >= oldest) return ok_status();
+  const auto leader = std::ranges::find(partial_.nodes, leader_, &manager::Node::id);
+  if (leader == partial_.nodes.end() || leader->description.state_version >= oldest) {
+    return ok_status();
+  }
+  const std::string address = forwarded_to_.value_or(current_).str();
+  return unimplemented(format("the leader at {} runs a release before Shoal {}", address,
+                              manager::release_name(oldest)))
+      .because(ErrorReason::kVersionMismatch, address);
 }
 
 void Session::on(HeartbeatAck, Instant now) {

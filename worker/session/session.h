@@ -28,6 +28,8 @@
 //     heartbeat when nothing came by it for kStreamPeriods. A HeartbeatAck that this node did not
 //     ask for is a question, and answered.
 //   - Assignments that come in several messages are delivered when the last is here.
+//   - The assignments of a leader that is older than the previous release are not delivered. The
+//     session ends instead, so the node keeps what it runs.
 //   - Every stream has a number; what arrives from an older one is ignored.
 #pragma once
 
@@ -197,6 +199,7 @@ class Session {
   Instant patient_until() const;
   Instant silent_at() const;
   bool needs_heartbeat(Instant now) const;
+  Status check_leader_version() const;
   void learn_managers(const ClusterInfo& cluster);
   void on(Registered registered, Instant now);
   void on(ClusterInfo cluster, Instant now);
@@ -220,6 +223,8 @@ class Session {
   Instant next_probe_;
   Duration probe_interval_ = kProbeMin;
   HostPort current_;
+  NodeId leader_;                 // of the active session
+  uint32_t cluster_version_ = 0;  // from the last ClusterInfo
   uint64_t stream_ = 0;
   Duration backoff_ = kBackoffMin;
   int quick_tries_ = 0;                // left since the session was lost

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "base/types/error_reason.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -25,6 +27,7 @@ struct Harness {
   int quiet = 0;  // of them
   std::vector<Assignments> delivered;
   std::vector<bool> states;
+  Error error;  // of the last change of state
 
   explicit Harness(int managers) : session(make(managers), rng) {
     session.start(now);
@@ -51,6 +54,7 @@ struct Harness {
         delivered.push_back(assignments->assignments);
       } else if (auto* state = std::get_if<Session::StateChanged>(&effect)) {
         states.push_back(state->active);
+        error = state->error;
       }
     }
   }
@@ -91,6 +95,38 @@ TEST(Session, BacksOffWithJitterUpToTheBoundAndTriesEveryManager) {
   }
   EXPECT_EQ(bound, Session::kBackoffMax);
   EXPECT_EQ(tried.size(), 3U);
+}
+
+// Greets the node as a leader does whose stored record has `leader_version`.
+void greet_as(Harness& h, uint32_t leader_version, uint32_t cluster_version) {
+  manager::Node leader{.id = NodeId(std::string(kIdLength, 'l'))};
+  leader.description.state_version = leader_version;
+  const manager::Node stale{.id = NodeId(std::string(kIdLength, 'd'))};
+  h.give(Registered{.heartbeat_period = seconds(5), .manager = leader.id});
+  h.give(ClusterInfo{.cluster_version = cluster_version});
+  h.give(Assignments{.complete = true, .sequence = 1, .nodes = {stale, leader}});
+}
+
+TEST(Session, TakesNoAssignmentsFromALeaderBeforeThePreviousRelease) {
+  Harness h(1);
+  greet_as(h, manager::oldest_version() - 1, 0);
+  EXPECT_TRUE(h.delivered.empty());
+  EXPECT_FALSE(h.session.active());
+  EXPECT_EQ(h.error.reason, ErrorReason::kVersionMismatch);
+  EXPECT_EQ(h.error.subject, manager_at(1).str());
+  EXPECT_GE(h.session.next_deadline() - h.now, Session::kBackoffMax / 2);
+
+  h.now = h.session.next_deadline();
+  h.settle();
+  greet_as(h, manager::oldest_version(), 0);
+  EXPECT_EQ(h.delivered.size(), 1U);
+}
+
+TEST(Session, TrustsTheClusterVersionOverTheOldRecordOfAnUpgradedLeader) {
+  Harness h(1);
+  greet_as(h, 0, manager::oldest_version());
+  EXPECT_EQ(h.delivered.size(), 1U);
+  EXPECT_TRUE(h.session.active());
 }
 
 TEST(Session, FollowsARedirectAtOnce) {

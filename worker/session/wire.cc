@@ -50,6 +50,7 @@ Result<ClusterInfo> from_wire(const dispatch::ClusterInfo& cluster) {
   out.warnings = manager::wire::from_wire(cluster.warnings());
   out.root_certificates = cluster.root_certificates();
   out.checking_nat = cluster.checking_nat();
+  out.cluster_version = cluster.cluster_version();
   return out;
 }
 
@@ -124,6 +125,7 @@ dispatch::ClusterInfo to_wire(const ClusterInfo& cluster) {
   for (const NodeId& id : cluster.removed_nodes) out.add_removed_nodes(id.str());
   out.set_encrypt_by_default(cluster.encrypt_by_default);
   out.set_root_certificates(cluster.root_certificates);
+  out.set_cluster_version(cluster.cluster_version);
   return out;
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Managers of this version and of the next one, which knows a command more: one cluster.
+"""Nodes of this release and of the next one: one cluster, with one cluster version.
 
 `shoald_next` is the product but for its version.cc files (tests/cluster/programs/next_version.cc).
 """
@@ -12,8 +12,7 @@ from workload import Workload
 
 MANAGERS = ("h1", "h2", "h3")
 BIN = Path(os.environ.get("SHOAL_BIN_DIR", SOURCE / "build/release/bin"))
-NEWER_COMMAND = ("join-token", "--rotate", "worker", "-q")
-UNIMPLEMENTED = 12   # exit code: docs/reference/errors.md
+ROTATE = ("join-token", "--rotate", "worker", "-q")
 
 
 class Versions(ClusterTest):
@@ -58,26 +57,42 @@ class Versions(ClusterTest):
                        f"{host} knows the endpoints of {name}")
         self.doCleanups()
 
+    def version_on(self, host):
+        status = self.lab.json(host, "status", "--json")
+        return status["ClusterVersion"], status["OutdatedNodes"]
+
+    def warnings_on(self, host):
+        return self.lab.json(host, "status", "--json")["Warnings"]
+
     def test_an_upgrade_one_by_one_and_a_step_back(self):
-        token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout
+        this, outdated = self.version_on("h4")
+        self.assertEqual(outdated, [])
         # The newer one leads, and proposes nothing that the others do not know.
         self.start("h2", True)
         self.works("mixed")
         self.lead("h2")
-        refused = self.lab.shoal("h1", *NEWER_COMMAND, check=False)
-        self.assertEqual(refused.returncode, UNIMPLEMENTED, refused.stdout + refused.stderr)
-        self.assertRegex(refused.stderr, "manager h[13] runs an older version: upgrade it first")
-        self.assertEqual(self.lab.shoal("h1", "join-token", "worker", "-q").stdout, token)
         self.works("led")
-        # All are of the next version: the new command is for use.
+        self.assertEqual(self.version_on("h2"), (this, ["h1", "h3", "h4"]))
+        # The worker alone holds the version back.
         self.start("h1", True)
         self.start("h3", True)
-        fresh = wait_until(lambda: self.lab.shoal("h1", *NEWER_COMMAND).stdout,
-                           "all say that they are of the next version")
-        self.assertNotEqual(fresh, token)
-        # One is taken back and meets the new command: it stops, says so, and the others go on.
+        wait_until(lambda: self.version_on("h1") == (this, ["h4"]), "only h4 is outdated")
+        self.assertRegex(self.lab.shoal("h1", "status").stdout,
+                         rf"Cluster version: {this} \(\S+ waits for h4\)")
+        self.start("h4", True)
+        wait_until(lambda: self.version_on("h4")[0] != this, "the cluster version has risen")
+        newer, outdated = self.version_on("h4")
+        self.assertEqual(outdated, [])
+        # A worker that is taken back gets no session, and both sides say what to install.
+        self.start("h4", False)
+        wait_until(lambda: any(f"install Shoal {newer} on that node" in warning
+                               for warning in self.warnings_on("h4")), "h4 is refused")
+        wait_until(lambda: any("h4 (version-mismatch)" in warning
+                               for warning in self.warnings_on("h1")), "h1 names h4")
+        self.start("h4", True)
+        # A manager is taken back and meets a newer entry: it stops, and the others go on.
         self.lab("kill", "h3")
-        self.lab.shoal("h1", *NEWER_COMMAND)
+        self.lab.shoal("h1", *ROTATE)
         self.start("h3", False)
         error = wait_until(lambda: self.member("h3", "h3")["Error"], "h3 takes no part")
         self.assertIn("cannot be applied on this manager", error)
