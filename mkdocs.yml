@@ -142,3 +142,4 @@ nav:
           - adr/0031-compose-projects-become-stacks.md
           - adr/0032-a-worker-follows-edits.md
           - adr/0033-the-leader-plans-only-what-changed.md
+          - adr/0034-one-cluster-version.md
