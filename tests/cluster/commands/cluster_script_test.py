@@ -24,6 +24,7 @@ from private_apt import PrivateApt, write_script  # noqa: E402
 NEW = re.search(r"project\(shoal VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text())[1]
 OLD = f"{NEW}~git1"
 MAJOR, MINOR = map(int, NEW.split(".")[:2])
+FOLLOWING, TOO_NEW = (f"{MAJOR}.{MINOR + step}.0" for step in (1, 2))
 UNPACK = """
 hostname >>"$MOCKS/installed"
 echo "$*" >"$MOCKS/unpacked"
@@ -134,6 +135,10 @@ class ClusterScript(ContainerdTest):
         self.assertIn("h2 cannot join: not today\n", self.cluster("up h1 h2", fails=True))
         self.lab.on("h2", "test", "!", "-s", "/run/refusals")
         self.assertIn("needs Compose 2", self.cluster("up h1 h2 --managers 3"))
+        self.lab.on("h3", "touch", "/run/empty")
+        self.assertIn(f"to {FOLLOWING} first",
+                      self.cluster(f"up h1 h3 --package {self.package(TOO_NEW)}", fails=True))
+        self.lab.on("h3", "rm", "/run/empty")
         before = self.nodes("ID")
         self.assertIn("h2: already a manager", self.cluster("up h1 h2 h3 h4 --managers 3"))
         self.assertLess(before.items(), self.nodes("ID").items())
@@ -177,17 +182,13 @@ class ClusterScript(ContainerdTest):
         self.assertIn("shoal-dbgsym.deb", (self.mocks / "unpacked").read_text())
 
     def test_6_no_release_may_be_skipped(self):
-        following, too_new = (f"{MAJOR}.{MINOR + step}.0" for step in (1, 2))
         (self.mocks.parent / "CHANGELOG.md").write_text(
-            f"## {following}\n\nThis release is commit `0123abc`.\n")
-        package = self.package(too_new)
-        self.lab.on("h4", "touch", "/run/empty")
-        for command in "upgrade h1", "up h1 h4":
-            errors = self.cluster(f"{command} --package {package}", fails=True)
-            self.assertRegex(errors, f"Node h2 .* runs {NEW}")  # The command did not name it.
-            self.assertRegex(errors, f"(?s)to {following} first.*commit 0123abc.*No host was")
+            f"## {FOLLOWING}\n\nThis release is commit `0123abc`.\n")
+        errors = self.cluster(f"upgrade h1 --package {self.package(TOO_NEW)}", fails=True)
+        self.assertRegex(errors, f"Node h2 .* runs {NEW}")  # The command did not name it.
+        self.assertRegex(errors, f"(?s)to {FOLLOWING} first.*commit 0123abc.*No host was")
         self.assertFalse((self.mocks / "installed").exists())
-        self.cluster(f"upgrade h5 --package {self.package(following)}")
+        self.cluster(f"upgrade h5 --package {self.package(FOLLOWING)}")
 
     def test_7_the_code_suits_python_3_9(self):
         """The other cases run that version only if this machine has it."""
