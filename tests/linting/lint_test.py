@@ -125,7 +125,7 @@ class Linters(Repository):
     def test_a_missing_clang_tidy_is_an_error(self):
         self.write("base/new.cc", GOOD_CPP.format(name="f"))
         self.environment["PATH"] = str(self.root)
-        self.assertIn("clang-tidy-22 not found", self.lint(2))
+        self.assertIn("clang-tidy-22, clang++-22 not found", self.lint(2))
 
     def test_the_lock_file_names_no_registry(self):
         self.assertNotIn('"resolved"', (SOURCE / "tests/linting/package-lock.json").read_text())
@@ -157,6 +157,7 @@ class Linters(Repository):
 
     def test_the_standard_library_is_that_of_the_builds_compiler(self):
         gcc = "build/lib/gcc/x86_64-linux-gnu/99"
+        self.write(f"{gcc}/crtbegin.o", "")
         self.write(f"{gcc}/include/c++/version", "#define _GLIBCXX_RELEASE 99\n")
         compiler = self.write("build/g++", f"#!/bin/sh\necho {self.root}/{gcc}/libgcc.a\n")
         compiler.chmod(0o755)
@@ -181,7 +182,23 @@ int size(const Big& big) { return call([big] { return big.size(); }); }
 """)
         self.lint(0)
 
+    def test_a_source_gets_the_precompiled_header_of_the_build(self):
+        self.write("build/cmake_pch.hxx", "int precompiled();\n")
+        self.write("build/release/proto/a.pb.h", "#pragma once\nint a();\n")
+        self.write("base/new.cc", '#include "proto/a.pb.h"\nint sum = precompiled() + a();\n')
+        self.lint(0)
+
+    def test_a_clash_with_the_precompiled_header_is_no_finding_and_hides_none(self):
+        self.write("build/cmake_pch.hxx", "")
+        self.write("build/release/proto/a.pb.h", "#pragma once\n")
+        self.write("build/release/proto/b.pb.h", "namespace f {}\n")
+        self.write("base/new.cc", '#include "proto/a.pb.h"\n' + BAD_CPP.format(name="f"))
+        output = self.lint(1)
+        self.assertIn("modernize-use-nullptr", output)
+        self.assertNotIn("clang-diagnostic-error", output)
+
     def test_code_that_uses_system_headers_is_checked(self):
+        self.write("build/cmake_pch.hxx", "#include <gtest/gtest.h>\n#include <algorithm>\n")
         self.write("base/new.cc", """#include <gtest/gtest.h>
 #include <algorithm>
 TEST(Macro, Body) { int* pointer = 0; }

@@ -4,7 +4,8 @@ compile_commands.json names unity files, and its commands hold GCC's warning opt
 precompiled headers. A source therefore gets only the definitions, include paths and language
 standard of the unity file that includes it. A header is checked as part of a linted source that
 includes it, or else alone. The chosen sources of one unity file are checked together, because
-clang-tidy spends most of its time parsing the system headers that they share.
+clang-tidy spends most of its time parsing the headers that they share. precompiled.py shares the
+libraries' headers between the units too.
 
 Clang would pick the standard library of the system's GCC, so it gets that of the build's compiler.
 
@@ -12,6 +13,7 @@ A result is cached under a hash of clang-tidy's version, its configuration, the 
 content of the files and of every project header they include. No path of the checkout enters the
 hash, so all checkouts share the cache.
 """
+import contextlib
 import functools
 import hashlib
 import json
@@ -24,6 +26,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from linting import precompiled
 from linting.sources import LintError
 
 CLANG_TIDY = "clang-tidy-22"
@@ -74,11 +77,12 @@ class Tidy:
     def __init__(self, root, build, cache):
         self.root, self.build, self.cache = root, build, cache
         self.entries = entries_by_source(build)
+        self.precompiled = precompiled.PrecompiledHeaders(root, build)
         self.direct_includes = {}
         version = subprocess.run([CLANG_TIDY, "--version"], capture_output=True, text=True,
                                  check=True).stdout
         self.tool = [re.findall(r"version \S+", version), (root / ".clang-tidy").read_text(),
-                     Path(__file__).read_text()]
+                     Path(__file__).read_text(), Path(precompiled.__file__).read_text()]
 
     def findings(self, paths, jobs):
         """Yields each finding in one of these files once, and each compile error wherever it is,
@@ -118,24 +122,25 @@ class Tidy:
                 pending += self.includes(current)
         return found
 
-    def flags(self, file):
-        """A file that the build does not compile borrows the flags of a source that includes it,
-        or else those of the nearest source."""
+    def command(self, file):
+        """A file that the build does not compile borrows the command of a source that includes
+        it, or else that of the nearest source."""
         def closeness(source):
             shared = len(Path(os.path.commonpath([source, file])).parts)
             return source.is_file() and file in self.closure(source), shared
         source = file if file in self.entries else max(sorted(self.entries), key=closeness)
-        command = self.entries[source]["command"]
-        return [library_flag(shlex.split(command)[0]), *portable_flags(command)]
+        return self.entries[source]["command"]
 
     def relative(self, text):
         return str(text).replace(str(self.build), "<build>").replace(str(self.root), "<root>")
 
     def diagnostics(self, files):
         """Returns (path, text) of the findings in the files and in their headers."""
-        flags = self.flags(files[0])
+        command = self.command(files[0])
+        flags = [library_flag(shlex.split(command)[0]), *portable_flags(command)]
+        inputs = set().union(*map(self.closure, files))
         contents = sorted((self.relative(path), hashlib.sha256(path.read_bytes()).hexdigest())
-                          for path in set().union(*map(self.closure, files)))
+                          for path in inputs)
         key = json.dumps([self.tool, self.relative(files), self.relative(flags), contents])
         entry = self.cache / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
         if entry.exists():
@@ -144,7 +149,9 @@ class Tidy:
         with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
             unit.write(self.unit_text(files))
             unit.flush()
-            found = self.analyze(unit.name, files, flags)
+            uses_generated = any(path.is_relative_to(self.build) for path in inputs)
+            found = self.analyze_quickly(unit.name, files, flags,
+                                         self.precompiled.flags(command, flags, uses_generated))
         with tempfile.NamedTemporaryFile("w", dir=self.cache, delete=False) as new:
             json.dump(found, new)
         os.replace(new.name, entry)
@@ -156,6 +163,16 @@ class Tidy:
             return f'#include "{files[0]}"\n'
         unity = Path(self.entries[files[0]]["file"]).read_text()
         return INCLUDE.sub(lambda line: line[0] if Path(line[1]).resolve() in files else "", unity)
+
+    def analyze_quickly(self, unit, files, flags, precompiled_flags):
+        """The precompiled header declares more than the unit includes, so names can clash. Only a
+        run without it decides that the unit does not compile."""
+        if precompiled_flags:
+            with contextlib.suppress(LintError):
+                found = self.analyze(unit, files, flags + precompiled_flags)
+                if not any(f"[{COMPILE_ERROR}]" in text for _, text in found):
+                    return found
+        return self.analyze(unit, files, flags)
 
     def analyze(self, unit, files, flags):
         done = subprocess.run(
