@@ -115,8 +115,8 @@ Result<Netns> Netns::open(const std::string& path) {
   const UniqueFd target(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!target.valid()) return netns_error("cannot open " + what, errno);
   const UniqueFd home(::open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC));
-  struct stat theirs {};
-  struct stat ours {};
+  struct stat theirs{};
+  struct stat ours{};
   if (fstat(target.get(), &theirs) != 0 || fstat(home.get(), &ours) != 0) {
     return internal_error("cannot read /proc/self/ns/net");
   }

@@ -190,7 +190,7 @@ bool is_on_network(const containers::Container& container, const Term& term) {
          std::ranges::any_of(container.status().endpoints(), has_id);
 }
 
-template <uint16_t cli::ContainerPort::*Number>
+template <uint16_t cli::ContainerPort::* Number>
 bool has_port(const containers::Container& container, const Term& term) {
   return std::ranges::any_of(cli::active_ports(container), [&](const cli::ContainerPort& port) {
     return port.protocol == manager::to_string(term.ports.protocol) &&

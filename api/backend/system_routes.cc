@@ -48,7 +48,7 @@ void describe_kernel(SystemDescription& system) {
   const auto count = [](int name) { return static_cast<uint64_t>(std::max(0L, sysconf(name))); };
   system.set_cpus(static_cast<uint32_t>(count(_SC_NPROCESSORS_ONLN)));
   system.set_memory_bytes(count(_SC_PHYS_PAGES) * count(_SC_PAGESIZE));
-  struct statfs cgroups {};
+  struct statfs cgroups{};
   const bool v1 = statfs("/sys/fs/cgroup", &cgroups) == 0 && cgroups.f_type == TMPFS_MAGIC;
   system.set_cgroup_version(v1 ? 1 : 2);
   system.set_ipv4_forwarding(is_sysctl_on("net/ipv4/ip_forward"));

@@ -157,7 +157,7 @@ std::vector<int> running_dockerds() {
 }
 
 bool has_namespace(const Dockerd& dockerd, const std::string& path) {
-  struct statfs found {};
+  struct statfs found{};
   const std::string visible = dockerd.pid == 0 ? path : path_in_process(dockerd.pid, path);
   return !path.empty() && statfs(visible.c_str(), &found) == 0 && found.f_type == NSFS_MAGIC;
 }

@@ -19,7 +19,7 @@ Duration pause_after_scan(size_t descriptors) {
 
 // Returns 0 if `fd` is not an open socket.
 ino_t inode_of_socket(int fd) {
-  struct stat status {};
+  struct stat status{};
   return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
 }
 

@@ -68,7 +68,7 @@ void start_writer() {
           expression, file, line);
   });
   std::set_terminate(log_uncaught_exception);
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_sigaction = flush_on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {

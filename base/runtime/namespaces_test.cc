@@ -13,7 +13,7 @@ namespace shoal {
 namespace {
 
 ino_t namespace_inode(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
 }
 
@@ -42,8 +42,8 @@ TEST(Namespaces, OnlyTheWorkEntersAMountNamespace) {
 }
 
 TEST(Namespaces, AFailureSkipsTheWorkAndKeepsErrno) {
-  const int result = call_in_namespace(
-      -1, NamespaceType::kNetwork, [] { return 0; }, [] { return errno; });
+  const int result =
+      call_in_namespace(-1, NamespaceType::kNetwork, [] { return 0; }, [] { return errno; });
   EXPECT_NE(result, 0);
 }
 

@@ -24,7 +24,7 @@ constexpr size_t kMaxLinkNameBytes = 8U << 20;
 class Packer {
  public:
   Packer(const Sink& sink, int hollow) : sink_(sink) {
-    struct stat found {};
+    struct stat found{};
     if (fstat(hollow, &found) == 0) hollow_ = Inode(found.st_dev, found.st_ino);
   }
 
@@ -69,7 +69,7 @@ class Packer {
     if (depth > kMaxDepth || name.size() > kMaxPathBytes) {
       return invalid_argument("cannot archive " + quote_path(name) + ": it is nested too deeply");
     }
-    struct stat found {};
+    struct stat found{};
     if (fstat(file, &found) != 0) return file_error("inspect", name);
     if (S_ISSOCK(found.st_mode)) return ok_status();
     const Entry entry(archive_entry_new(), archive_entry_free);

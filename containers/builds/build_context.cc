@@ -23,7 +23,7 @@ namespace {
 constexpr uint64_t kBytesPerFile = 4096;
 
 uint64_t free_bytes_of(int directory) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   return fstatvfs(directory, &disk) == 0 ? uint64_t{disk.f_bavail} * disk.f_frsize : 0;
 }
 
@@ -102,7 +102,7 @@ class ContextReader {
 
 // `file` is open with O_PATH. extract_context() has bounded the tree.
 Result<std::string> digest_tree(int file, const std::string& name, const std::stop_token& stop) {
-  struct stat found {};
+  struct stat found{};
   if (file < 0 || fstat(file, &found) != 0) return tar::file_error("mount", name);
   crypto::Sha256Hasher hasher;
   hasher.add(as_bytes(name + '\0' + std::to_string(found.st_mode) + '\0'));
@@ -158,7 +158,7 @@ Result<std::string> read_context_file(const std::string& directory, const std::s
   constexpr off_t kMaxFileBytes = 1U << 20;
   const UniqueFd root(open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   const UniqueFd file = tar::open_confined(root.get(), name, O_PATH, tar::Links::kInRoot);
-  struct stat found {};
+  struct stat found{};
   if (fstat(file.get(), &found) != 0) {
     return not_found("the build context has no file " + tar::quote_path(name));
   }

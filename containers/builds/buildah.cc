@@ -192,7 +192,7 @@ void Buildah::tidy_if_idle() {
 
 Result<images::BuildCache> Buildah::measure() {
   images::BuildCache cache;
-  struct stat found {};
+  struct stat found{};
   if (stat((directory_ + "/store").c_str(), &found) != 0) return cache;
   stat((directory_ + "/used").c_str(), &found);
   cache.set_used_at(Duration(std::chrono::seconds(found.st_mtim.tv_sec)).count() +

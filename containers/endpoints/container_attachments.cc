@@ -105,7 +105,7 @@ EndpointShare share_of(const containers::Container& record, const Attachments& a
 }
 
 Attachments share_out(Attachments all, const NetworkCalls& networks, bool has_run, bool ranked) {
-  const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
+  const auto first_that = [&](bool FoundNetwork::* can) -> size_t {
     if (all.size() == 1 && !has_run) return 0;
     for (size_t i = 0; i < all.size(); ++i) {
       const auto found = networks.find_network(all[i].network());

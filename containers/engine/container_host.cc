@@ -198,7 +198,7 @@ void ContainerHost::restore_tmpfs_modes(const ContainerPtr& of, uint32_t pid) {
     const std::string path = "/proc/" + std::to_string(pid) + "/root";
     const UniqueFd root(open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
     const UniqueFd directory = open_inside(root, mount.target(), O_RDONLY | O_DIRECTORY);
-    struct statfs found {};
+    struct statfs found{};
     if (fstatfs(directory.get(), &found) == 0 && found.f_type == TMPFS_MAGIC) {
       fchmod(directory.get(), mount.tmpfs_mode());
     }

@@ -53,7 +53,7 @@ std::string text_of_file(const std::string& path) {
 }
 
 UsageHost usage_host() {
-  struct sysinfo info {};
+  struct sysinfo info{};
   sysinfo(&info);
   return {uint64_t{info.totalram} * info.mem_unit, static_cast<uint64_t>(sysconf(_SC_CLK_TCK))};
 }

@@ -42,8 +42,8 @@ class UploadReader {
 };
 
 bool is_same_mount(int one, int other) {
-  struct statx first {};
-  struct statx second {};
+  struct statx first{};
+  struct statx second{};
   return statx(one, "", AT_EMPTY_PATH, STATX_MNT_ID, &first) == 0 &&
          statx(other, "", AT_EMPTY_PATH, STATX_MNT_ID, &second) == 0 &&
          first.stx_mnt_id == second.stx_mnt_id;
@@ -96,7 +96,7 @@ Result<UniqueFd> ContainerFiles::open_path(const std::string& path, bool directo
 
 Result<archives::PathStat> ContainerFiles::stat_of(const UniqueFd& file,
                                                    const std::string& path) const {
-  struct stat found {};
+  struct stat found{};
   if (fstat(file.get(), &found) != 0) return tar::file_error("inspect", path);
   constexpr int64_t kSecond = 1'000'000'000;
   constexpr int64_t kMaxSeconds = INT64_MAX / kSecond - 1;
@@ -142,7 +142,7 @@ Status ContainerFiles::pack_root(const tar::Sink& sink) const {
 Status ContainerFiles::extract(const archives::PutArchiveRequest& request) const {
   const UniqueFd directory = SHOAL_TRY(open_path(request.directory(), true));
   if (tar::is_kernel_interface(directory.get())) return kernel_interface_error(request.directory());
-  struct statvfs mount {};
+  struct statvfs mount{};
   if (fstatvfs(directory.get(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0) {
     return invalid_argument(is_same_mount(root(), directory.get())
                                 ? "container rootfs is marked read-only"

@@ -97,7 +97,7 @@ Result<UniqueFd> open_mount_point(const UniqueFd& root, const std::string& targe
 Status attach_sources(const UniqueFd& root, const std::vector<BindSource>& sources) {
   umask(0022);
   for (const BindSource& source : sources) {
-    struct stat found {};
+    struct stat found{};
     if (fstat(source.tree.get(), &found) != 0) return tar::file_error("mount", source.target);
     const UniqueFd place = SHOAL_TRY(open_mount_point(root, source.target, S_ISDIR(found.st_mode)));
     if (syscall(SYS_move_mount, source.tree.get(), "", place.get(), "",

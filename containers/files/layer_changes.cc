@@ -56,7 +56,7 @@ class LayerComparison {
  private:
   Status compare_entry(const UniqueFd& upper, UniqueFd lower, const std::string& path,
                        bool opaque) {
-    struct stat found {};
+    struct stat found{};
     if (fstat(upper.get(), &found) != 0 || std::ranges::count(kRuntimeMountPoints, path) != 0) {
       return ok_status();
     }

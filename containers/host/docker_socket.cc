@@ -38,8 +38,8 @@ bool is_usual_docker_socket(const std::string& path) {
 }
 
 bool leads_to_socket(const std::string& path, const std::string& socket) {
-  struct stat one {};
-  struct stat other {};
+  struct stat one{};
+  struct stat other{};
   return stat(path.c_str(), &one) == 0 && stat(socket.c_str(), &other) == 0 &&
          one.st_dev == other.st_dev && one.st_ino == other.st_ino;
 }
@@ -90,7 +90,7 @@ Status replace_socket_mount(const UniqueFd& container, const UniqueFd& tree,
   }
   const UniqueFd root(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   UniqueFd place = open_inside(root, target, O_PATH);
-  struct stat found {};
+  struct stat found{};
   if (place.valid() && fstat(place.get(), &found) == 0 && S_ISSOCK(found.st_mode)) {
     // The kernel cannot mount on top of a deleted file, and the mounts would pile up. umount2()
     // takes only a path, which must not lead through the container's /proc.

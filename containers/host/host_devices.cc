@@ -14,7 +14,7 @@ namespace {
 // Appends nothing if `source` is not a device.
 void append_device(const std::string& source, const std::string& target, const std::string& access,
                    std::vector<OciDevice>& out) {
-  struct stat found {};
+  struct stat found{};
   if (stat(source.c_str(), &found) != 0 || !(S_ISCHR(found.st_mode) || S_ISBLK(found.st_mode))) {
     return;
   }

@@ -35,7 +35,7 @@ Result<ProcessNamespaces> open_process_namespaces(uint32_t pid) {
   const std::string path = "/proc/" + std::to_string(pid) + "/ns";
   const UniqueFd directory(open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   UniqueFd mount(openat(directory.get(), "mnt", O_RDONLY | O_CLOEXEC));
-  struct stat ipc {};
+  struct stat ipc{};
   if (!mount.valid() || fstatat(directory.get(), "ipc", &ipc, 0) != 0) {
     return conflict("cannot share /dev/shm: one of the two containers has exited");
   }

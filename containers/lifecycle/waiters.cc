@@ -8,7 +8,7 @@ void Waiters::hang_up(ClientId client) {
   std::erase_if(waits_, [client](const auto& wait) { return wait.first == client; });
 }
 
-bool Waiters::any(bool Stopper::*wish) const { return std::ranges::any_of(stoppers_, wish); }
+bool Waiters::any(bool Stopper::* wish) const { return std::ranges::any_of(stoppers_, wish); }
 
 std::optional<bool> Waiters::volumes() const {
   std::optional<bool> all;

@@ -34,7 +34,7 @@ class Waiters {
   void add(const Stopper& stopper) { stoppers_.push_back(stopper); }
   void hang_up(ClientId client);
 
-  bool any(bool Stopper::*wish) const;
+  bool any(bool Stopper::* wish) const;
   // Whether the removal includes the anonymous volumes. It is absent if no client has said.
   std::optional<bool> volumes() const;
 

@@ -18,7 +18,7 @@ namespace {
 constexpr std::time_t kAbandonedSeconds = 60;
 
 bool is_abandoned(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   return stat(path.c_str(), &found) == 0 && std::time(nullptr) - found.st_mtime > kAbandonedSeconds;
 }
 

@@ -147,8 +147,8 @@ LogForwarder::LogForwarder(const std::string& directory, LoggerConfig config)
     : config_(std::move(config)) {
   for (const std::string kind : {"/ns/net", "/ns/uts", "/ns/mnt"}) {
     UniqueFd theirs(open(("/proc/" + config_["daemon-pid"] + kind).c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat wanted {};
-    struct stat own {};
+    struct stat wanted{};
+    struct stat own{};
     const bool known =
         fstat(theirs.get(), &wanted) == 0 && stat(("/proc/self" + kind).c_str(), &own) == 0;
     if (!known || wanted.st_ino != own.st_ino) namespaces_.push_back(std::move(theirs));

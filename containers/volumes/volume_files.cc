@@ -76,7 +76,7 @@ Status pin_volume_path(const VolumePath& path, const std::string& point) {
     }
     if (!file) return file.error();
     const UniqueFd tree = SHOAL_TRY(private_copy_of_mount(*file, true));
-    struct stat found {};
+    struct stat found{};
     if (fstat(tree.get(), &found) == 0 &&
         (S_ISDIR(found.st_mode) ? mkdir(point.c_str(), 0700)
                                 : mknod(point.c_str(), S_IFREG | 0600, 0)) == 0 &&
@@ -119,7 +119,7 @@ Status copy_if_empty(const ImageDirectory& from, const VolumePath& to,
     tree = SHOAL_TRY(private_copy_of_mount(*file, false));
     return ok_status();
   }));
-  struct statvfs mount {};
+  struct statvfs mount{};
   std::error_code error;
   if (fstatvfs(tree.get(), &mount) != 0 || (mount.f_flag & ST_RDONLY) != 0 ||
       !std::filesystem::is_empty(path_through(tree), error)) {

@@ -18,8 +18,7 @@ class RelaySearchTest : public testing::Test {
   size_t search(const std::vector<NodeId>& urgent, const std::vector<NodeId>& routine,
                 const std::vector<NodeId>& relays, const Reaches& reaches) {
     started_ = now_ = now_ + seconds(5);
-    search_.start(
-        urgent, routine, relays, [this] { return ++number_; }, now_);
+    search_.start(urgent, routine, relays, [this] { return ++number_; }, now_);
     size_t count = 0;
     while (search_.next_deadline() != Instant::max()) {
       now_ = search_.next_deadline();

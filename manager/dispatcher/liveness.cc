@@ -65,7 +65,7 @@ void Dispatcher::check_load(Instant now) {
 
 // A node would answer the end of its stream with another registration in the same queue.
 void Dispatcher::close_slow_streams(Instant now) {
-  const auto postpone = [&](auto& deadlines, Instant Session::*since, Instant Session::*by) {
+  const auto postpone = [&](auto& deadlines, Instant Session::* since, Instant Session::* by) {
     const StreamId stream = deadlines.begin()->second;
     Session& session = sessions_.at(stream);
     if (!load_.is_behind(now) || now - session.*since >= kMaxExcuse) return false;

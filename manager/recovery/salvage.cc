@@ -83,7 +83,7 @@ Result<std::string> salvage_backup(const std::string& manager_dir, const std::st
                                    Rng& rng) {
   const Restoration state = SHOAL_TRY(salvage_state(manager_dir, unlock_key));
   BackupHeader header{.index = state.index, .term = state.term};
-  struct stat written {};
+  struct stat written{};
   if (::stat(raft_path(manager_dir).c_str(), &written) == 0) {
     header.taken_at = WallTime{} + std::chrono::seconds(written.st_mtime);
   }

@@ -68,7 +68,7 @@ std::optional<HostRecord> load_host_record(const std::string& state_dir) {
 
 HostRecord describe_this_host() {
   HostRecord out;
-  struct stat netns {};
+  struct stat netns{};
   if (stat("/proc/self/ns/net", &netns) != 0) netns.st_ino = 0;
   out.boot = first_word_of("/proc/sys/kernel/random/boot_id") + "/" + std::to_string(netns.st_ino);
   out.machine =

@@ -62,7 +62,7 @@ Status set_group_and_mode(const std::string& path, gid_t id, mode_t mode) {
 
 // Returns 0 if `path` does not exist.
 mode_t permissions_of(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   return stat(path.c_str(), &found) == 0 ? found.st_mode & 07777 : 0;
 }
 

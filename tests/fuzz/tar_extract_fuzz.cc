@@ -66,7 +66,7 @@ std::set<std::string> describe_outside() {
       at.disable_recursion_pending();
       continue;
     }
-    struct stat found {};
+    struct stat found{};
     SHOAL_CHECK(lstat(at->path().c_str(), &found) == 0, "a listed file exists");
     std::string line = at->path();
     for (const int64_t number : std::initializer_list<int64_t>{

@@ -125,9 +125,7 @@ TEST_F(VipFlows, TheSameEntriesGoAsAfterACompleteDump) {
             return flow.answered == task &&
                    (flow.protocol == IPPROTO_UDP || (missing && !flow.settled));
           },
-          [&] {
-            set(vip4_, {serving.begin(), serving.end()}, std::vector<Ip>(missing, task));
-          });
+          [&] { set(vip4_, {serving.begin(), serving.end()}, std::vector<Ip>(missing, task)); });
     } else if (kind == 5) {
       expect_deleted(
           [&](const vxlan::LedFlow& flow) {

@@ -15,7 +15,7 @@ void StaleFlows::reset(NetfilterSocket& socket) {
 }
 
 bool StaleFlows::was_listed(const Query& query) const {
-  const auto any_has = [this](const std::set<Ip>& backends, bool Kinds::*kind) {
+  const auto any_has = [this](const std::set<Ip>& backends, bool Kinds::* kind) {
     return std::ranges::any_of(backends, [&](const Ip& backend) {
       const auto found = listed_->find(backend);
       return found != listed_->end() && (kind == nullptr || found->second.*kind);

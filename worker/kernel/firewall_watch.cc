@@ -26,7 +26,7 @@ constexpr std::chrono::seconds kFirewallTick{1};
 // No notification announces changes of iptables-legacy, and the default route is not watched.
 constexpr int kLegacyCheckTicks = 4;
 constexpr int kFullCheckTicks = 60;
-constexpr Backoff kFirewallRetry{kFirewallTick, kFullCheckTicks* kFirewallTick};
+constexpr Backoff kFirewallRetry{kFirewallTick, kFullCheckTicks * kFirewallTick};
 // A check can fail because the rules changed while it ran, so one failure is not reported.
 constexpr int kReportedFailures = 2;
 

@@ -23,8 +23,8 @@ constexpr Duration kDocumentsTimeout = std::chrono::seconds(30);
 constexpr Duration kMaxTransferTime = std::chrono::hours(12);
 
 std::optional<DiskSpace> disk_space_of(const std::string& path) {
-  struct statvfs disk {};
-  struct stat file {};
+  struct statvfs disk{};
+  struct stat file{};
   if (statvfs(path.c_str(), &disk) != 0 || stat(path.c_str(), &file) != 0) return std::nullopt;
   return DiskSpace{file.st_dev, uint64_t{disk.f_bavail} * disk.f_frsize,
                    uint64_t{disk.f_blocks} * disk.f_frsize};

@@ -112,7 +112,7 @@ class SystemProbes final : public HostProbes {
         std::unique_lock lock(mutex);
         directory = each;
         lock.unlock();
-        struct stat status {};
+        struct stat status{};
         if (stat(each.c_str(), &status) != 0) return errno != EIO;
         return !devices.insert(status.st_dev).second || completes_a_write(each);
       });

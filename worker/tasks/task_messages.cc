@@ -8,8 +8,7 @@ namespace shoal::worker {
 
 std::string task_message_of(std::string_view text) {
   std::string out(utf8_prefix(text, TaskCore::kMostMessage));
-  std::replace_if(
-      out.begin(), out.end(), [](char c) { return c == '\n' || c == '\t'; }, ' ');
+  std::replace_if(out.begin(), out.end(), [](char c) { return c == '\n' || c == '\t'; }, ' ');
   return printable_text(out, out.size());
 }
 

@@ -113,8 +113,7 @@ void Exchange::make_read_only(OutputFilter filter) { state_.filter = std::move(f
 
 void Exchange::set_header(std::string_view name, std::string_view value) {
   std::string line(value);
-  std::ranges::replace_if(
-      line, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  std::ranges::replace_if(line, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   std::erase_if(state_.response_headers,
                 [name](const auto& header) { return equal_ignoring_case(header.first, name); });
   state_.response_headers.emplace_back(name, std::move(line));

@@ -41,7 +41,7 @@ Status remove_stale_socket(const std::string& path) {
                             std::to_string(sizeof address.sun_path - 1) +
                             " characters: choose a shorter --run-dir");
   }
-  struct stat found {};
+  struct stat found{};
   if (lstat(path.c_str(), &found) != 0) return ok_status();
   path.copy(address.sun_path, path.size());
   const UniqueFd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));

@@ -88,7 +88,7 @@ Status extract_download(Call& call, const archives::PathStat& source, const std:
   tar::CopyPath destination = SHOAL_TRY(local_copy_path(to));
   const UniqueFd host(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   destination.clean = SHOAL_TRY(tar::resolve_links(host.get(), destination.clean));
-  struct stat found {};
+  struct stat found{};
   if (stat(destination.clean.c_str(), &found) != 0 && errno != ENOENT) {
     return tar::file_error("copy to", to);
   }
@@ -196,7 +196,7 @@ Status copy_to_container(Client& client, const CopyCommand& command, const std::
   const tar::CopyPath source = SHOAL_TRY(local_copy_path(from));
   const int flags = source.is_directory ? O_DIRECTORY : command.follow_link ? 0 : O_NOFOLLOW;
   const UniqueFd top(open(source.clean.c_str(), O_PATH | O_CLOEXEC | flags));
-  struct stat own {};
+  struct stat own{};
   if (!top.valid() || fstat(top.get(), &own) != 0) return tar::file_error("open", from);
   if (S_ISSOCK(own.st_mode) || tar::is_kernel_interface(top.get())) {
     return invalid_argument("cannot copy " + tar::quote_path(from) +

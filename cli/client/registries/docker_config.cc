@@ -45,7 +45,7 @@ Status replace_config_file(const std::string& path, std::string_view text) {
   const UniqueFd file(mkostemp(temporary.data(), O_CLOEXEC));  // with mode 0600
   if (!file.valid()) return config_file_error("write", path, errno);
   // Under `sudo -E`, root edits a user's file.
-  struct stat old {};
+  struct stat old{};
   const bool keeps_owner = geteuid() != 0 || stat(path.c_str(), &old) != 0 ||
                            fchown(file.get(), old.st_uid, old.st_gid) == 0;
   ssize_t written = 0;

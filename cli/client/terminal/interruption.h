@@ -13,7 +13,7 @@ class Interruption {
   // `advice` must outlive the object.
   explicit Interruption(std::string_view advice = "Use `shoal service ps` to check progress.") {
     advice_ = advice;
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = [](int) {
       constexpr int kInterrupted = 130;  // 128 plus SIGINT, as in a shell
       const auto say = [](std::string_view text) {
@@ -30,7 +30,7 @@ class Interruption {
 
  private:
   static inline std::string_view advice_;  // for the signal handler
-  struct sigaction before_ {};
+  struct sigaction before_{};
 };
 
 }  // namespace shoal::cli

@@ -64,7 +64,7 @@ uint64_t hash_of_entry(std::string text, const struct stat& file, int64_t time) 
 
 Result<FileTree> scan_tree(const std::string& path) {
   FileTree tree;
-  struct statx root {};
+  struct statx root{};
   if (statx(AT_FDCWD, path.c_str(), 0, STATX_BASIC_STATS | STATX_BTIME, &root) != 0) {
     if (errno == ENOENT) return tree;
     return unreadable(path, errno);
@@ -81,7 +81,7 @@ Result<FileTree> scan_tree(const std::string& path) {
     for (fs::directory_iterator entry(directory, error), end; !error && entry != end;
          entry.increment(error)) {
       const std::string& name = entry->path().native();
-      struct stat file {};
+      struct stat file{};
       if (lstat(name.c_str(), &file) != 0) {
         if (errno == ENOENT) continue;
         return unreadable(name, errno);
@@ -118,7 +118,7 @@ void wait_for_next_tick(const FileTree& tree) {
 Result<FreeSpace> free_space(const std::string& path) {
   fs::path present = path;
   while (!may_exist(present) && present.has_relative_path()) present = present.parent_path();
-  struct statvfs found {};
+  struct statvfs found{};
   if (statvfs(present.c_str(), &found) != 0) return unreadable(present.native(), errno);
   if ((found.f_flag & ST_RDONLY) != 0) return FreeSpace();
   // Btrfs has no fixed number of inodes, and reports none.
@@ -133,7 +133,7 @@ Status rename_durably(const std::string& from, const std::string& to) {
 }
 
 bool may_exist(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   return lstat(path.c_str(), &found) == 0 || errno != ENOENT;
 }
 

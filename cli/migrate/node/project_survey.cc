@@ -70,7 +70,7 @@ Status add_storage_reports(Engine& shoal, const std::vector<std::string>& names,
 }  // namespace
 
 Value describe_storage(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   if (stat(path.c_str(), &status) != 0) {
     return errno == ENOENT ? Value::object({{"Content", "missing"}}) : Value();
   }

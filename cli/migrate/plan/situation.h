@@ -37,7 +37,7 @@ struct Cluster {
 struct FileKind {
   const char* noun;
   const char* route;
-  Value::Array Cluster::*list;
+  Value::Array Cluster::* list;
   const char* uses;  // in a service's spec
   const char* id_key;
   const char* name_key;

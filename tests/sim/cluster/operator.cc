@@ -45,10 +45,7 @@ auto api_call(const rpc::Method<In, Out>& method, const In& message) {
 auto plain_command(const std::function<Result<manager::Command>(const Store&, Draw)>& build) {
   return [build](Assembly& leader, const Request& /*request*/, const StatusDone& done) {
     manager::change(
-        leader,
-        [&leader, build] {
-          return build(leader.store(), {leader.wall(), leader.rng()});
-        },
+        leader, [&leader, build] { return build(leader.store(), {leader.wall(), leader.rng()}); },
         [done](const Result<manager::Answer>& answer) {
           done(answer ? ok_status() : Status(answer.error()));
         });

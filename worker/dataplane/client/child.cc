@@ -25,7 +25,7 @@ constexpr int kExitMilliseconds = 10'000;
 // Returns the holder of the lock. It is 0 for a process in another PID namespace.
 std::optional<pid_t> lock_holder(const std::string& run_dir) {
   const UniqueFd file(open((run_dir + "/" + kPidName).c_str(), O_RDONLY | O_CLOEXEC));
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   if (!file.valid() || fcntl(file.get(), F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return {};
   return lock.l_pid;
@@ -48,7 +48,7 @@ std::vector<char*> child_environment() {
 
 // The reader of a pipe would wait for the process, and a terminal would give it the user's input.
 bool can_share_stderr() {
-  struct stat file {};
+  struct stat file{};
   return log::is_stderr_the_journal() ||
          (fstat(STDERR_FILENO, &file) == 0 && S_ISREG(file.st_mode));
 }
@@ -105,8 +105,8 @@ void Child::remove_files(const std::string& run_dir) {
 bool Child::runs(int program) const {
   const std::string path = "/proc/" + std::to_string(pid_) + "/exe";
   const UniqueFd running(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat ours {};
-  struct stat theirs {};
+  struct stat ours{};
+  struct stat theirs{};
   if (fstat(program, &ours) != 0 || fstat(running.get(), &theirs) != 0) return false;
   if (ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino) return true;
   if (ours.st_size != theirs.st_size) return false;

@@ -33,9 +33,11 @@ Error not_served(const std::string& key) {
 // Whether `view` has only some of the networks of `adopted`.
 bool is_partial(const dns::View& view, const dns::View& adopted) {
   return view.networks.size() < adopted.networks.size() &&
-         std::ranges::all_of(view.networks, [&](const NetworkId& network) {
-           return std::ranges::count(adopted.networks, network) != 0;
-         });
+         std::ranges::all_of(
+             view.networks,
+             [&](const NetworkId& network) {
+               return std::ranges::count(adopted.networks, network) != 0;
+             });
 }
 
 }  // namespace

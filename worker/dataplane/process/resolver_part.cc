@@ -16,7 +16,7 @@ namespace {
 // An owner that this process may not inspect counts as present.
 bool is_gone(const NamespaceOwner& owner) {
   if (owner.path.empty()) return owner.pid > 0 && kill(owner.pid, 0) != 0 && errno == ESRCH;
-  struct stat found {};
+  struct stat found{};
   if (stat(owner.path.c_str(), &found) != 0) return errno == ENOENT;
   return owner.inode != 0 && found.st_ino != owner.inode;
 }

@@ -50,7 +50,7 @@ UniqueFd RunFiles::accept() const {
 }
 
 bool RunFiles::removed() const {
-  struct stat file {};
+  struct stat file{};
   return fstat(pid_file_.get(), &file) == 0 && file.st_nlink == 0;
 }
 

@@ -66,7 +66,7 @@ struct Codec {
 };
 
 template <typename T>
-requires std::is_integral_v<T> || std::is_enum_v<T>
+  requires std::is_integral_v<T> || std::is_enum_v<T>
 struct Codec<T> {
   static void write(ByteWriter& out, T value) { out.varint(static_cast<uint64_t>(value)); }
   static void read(ByteReader& in, T& value) {
@@ -182,7 +182,7 @@ struct Codec<std::variant<T...>> {
 
 // Vectors, sets and maps.
 template <typename T>
-requires requires(T all, typename T::value_type one) { all.insert(all.end(), std::move(one)); }
+  requires requires(T all, typename T::value_type one) { all.insert(all.end(), std::move(one)); }
 struct Codec<T> {
   static void write(ByteWriter& out, const T& value) {
     out.varint(value.size());

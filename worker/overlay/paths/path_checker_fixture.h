@@ -137,8 +137,7 @@ class PathCheckerTest : public testing::Test {
   }
   Seen check(size_t host) {
     hosts_[host].checked.clear();
-    hosts_[host].core->check(
-        1, [](const ProbeTarget&) { return true; }, now_);
+    hosts_[host].core->check(1, [](const ProbeTarget&) { return true; }, now_);
     run(std::chrono::milliseconds(1500));
     const PathStatus& status = hosts_[host].checked.at(0).status;
     return {status.state, status.direction};

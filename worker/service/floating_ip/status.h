@@ -31,7 +31,7 @@ struct FloatingIpStatus {
   FloatingIpState state = FloatingIpState::kFree;
   NodeId holder{};
   std::optional<Mac> user{};  // For kInUse. It is empty if the user is this host.
-  std::string interface {};   // This host's interface on the subnet.
+  std::string interface{};    // This host's interface on the subnet.
   std::string error{};        // Why this host cannot hold the address.
 
   friend bool operator==(const FloatingIpStatus&, const FloatingIpStatus&) = default;

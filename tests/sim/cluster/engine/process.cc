@@ -45,8 +45,7 @@ class ProcessTimer final : public Timer {
     void arm() {
       if (due >= armed) return;
       armed = due;
-      process->world().at(
-          due, [this, at = due] { ring(at); }, shared_from_this());
+      process->world().at(due, [this, at = due] { ring(at); }, shared_from_this());
     }
     void ring(Instant at) {
       if (at != armed) return;
@@ -130,8 +129,7 @@ void Process::enqueue(Thread thread, Job job) {
 }
 
 void Process::schedule(Thread thread, Instant when) {
-  world_.at(
-      when, [this, thread] { run_next(thread); }, shared_from_this());
+  world_.at(when, [this, thread] { run_next(thread); }, shared_from_this());
 }
 
 void Process::run_next(Thread thread) {

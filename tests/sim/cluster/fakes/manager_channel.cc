@@ -82,9 +82,8 @@ class FakeChannel final : public worker::ManagerChannel {
     call->connection = Connection::dial(network_, process_, manager_, kClusterPort);
     call->response = &response;
     call->done = std::move(done);
-    call->connection->on_closed(Connection::Side::kClient, [call] {
-      call->end({grpc::UNAVAILABLE, "Connection reset"});
-    });
+    call->connection->on_closed(Connection::Side::kClient,
+                                [call] { call->end({grpc::UNAVAILABLE, "Connection reset"}); });
     const std::string bytes = request.SerializeAsString();
     charge_message(bytes.size());
     call->connection->send(Connection::Side::kClient, bytes.size(),
@@ -95,9 +94,8 @@ class FakeChannel final : public worker::ManagerChannel {
                              });
                            });
     if (timeout) {
-      process_.world().after(*timeout, [call] {
-        call->end({grpc::DEADLINE_EXCEEDED, "Deadline Exceeded"});
-      });
+      process_.world().after(*timeout,
+                             [call] { call->end({grpc::DEADLINE_EXCEEDED, "Deadline Exceeded"}); });
     }
     return [weak = std::weak_ptr(call)] {
       if (const auto pending = weak.lock()) pending->end(grpc::Status::CANCELLED);
