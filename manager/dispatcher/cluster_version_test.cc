@@ -3,6 +3,7 @@
 
 #include "base/types/error_reason.h"
 #include "manager/dispatcher/dispatcher_fixture.h"
+#include "manager/wire/store_wire.h"
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
@@ -104,6 +105,17 @@ TEST_F(RollingUpgrade, AnOlderNodeThatRegistersDuringTheRaiseLosesItsSession) {
   pump();
   EXPECT_EQ(closed_.at('a').reason, ErrorReason::kVersionMismatch);
   EXPECT_FALSE(closed_.contains('m'));
+}
+
+TEST_F(RollingUpgrade, TheStateOfALaterReleaseIsRefusedWithAdvice) {
+  Cluster raised = *store_.cluster();
+  raised.cluster_version = state_version();
+  EXPECT_TRUE(wire::decode_object(wire::encode_object(raised)).value() == Object(raised));
+  ++raised.cluster_version;
+  const auto back = wire::decode_object(wire::encode_object(raised));
+  ASSERT_FALSE(back.ok());
+  EXPECT_EQ(back.error().code, ErrorClass::kUnimplemented);
+  EXPECT_THAT(back.error().message, testing::HasSubstr("upgrade this shoald"));
 }
 
 TEST_F(RollingUpgrade, AWorkerThatReports050IsRefusedAndCountsAsCutOff) {

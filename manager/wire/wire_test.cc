@@ -335,17 +335,6 @@ TEST(WireTest, ACommandKeepsItsVersionAndItsReuseOfAddresses) {
   }
 }
 
-TEST(WireTest, AClusterOfALaterVersionIsRefusedWithAdvice) {
-  Cluster raised = cluster();
-  raised.cluster_version = state_version();
-  EXPECT_TRUE(wire::decode_object(wire::encode_object(raised)).value() == Object(raised));
-  ++raised.cluster_version;
-  const auto back = wire::decode_object(wire::encode_object(raised));
-  ASSERT_FALSE(back.ok());
-  EXPECT_EQ(back.error().code, ErrorClass::kUnimplemented);
-  EXPECT_THAT(back.error().message, HasSubstr("upgrade this shoald"));
-}
-
 TEST(WireTest, ANewerFormatIsRefusedWithAdvice) {
   // Field 1 (version), a varint, comes last and wins.
   const uint32_t next = state_version() + 1;
