@@ -16,7 +16,7 @@ ROTATE = ("join-token", "--rotate", "worker", "-q")
 
 
 class Versions(ClusterTest):
-    HOSTS = 4
+    HOSTS = 5
     MANAGERS = 3
 
     def start(self, host, newer):
@@ -50,7 +50,7 @@ class Versions(ClusterTest):
 
     def works(self, name):
         self.network(name, host="h3")
-        ends = [Workload(self, host, f"{name}{host}").attach(name) for host in self.hosts]
+        ends = [Workload(self, host, f"{name}{host}").attach(name) for host in self.hosts[:4]]
         ends[0].wait_to_reach(ends[3].ip4())
         for host in MANAGERS:
             wait_until(lambda: self.lab.endpoint_names(host, name) == sorted(e.name for e in ends),
@@ -67,19 +67,21 @@ class Versions(ClusterTest):
     def test_an_upgrade_one_by_one_and_a_step_back(self):
         this, outdated = self.version_on("h4")
         self.assertEqual(outdated, [])
+        self.lab("kill", "h5")
         # The newer one leads, and proposes nothing that the others do not know.
         self.start("h2", True)
         self.works("mixed")
         self.lead("h2")
         self.works("led")
-        self.assertEqual(self.version_on("h2"), (this, ["h1", "h3", "h4"]))
-        # The worker alone holds the version back.
+        self.assertEqual(self.version_on("h2"), (this, ["h1", "h3", "h4", "h5"]))
+        # A worker holds the version back, even while it is down.
         self.start("h1", True)
         self.start("h3", True)
-        wait_until(lambda: self.version_on("h1") == (this, ["h4"]), "only h4 is outdated")
-        self.assertRegex(self.lab.shoal("h1", "status").stdout,
-                         rf"Cluster version: {this} \(\S+ waits for h4\)")
         self.start("h4", True)
+        wait_until(lambda: self.version_on("h1") == (this, ["h5"]), "only h5 is outdated")
+        self.assertRegex(self.lab.shoal("h1", "status").stdout,
+                         rf"Cluster version: {this} \(\S+ waits for h5\)")
+        wait_until(lambda: self.lab.shoal("h1", "node", "rm", "h5"), "h5 is removed", deadline=90)
         wait_until(lambda: self.version_on("h4")[0] != this, "the cluster version has risen")
         newer, outdated = self.version_on("h4")
         self.assertEqual(outdated, [])
