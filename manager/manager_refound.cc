@@ -83,7 +83,7 @@ void ManagerImpl::refused_by(raft::RaftId member, uint64_t generation) {
   const Cluster* cluster = store().cluster();
   if (stopped_ || cluster == nullptr || generation <= cluster->generation) return;
   for (const Replica::Peer& peer : assembly_->peers()) {
-    if (peer.raft_id == member) succession_->ask(peer.address);
+    if (peer.raft_id == member) succession_->ask(peer.address, true);
   }
 }
 

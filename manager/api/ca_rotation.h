@@ -22,7 +22,6 @@ std::vector<const Node*> nodes_with_other_roots(const Store& store);
 Result<Duration> certificate_validity(uint64_t seconds);
 
 Status inspect_ca(const Replica& replica, shoal::control::InspectCaResponse& response);
-// kUnimplemented while a node runs a version that cannot follow a rotation.
 void rotate_ca(Replica& replica, uint64_t cert_expiry_seconds, StatusDone done);
 void set_certificate_grace(Replica& replica, uint64_t seconds, StatusDone done);
 

@@ -8,10 +8,6 @@ namespace {
 // Only the leader's own answers are about the node. It must not take any other error for a refusal.
 grpc::Status status_for_node(const grpc::Status& status) {
   if (status.ok() || status.error_details().starts_with(kOurStatus)) return status;
-  if (status.error_code() == grpc::UNIMPLEMENTED) {
-    return to_grpc(
-        unavailable("the leader is too old to accept a session through another manager"));
-  }
   return to_grpc(
       unavailable("this manager cannot forward to the leader: " + status.error_message()));
 }

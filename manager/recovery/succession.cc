@@ -221,10 +221,10 @@ void Succession::send(const std::string& address, const ca::Successor* news,
   ports_.compare(address, request, lifetime_.guard(finish));
 }
 
-void Succession::ask(const HostPort& address) {
+void Succession::ask(const HostPort& address, bool refused) {
   if (!running_ || yielding_ || !generation() || address == address_) return;
   // While there is a leader, raft's own calls would show that a peer has begun a later generation.
-  if (claimed == 0 && successor() == nullptr && replica_.leader_raft_id() != 0 &&
+  if (!refused && successor() == nullptr && replica_.leader_raft_id() != 0 &&
       std::ranges::count(replica_.peers(), address, &Replica::Peer::address) > 0) {
     return;
   }

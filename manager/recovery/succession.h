@@ -56,8 +56,9 @@ class Succession {
   // generation is the operator's choice, and everyone yields to it.
   Status record(const Store& store, const Baseline& baseline);
 
-  // Asks the manager at `address` whether it belongs to a later generation.
-  void ask(const HostPort& address);
+  // Asks the manager at `address` whether it belongs to a later generation. `refused` says that it
+  // has named such a generation in a raft refusal.
+  void ask(const HostPort& address, bool refused = false);
   Status answer(const Caller& caller, const ca::CompareGenerationsRequest& request,
                 ca::CompareGenerationsResponse& response);
   // Carries out the operator's decision for the successor.

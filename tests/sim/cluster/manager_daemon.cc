@@ -219,7 +219,7 @@ Status ManagerDaemon::admit(const manager::Caller& caller, raft::RaftId from) {
 void ManagerDaemon::refused_by(raft::RaftId member, uint64_t generation) {
   if (stopped_ || generation <= this->generation().value_or(generation)) return;
   for (const manager::Replica::Peer& peer : assembly_.peers()) {
-    if (peer.raft_id == member) succession_.ask(peer.address);
+    if (peer.raft_id == member) succession_.ask(peer.address, true);
   }
 }
 
