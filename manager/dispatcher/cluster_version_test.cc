@@ -41,8 +41,8 @@ class RollingUpgrade : public DispatcherTest {
 };
 
 TEST_F(RollingUpgrade, TheVersionRisesWithTheLastNode) {
-  EXPECT_EQ(require_this_release(), unimplemented("a new feature needs Shoal " + own_ +
-                                                  " on all nodes: upgrade or remove a, b"));
+  EXPECT_EQ(require_this_release().error(), unimplemented("a new feature needs Shoal " + own_ +
+                                                          " on all nodes: upgrade or remove a, b"));
   restart('a', state_version());
   EXPECT_EQ(version_sent_to('a'), oldest_version());
   EXPECT_THAT(outdated_nodes(store_.nodes(), state_version()), ElementsAre("b"));

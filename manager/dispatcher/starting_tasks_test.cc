@@ -27,7 +27,7 @@ class StartingTasksTest : public ServicesTest {
     advance(std::chrono::milliseconds(200));
     const ServiceView sent = views('b').back();
     ServiceViews loaded(store_);
-    loaded.begin(now_);
+    loaded.begin();
     for (const Task* task : store_.tasks_of(sent.id)) loaded.load(*task);
     EXPECT_TRUE(*loaded.view(sent.id) == sent);
     Ids ids;
