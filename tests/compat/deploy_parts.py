@@ -6,6 +6,7 @@ from pathlib import Path
 from part import WITH_BUSYBOX, Part, wait_for, write_image
 from containers import BUSYBOX
 from lab import wait_until
+from projects import DEPLOY_SECONDS
 from service_parts import ON_MANAGER, ON_WORKER, ServicePart
 
 # Compose 2.40.1 printed this model for a project in /project. The mock repeats it, so that every
@@ -68,27 +69,29 @@ class ComposeProject(Part):
         self._expect("data/post", "first")
 
 
-class RolledBackProject(Part):
-    """`app` was rolled back from its third release to its second, and `mailer` is stopped.
-
-    The earlier spec of `app` and the stop are commands of version 12.
-    """
-    SINCE = (0, 5, 0)
-    PORTS = {"app": 8089, "db": 8090, "mailer": 8091}
+class ProjectPart(Part):
+    """A Compose project whose services publish the name of their release on their PORTS."""
+    NAME = None
+    PORTS: dict[str, int] = {}  # by the service's key
 
     def __init__(self, scenario):
         super().__init__(scenario)
-        self.project = self.host_directory(self.manager) / "project/wiki"
-        self.mock = scenario.directory / "wiki/docker"
+        self.project = self.host_directory(self.manager) / "project" / self.NAME
+        self.mock = scenario.directory / self.NAME / "docker"
         self.mock.parent.mkdir()
-        self.mock.write_text(MOCK_DOCKER.replace("echo web", "printf '%s\\n' app db mailer"))
+        self._write_mock(self.PORTS)
+
+    def _write_mock(self, keys):
+        self.mock.write_text(MOCK_DOCKER.replace("echo web", "printf '%s\\n' " + " ".join(keys)))
         self.mock.chmod(0o755)
 
-    def _shoal(self, command):
-        self.lab.on(self.manager, "env", "-C", self.project, "sh", "-c",
-                    f"PATH=$0:$PATH shoal {command}", self.mock.parent)
+    def in_project(self, command):
+        return self.lab.on(self.manager, "env", "-C", self.project, "sh", "-c",
+                           f"PATH=$0:$PATH shoal {command} 2>&1", self.mock.parent,
+                           timeout=DEPLOY_SECONDS).stdout
 
-    def _service(self, key, release, *volumes):
+    def service(self, key, release, volume=None):
+        volumes = [{"type": "volume", "source": volume, "target": "/www"}] if volume else []
         return {"image": "tiny:1", "stop_signal": "SIGKILL", "networks": {"default": None},
                 "command": ["sh", "-c", f"echo {release} >/www/release; exec httpd -f -h /www"],
                 "ports": [{"mode": "ingress", "target": 80, "published": str(self.PORTS[key]),
@@ -99,39 +102,54 @@ class RolledBackProject(Part):
                            "rollback_config": {"monitor": "100ms"},
                            "restart_policy": {"delay": "100ms"}}}
 
-    def _expect(self, key, release):
-        wait_for(lambda: self.scenario.fetch(self.worker, self.PORTS[key], "release"),
-                 f"{release}\n", f"{key} runs its {release} release")
+    def deploy(self, **services):
+        volumes = {mount["source"]: {"name": f"{self.NAME}_{mount['source']}"}
+                   for service in services.values() for mount in service["volumes"][1:]}
+        self._write_mock(services)
+        self.project.mkdir(parents=True, exist_ok=True)
+        (self.project / "compose.yaml").write_text(json.dumps({
+            "name": self.NAME, "networks": {"default": {"name": f"{self.NAME}_default"}},
+            "volumes": volumes, "services": services}))
+        self.in_project("deploy")
+
+    def expect(self, key, content, file="release"):
+        wait_for(lambda: self.scenario.fetch(self.worker, self.PORTS[key], file), f"{content}\n",
+                 f"{key} of project {self.NAME} has {content!r} in its file {file}")
+
+    def expect_stopped(self, key):
+        wait_for(lambda: self.shoal(self.manager, "service ps -q -f desired-state=running",
+                                    f"{self.NAME}_{key}"), "", f"{key} stays stopped")
+
+
+class RolledBackProject(ProjectPart):
+    """`app` was rolled back from its third release to its second, and `mailer` is stopped.
+
+    The earlier spec of `app` and the stop are commands of version 12.
+    """
+    SINCE = (0, 5, 0)
+    NAME, PORTS = "wiki", {"app": 8089, "db": 8090, "mailer": 8091}
 
     def create(self):
-        self.project.mkdir(parents=True)
-        rows = {"type": "volume", "source": "rows", "target": "/www"}
         for release in ("first", "second", "third"):
-            (self.project / "compose.yaml").write_text(json.dumps({
-                "name": "wiki", "networks": {"default": {"name": "wiki_default"}},
-                "volumes": {"rows": {"name": "wiki_rows"}},
-                "services": {"app": self._service("app", release),
-                             "db": self._service("db", "first", rows),
-                             "mailer": self._service("mailer", "first")}}))
-            self._shoal("deploy")
-        self._shoal("service rollback -q wiki_app")
-        self._shoal("compose -p wiki stop mailer")
+            self.deploy(app=self.service("app", release), db=self.service("db", "first", "rows"),
+                        mailer=self.service("mailer", "first"))
+        self.in_project("service rollback -q wiki_app")
+        self.in_project("compose -p wiki stop mailer")
 
     def queries(self):
         return [f"{self.manager} {command}" for command in (
             "service inspect wiki_app wiki_db wiki_mailer", "GET /services/wiki_app")]
 
     def check_traffic(self):
-        self._expect("app", "second")
-        self._expect("db", "first")
-        wait_for(lambda: self.shoal(self.manager, "service ps -q -f desired-state=running",
-                                    "wiki_mailer"), "", "mailer stays stopped")
+        self.expect("app", "second")
+        self.expect("db", "first")
+        self.expect_stopped("mailer")
 
     def check_changes(self):
-        self._shoal("service rollback -d --earlier wiki_app")
-        self._expect("app", "first")
-        self._shoal("compose -p wiki start mailer")
-        self._expect("mailer", "first")
+        self.in_project("service rollback -d --earlier wiki_app")
+        self.expect("app", "first")
+        self.in_project("compose -p wiki start mailer")
+        self.expect("mailer", "first")
 
 
 class SuppliedImage(ServicePart):

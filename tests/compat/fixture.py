@@ -30,6 +30,8 @@ CONTAINERD_DIRECTORIES = ("io.containerd.metadata.v1.bolt", "io.containerd.conte
                           "io.containerd.snapshotter.v1.overlayfs")
 HOST_DIRECTORIES = ("state", "containers", "run/floating", "plugin-store", "project")
 IDENTITY = struct.Struct(">QQ")  # An endpoint record names its namespace by device and inode.
+# A record of one of these versions ends with another record, which begins at this offset.
+NESTED_RECORDS = {b"SHLE\0\5": 10, b"SHLE\0\6": 18}
 
 
 def crc32c(data):
@@ -41,19 +43,25 @@ def crc32c(data):
     return crc ^ 0xFFFFFFFF
 
 
+def with_checksums(record):
+    body = record[:-4]
+    if offset := NESTED_RECORDS.get(record[:6]):
+        body = body[:offset] + with_checksums(body[offset:])
+    return body + crc32c(body).to_bytes(4, "big")
+
+
 def relocate(file, identities):
     """Points the endpoint records in a file at the recreated namespaces.
 
-    The kernel chooses inode numbers, so they are the only bytes, apart from the checksum, that
+    The kernel chooses inode numbers, so they are the only bytes, apart from checksums, that
     cannot stay as the release wrote them. The namespaces of containers are not recreated. They get
     inode numbers that the kernel never uses, so that they cannot match a new namespace by chance.
     """
     def replace(match):
         return identities.get(match[0], match[0][:12] + b"\x01" + match[0][13:])
     device = next(iter(identities))[:8]
-    body = re.sub(re.escape(device) + b"\0\0\0\0\xf0...", replace, file.read_bytes()[:-4],
-                  flags=re.DOTALL)
-    file.write_bytes(body + crc32c(body).to_bytes(4, "big"))
+    file.write_bytes(with_checksums(re.sub(re.escape(device) + b"\0\0\0\0\xf0...", replace,
+                                           file.read_bytes(), flags=re.DOTALL)))
 
 
 def replace_host_record(state, **values):

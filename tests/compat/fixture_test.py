@@ -65,11 +65,13 @@ class FixtureChecks:
     def check_backup(self, fixture, release, answers):
         scenario = fixture.scenario
         scenario.import_image(["h1"])
+        for part in scenario.parts:
+            part.prepare_hosts()
         scenario.shoal("h1", f"restore --advertise-addr {scenario.addresses['h1']}",
                        release / "cluster.backup")
-        # The restoring host is a new node, so the nodes and the host's own endpoints differ.
-        scenario.check_answers({q: answer for q, answer in answers.items()
-                                if q.startswith("h1") and q.split()[1] not in ("node", "endpoint")})
+        # The restoring host is a new node, so the nodes and its own endpoints and volumes differ.
+        scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h1")
+                                and q.split()[1] not in ("node", "endpoint", "volume")})
         lease = scenario.ask("h1 endpoint inspect --network plain end-h2")[0]
         self.assertEqual(lease["Addresses"], [address("plain", "h2") + "/24"])
         wait_for(lambda: scenario.fetch("h1", SERVICE_PORT, "word"), SECRET,

@@ -1,4 +1,4 @@
-"""The parts of the scenario with other runtimes' endpoints, plugins and floating addresses."""
+"""The parts of the scenario with other runtimes' endpoints, plugins, floating IPs and ports."""
 import json
 
 from callers import FakeDockerd, call_cni
@@ -137,3 +137,44 @@ class FloatingAddress(Part):
             wait_until(lambda: f"{self.IP} (a) is held by end-{self.worker}" in
                        self.shoal(host, "network inspect plain"),
                        f"{host} knows the holder of {self.IP}")
+
+
+class ClearOverlay(Part):
+    """An overlay without options. A container on each end, and a service, publish ports."""
+    SINCE = (0, 6, 0)
+    NAME, FLAGS = "clear", "--subnet 10.26.0.0/24"
+    CONTAINER_PORT, INGRESS_PORT, HOST_PORT = 8100, 8101, 8102
+    SERVER = f"{WITH_BUSYBOX} tiny:1 httpd -f -h /etc"
+
+    def create(self):
+        self.shoal(self.manager, f"network create -d overlay --attachable {self.FLAGS} {self.NAME}")
+        for host in (self.manager, self.worker):
+            self.shoal(host, f"run -d --name {self.NAME}-{host} --hostname {self.NAME}-{host} "
+                             f"--network {self.NAME} --restart always -p {self.CONTAINER_PORT}:80 "
+                             f"{self.SERVER}")
+        self.shoal(self.manager, f"service create -q --no-resolve-image --name {self.NAME}-web "
+                                 f"--hostname {self.NAME}-web --network {self.NAME} "
+                                 f"-p {self.INGRESS_PORT}:80 -p mode=host,target=80,published="
+                                 f"{self.HOST_PORT} --constraint node.labels.zone==b "
+                                 f"--restart-delay 100ms --update-monitor 100ms {self.SERVER}")
+
+    def queries(self):
+        return [f"{self.manager} network inspect {self.NAME}",
+                f"{self.manager} service inspect {self.NAME}-web"]
+
+    def check_traffic(self):
+        for host, port, name in ((self.manager, self.CONTAINER_PORT, self.manager),
+                                 (self.worker, self.CONTAINER_PORT, self.worker),
+                                 (self.manager, self.INGRESS_PORT, "web"),
+                                 (self.worker, self.HOST_PORT, "web")):
+            wait_for(lambda: self.scenario.fetch(host, port, "hostname"), f"{self.NAME}-{name}\n",
+                     f"port {port} is published on {host}")
+        for name in (f"{self.NAME}-{self.worker}", f"{self.NAME}-web"):
+            wait_for(lambda: self.shoal(self.manager, f"exec {self.NAME}-{self.manager} busybox "
+                                        f"timeout 2 busybox wget -qO- http://{name}/hostname"),
+                     f"{name}\n", f"{name} answers on the overlay")
+
+
+class EncryptedOverlay(ClearOverlay):
+    NAME, FLAGS = "sealed", "--subnet 10.27.0.0/24 --opt encrypted"
+    CONTAINER_PORT, INGRESS_PORT, HOST_PORT = 8103, 8104, 8105

@@ -67,6 +67,9 @@ class Part:
         """A fixture has the HOST_DIRECTORIES (fixture.py) below this directory."""
         return Path(self.scenario.settings[host]["LOG"]).parent
 
+    def volume_directory(self, host, name):
+        return self.host_directory(host) / "containers/volumes" / name / "_data"
+
     def start_plugin(self, program, name, directory):
         """Runs a plugin on the worker until the test ends."""
         plugin = self.lab.start(self.worker, "python3", "-B", program,
@@ -78,6 +81,9 @@ class Part:
 
     def create(self):
         raise NotImplementedError
+
+    def prepare_hosts(self):
+        """Gives the hosts the images and directories that the part needs, and a backup lacks."""
 
     def queries(self):
         """Returns the queries that show the part's data, as Scenario.queries() does."""

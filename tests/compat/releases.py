@@ -56,7 +56,7 @@ class Release:
 # The releases, oldest first.
 RELEASES = [Release((0, 1, 0), "f928c5a"), Release((0, 2, 0), "f571269"),
             Release((0, 3, 0), "e4e11fe"), Release((0, 4, 0), "f126fb6"),
-            Release((0, 5, 0), "2102b0a")]
+            Release((0, 5, 0), "2102b0a"), Release((0, 6, 0), "5a90a36")]
 
 
 def for_each_release(template, releases=RELEASES):

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import cluster_parts
 import container_parts
+import data_parts
 import deploy_parts
 import docker_parts
 import lease_parts
@@ -28,7 +29,10 @@ PARTS = (cluster_parts.RotatedCa, cluster_parts.ClusterSettings, cluster_parts.P
          service_parts.FileVersions, service_parts.UpdateHistory, container_parts.LogDrivers,
          container_parts.CommittedImage, container_parts.VolumePlugin, container_parts.BoundVolume,
          deploy_parts.ComposeProject, deploy_parts.SuppliedImage, deploy_parts.Schedule,
-         deploy_parts.DeclaredSlot, deploy_parts.RolledBackProject, lease_parts.Leases)
+         deploy_parts.DeclaredSlot, deploy_parts.RolledBackProject, lease_parts.Leases,
+         network_parts.ClearOverlay, network_parts.EncryptedOverlay, data_parts.NamedVolume,
+         data_parts.WritableBind, data_parts.ImageVolume, data_parts.MovedDatabase,
+         data_parts.ReturnedProject)
 NO_PARTS = (0, 1, 0)  # With this version, a scenario has only its namespaces.
 SECRET, CONFIG, VOLUME_FILE = "open sesame\n", "colour = teal\n", "kept\n"
 SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT = 8080, 8081, 8082, 8083

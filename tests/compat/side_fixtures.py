@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fixtures that need another cluster than the scenario's: NAT, a Swarm, more workers, or autolock.
+"""Fixtures that need another cluster than the scenario's: NAT, a Swarm, more hosts, or autolock.
 
 usage (as root): SHOAL_BIN_DIR=RELEASED_PROGRAMS side_fixtures.py data/COMMIT
 """
@@ -17,6 +17,7 @@ from lab import wait_until
 from locked_fixture import LockedFixture
 from outage_fixture import OutageFixture
 from part import ECHO_PORT, WITH_BUSYBOX, wait_for
+from recovery_fixture import RecoveryFixture
 from scenario import NO_PARTS, Scenario, address
 
 MIGRATE_SECONDS = 600
@@ -185,5 +186,5 @@ class MigrationFixture(FixtureLab):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    for kind in (NatFixture, MigrationFixture, OutageFixture, LockedFixture):
+    for kind in (NatFixture, MigrationFixture, OutageFixture, LockedFixture, RecoveryFixture):
         record(kind, Path(sys.argv[1], kind.FOLDER))

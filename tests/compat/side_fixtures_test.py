@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build takes over a release's node behind NAT, migration, hold and locked manager."""
+"""This build takes over a release's node behind NAT, migration, hold, lock and recovery."""
 import json
 import shutil
 import time
@@ -12,6 +12,7 @@ from lab import main, run, wait_until
 from locked_fixture import LockedFixture
 from outage_fixture import SLOTS, OutageFixture
 from part import ECHO_PORT, wait_for
+from recovery_fixture import RecoveryFixture
 from scenario import address
 from side_fixtures import MigrationFixture, NatFixture
 from workload import finish
@@ -186,6 +187,26 @@ class Autolock(SideTest):
         self.assertIn("unlock key", refused.stderr)
         fixture.lab.shoal("h1", *restore, "--unlock-key-file", data / "unlock-key")
         fixture.scenario.check_answers(json.loads((data / "answers.json").read_text()))
+
+
+@for_releases(since=(0, 6, 0))
+class Recovery(SideTest):
+    def test_the_stable_slot_waits_until_the_last_node_has_reported(self):
+        fixture = self.load(RecoveryFixture)
+        lab = fixture.lab
+        for from_log in (False, True):
+            if from_log:
+                lab("kill", "h1")
+                shutil.rmtree(fixture.root / "h1/state/manager/tables")
+            lab("start", "h1", "h2")
+            fixture.scenario.check_answers(self.answers)
+            fixture.expect_wait_for_h3()
+            wait_until(lambda: "may still run" in fixture.scenario.shoal(
+                "h1", "service ps --no-trunc db"), "the next task waits")
+            self.assertEqual(fixture.starts(), 1)
+        lab("start", "h3")
+        wait_for(fixture.starts, 2, "the next task runs with the slot's volume")
+        self.assertEqual(lab.endpoint_names("h1", "plain"), ["end-h1", "end-h2"])
 
 
 if __name__ == "__main__":
