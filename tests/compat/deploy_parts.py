@@ -63,9 +63,21 @@ class ComposeProject(Part):
                  ["keep", "service", "web"], "deploying the project again would change nothing")
 
     def check_changes(self):
+        """A project that is older than releases gets its first one from what runs."""
+        tasks = "service ps -q -f desired-state=running blog_web"
+        before = self.shoal(self.manager, tasks)
+        self._deploy()
+        outcome = "adopted" if self.scenario.version < (0, 6, 0) else "succeeded"
+        wait_for(lambda: self.shoal(self.manager, "project history -p blog --format",
+                                    "{{.Release}} {{.Outcome}}"), f"1 {outcome}\n",
+                 "the unchanged project has one release")
+        wait_for(lambda: self.shoal(self.manager, tasks), before, "the task is the same")
         (self.project / "title").write_text("Later")
         self._deploy()
         self._expect("title", "Later")
+        self._expect("data/post", "first")
+        self.shoal(self.manager, "project rollback -p blog")
+        self._expect("title", "News")
         self._expect("data/post", "first")
 
 

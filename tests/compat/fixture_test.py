@@ -6,10 +6,15 @@ import sys
 import unittest
 
 from releases import BIN, for_releases
+from cluster_version import expect_cluster_version
 from fixture import FixtureLab
 from lab import SETTLE_SECONDS, main, run, slow
 from part import wait_for
 from scenario import SECRET, SERVICE_PORT, address
+
+
+def answers_of(host, answers):
+    return {query: answer for query, answer in answers.items() if query.startswith(host)}
 
 
 class FixtureChecks:
@@ -26,34 +31,59 @@ class FixtureChecks:
                     print(f"--- {host}\n{fixture.lab.log(host)}", file=sys.stderr)
                 raise
 
-    def check_first_start(self, fixture, release, answers):
+    def start_worker_first(self, fixture, answers):
+        lab, scenario = fixture.lab, fixture.scenario
+        # The manager is still down, so the worker can only answer from its own files.
+        lab("start", "h2")
+        scenario.check_answers(answers_of("h2", answers))
+        for part in scenario.parts:
+            part.check_without_manager()
+        lab("start", "h1")
+
+    def start_manager_first(self, fixture, answers):
+        """This is the documented way to upgrade a stopped cluster of any release."""
+        fixture.lab("start", "h1")
+        expect_cluster_version(fixture.lab, "h1", waits_for=["h2"])
+        fixture.lab("start", "h2")
+
+    def check_first_start(self, fixture, release, answers, start):
         lab, scenario = fixture.lab, fixture.scenario
         fixture.load(release)
         run(BIN / "shoal-state", "check", fixture.root / "h1/state")
-        # The manager is still down, so the worker can only answer from its own files.
-        lab("start", "h2")
-        scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h2")})
-        lab("start", "h1")
+        start(fixture, answers)
+        expect_cluster_version(lab, "h1")
         scenario.check_answers(answers)
         scenario.check_endpoint_options()
         scenario.check_traffic()
         wait_for(lambda: "local" in lab.endpoint_names("h1", "dual"), False,
                  "the worker releases the lease that was pending")
 
+    def check_replay(self, fixture, answers):
+        """Without its tables and without a snapshot, the manager applies every command again."""
+        state = fixture.root / "h1/state"
+        fixture.lab("kill", "h1")
+        report = run(BIN / "shoal-state", "check", state).stdout
+        self.assertIn("raft snapshot: none", report)
+        self.assertRegex(report, r"raft log: \d+ entries after 0 to")
+        shutil.rmtree(state / "manager/tables")
+        fixture.lab("start", "h1")
+        fixture.scenario.check_answers(answers_of("h1", answers))
+        expect_cluster_version(fixture.lab, "h1")
+
+    def check_stopped_upgrade(self, fixture, release, answers):
+        self.check_first_start(fixture, release, answers, self.start_manager_first)
+        self.check_replay(fixture, answers)
+
     def check_state(self, fixture, release, answers):
         lab, scenario = fixture.lab, fixture.scenario
-        self.check_first_start(fixture, release, answers)
+        self.check_first_start(fixture, release, answers, self.start_worker_first)
         # The second start reads whatever the first start migrated.
         lab("kill", "all")
         lab("start", "all")
         scenario.check_answers(answers)
         scenario.check_endpoint_options()
         scenario.check_traffic()
-        # Without its tables, the manager applies every command of the release again.
-        lab("kill", "h1")
-        shutil.rmtree(fixture.root / "h1/state/manager/tables")
-        lab("start", "h1")
-        scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h1")})
+        self.check_replay(fixture, answers)
         # Endpoints that are detached now must not come back from a file in the old format.
         scenario.check_changes()
         lab("kill", "all")
@@ -92,8 +122,8 @@ class LargeStoredData(FixtureChecks, unittest.TestCase):
     # The lost nodes had tasks with a policy, so new tasks wait until those nodes are down.
     START_DELAY = 30
 
-    def test_the_state_directories_open_whole(self):
-        self.in_a_new_lab(self.check_first_start)
+    def test_a_stopped_cluster_upgrades_in_one_step_and_replays_its_log(self):
+        self.in_a_new_lab(self.check_stopped_upgrade)
 
     @slow
     def test_the_state_survives_restarts_and_changes(self):

@@ -69,7 +69,17 @@ class Leases(Part):
         if name.endswith("field"):
             self.scenario.ends[self.manager].wait_for_name(name, [])
 
+    def _expect_first_leases(self):
+        for name in self.WITH_POLICY:
+            wait_for(lambda: len(starts := self.starts(name)) > 1 and len(set(starts)), 1,
+                     f"{name} has started again with its first addresses and MACs")
+
+    def check_without_manager(self):
+        self._expect_first_leases()
+
     def check_traffic(self):
+        if self.scenario.loaded:
+            self._expect_first_leases()
         for name, networks in self.WITH_POLICY.items():
             for network in networks:
                 self._expect_running(name, network)

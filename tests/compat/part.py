@@ -34,6 +34,17 @@ def wait_for(get, expected, what, deadline=SETTLE_SECONDS):
     wait_until(matches, what, deadline)
 
 
+def expect_warning(lab, host, words):
+    """Waits for a health warning with these words in its cause, and returns it."""
+    def find():
+        health = lab.json(host, "status", "--json").get("Health") or []
+        for warning in health:
+            if words in warning["Cause"]:
+                return warning
+        raise Refused(health)
+    return wait_until(find, f"{host} warns: {words}")
+
+
 def write_image(path, **files):
     with tarfile.open(path, "w") as tar:
         for name in ("bin", "www", "bin/sh", "bin/cat", "bin/httpd", "bin/seq"):
@@ -91,6 +102,9 @@ class Part:
 
     def check_traffic(self):
         """Checks that the data has its effect, and changes nothing."""
+
+    def check_without_manager(self):
+        """Checks the worker of a loaded fixture, before the manager's first start."""
 
     def check_changes(self):
         """Changes or removes what create() made. It runs once, with the upgraded daemons."""

@@ -1,9 +1,11 @@
-"""Locates this build and each release's data and programs, and makes tests/cluster importable."""
+"""Locates this build, each release's data, and the previous release's programs.
+
+Importing this module makes tests/cluster importable.
+"""
 import os
 import re
 import subprocess
 import sys
-import unittest
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -35,42 +37,34 @@ class Release:
         return DATA / self.commit
 
     def programs(self):
-        """Returns the directory of the released programs.
-
-        SHOAL_RELEASE_BIN_DIR lists such directories, separated by colons and in any order. If it
-        is set, nothing is built, and the tests of a release that it lacks are skipped.
-        """
-        listed = os.environ.get("SHOAL_RELEASE_BIN_DIR")
-        if not listed:
+        """Returns SHOAL_RELEASE_BIN_DIR if it is set, and otherwise builds the release."""
+        given = os.environ.get("SHOAL_RELEASE_BIN_DIR")
+        if not given:
             return Path(subprocess.check_output(
                 [SOURCE / "tests/compat/build-release", self.commit], stdin=subprocess.DEVNULL,
                 text=True, timeout=BUILD_SECONDS).strip())
-        found = {version_of(Path(each)): Path(each).resolve() for each in listed.split(":")}
-        for version in found.keys() - {release.version for release in RELEASES}:
-            raise ValueError(f"SHOAL_RELEASE_BIN_DIR lists {found[version]}, which is no release")
-        if self.version not in found:
-            raise unittest.SkipTest(f"SHOAL_RELEASE_BIN_DIR lists no programs of {self}")
-        return found[self.version]
+        if version_of(Path(given)) != self.version:
+            raise ValueError(f"SHOAL_RELEASE_BIN_DIR={given} does not have the programs of {self}")
+        return Path(given).resolve()
 
 
 # The releases, oldest first.
 RELEASES = [Release((0, 1, 0), "f928c5a"), Release((0, 2, 0), "f571269"),
             Release((0, 3, 0), "e4e11fe"), Release((0, 4, 0), "f126fb6"),
             Release((0, 5, 0), "2102b0a"), Release((0, 6, 0), "5a90a36")]
+# Only this release's programs share a cluster with this build. The others are tested by their data.
+PREVIOUS = RELEASES[-1]
 
 
-def for_each_release(template, releases=RELEASES):
-    """Replaces a test class by one subclass for each release, such as Upgrade_0_2_0.
+def for_releases(since=RELEASES[0].version, until=PREVIOUS.version):
+    """Replaces a test class by one subclass for each release, such as StoredData_0_2_0.
 
-    Each subclass has the attribute RELEASE.
+    The range includes both ends. Each subclass has the attribute RELEASE.
     """
-    for release in releases:
-        name = f"{template.__name__}_{str(release).replace('.', '_')}"
-        members = {"RELEASE": release, "__module__": template.__module__}
-        setattr(sys.modules[template.__module__], name, type(name, (template,), members))
-
-
-def for_releases(since=RELEASES[0].version, until=RELEASES[-1].version):
-    """Returns for_each_release() for a range of versions, which includes both ends."""
-    chosen = [release for release in RELEASES if since <= release.version <= until]
-    return lambda template: for_each_release(template, chosen)
+    def replace(template):
+        for release in RELEASES:
+            if since <= release.version <= until:
+                name = f"{template.__name__}_{str(release).replace('.', '_')}"
+                members = {"RELEASE": release, "__module__": template.__module__}
+                setattr(sys.modules[template.__module__], name, type(name, (template,), members))
+    return replace

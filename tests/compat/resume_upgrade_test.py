@@ -1,18 +1,36 @@
 #!/usr/bin/env python3
-"""A node resumes its session with a leader of another release, whose parts differ."""
+"""A node resumes its session with a leader of another release."""
 import os
 import signal
 import time
 
-from releases import BIN, RELEASES
+from releases import BIN
 from lab import main, wait_until
-from failures_upgrade_test import PATIENCE, MixedCluster
+from shop import ShopTest
+from upgrade_test import ReleasedLab
 
+SLEEPER = ("--network", "host", "--stop-grace-period", "0s", "--entrypoint", "sleep")
+PATIENCE = 180  # seconds, for a busy machine
 STALL_SECONDS = 5  # Gossip marks the node as failed, and only its beacons keep it.
 
 
-class Resuming(MixedCluster):
-    RELEASE = RELEASES[4]
+class Resuming(ReleasedLab, ShopTest):
+    """One node is upgraded. Each node runs a task of the global service `agent`."""
+    UPGRADED = "h1"
+    HOSTS = 4
+
+    def shoal(self, *arguments, check=True):
+        return self.lab.shoal("h1", *arguments, check=check)
+
+    def start(self):
+        self.shoal("update", "--dispatcher-heartbeat", "1s")
+        self.service("agent", "--mode", "global", *SLEEPER, command=["1000"])
+        self.replace_daemon(self.UPGRADED, BIN)
+        wait_until(lambda: not self.shoal("node", "ls").stderr, "a quorum")
+        self.setUp()
+
+    def containers(self):
+        return {host: self.lab.shoal(host, "ps", "-q").stdout.split() for host in self.hosts}
 
     def programs_of(self, host):
         return BIN if host == self.UPGRADED else self.released

@@ -70,6 +70,7 @@ class Scenario:
     def __init__(self, test, version):
         """Prepares the scenario of a release. `test` provides `lab`, `hosts` and `addCleanup`."""
         self.test, self.lab, self.hosts = test, test.lab, test.hosts
+        self.version = version
         self.manager, self.worker = self.hosts[0], self.hosts[-1]
         self.settings = {host: self.lab.env(host) for host in self.hosts}
         self.addresses = {host: self.settings[host]["ADDRESS"] for host in self.hosts}

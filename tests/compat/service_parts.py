@@ -1,5 +1,5 @@
 """The parts of the scenario with policies, floating IPs, stable slots and versions of files."""
-from part import HTTPD, WITH_BUSYBOX, Part, wait_for
+from part import HTTPD, WITH_BUSYBOX, Part, expect_warning, wait_for
 from lab import Refused, wait_until
 
 ON_MANAGER, ON_WORKER = "node.labels.zone==a", "node.labels.zone==b"
@@ -72,6 +72,10 @@ class Mistakes(ServicePart):
 
     def queries(self):
         return [*super().queries(), f"{self.manager} network inspect misspelled"]
+
+    def check_traffic(self):
+        for words in ('option "encrypt"', f'"{self.NAME}": rule "443" of label'):
+            expect_warning(self.lab, self.manager, words)
 
     def check_changes(self):
         self.update(f"-d --label-add {self.LABEL} --env-add A=b")

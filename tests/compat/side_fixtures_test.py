@@ -6,16 +6,14 @@ import time
 import unittest
 
 from releases import BIN, for_releases
-from advice import warnings
+from advice import remedy, warnings
 from clocks import Clocks
 from lab import main, run, wait_until
 from locked_fixture import LockedFixture
 from outage_fixture import SLOTS, OutageFixture
-from part import ECHO_PORT, wait_for
+from part import wait_for
 from recovery_fixture import RecoveryFixture
-from scenario import address
 from side_fixtures import MigrationFixture, NatFixture
-from workload import finish
 
 
 class SideTest(unittest.TestCase):
@@ -44,20 +42,6 @@ class BehindNat(SideTest):
             # Without its tables, the manager applies the release's commands again.
             fixture.lab("kill", "all")
             shutil.rmtree(fixture.root / "h1/state/manager/tables")
-
-    def test_a_connection_through_the_router_survives_the_upgrade(self):
-        programs = self.RELEASE.programs()
-        fixture = self.enterContext(NatFixture())
-        fixture.start(self.RELEASE.version, programs)
-        fixture.create()
-        stream = fixture.scenario.ends["h1"].stream(address("encrypted", "h2"), ECHO_PORT)
-        self.assertEqual(stream.stdout.readline(), "ready\n")
-        fixture.lab.environment["SHOAL_BIN_DIR"] = str(BIN)
-        for host in fixture.hosts:
-            fixture.lab("restart", host)
-            fixture.check_traffic()
-        stream.terminate()
-        self.assertGreater(finish(stream)["lines"], 1)
 
 
 @for_releases(since=(0, 3, 0))
@@ -175,6 +159,26 @@ class Autolock(SideTest):
             # Without its tables, the manager applies the release's commands again.
             lab("kill", "all")
             shutil.rmtree(fixture.root / "h1/state/manager/tables")
+
+    def test_no_managers_key_stays_in_the_clear_after_the_first_unlock(self):
+        fixture = self.load(LockedFixture)
+        lab, state = fixture.lab, fixture.root / "h1/state"
+
+        def role():
+            subject = run("openssl", "x509", "-noout", "-subject", "-in", state / "node.crt").stdout
+            return "manager" if "shoal-manager" in subject else "worker"
+        key_line = (state / "node.key").read_bytes().splitlines()[2]
+        in_the_clear = self.RELEASE.version < (0, 6, 0)
+        self.assertEqual(role(), "manager" if in_the_clear else "worker")
+        lab("start", "all")
+        if in_the_clear:
+            self.assertIn("shoal unlock", remedy(lab, "h1", "autolock-incomplete"))
+        lab.on("h1", "sh", "-c", 'shoal unlock <"$0"', self.RELEASE.data / "locked/unlock-key")
+        wait_until(lambda: "autolock-incomplete" not in warnings(lab, "h1"), "the warning ends")
+        self.assertEqual(role(), "worker")
+        if in_the_clear:
+            self.assertEqual([path for path in state.rglob("*")
+                              if path.is_file() and key_line in path.read_bytes()], [])
 
     def test_the_backup_restores_only_with_the_key(self):
         data = self.RELEASE.data / LockedFixture.FOLDER

@@ -1,14 +1,19 @@
 #!/usr/bin/env python3
 """A cluster with sites is upgraded node by node, while connections use every kind of path."""
-from releases import BIN, RELEASES
+import unittest
+
+from releases import BIN, PREVIOUS
 from containers import main
 from lab import wait_until
+from part import ECHO_PORT
+from scenario import address
+from side_fixtures import NatFixture
 from sites import SitesTest, Transfer
 from upgrade_test import ReleasedLab
+from workload import finish
 
 
 class ManagerFirst(ReleasedLab, SitesTest):
-    RELEASE = RELEASES[2]
     HOSTS = 4
     SITES = (("h2", "h3"), ("h4", "--random-ports"))
     ORDER = ("h1", "h2", "h4", "h3")
@@ -34,6 +39,22 @@ class ManagerFirst(ReleasedLab, SitesTest):
 
 class ManagerLast(ManagerFirst):
     ORDER = ("h4", "h2", "h3", "h1")
+
+
+class SecondGeneration(unittest.TestCase):
+    def test_a_connection_through_the_router_survives_the_upgrade(self):
+        programs = PREVIOUS.programs()
+        fixture = self.enterContext(NatFixture())
+        fixture.start(PREVIOUS.version, programs)
+        fixture.create()
+        stream = fixture.scenario.ends["h1"].stream(address("encrypted", "h2"), ECHO_PORT)
+        self.assertEqual(stream.stdout.readline(), "ready\n")
+        fixture.lab.environment["SHOAL_BIN_DIR"] = str(BIN)
+        for host in fixture.hosts:
+            fixture.lab("restart", host)
+            fixture.check_traffic()
+        stream.terminate()
+        self.assertGreater(finish(stream)["lines"], 1)
 
 
 if __name__ == "__main__":

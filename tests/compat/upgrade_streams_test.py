@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Containers that a release created keep their input and output after an upgrade."""
+"""Containers that the previous release created keep their input and output after an upgrade."""
 import os
 import subprocess
 from pathlib import Path
 
-from releases import BIN, for_each_release
+from releases import BIN
 from docker_api import DockerTest
 from lab import COMMAND_SECONDS, main, wait_until
 from upgrade_test import ReleasedLab
@@ -12,7 +12,6 @@ from upgrade_test import ReleasedLab
 TICKS = "while echo tick; do sleep 0.1; done"
 
 
-@for_each_release
 class UpgradedStreams(ReleasedLab, DockerTest):
     def shoal(self, *arguments):
         return self.lab.shoal("h1", *arguments).stdout
@@ -57,9 +56,7 @@ class UpgradedStreams(ReleasedLab, DockerTest):
             self.assertEqual(client.returncode, 0)
         self.assertEqual(self.shoal("logs", "new"), "echo\necho\n")
 
-        # 0.1.0 did not log the output of a container in the foreground.
-        earlier = "echo\necho\n" if self.RELEASE.version > (0, 1, 0) else ""
-        for name, logged in (("created", ""), ("direct", earlier)):
+        for name, logged in (("created", ""), ("direct", "echo\necho\n")):
             self.assert_echoes(self.start_docker("start", "-ai", name))
             self.assertEqual(self.shoal("logs", name), logged + "echo\n")
             self.docker("rm", "-f", name)
