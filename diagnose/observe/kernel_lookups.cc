@@ -105,9 +105,9 @@ std::optional<CachedNeighbor> look_up_neighbor(vxlan::NetlinkSocket& socket, int
 }
 
 std::optional<bool> is_sysctl_set(const std::string& key) {
-  int value = 0;
-  if (!(proc_file("/proc/sys/net/" + key) >> value)) return std::nullopt;
-  return value != 0;
+  const std::optional<int> value = leading_number<int>(proc_file("/proc/sys/net/" + key));
+  if (!value) return std::nullopt;
+  return *value != 0;
 }
 
 bool is_masqueraded(const Ip& source) {
