@@ -17,7 +17,7 @@ shoal_compat_test(responses upgrade 600)
 shoal_compat_test(side_fixtures upgrade 3600)
 shoal_compat_test(stored_settings upgrade 1200)
 # The first of these also builds the previous release, in up to two hours.
-shoal_compat_test(upgrade upgrade 9000)
+shoal_compat_test(upgrade upgrade 10800)
 shoal_compat_test(upgrade_streams upgrade 8100)
 shoal_compat_test(sites_upgrade upgrade 8100)
 shoal_compat_test(resume_upgrade upgrade 8100)
