@@ -116,7 +116,8 @@ TEST(DeployRollout, AFailedTaskThatNothingRestartsGetsAnotherAttempt) {
   const Project project = project_with(R"({"a": {"command": ["false"], "restart": "no"}})");
   for (const uint64_t attempt : {1U, 2U}) {
     EXPECT_THAT(carry_out(cluster, plan_for(cluster, project)).failures, ElementsAre(Key("a")));
-    EXPECT_EQ(cluster.services.at("app_a").revision, attempt);
+    EXPECT_EQ(cluster.services.at("app_a").revision, 1U);
+    EXPECT_EQ(cluster.starts, attempt - 1);
   }
 }
 

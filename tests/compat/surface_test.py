@@ -6,12 +6,18 @@ import unittest
 import surface
 from releases import BIN, RELEASES, SOURCE
 
+# A program that looks for one of these codes keeps working, because the fault no longer exists.
+RETIRED_CODES = {"nat-needs-upgrade"}
+
 
 class Surface(unittest.TestCase):
     maxDiff = None
 
     def test_the_interfaces_are_kept(self):
         current = surface.describe(BIN, SOURCE)
+        for code in RETIRED_CODES:
+            self.assertIn(f"`{code}` is no longer raised", (SOURCE / "CHANGELOG.md").read_text())
+        current["health codes"] = {*current["health codes"], *RETIRED_CODES}
         for release in RELEASES:
             with self.subTest(release=str(release)):
                 released = surface.parse((release.data / "surface.txt").read_text())

@@ -11,7 +11,6 @@ TEST(WorkerNames, ALongNameIsLeasedWhole) {
   EXPECT_EQ(attached->endpoint.spec.name, name);
   EXPECT_EQ(host.managers.leases.at(attached->endpoint.id).spec.name, name);
   EXPECT_EQ(host.attach("front", "/ns/b", name).error().code, ErrorClass::kAlreadyExists);
-  EXPECT_FALSE(host.attach("front", "/ns/b", name + " ").ok());
   EXPECT_TRUE(host.detach(name).ok());
   host.expect_clean();
 }

@@ -29,6 +29,7 @@ class FakeCluster final : public Cluster, public migrate::Engine {
   std::map<std::string, Value> secrets;
   std::map<std::string, Value> networks;
   std::function<void(const std::string& service)> before_new_task = [](const std::string&) {};
+  uint64_t starts = 0;     // requests to start a service
   int steps_to_live = -1;  // negative: unlimited
   std::function<void()> after_pause = [] {};
   Instant logs_end = Instant::max();
@@ -43,7 +44,10 @@ class FakeCluster final : public Cluster, public migrate::Engine {
 
   Engine& engine() override { return *this; }
   std::string registry_auth(const std::string&) override { return ""; }
-  Status refresh(const Observation&, bool) override { return ok_status(); }
+  Status refresh(const Observation&, bool start) override {
+    starts += start ? 1 : 0;
+    return ok_status();
+  }
   Status restore_file(const FileKind&, const Value&, uint64_t) override {
     return unimplemented("the fake keeps no earlier versions");
   }

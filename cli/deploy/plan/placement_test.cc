@@ -250,9 +250,12 @@ TEST_F(ComposePlacement, OnlyACurrentCopyOfAStoppedServersDataIsUsed) {
   add_files(2, "app_data", "empty");
   EXPECT_THAT(placed("db"), HasSubstr("is on h1, where db may not run"));
   add_files(2, "app_data", "files", 19);
+  EXPECT_THAT(placed("db"), HasSubstr("`shoal service move app_db h2`"));
+  facts_.nodes.at(0).status.state = manager::NodeState::kDown;  // A move needs that node.
   EXPECT_THAT(placed("db"), HasSubstr("`shoal service scale app_db=0`"));
   facts_.services["app_db"].seen.tasks.clear();
   EXPECT_THAT(placed("db"), HasSubstr("has newer files on h1"));
+  facts_.nodes.at(0).status.state = manager::NodeState::kReady;
   add_files(2, "app_data", "files", 20);
   EXPECT_EQ(placed("db"), "stable data=h2 node.hostname==h2");
 }
