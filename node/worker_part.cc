@@ -76,7 +76,7 @@ WorkerPart::~WorkerPart() {
 
 template <typename Handler>
 auto WorkerPart::on_strand(Handler handler) {
-  return [this, handler](auto... values) {
+  return [this, handler = std::move(handler)](auto... values) {
     env_.strand.post([this, handler, ... values = std::move(values)]() mutable {
       if (assembly_.running()) handler(std::move(values)...);
     });

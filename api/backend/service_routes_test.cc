@@ -39,11 +39,12 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
       *stored_.mutable_spec() = request.spec();
       reply(control::UpdateServiceResponse());
     });
-    const auto resolve = [this](const std::string& image, const auto& login, Duration, auto done) {
+    const auto resolve = [this](const std::string& image, const auto& login, Duration,
+                                const auto& done) {
       asked_.push_back(image + (login ? " as " + login->username : ""));
       done(registry_);
     };
-    const auto stored = [this](const auto&, const auto&, auto done) { done(stored_login_); };
+    const auto stored = [this](const auto&, const auto&, const auto& done) { done(stored_login_); };
     add_service_routes(routes_, cluster_, {resolve, stored});
   }
 

@@ -53,6 +53,7 @@ class TaskOutputTest : public testing::Test, public rpc::Handler {
 
   std::vector<Step> pending() const {
     std::vector<Step> steps;
+    steps.reserve(calls_.size());
     for (const auto& call : calls_) {
       steps.push_back(rpc::request_of<agent::TaskExecRequest>(*call).step_case());
     }

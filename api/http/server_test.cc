@@ -72,6 +72,7 @@ TEST_F(HttpServer, RefusesOtherRequests) {
 TEST_F(HttpServer, SlowClientsLockNobodyOut) {
   server_->start(echo, kPatient);
   std::vector<UniqueFd> slow;
+  slow.reserve(2 * Server::kMaxConnections);
   for (size_t i = 0; i < 2 * Server::kMaxConnections; ++i) {
     slow.push_back(send_text(i <= Server::kMaxHandlers ? "GET /large HTTP/1.1\r\n\r\n" : "GET /"));
   }

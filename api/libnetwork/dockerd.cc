@@ -105,7 +105,7 @@ std::optional<std::string> choose_api_socket(const std::string& table,
     const std::vector<std::string_view> fields = split_words(line);
     const bool listens = fields.size() > 7 && fields[3] == "00010000";
     if (!listens || !inodes.contains(std::string(fields[6]))) continue;
-    const std::string path(fields[7].begin(), line.end());  // It may have spaces.
+    std::string path(fields[7].begin(), line.end());  // It may have spaces.
     if (path.starts_with('@')) continue;
     if (path.ends_with("/docker.sock")) return path;
     // dockerd's other sockets are below its --exec-root.

@@ -111,7 +111,7 @@ std::optional<std::string> format_string(const Verb& verb, std::string_view text
   if (!verb.is("xX")) return std::nullopt;
   std::string digits;
   for (const char c : text) digits += digits_of(static_cast<unsigned char>(c), 16, 2);
-  return padded(verb, "", in_case_of(verb, std::move(digits)));
+  return padded(verb, "", in_case_of(verb, digits));
 }
 
 // Returns nothing if the verb does not fit the value.

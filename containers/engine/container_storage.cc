@@ -48,7 +48,6 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   record.mutable_status()->mutable_command()->Assign(process.args.begin(), process.args.end());
 
   // Its snapshot is named by the record, so that containerd's collector never finds it alone.
-  const std::string directory = table_.directory_of(of);
   SHOAL_TRY(host_.create_directory(of, spec));
   SHOAL_TRY(make_docker_entries(places_.directory, of->id()));
   containerd::PrepareSnapshotRequest prepare;

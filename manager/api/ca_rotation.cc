@@ -30,6 +30,7 @@ Duration from_seconds(uint64_t seconds) {
 
 std::string node_names(const Store& store, const std::vector<const Node*>& nodes) {
   std::vector<std::string> names;
+  names.reserve(nodes.size());
   for (const Node* node : nodes) names.push_back(store.node_name(node->id));
   return abbreviated_list(names, kNamedInRefusal);
 }

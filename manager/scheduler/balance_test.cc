@@ -53,6 +53,7 @@ class BalanceCase {
   }
   std::vector<PerNode> tasks() const {
     std::vector<PerNode> out;
+    out.reserve(input.services.size());
     for (const BalancedService& each : input.services) out.push_back(each.tasks);
     return out;
   }

@@ -85,6 +85,7 @@ class Store::EndpointLoader {
       ++counts[network->second];
       if (!endpoint.task_id.empty()) ++of_tasks_;
     }
+    // NOLINTNEXTLINE(bugprone-nondeterministic-pointer-iteration-order): it only reserves memory.
     for (const auto& [state, count] : counts) state->macs.reserve(count);
   }
 
@@ -126,6 +127,7 @@ class Store::EndpointLoader {
       for (const Prefix& address : addresses) leases.push_back({address.ip, i, endpoints_[i]});
       counts[endpoints_[i].network] += addresses.size();
     }
+    // NOLINTNEXTLINE(bugprone-nondeterministic-pointer-iteration-order): it only reserves memory.
     for (const auto& [state, count] : counts) state->addresses.reserve(count);
     const auto order = text_order(leases.size(), [&](size_t i) {
       const auto bytes = leases[i].ip.bytes();

@@ -184,6 +184,7 @@ TEST_F(VipFlows, AFullOrFlushedRecordHidesNoFlow) {
 
   set(vip4_, {tasks[2]});
   std::vector<vxlan::ElementChange> filling;
+  filling.reserve(0xffff);
   for (uint32_t i = 0; i < 0xffff; ++i) {
     filling.push_back({true, vxlan::dnat_record_element(Ip::v4(0x0b000000 + i))});
   }

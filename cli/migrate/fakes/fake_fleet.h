@@ -54,6 +54,7 @@ class FakeFleet final : public Fleet {
 
   Result<std::vector<Host>> nodes() override {
     std::vector<Host> hosts;
+    hosts.reserve(new_cluster.daemons.size());
     for (const FakeDaemon& daemon : new_cluster.daemons) {
       hosts.push_back({.name = FakeCluster::hostname(hosts.size()), .shoal_node = daemon.node});
     }

@@ -92,6 +92,7 @@ Result<agent::TraceSourceResponse> serve_trace_source(const AgentContext& node,
   if (addresses.empty()) return out;
   SHOAL_TRY(trace_destinations(workload.subject, std::move(workload.space.fd), request, out));
   std::vector<Ip> dns_servers;
+  dns_servers.reserve(workload.names.own_upstreams.size());
   for (const auto& server : workload.names.own_upstreams) dns_servers.push_back(server.ip);
   node.strand.call([&] {
     for (agent::DestinationTrace& trace : *out.mutable_destinations()) {

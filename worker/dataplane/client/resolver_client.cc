@@ -52,7 +52,7 @@ struct ResolverClient::Counters {
 template <typename Work>
 auto ResolverClient::on_strand(Work work) {
   return [&strand = strand_, owner = lifetime_.watch(), work](auto... values) {
-    strand.post([owner, work, values...] {
+    strand.post([owner, work, ... values = std::move(values)] {
       if (!owner.ended()) work(values...);
     });
   };

@@ -189,7 +189,7 @@ void Supervisor::Impl::work() {
     const bool tick = clock.now() >= next_tick;
     if (tick) next_tick = clock.now() + kTick;
     if (const std::optional<Error> failure = turn(tick)) {
-      end_run(*failure);
+      end_run(failure);
     } else if (child) {
       end_run(std::nullopt);
     }

@@ -87,6 +87,7 @@ void EspStates::remove_states() {
   const auto remove = [this]() -> Status {
     std::vector<vxlan::EspOp> plan;
     const vxlan::EspSeen seen = SHOAL_TRY(socket_->list());
+    plan.reserve(seen.states.size());
     for (const auto& [id, state] : seen.states) {
       plan.emplace_back(vxlan::DeleteEspState{id});
     }

@@ -71,6 +71,7 @@ class ForwarderTest : public ::testing::Test {
   }
   std::vector<HostPort> asked() const {
     std::vector<HostPort> out;
+    out.reserve(sent_.size());
     for (const SendToUpstream& send : sent_) out.push_back(send.upstream);
     return out;
   }

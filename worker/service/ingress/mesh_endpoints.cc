@@ -64,6 +64,7 @@ void MeshEndpoints::set_local(std::span<const Attachment* const> attachments,
   for (const Attachment* const each : attachments) {
     const manager::Endpoint& endpoint = each->endpoint;
     std::vector<Ip> ips;
+    ips.reserve(endpoint.addresses.size());
     for (const Prefix& address : endpoint.addresses) ips.push_back(address.ip);
     if (ips.empty()) continue;
     if (endpoint.spec.name == gate) {

@@ -44,7 +44,8 @@ class FakeEndpoints {
   template <typename Callback>
   auto later(Callback callback) {
     return [&process = process_, guarded = lifetime_.guard(std::move(callback))](auto... results) {
-      process.post([guarded = guarded, results...]() mutable { guarded(results...); });
+      process.post(
+          [guarded = guarded, ... results = std::move(results)]() mutable { guarded(results...); });
     };
   }
 
