@@ -85,10 +85,14 @@ class GrowingCluster {
     cluster_.kill_daemon(kInvolved);
     return_node();
   }
+  // The cost of one stall varies by a factor of two between seeds, so this event has four.
   void stall_daemon() {
-    cluster_.machine(kInvolved).cpu.paused = true;
-    world_.run_for(3s);
-    cluster_.machine(kInvolved).cpu.paused = false;
+    for (int stall = 0; stall < 4; ++stall) {
+      cluster_.machine(kInvolved).cpu.paused = true;
+      world_.run_for(3s);
+      cluster_.machine(kInvolved).cpu.paused = false;
+      world_.run_for(3s);
+    }
   }
   void lose_node() {
     cluster_.power_off(kInvolved);
@@ -166,7 +170,7 @@ constexpr auto kEvents = std::to_array<GrowthEvent>({
     {"first published port", &GrowingCluster::publish_port, 5s, "NNN", "---"},
     {"task with a port", &GrowingCluster::replace_task, 2s, "NN+", "---"},
     {"daemon restart", &GrowingCluster::restart_daemon, 4s, "NN-", "-N-"},
-    {"stalled daemon", &GrowingCluster::stall_daemon, 6s, "N--", "---"},
+    {"stalled daemon", &GrowingCluster::stall_daemon, 24s, "N--", "---"},
     {"node death", &GrowingCluster::lose_node, 16s, "N--", "---"},
     {"node return", &GrowingCluster::return_node, 5s, "NN-", "-N-"},
     {"join", &GrowingCluster::join, 4s, "NNN", "NN-"},
