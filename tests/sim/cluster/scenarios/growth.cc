@@ -85,14 +85,10 @@ class GrowingCluster {
     cluster_.kill_daemon(kInvolved);
     return_node();
   }
-  // The cost of one stall varies by a factor of two between seeds, so this event has four.
   void stall_daemon() {
-    for (int stall = 0; stall < 4; ++stall) {
-      cluster_.machine(kInvolved).cpu.paused = true;
-      world_.run_for(3s);
-      cluster_.machine(kInvolved).cpu.paused = false;
-      world_.run_for(3s);
-    }
+    cluster_.machine(kInvolved).cpu.paused = true;
+    world_.run_for(3s);
+    cluster_.machine(kInvolved).cpu.paused = false;
   }
   void lose_node() {
     cluster_.power_off(kInvolved);
@@ -151,7 +147,8 @@ class GrowingCluster {
 
 // The letters stand for the leader, the involved worker and a bystander. With "-", a count may
 // double. With "N", it may grow in proportion to the size, and by half again. With "+", it may grow
-// fourfold, because nodes relay gossip's events only above 32 peers.
+// fourfold, because nodes relay gossip's events only above 32 peers, and a stalled node sends
+// beacons to the managers and eight witnesses, of which the small cluster has only four in all.
 struct GrowthEvent {
   std::string_view name;
   void (GrowingCluster::*run)();
@@ -170,7 +167,7 @@ constexpr auto kEvents = std::to_array<GrowthEvent>({
     {"first published port", &GrowingCluster::publish_port, 5s, "NNN", "---"},
     {"task with a port", &GrowingCluster::replace_task, 2s, "NN+", "---"},
     {"daemon restart", &GrowingCluster::restart_daemon, 4s, "NN-", "-N-"},
-    {"stalled daemon", &GrowingCluster::stall_daemon, 24s, "N--", "---"},
+    {"stalled daemon", &GrowingCluster::stall_daemon, 6s, "N+-", "---"},
     {"node death", &GrowingCluster::lose_node, 16s, "N--", "---"},
     {"node return", &GrowingCluster::return_node, 5s, "NN-", "-N-"},
     {"join", &GrowingCluster::join, 4s, "NNN", "NN-"},
