@@ -251,11 +251,11 @@ TEST_F(ComposePlacement, OnlyACurrentCopyOfAStoppedServersDataIsUsed) {
   EXPECT_THAT(placed("db"), HasSubstr("is on h1, where db may not run"));
   add_files(2, "app_data", "files", 19);
   EXPECT_THAT(placed("db"), HasSubstr("`shoal service move app_db h2`"));
-  facts_.nodes.at(0).status.state = manager::NodeState::kDown;  // A move needs that node.
+  facts_.nodes.at(1).spec.availability = manager::Availability::kPause;  // It prevents a move.
   EXPECT_THAT(placed("db"), HasSubstr("`shoal service scale app_db=0`"));
   facts_.services["app_db"].seen.tasks.clear();
   EXPECT_THAT(placed("db"), HasSubstr("has newer files on h1"));
-  facts_.nodes.at(0).status.state = manager::NodeState::kReady;
+  facts_.nodes.at(1).spec.availability = manager::Availability::kActive;
   add_files(2, "app_data", "files", 20);
   EXPECT_EQ(placed("db"), "stable data=h2 node.hostname==h2");
 }
