@@ -52,7 +52,7 @@ jobs:
           path: ${{ env.CCACHE_DIR }}
           key: ${{ steps.cache.outputs.cache-primary-key }}
 
-  # A release compiles everything anew, so that no cache can affect the packages.
+  # A release recompiles everything, so that no cache can affect the packages.
   packages:
     if: github.ref_type == 'tag'
     needs: test
