@@ -62,11 +62,11 @@ void BalanceAdapter::change(std::vector<VipChange> changes, std::function<void()
 
 Result<uint16_t> ResolversAdapter::serve(const std::string& sandbox, const NamespaceRef& space,
                                          std::vector<NetworkId> networks, bool may_forward) {
-  const OpenedNamespace opened = SHOAL_TRY(open_namespace(space));
+  OpenedNamespace opened = SHOAL_TRY(open_namespace(space));
   const uint16_t port = SHOAL_TRY(server_.serve(
       {sandbox, {std::move(networks), may_forward, {}}, std::nullopt, owner_of(opened.ref)},
       opened.fd.get()));
-  spaces_.insert_or_assign(sandbox, space);
+  spaces_.insert_or_assign(sandbox, OpenedNamespace{std::move(opened.fd), space});
   return port;
 }
 
@@ -102,7 +102,7 @@ Status ResolversAdapter::configure(const std::string& sandbox, SpaceNames names)
   }
   add_defaults(names, defaults_);
   SHOAL_TRY(server_.configure(sandbox, names.resolver));
-  files_.write(spaces_.at(sandbox), std::move(names));
+  files_.write(spaces_.at(sandbox).ref, std::move(names));
   return ok_status();
 }
 
@@ -114,7 +114,8 @@ void ResolversAdapter::stop(const std::string& sandbox) {
     if (shared_rules_ && !server_.frozen()) shared_rules_->remove(sandbox);
     return;
   }
-  files_.remove(space->second);
+  files_.remove(space->second.ref);
+  files_.after([kept_open = std::make_shared<OpenedNamespace>(std::move(space->second))] {});
   spaces_.erase(space);
 }
 

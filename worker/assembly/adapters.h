@@ -13,6 +13,7 @@
 #include "base/runtime/strand.h"
 #include "worker/assembly/shared_dns_rules.h"
 #include "worker/dataplane/client/resolver_client.h"
+#include "worker/kernel/namespace_check.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/ports.h"
 #include "worker/sandbox/endpoint_directory.h"
@@ -75,7 +76,9 @@ class ResolversAdapter final : public Resolvers {
   NameFileStore& files_;
   Strand& strand_;
   NameDefaults defaults_;
-  std::map<std::string, NamespaceRef> spaces_;    // by sandbox; without the shared ones
+  // By sandbox, without the shared ones. Each stays open until its files are removed. They are
+  // named by its inode number, which the kernel would otherwise give to the next namespace.
+  std::map<std::string, OpenedNamespace> spaces_;
   std::unique_ptr<SharedDnsRules> shared_rules_;  // started for the first shared resolver
 };
 

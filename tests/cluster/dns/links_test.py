@@ -1,4 +1,9 @@
-"""`--link` on the default bridge, `--mac-address` and `--log-opt tag`."""
+"""A container's /etc/hosts, `--link` on the default bridge, `--mac-address` and `--log-opt tag`."""
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+
 import search_path  # noqa: F401
 from containers import main
 from lab import SOURCE, wait_until
@@ -64,6 +69,27 @@ class Links(OneHostTest):
         wait_until(lambda: not linked(), "the line is removed")
         self.shoal("start", "db")
         wait_until(lambda: linked() == [f"{self.address('db')}\tsql pg db"], "the line is back")
+
+    def test_a_late_cleanup_spares_the_files_of_the_next_container(self):
+        """The kernel gives the inode number of a freed namespace to the next one."""
+        links = Path(f"/proc/{self.lab.env('h1')['PID']}/root/run/shoal/names")
+        old, new = (Path(self.inspect(each)["HostsPath"]).parent
+                    for each in (self.start("old"), self.create("new")))
+        # The cleanup reads this file, so a pipe stalls it as a slow disk does.
+        (old / "netns").rename(old / "saved")
+        os.mkfifo(old / "netns")
+        self.shoal("kill", "old")
+
+        def open_pipe():
+            with suppress(OSError):  # It has no reader yet.
+                return os.fdopen(os.open(old / "netns", os.O_WRONLY | os.O_NONBLOCK), "w")
+        with wait_until(open_pipe, "the cleanup has begun"):
+            (old / "saved").rename(old / "netns")
+            time.sleep(0.5)  # The kernel frees a namespace in the background.
+            starting = self.lab.start("h1", "shoal", "start", "new")
+            wait_until(lambda: new in map(Path.readlink, links.iterdir()), "the start has begun")
+        starting.communicate(timeout=60)
+        self.assertIn(self.address("new"), self.shoal("exec", "new", "cat", "/etc/hosts").stdout)
 
     def test_only_the_default_bridge_refuses_an_unknown_container(self):
         self.refused('No such container: "nobody"', "create", "--link", "nobody", "box", "true")
