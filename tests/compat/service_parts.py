@@ -79,6 +79,13 @@ class Mistakes(ServicePart):
 
     def check_changes(self):
         self.update(f"-d --label-add {self.LABEL} --env-add A=b")
+        remedy = expect_warning(self.lab, self.manager, 'option "encrypt"')["Remedy"]
+        option = remedy.split('"')[1]
+        self.shoal(self.manager, "service rm", self.NAME)
+        self.shoal(self.manager, "network rm misspelled")
+        self.shoal(self.manager, f"network create -d overlay --opt {option} misspelled")
+        wait_for(lambda: "misspelled" in self.shoal(self.manager, "status --json"), False,
+                 "the warning clears after its remedy")
 
 
 class FloatingIp(ServicePart):
