@@ -8,10 +8,13 @@ namespace {
 
 Result<PortForwardCommand> port_forward_of(std::string target, const std::string& ports,
                                            const std::string& address) {
-  const Result<Ip> ip = Ip::parse(address == "localhost" ? "127.0.0.1" : address);
+  Result<Ip> ip = Ip::parse(address == "localhost" ? "127.0.0.1" : address);
   if (!ip)
     return invalid_argument("invalid --address " + quote_input(address) +
                             ": expected an IP address");
+  // ::ffff:127.0.0.1 must count as loopback too.
+  if (ip->is_v6() && ip->number() >> 32U == 0xffff)
+    ip = Ip::v4(static_cast<uint32_t>(ip->number()));
   const size_t colon = ports.find(':');
   const Result<uint32_t> local = parse_unsigned("LOCAL", colon == 0 ? "0" : ports.substr(0, colon));
   const Result<uint32_t> port =

@@ -3,9 +3,11 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <future>
 #include <thread>
@@ -13,6 +15,9 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/format.h"
+#include "base/types/number.h"
+#include "cli/client/services/socket_owner.h"
 #include "model/task_exec_limits.h"
 #include "proto/agent_exec.pb.h"
 
@@ -39,6 +44,21 @@ Result<agent::TaskExec> open_in_task(Client client, const PortForwardCommand& co
   return SHOAL_TRY(client.call(kExecInTask, request, kForwardStepSeconds)).exec();
 }
 
+// After sudo, the port also serves the user who typed the command.
+bool is_served_user(uid_t user) {
+  if (user == 0 || user == geteuid()) return true;
+  const char* const caller = std::getenv("SUDO_UID");
+  return geteuid() == 0 && caller != nullptr && parse_number<uid_t>(caller) == user;
+}
+
+Status check_forwarded_client(const UniqueFd& socket) {
+  const uid_t user = SHOAL_TRY(owner_of_peer(socket.get()));
+  if (is_served_user(user)) return ok_status();
+  return permission_denied(
+      format("the client belongs to user {}, but a port on loopback serves only your user and root",
+             user));
+}
+
 class ForwardedConnection {
  public:
   // Until the task has closed its side, closing the socket sends a reset. The client therefore
@@ -52,6 +72,7 @@ class ForwardedConnection {
   }
 
   Status run(const PortForwardCommand& command) {
+    if (command.local.ip.is_loopback()) SHOAL_TRY(check_forwarded_client(socket_));
     exec_ = SHOAL_TRY(open(command));
     auto input = std::async(std::launch::async, [this] { return copy_input(); });
     const Status output = copy_output();

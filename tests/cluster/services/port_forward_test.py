@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`shoal port-forward` from a follower to a node behind NAT, with PostgreSQL and plain sockets."""
 import re
+import select
 import signal
 import sys
 
@@ -45,6 +46,19 @@ def echo(peer):
 server = socket.create_server(("127.0.0.1", 7), backlog=200)
 while True:
     threading.Thread(target=echo, args=(server.accept()[0],)).start()
+"""
+# The arguments are the address, the port and the user. With a fourth, it leaves after sending.
+USERS_CLIENT = """
+import os, socket, sys
+address = socket.getaddrinfo(sys.argv[1].encode(), sys.argv[2], type=socket.SOCK_STREAM)[0]
+os.setuid(int(sys.argv[3]))
+with socket.socket(address[0]) as peer:
+    try:
+        peer.connect(address[4])
+        peer.send(b"served")
+        print("left" if sys.argv[4:] else peer.recv(9).decode())
+    except ConnectionError:
+        print("reset")
 """
 HOST_PYTHON = [f"--mount=type=bind,readonly,src={path},dst={path}"
                for path in ("/usr", "/lib", "/lib64")]
@@ -102,6 +116,30 @@ class PortForward(SitesTest):
         self.forwarder.send_signal(signal.SIGINT)
         self.assertEqual((self.forwarder.communicate(timeout=30)[1], self.forwarder.returncode),
                          ("", 0))
+
+    def test_loopback_serves_only_the_caller_and_root(self):
+        def answer(*arguments):
+            return self.lab.on("h2", sys.executable, "-c", USERS_CLIENT, *arguments).stdout.strip()
+        for address, target, other in (("127.0.0.1", "127.0.0.1", "reset"), ("::1", "::1", "reset"),
+                                       ("::ffff:127.0.0.2", "::ffff:127.0.0.2", "reset"),
+                                       ("0.0.0.0", "127.0.0.1", "served")):
+            forwarder = self.start("env", "SUDO_UID=1234", "shoal", "port-forward", "--address",
+                                   address, "echo", "0:7")
+            port = re.search(r":(\d+) to", forwarder.stdout.readline())[1]
+            self.assertEqual([answer(target, port, user) for user in (0, 1234, 1235)],
+                             ["served", "served", other], address)
+            if other == "reset":
+                self.assertIn("belongs to user 1235", forwarder.stderr.readline())
+
+    def test_a_closed_socket_does_not_pass_for_roots(self):
+        port = self.forward("echo", 7)
+        self.forwarder.send_signal(signal.SIGSTOP)
+        self.lab.on("h2", sys.executable, "-c", USERS_CLIENT, "127.0.0.1", port, 1235, "leave")
+        wait_until(lambda: not self.lab.on("h2", "ss", "-Htn", "state", "fin-wait-1").stdout,
+                   "the client's FIN is acknowledged")
+        self.forwarder.send_signal(signal.SIGCONT)
+        self.assertTrue(select.select([self.forwarder.stderr], [], [], 30)[0], "it was served")
+        self.assertRegex(self.forwarder.stderr.readline(), "closed its socket|user 1235")
 
     def test_it_follows_a_replaced_task(self):
         self.service("web", "busybox", "sh", "-c",
