@@ -108,7 +108,7 @@ std::vector<std::string> tls_command(const LoggerConfig& config) {
   const std::string peer = host.find(':') == host.npos ? host : "[" + host + "]";
   std::vector<std::string> words = {"openssl",     "s_client", "-brief",
                                     "-nocommands", "-connect", peer + ":" + config["port"]};
-  // As in Docker, the value of this option does not matter.
+  // decode_log_options() leaves this option out unless it is true.
   if (!config.values.contains("syslog-tls-skip-verify")) {
     const char* const check = Ip::parse(host) ? "-verify_ip" : "-verify_hostname";
     // As in Docker, the CA file may hold any certificate of the chain, and adds to the host's

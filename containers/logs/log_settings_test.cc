@@ -33,6 +33,15 @@ TEST(LogSettings, TheDaemonsOptionsApplyOnlyToItsDriver) {
   EXPECT_EQ(log_options_of(other), (LogOptions{{"cache-max-file", "2"}}));
 }
 
+TEST(LogSettings, OnlyATrueValueSkipsVerification) {
+  const auto skips = [](const char* value) {
+    const std::string key = "syslog-tls-skip-verify";
+    return decode_log_options("syslog", {{key, value}}).value().contains(key);
+  };
+  for (const char* value : {"true", "True", "1", "yes"}) EXPECT_TRUE(skips(value)) << value;
+  for (const char* value : {"false", "0", "no", "", "ture"}) EXPECT_FALSE(skips(value)) << value;
+}
+
 TEST(LogSettings, InvalidOptionsAreRefusedByName) {
   const std::tuple<const char*, LogOptions, const char*> cases[] = {
       {"", {{"syslog-address", "udp://a"}}, "unknown log opt 'syslog-address' for json-file"},

@@ -71,6 +71,10 @@ constexpr std::string_view kSyslogFacilities =
     "kern user mail daemon auth syslog lpr news uucp cron authpriv ftp 12 13 14 15 local0 local1 "
     "local2 local3 local4 local5 local6 local7";
 
+// Docker takes any text for this switch, so stored specs may have one that kSwitch refuses.
+constexpr char kSkipVerifyOption[] = "syslog-tls-skip-verify";
+constexpr std::string_view kSkipVerifyWords = "true t 1 yes y on";
+
 constexpr size_t kMaxSocketPathBytes = 107;
 
 bool has_log_word(std::string_view words, std::string_view word) {
@@ -222,6 +226,7 @@ Result<LogOptions> decode_log_options(const std::string& driver, const LogOption
       return invalid_argument("unknown log opt '" + excerpt(key) + "'" +
                               (driver.empty() ? "" : " for " + driver + " log driver"));
     }
+    if (key == kSkipVerifyOption && !has_log_word(kSkipVerifyWords, to_lowercase(text))) continue;
     out[key] = SHOAL_TRY(decode_log_value(*row, text));
   }
   if (driver.empty()) return out;

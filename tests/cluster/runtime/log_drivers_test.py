@@ -218,6 +218,7 @@ class LogDrivers(DockerTest):
         trusted = {"syslog-tls-ca-cert": certificate}
         cases = (("verified", "127.0.0.1", trusted), ("unknown", "127.0.0.1", {}),
                  ("misnamed", "localhost", trusted),
+                 ("not-skipped", "localhost", {"syslog-tls-skip-verify": "false"}),
                  ("skipped", "localhost", {"syslog-tls-skip-verify": "true"}))
         for name, host, options in cases:
             server, address = self.server(socket.SOCK_STREAM)
@@ -226,7 +227,7 @@ class LogDrivers(DockerTest):
                 "syslog-format": "rfc5424", "syslog-tls-cert": certificate, "syslog-tls-key": key,
                 **options}, "echo Quit; echo secret")
             connection, _ = self.accept(server)
-            if name in ("unknown", "misnamed"):
+            if name in ("unknown", "misnamed", "not-skipped"):
                 self.assertRaises(ssl.SSLError, context.wrap_socket, connection, server_side=True)
                 continue
             with context.wrap_socket(connection, server_side=True) as tls, tls.makefile() as text:
