@@ -73,6 +73,7 @@ class LoginGuard {
     Result<RegistryAnswer> answer = http_.probe(request, time_left(), access_.stop);
     // The registry has begun to send a large blob itself.
     if (!answer && answer.error().code == ErrorClass::kResourceExhausted) return RegistryAnswer();
+    if (!answer && answer.error().code == ErrorClass::kPermissionDenied) return answer;
     if (!answer) return unchecked(answer.error().message);
     // Status 429 ends a pull, but skopeo would repeat a step of an upload.
     const bool is_repeated = answer->status == kHttpTooManyRequests && !request.method.empty();

@@ -14,8 +14,10 @@
 #include "base/runtime/program.h"
 #include "base/types/error_reason.h"
 #include "containers/images/image_policy.h"
+#include "containers/images/insecure_subnets.h"
 #include "containers/images/login_guard.h"
 #include "containers/images/registry_errors.h"
+#include "containers/images/registry_http.h"
 #include "containers/images/registry_rules.h"
 #include "containers/images/registry_upload.h"
 #include "containers/oci/image_limits.h"
@@ -93,9 +95,7 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     return checked.error();
   }
   ProgramOptions options{.inputs = {}, .keep_going = keep_going};
-  // setpriv makes the kernel end skopeo if the daemon is killed.
-  std::vector<std::string> command = {"setpriv", "--pdeathsig",       "KILL",
-                                      "prlimit", memory_limit_flag(), "skopeo"};
+  std::vector<std::string> command = {"prlimit", memory_limit_flag(), "skopeo"};
   // The policy judges where images come from, and a pushed image is already on this host.
   if (push || image_policy_path().empty()) command.emplace_back("--insecure-policy");
   if (!push) {
@@ -125,11 +125,17 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   } else if (has_credentials(auth)) {
     command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
   }
-  if (access.insecure || is_insecure_registry(settings_, host)) {
-    command.push_back(side + "tls-verify=false");
-  }
-  command.insert(command.end(), arguments.begin() + 1, arguments.end());
-  auto output = run_program(command, remaining_access(access, start).timeout, access.stop, options);
+  const auto run = [&](std::vector<std::string> words, bool verify_tls) {
+    // setpriv makes the kernel end skopeo if the daemon is killed.
+    words.insert(words.begin(), {"setpriv", "--pdeathsig", "KILL"});
+    words.insert(words.end(), command.begin(), command.end());
+    if (!verify_tls) words.push_back(side + "tls-verify=false");
+    words.insert(words.end(), arguments.begin() + 1, arguments.end());
+    return run_program(words, remaining_access(access, start).timeout, access.stop, options);
+  };
+  auto output = access.insecure || is_insecure_registry(settings_, host)
+                    ? run({}, false)
+                    : run_within_subnets(settings_, host, run);
   if (output) return output;
   if (exhausted) {
     return resource_exhausted("skopeo ran out of memory, probably because an answer of registry " +
@@ -167,6 +173,18 @@ Status Registries::check_login(const std::string& server, const RegistryAccess& 
   // With valid credentials in its file, `skopeo login` only checks them. It cannot check a token.
   const auto guard = [&] { return check_read_keeps_login(settings_, *probe, login); };
   if (!by_token && skopeo(host, {"login", host}, login, guard)) return ok_status();
+  const Error rejected =
+      unauthenticated("registry " + host + " rejected the credentials: " +
+                      (by_token ? "log in again" : "incorrect username or password"));
+  // `skopeo login` does not name a host that it cannot reach, so it cannot be confined to subnets.
+  if (!login.insecure && !is_insecure_registry(settings_, host) && host != kDockerHub &&
+      !host_reroutes_registry(host) && !subnet_cover(settings_, host).inside.empty()) {
+    const auto answer = RegistryHttp(settings_, *probe, login)
+                            .probe({}, remaining_access(login, start).timeout, login.stop);
+    if (!answer && answer.error().code == ErrorClass::kPermissionDenied) return answer.error();
+    if (answer && answer->status == kHttpOk) return ok_status();
+    if (answer && answer->status == kHttpUnauthorized) return rejected;
+  }
   // `skopeo login` does not say why it failed.
   const auto answer = manifest(probe->repository, remaining_access(login, start));
   if (!answer && answer.error().code != ErrorClass::kNotFound) {
@@ -177,8 +195,7 @@ Status Registries::check_login(const std::string& server, const RegistryAccess& 
   } else if (by_token) {
     return ok_status();
   }
-  return unauthenticated("registry " + host + " rejected the credentials: " +
-                         (by_token ? "log in again" : "incorrect username or password"));
+  return rejected;
 }
 
 Result<std::string> Registries::manifest(const std::string& reference,
@@ -246,8 +263,12 @@ Result<std::string> Registries::upload(const std::string& directory, const std::
     return upload_with_curl(settings_, image, own, directory);
   }
   const auto guard = [&] { return pusher ? ok_status() : Status(pusher.error()); };
-  SHOAL_TRY(skopeo(image.registry, arguments, access, guard));
-  return read_file(digest_file);
+  const Result<std::string> pushed = skopeo(image.registry, arguments, access, guard);
+  if (pushed) return read_file(digest_file);
+  // The registry needs a host outside the insecure subnets, whose certificate curl can verify.
+  const bool needs_curl = pusher && pushed.error().code == ErrorClass::kPermissionDenied &&
+                          !host_reroutes_registry(image.registry);
+  return needs_curl ? upload_with_curl(settings_, image, access, directory) : pushed;
 }
 
 Result<std::vector<std::string>> Registries::tags(const std::string& reference,

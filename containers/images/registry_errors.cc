@@ -6,6 +6,8 @@
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "base/types/error_reason.h"
+#include "base/types/format.h"
+#include "model/quote.h"
 
 namespace shoal::worker {
 namespace {
@@ -98,6 +100,15 @@ Error registry_error(std::string_view complaint, const std::string& host,
     return data_loss(registry + " sent a damaged image" + detail);
   }
   return internal_error("the request to " + registry + " failed" + detail);
+}
+
+Error outside_subnets_error(const std::string& host, const std::string& other) {
+  // Without this, the message would show a password that is part of the address.
+  const std::string shown = other.substr(other.rfind('@') + 1);
+  return permission_denied(
+      format("registry {} refers to {}, which is outside the insecure subnets: use trusted "
+             "certificates, or add the registry's name to insecure-registries",
+             host, shown.empty() ? "another host" : quote_input(shown)));
 }
 
 bool is_transient_registry_error(const Error& error) {

@@ -20,6 +20,10 @@ namespace shoal::worker {
 Error registry_error(std::string_view complaint, const std::string& host,
                      const containers::RegistryAuth& auth);
 
+// Returns kPermissionDenied for a registry that only a subnet makes insecure, and that refers to
+// the HOST[:PORT] `other`. That is empty if it is unknown.
+Error outside_subnets_error(const std::string& host, const std::string& other);
+
 // Returns whether a connection broke or the registry failed in a way that a retry may cure.
 bool is_transient_registry_error(const Error& error);
 // Returns whether the registry answered with status 429. Like Docker, Shoal does not retry that.

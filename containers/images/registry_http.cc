@@ -15,14 +15,13 @@
 #include "base/runtime/program.h"
 #include "base/types/number.h"
 #include "base/types/strings.h"
+#include "containers/images/insecure_subnets.h"
 #include "containers/images/registry_errors.h"
 #include "containers/oci/image_limits.h"
 
 namespace shoal::worker {
 namespace {
 
-constexpr int kHttpOk = 200;
-constexpr int kHttpUnauthorized = 401;
 constexpr int kMaxRegistryRedirects = 10;  // as in Go
 constexpr size_t kMaxHeaderBytes = 64U << 10;
 constexpr size_t kMaxTokenBytes = 64U << 10;
@@ -146,12 +145,21 @@ class RegistryHttp::Call {
     const bool first = endpoint_.scheme.empty();
     if (first) endpoint_.scheme = "https://";
     auto answer = follow(request);
-    if (!answer && first && endpoint_.insecure &&
-        answer.error().code != ErrorClass::kResourceExhausted) {
-      endpoint_.scheme = "http://";
-      answer = follow(request);
+    if (answer || !first || !(endpoint_.insecure || endpoint_.subnets) ||
+        answer.error().code == ErrorClass::kResourceExhausted) {
+      return answer;
     }
-    return answer;
+    endpoint_.scheme = "http://";
+    answer = follow(request);
+    if (answer || !endpoint_.has_outside_address) return answer;
+    // The name's other addresses may serve it with a trusted certificate.
+    Endpoint verified = endpoint_;
+    verified.subnets.reset();
+    verified.scheme = "https://";
+    auto other = Call(verified, deadline_, stop_, is_probe_).follow(request);
+    if (!other) return answer;
+    endpoint_ = std::move(verified);
+    return other;
   }
 
   Result<RegistryAnswer> run(const RegistryRequest& request) {
@@ -166,7 +174,7 @@ class RegistryHttp::Call {
       endpoint_.authorization = basic_authorization();
       return follow(request);
     }
-    answer = request_token(challenge, request.method.empty() ? ":pull" : ":pull,push");
+    answer = request_token(challenge, request);
     if (!answer || answer->status != kHttpOk) return answer;
     std::string token = string_in_body(*answer, "/token");
     if (token.empty()) token = string_in_body(*answer, "/access_token");
@@ -181,9 +189,14 @@ class RegistryHttp::Call {
     return "Basic " + to_base64(as_bytes(auth.username() + ":" + auth.password()));
   }
 
-  Result<RegistryAnswer> request_token(const std::string& challenge, const char* actions) const {
+  Result<RegistryAnswer> request_token(const std::string& challenge,
+                                       const RegistryRequest& request) const {
     const containers::RegistryAuth& auth = endpoint_.auth;
-    std::vector<std::string> fields = {"scope=repository:" + endpoint_.repository + actions};
+    std::vector<std::string> fields;
+    if (!request.path.empty() || !request.url.empty()) {
+      fields.push_back("scope=repository:" + endpoint_.repository +
+                       (request.method.empty() ? ":pull" : ":pull,push"));
+    }
     const std::string service = challenge_parameter(challenge, "service");
     if (!service.empty()) fields.push_back("service=" + service);
     std::string config;
@@ -231,15 +244,31 @@ class RegistryHttp::Call {
     }
   }
 
-  Result<RegistryAnswer> curl(const std::string& url, std::string config,
-                              const RegistryRequest& request) const {
+  // Returns the options that say where curl connects, and whether it verifies the server.
+  Result<std::string> connection_options(const std::string& url) const {
     const bool https = url.starts_with("https://");
-    if (!https && !(endpoint_.insecure && url.starts_with("http://"))) {
+    const bool http = url.starts_with("http://");
+    const std::string target = curl_option("url", url) + curl_option("noproxy", "");
+    if (endpoint_.subnets && (https || http)) {
+      const SubnetCover cover = subnet_cover(*endpoint_.subnets, url_host(url));
+      if (!cover.inside.empty()) {
+        const std::string entry = cover.curl_entry(https);
+        return target + curl_option("proxy", "") + "insecure\n" +
+               (entry.empty() ? "" : curl_option("resolve", entry));
+      }
+      if (http) return outside_subnets_error(endpoint_.host, url_host(url));
+    }
+    if (!https && !(endpoint_.insecure && http)) {
       return unavailable("the registry refers to an address that is not HTTPS");
     }
-    ProgramOptions options;
     const std::string proxy = host_proxy(url_origin(url).substr(url.find("://") + 3), https);
-    config += curl_option("url", url) + curl_option("proxy", proxy) + curl_option("noproxy", "");
+    return target + curl_option("proxy", proxy) + (endpoint_.insecure ? "insecure\n" : "");
+  }
+
+  Result<RegistryAnswer> curl(const std::string& url, std::string config,
+                              const RegistryRequest& request) const {
+    ProgramOptions options;
+    config += SHOAL_TRY(connection_options(url));
     config += "silent\nshow-error\ngloboff\nsuppress-connect-headers\nconnect-timeout = 10\n";
     config += request.head ? "head\n" : curl_option("dump-header", "-");
     if (!request.upload.empty()) {
@@ -265,7 +294,6 @@ class RegistryHttp::Call {
       // The file may also hold the body of a redirect or of an error.
       return absent || size <= static_cast<uintmax_t>(request.file_bytes) + (1U << 20);
     };
-    if (endpoint_.insecure) config += "insecure\n";
     const RegistryCertificates& certificates = endpoint_.certificates;
     if (!certificates.authorities.empty()) {
       config += curl_option("cacert", options.add_input(certificates.authorities));
@@ -320,6 +348,11 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
     endpoint.insecure =
         endpoint.insecure || access.insecure || is_insecure_registry(settings, endpoint.host);
     endpoint.certificates = host_certificates(endpoint.host);
+    if (endpoint.insecure || endpoint.host == kDockerHub) continue;
+    const SubnetCover cover = subnet_cover(settings, endpoint.host);
+    if (cover.inside.empty()) continue;
+    endpoint.subnets = settings;
+    endpoint.has_outside_address = cover.has_outside;
   }
 }
 

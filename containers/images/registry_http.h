@@ -4,13 +4,15 @@
 //
 // It tries the mirrors and then the registry, and stays with the first that serves a request.
 // Credentials reach curl in an in-memory file. They go only to the registry and its token service,
-// and over plain HTTP only if the registry is insecure. Only the registry can name that service:
-// the challenge of a host to which it redirects is not answered.
+// and over plain HTTP only if the registry is insecure, or the address is (insecure_subnets.h).
+// Only the registry can name that service: the challenge of a host to which it redirects is not
+// answered.
 //
 // Thread rule: one thread that may block. A copy is independent, and keeps the token.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,7 +22,9 @@
 
 namespace shoal::worker {
 
+inline constexpr int kHttpOk = 200;
 inline constexpr int kHttpPartialContent = 206;
+inline constexpr int kHttpUnauthorized = 401;
 inline constexpr int kHttpTooManyRequests = 429;
 inline constexpr int kHttpServerError = 500;
 
@@ -83,6 +87,9 @@ class RegistryHttp {
     RegistryCertificates certificates{};
     std::string scheme{};         // empty until the endpoint has answered
     std::string authorization{};  // the value of that header
+    // This is set if only a subnet makes the endpoint insecure, so each request needs a check.
+    std::optional<RegistrySettings> subnets{};
+    bool has_outside_address = false;
   };
   class Call;
 

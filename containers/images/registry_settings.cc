@@ -1,9 +1,6 @@
 #include "containers/images/registry_settings.h"
 
-#include <netdb.h>
-
 #include <algorithm>
-#include <array>
 
 #include "base/types/ip.h"
 #include "model/container/image_name.h"
@@ -14,24 +11,6 @@ namespace {
 std::string_view without_scheme(std::string_view url) {
   const size_t end = url.find("://");
   return end == url.npos ? url : url.substr(end + 3);
-}
-
-std::vector<Ip> addresses_of_registry(const std::string& host) {
-  const std::string name =
-      host.starts_with('[') ? host.substr(1, host.find(']') - 1) : host.substr(0, host.find(':'));
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(name.c_str(), nullptr, &hints, &found) != 0) return {};
-  std::vector<Ip> addresses;
-  for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                NI_NUMERICHOST);
-    if (const auto address = Ip::parse(text.data())) addresses.push_back(*address);
-  }
-  freeaddrinfo(found);
-  return addresses;
 }
 
 }  // namespace
@@ -45,17 +24,8 @@ std::string registry_host(std::string_view server) {
 
 bool is_insecure_registry(const RegistrySettings& settings, const std::string& host) {
   if (is_of_local_registry(host)) return true;
-  std::vector<Prefix> subnets;
-  for (const std::string& entry : settings.insecure_registries) {
-    if (const auto subnet = Prefix::parse(entry)) {
-      subnets.push_back(*subnet);
-    } else if (!entry.empty() && registry_host(entry) == host) {
-      return true;
-    }
-  }
-  if (subnets.empty()) return false;
-  return std::ranges::any_of(addresses_of_registry(host), [&](const Ip& address) {
-    return std::ranges::any_of(subnets, [&](const Prefix& each) { return each.contains(address); });
+  return std::ranges::any_of(settings.insecure_registries, [&](const std::string& entry) {
+    return !entry.empty() && !Prefix::parse(entry) && registry_host(entry) == host;
   });
 }
 

@@ -76,15 +76,12 @@ TEST(RegistryErrors, ShowNoCredentialsAndNoControlCharacters) {
   }
 }
 
-TEST(RegistrySettings, InsecureRegistriesMatchByNameOrSubnet) {
+TEST(RegistrySettings, OnlyANameMakesAWholeRegistryInsecure) {
   const RegistrySettings by_name{{"hub.example:5000"}, {}};
   EXPECT_TRUE(is_insecure_registry(by_name, "hub.example:5000"));
   EXPECT_FALSE(is_insecure_registry(by_name, "hub.example"));
   EXPECT_TRUE(is_insecure_registry({}, "localhost:5000"));
-  const RegistrySettings by_subnet{{"192.0.2.0/24", "fd00::/64"}, {}};
-  EXPECT_TRUE(is_insecure_registry(by_subnet, "192.0.2.7:5000"));
-  EXPECT_TRUE(is_insecure_registry(by_subnet, "[fd00::7]:5000"));
-  EXPECT_FALSE(is_insecure_registry(by_subnet, "198.51.100.7"));
+  EXPECT_FALSE(is_insecure_registry({{"192.0.2.0/24"}, {}}, "192.0.2.0"));
   EXPECT_EQ(registry_host("https://index.docker.io/v1/"), "docker.io");
 }
 

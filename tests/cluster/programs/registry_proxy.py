@@ -16,11 +16,12 @@ each request with credentials, and DIRECTORY/ranges each Range. Other files ther
     no-head   A HEAD request has status 405.
     away      Once `cut` is gone, every request has status 503.
     password  A request needs a password. If the file names a host, blobs are redirected to it.
-    storage   Blobs are redirected to the host in the file, which needs no login.
+    storage   Blobs are redirected to the host or origin in the file, which needs no login.
     upload    The answer to the method in the file names localhost:5001 for the rest of an upload.
     tokens    As on Docker Hub, a request needs a bearer token, and blobs are redirected to another
               host, which refuses a request that carries the token. If the file is not empty, only
               the login USER:PASSWORD in it gets a token. A token is valid for two requests of curl.
+    realm     The token service is at the SCHEME://HOST:PORT in the file.
 
 It also serves as an HTTP proxy, and then sends the requests for every host to the same registry.
 """
@@ -34,7 +35,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 DIRECTORY = Path(sys.argv[1])
-CHALLENGE = 'Bearer realm="http://127.0.0.1:5001/token",service="test"'
+CHALLENGE = 'Bearer realm="{}/token",service="test"'
 serials, uses_left = itertools.count(), {}
 
 
@@ -96,13 +97,15 @@ class Handler(BaseHTTPRequestHandler):
             return self.answer(400) if token else self.forward(self.path.removeprefix("/storage"))
         if steered("tokens"):
             if uses_left.get(token, 0) <= 0:
-                return self.answer(401, WWW_Authenticate=CHALLENGE)
+                realm = text_of("realm") or "http://127.0.0.1:5001"
+                return self.answer(401, WWW_Authenticate=CHALLENGE.format(realm))
             uses_left[token] -= 1
         note("requests", self.command, self.path)
         storage = text_of("storage") or ("localhost:5001" if steered("tokens") else "")
         storage = storage or text_of("password")
         if storage and "/blobs/sha256" in self.path:
-            return self.answer(307, Location=f"http://{storage}/storage{self.path}")
+            origin = storage if "://" in storage else f"http://{storage}"
+            return self.answer(307, Location=f"{origin}/storage{self.path}")
         if self.command == "HEAD" and steered("no-head"):
             return self.answer(405)
         if self.command in ("GET", "PUT") and "/manifests/" in self.path and steered("spent"):

@@ -2,6 +2,8 @@
 import base64
 import contextlib
 import json
+import re
+import shutil
 import time
 
 import search_path  # noqa: F401
@@ -9,7 +11,7 @@ from containers import main
 from docker_api import Api
 from lab import slow, wait_until
 from pull_images_test import RegistryTest
-from registry import PASSWORD, USER
+from registry import PASSWORD, USER, Registry
 
 PROXY = "127.0.0.1:5001"
 LOGIN = {"X-Registry-Auth": base64.urlsafe_b64encode(
@@ -68,6 +70,77 @@ class Registries(RegistryTest):
         self.steer("away")
         self.assertNotEqual(self.start("pull", name).wait(timeout=120), 0)
         wait_until(lambda: not self.work_files(), "the partial layer is removed")
+
+    def use_insecure_subnet(self, *names, **settings):
+        """Puts the proxy inside an insecure subnet, and returns a registry outside it."""
+        (self.files / "hosts").write_text(
+            f"{self.address} both.test outside.test files.inside.test\n"
+            "127.0.0.1 localhost both.test inside.test tokens.test\n")
+        self.lab.on("h1", "mount", "--bind", self.files / "hosts", "/etc/hosts")
+        self.addCleanup(self.lab.on, "h1", "umount", "/etc/hosts")
+        self.configure({"insecure-registries": ["127.0.0.1/32", *names], **settings})
+        return Registry(self.lab, "h1", self.addCleanup, ip=self.address, port=5004)
+
+    def download(self, name):
+        return self.api.request("POST", "/images/create", None, LOGIN, fromImage=name).body.decode()
+
+    def log_in(self, host, password=PASSWORD):
+        login = {"username": USER, "password": password, "serveraddress": host}
+        return self.api.request("POST", "/auth", login).body.decode()
+
+    def assert_got_no_request(self, registry):
+        """The first request is the one with which Registry waits for its start."""
+        log = (registry.directory / "log").read_text()
+        self.assertEqual(re.findall(r'"[A-Z]+ (\S+) HTTP/', log), ["/v2/"])
+
+    def test_an_insecure_subnet_covers_only_its_addresses(self):
+        outside = self.use_insecure_subnet()
+        self.steer("tokens", f"{USER}:{PASSWORD}")
+        self.steer("realm", "http://tokens.test:5001")
+        self.assertIn("Succeeded", self.log_in("both.test:5001"))
+        self.assertIn("incorrect", self.log_in("both.test:5001", "wrong"))
+        self.assertIn("digest: sha256:", self.upload("both.test:5001/mixed"))
+        self.assertIn("Status: ", self.download("both.test:5001/mixed:1"))
+        self.assertIn("unreachable", self.log_in("both.test:5004"))
+        self.assertIn("unreachable", self.download("both.test:5004/mixed:1"))
+        self.steer("realm", "http://outside.test:5004")
+        for output in (self.log_in("inside.test:5001"), self.upload("inside.test:5001/realm"),
+                       self.download("inside.test:5001/mixed:1")):
+            self.assertRegex(output, "outside.test:5004.* outside the insecure subnets")
+        self.assert_got_no_request(outside)
+
+    @slow
+    def test_a_redirect_out_of_an_insecure_subnet_needs_verified_tls(self):
+        outside = self.use_insecure_subnet("tokens.test:5001")
+        tls = Registry(self.lab, "h1", self.addCleanup, ip=self.address, port=5005, tls=True)
+        self.push("app:1", "redirected")
+        for storage in (outside.url, "files.inside.test:5004", tls.url):
+            self.steer("storage", storage)
+            self.assertIn("outside the insecure subnets",
+                          self.shoal("pull", "inside.test:5001/app:1", check=False).stderr)
+        self.assertIn("digest: sha256:", self.upload("inside.test:5001/stored"))
+        self.assert_got_no_request(outside)
+        self.assert_got_no_request(tls)
+        (self.etc / "certs.d/inside.test:5001").mkdir(parents=True)
+        self.addCleanup(shutil.rmtree, self.etc / "certs.d/inside.test:5001")
+        shutil.copy(tls.certificate, self.etc / "certs.d/inside.test:5001")
+        self.assertIn("digest: sha256:", self.upload("inside.test:5001/trusted"))
+        self.assertIn("HEAD /storage/", (tls.directory / "log").read_text())
+        # The remedy is to list the registry by name, as this one is.
+        self.steer("storage", "outside.test:5004")
+        self.shoal("pull", "tokens.test:5001/app:1", check=False)
+        self.assertIn("GET /storage/", (outside.directory / "log").read_text())
+
+    @slow
+    def test_skopeo_uses_a_mirror_in_an_insecure_subnet(self):
+        self.use_insecure_subnet(**{"registry-mirrors": ["https://both.test:5001"]})
+        self.push("library/mirrored:1", "mirrored")
+        (self.etc / "registries.conf.d").mkdir(exist_ok=True)
+        rule = self.etc / "registries.conf.d/hub.conf"  # This leaves the pull to skopeo.
+        rule.write_text('[[registry]]\nlocation = "docker.io/other"\n')
+        self.addCleanup(rule.unlink)
+        self.shoal("pull", "mirrored:1")
+        self.assertEqual(self.version("mirrored:1"), "mirrored")
 
     def test_a_push_to_another_upload_host_is_refused(self):
         for scheme in ("password", "tokens"):
