@@ -8,6 +8,8 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/program.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/builds/build_cgroup.h"
 #include "containers/volumes/volume_size.h"
 
@@ -29,6 +31,21 @@ constexpr char kEnterNamespaces[] =
 // The arguments before "--" are cgroup.procs files, in which 0 stands for the writing process.
 constexpr char kJoinCgroups[] =
     R"(while test "$1" != --; do echo 0 >"$1"; shift; done; shift; exec "$@")";
+// The first argument is a script, which is this shell's descriptor 3.
+constexpr char kReadVariables[] = R"(. "$1" && shift && exec "$@" 3<&-)";
+
+// Returns a command that runs its further arguments with these variables. A shell would act on
+// some names and drop others, so it only exports numbered copies, which env expands itself.
+std::vector<std::string> with_hidden_variables(const std::vector<std::string>& variables,
+                                               ProgramOptions& options) {
+  std::string script;
+  std::string references = "--split-string=--";
+  for (size_t i = 0; i < variables.size(); ++i) {
+    script += format("export SHOAL_{}='{}'\n", i, join(split(variables[i], '\''), R"('\'')"));
+    references += format(" ${{SHOAL_{}}}", i);
+  }
+  return {"sh", "-c", kReadVariables, "sh", options.add_input(script), "env", references};
+}
 
 Result<std::string> run_contained(const std::vector<std::string>& program,
                                   const Buildah::Call& call) {
@@ -40,8 +57,12 @@ Result<std::string> run_contained(const std::vector<std::string>& program,
   command.insert(command.end(), {"--", "choom", "--adjust=0", "--", "unshare", "--mount",
                                  "--propagation=slave", "--pid", "--fork", "--kill-child", "sh",
                                  "-c", kEnterNamespaces, "sh", call.netns, call.work + "/netns"});
-  command.insert(command.end(), program.begin(), program.end());
   ProgramOptions options;
+  if (!call.environment.empty()) {
+    const std::vector<std::string> wrapper = with_hidden_variables(call.environment, options);
+    command.insert(command.end(), wrapper.begin(), wrapper.end());
+  }
+  command.insert(command.end(), program.begin(), program.end());
   options.on_output = call.output;
   options.name = "buildah";
   return run_program(command, kBuildahTime, call.stop, options);
@@ -94,9 +115,6 @@ std::vector<std::string> Buildah::build_arguments(const images::BuildImageReques
   const auto add_number = [&add](const std::string& flag, int64_t value) {
     if (value != 0) add(flag, std::to_string(value));
   };
-  for (const auto& [key, value] : request.arguments()) {
-    add("build-arg", std::string(key).append("=").append(value));
-  }
   if (request.no_cache()) out.emplace_back("--no-cache");
   add("target", request.target());
   add("platform", request.platform());

@@ -34,6 +34,7 @@ class Buildah {
     std::string netns;  // if it is set, buildah finds this file at `work`/netns
     std::stop_token stop;
     BuildOutput output;  // without it, run() returns the output
+    std::vector<std::string> environment{};  // NAME=VALUE; these appear on no command line
   };
 
   // `stopping` is triggered when the daemon stops.
@@ -47,7 +48,7 @@ class Buildah {
   Result<std::string> run(const std::vector<std::string>& arguments, const Call& call) const;
   // Returns the arguments that build `request` from the context `work`/context, with the files
   // `work`/Dockerfile and `work`/ignore, and write the image's ID to `work`/id. They leave out the
-  // labels.
+  // labels and the build arguments.
   std::vector<std::string> build_arguments(const images::BuildImageRequest& request,
                                            const std::string& runtime, const Call& call) const;
   // Returns a directory that is measured and pruned with the store.

@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -16,6 +17,7 @@
 #include "base/types/error_reason.h"
 #include "base/types/format.h"
 #include "base/types/strings.h"
+#include "containers/builds/argument_passing.h"
 #include "containers/builds/build_cache.h"
 #include "containers/builds/build_context.h"
 #include "containers/builds/build_runtime.h"
@@ -51,6 +53,11 @@ Result<std::string> without_triggers(const std::string& config,
   // Images that differ only in their triggers keep different IDs.
   whole.get_object()["container"] = build_key_of(config);
   return boost::json::serialize(whole);
+}
+
+bool daemon_has_proxy() {
+  const auto names = {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy"};
+  return std::ranges::any_of(names, [](const char* name) { return std::getenv(name) != nullptr; });
 }
 
 std::string digits_of(const std::string& digest) { return digest.substr(digest.find(':') + 1); }
@@ -369,6 +376,9 @@ class ImageBuild {
     }
     std::vector<std::string> arguments = buildah_.build_arguments(request_, runtime_, call);
     arguments.insert(arguments.end() - 1, context_flags_.begin(), context_flags_.end());
+    const PassedArguments passed = pass_build_arguments(inputs_.arguments, daemon_has_proxy());
+    arguments.insert(arguments.end() - 1, passed.flags.begin(), passed.flags.end());
+    call.environment = passed.environment;
     const auto built = request_.arguments().contains(kDeployBuildArgument)
                            ? run_for_deployment(arguments, call)
                            : buildah_.run(arguments, call);
@@ -381,10 +391,8 @@ class ImageBuild {
   // image's ID then ends the output.
   Result<std::string> run_for_deployment(std::vector<std::string> arguments, Buildah::Call call) {
     constexpr size_t kTailBytes = 64U << 10;
-    const std::string marker = std::string("--build-arg=") + kDeployBuildArgument + "=";
-    std::erase_if(arguments, [&marker](const std::string& word) {
-      return word.starts_with("--iidfile=") || word.starts_with(marker);
-    });
+    std::erase_if(arguments,
+                  [](const std::string& word) { return word.starts_with("--iidfile="); });
     std::string tail;
     call.output = [&tail, next = call.output](std::string_view text) {
       if (tail.size() > 2 * kTailBytes) tail.erase(0, tail.size() - kTailBytes);
@@ -446,7 +454,7 @@ class ImageBuild {
 
 }  // namespace
 
-// Most of the request becomes buildah's command line.
+// Most of the request becomes buildah's command line and environment.
 Status check_build_request(const images::BuildImageRequest& request) {
   constexpr size_t kMaxRequestBytes = 1U << 20;
   constexpr size_t kMaxArgumentBytes = 120U << 10;

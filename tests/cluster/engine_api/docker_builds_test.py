@@ -95,6 +95,27 @@ class Builds(BuildTest):
                          self.inspect("busybox")["RootFS"]["Layers"])
         self.assert_nothing_is_left()
 
+    def test_arguments_reach_the_steps_but_no_command_line(self):
+        secret, sleep = os.urandom(8).hex(), f"/bin/{SLEEP}"
+        declared = {"TOKEN": f"{secret} '\"\\ $HOME ${{A}}\n#é", "npm.key": secret, "IFS": secret,
+                    "EMPTY": "", "TMPDIR": "/absent", "BUILDAH_ISOLATION": "absent"}
+        given = {**declared, "http_proxy": f"http://me:{secret}@127.0.0.1:0", "UNUSED": secret}
+        dockerfile = "".join(["FROM busybox\n", *(f"ARG {name}\n" for name in declared),
+                              f"RUN {json.dumps(sleep.split())}\n"])
+        build = threading.Thread(target=self.build, args=[dockerfile],
+                                 kwargs={"buildargs": json.dumps(given), "networkmode": "none"})
+        build.start()
+        step = int(wait_until(lambda: run("pgrep", "-xf", sleep, check=False).stdout, "it runs"))
+        listed = run("ps", "-eww", "-o", "args").stdout
+        variables = Path(f"/proc/{step}/environ").read_text().split("\0")[:-1]
+        os.kill(step, signal.SIGKILL)
+        build.join()
+        self.assertEqual([line for line in listed.splitlines() if secret in line], [])
+        found = dict(each.split("=", 1) for each in variables)
+        del given["UNUSED"]
+        added = found.keys() - {"PATH", "HOME", "HOSTNAME"}
+        self.assertEqual({name: found[name] for name in added}, given)
+
     def test_a_build_leaves_the_cgroup_of_the_daemons_unit(self):
         pid = self.lab.env("h1")["PID"]
         root = Path("/sys/fs/cgroup")
