@@ -33,7 +33,7 @@ class Buildah {
     std::string work;   // a directory for temporary files
     std::string netns;  // if it is set, buildah finds this file at `work`/netns
     std::stop_token stop;
-    BuildOutput output;  // without it, run() returns the output
+    BuildOutput output;                      // without it, run() returns the output
     std::vector<std::string> environment{};  // NAME=VALUE; these appear on no command line
   };
 
