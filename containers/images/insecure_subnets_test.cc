@@ -14,7 +14,7 @@ namespace {
 
 class InsecureSubnets : public ::testing::Test {
  protected:
-  // The proxy of whoever runs the tests must not count.
+  // The tests must not depend on the proxy settings in the environment.
   void SetUp() override { setenv("NO_PROXY", "*", 1); }
   void TearDown() override {
     for (const char* name : {"NO_PROXY", "HTTP_PROXY", "HTTPS_PROXY"}) unsetenv(name);
