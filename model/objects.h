@@ -367,6 +367,9 @@ struct ClusterSettings {
   // How long the tasks of nodes that fell silent together are held. A command without it
   // leaves it unchanged, because Docker's clients do not know it.
   std::optional<Duration> eviction_hold{};
+  // The choice behind Cluster::encrypt_by_default. It is absent in a cluster from 0.6.0 until the
+  // leader or an operator has chosen. A command without it leaves it unchanged.
+  std::optional<bool> encrypt_by_default{};
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };

@@ -41,6 +41,8 @@ struct ClusterInfo {
   std::string root_certificates;  // Cluster::trusted_roots(); empty in a cache of 0.1.0
   bool checking_nat = false;      // The leader has not decided yet whether the node is behind NAT.
   uint32_t cluster_version = 0;   // 0 from a leader of 0.6.0
+  // For `status`: what an upgraded cluster waits for before it encrypts new overlays.
+  std::string encryption_waits_for{};
 
   friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;
 };

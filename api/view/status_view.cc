@@ -87,6 +87,7 @@ Value status_document(const control::StatusResponse& status) {
   document.set("ClusterVersion", status.cluster_version());
   document.set("OutdatedNodes", list_value(status.outdated_nodes()));
   document.set("EncryptByDefault", status.encrypt_by_default());
+  document.set("EncryptionWaitsFor", status.encryption_waits_for());
   document.set("Networks", status.networks());
   document.set("Endpoints", status.endpoints());
   document.set("Warnings", list_value(status.warnings()));
@@ -160,6 +161,10 @@ std::string status_text(const control::StatusResponse& status) {
     for (const auto& ip : status.floating_ips()) out += floating_ip_text(ip);
     out += "Networks:   " + std::to_string(status.networks()) +
            (status.encrypt_by_default() ? ", encrypted by default" : "") + "\n";
+    if (!status.encryption_waits_for().empty()) {
+      out += "Encryption: becomes the default once " + escape_line(status.encryption_waits_for()) +
+             "\n";
+    }
     out += "Endpoints:  " + std::to_string(status.endpoints()) + " on this node\n";
     if (status.has_raft()) {
       out += "Raft:       term " + std::to_string(status.raft().term()) + ", commit index " +

@@ -85,7 +85,8 @@ class Executor {
     request.set_force_new_cluster(command.force_new_cluster);
     request.set_cert_expiry_seconds(command.cert_expiry_seconds);
     request.set_autolock(command.autolock);
-    request.set_encrypt_by_default(command.encrypt_by_default);
+    request.set_encrypt_by_default(command.encrypt_by_default.value_or(false));
+    request.set_clear_by_default(!command.encrypt_by_default.value_or(true));
     request.set_dispatcher_heartbeat_ms(command.heartbeat_ms);
     const auto response = SHOAL_TRY(client_.call(kInit, request));
     if (command.force_new_cluster) {

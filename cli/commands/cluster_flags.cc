@@ -1,6 +1,7 @@
 #include "cli/commands/cluster_flags.h"
 
 #include "base/runtime/duration.h"
+#include "cli/commands/option_kinds.h"
 
 namespace shoal::cli {
 
@@ -19,6 +20,14 @@ void add_addresses(CLI::App* app, AddressFlags& flags) {
                   "Availability of the node: active, pause or drain")
       ->check(CLI::IsMember({"active", "pause", "drain"}))
       ->capture_default_str();
+}
+
+void add_encrypt_by_default(CLI::App* app, std::optional<bool>& choice) {
+  app->add_flag_function(
+         "--encrypt-by-default", [&choice](int64_t value) { choice = value > 0; },
+         "Encrypt new overlay networks unless they set --opt encrypted=false: true (the default) "
+         "or false")
+      ->check(boolean_value());
 }
 
 void add_heartbeat(CLI::App* app, uint32_t& milliseconds) {

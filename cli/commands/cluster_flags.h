@@ -9,5 +9,6 @@ namespace shoal::cli {
 
 void add_addresses(CLI::App* app, AddressFlags& flags);
 void add_heartbeat(CLI::App* app, uint32_t& milliseconds);
+void add_encrypt_by_default(CLI::App* app, std::optional<bool>& choice);
 
 }  // namespace shoal::cli

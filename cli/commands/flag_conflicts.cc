@@ -50,9 +50,9 @@ std::optional<std::string> cross_check(const Invocation& invocation) {
   }
   if (const auto* update = std::get_if<UpdateCommand>(&invocation.command)) {
     if (!update->autolock && update->heartbeat_ms == 0 && !update->cert_grace_seconds &&
-        !update->eviction_hold_seconds) {
+        !update->eviction_hold_seconds && !update->encrypt_by_default) {
       return "nothing to change: specify --autolock=true, --autolock=false, --cert-grace, "
-             "--dispatcher-heartbeat or --eviction-hold";
+             "--dispatcher-heartbeat, --encrypt-by-default or --eviction-hold";
     }
   }
   if (invocation.output.json && !invocation.output.format.empty()) {

@@ -49,7 +49,7 @@ struct InitCommand {
   std::vector<std::string> default_addr_pools;
   uint32_t default_addr_pool_mask_length = 0;
   bool autolock = false;
-  bool encrypt_by_default = false;
+  std::optional<bool> encrypt_by_default;
   uint64_t cert_expiry_seconds = 0;  // 0: the default
   uint32_t heartbeat_ms = 0;         // 0: the default
 };
@@ -59,6 +59,7 @@ struct UpdateCommand {
   std::optional<uint64_t> cert_grace_seconds;
   std::optional<uint64_t> eviction_hold_seconds;
   uint32_t heartbeat_ms = 0;
+  std::optional<bool> encrypt_by_default{};
 };
 struct UnlockCommand {};
 struct UnlockKeyCommand {

@@ -175,9 +175,7 @@ class Parser : CommandBuilder {
     init->add_flag("--autolock", init_command->autolock,
                    "Require an unlock key to start a stopped manager")
         ->check(boolean_value());
-    init->add_flag("--encrypt-by-default", init_command->encrypt_by_default,
-                   "Encrypt overlay networks unless they are created with --opt encrypted=false")
-        ->check(boolean_value());
+    add_encrypt_by_default(init, init_command->encrypt_by_default);
 
     auto [join, join_command] =
         leaf<JoinCommand>(&app_, "join", "Join a cluster as a worker or manager");
@@ -210,6 +208,7 @@ class Parser : CommandBuilder {
         ->check(boolean_value());
 
     add_heartbeat(update, update_command->heartbeat_ms);
+    add_encrypt_by_default(update, update_command->encrypt_by_default);
     add_seconds_option(
         *update, "--cert-grace",
         [command = update_command](uint64_t seconds) { command->cert_grace_seconds = seconds; },

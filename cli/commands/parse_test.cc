@@ -46,9 +46,12 @@ TEST(Parse, ClusterCommands) {
 TEST(Parse, AutolockCommands) {
   EXPECT_TRUE(command<InitCommand>({"init", "--autolock"}).autolock);
   EXPECT_FALSE(command<InitCommand>({"init"}).autolock);
-  EXPECT_TRUE(command<InitCommand>({"init", "--encrypt-by-default"}).encrypt_by_default);
-  EXPECT_FALSE(command<InitCommand>({"init", "--encrypt-by-default=false"}).encrypt_by_default);
-  EXPECT_FALSE(command<InitCommand>({"init"}).encrypt_by_default);
+  EXPECT_EQ(command<InitCommand>({"init", "--encrypt-by-default"}).encrypt_by_default, true);
+  EXPECT_EQ(command<InitCommand>({"init", "--encrypt-by-default=false"}).encrypt_by_default, false);
+  EXPECT_EQ(command<InitCommand>({"init"}).encrypt_by_default, std::nullopt);
+  EXPECT_EQ(command<UpdateCommand>({"update", "--encrypt-by-default"}).encrypt_by_default, true);
+  EXPECT_EQ(command<UpdateCommand>({"update", "--encrypt-by-default=false"}).encrypt_by_default,
+            false);
   EXPECT_EQ(command<UpdateCommand>({"update", "--autolock"}).autolock, true);
   EXPECT_EQ(command<UpdateCommand>({"update", "--autolock=true"}).autolock, true);
   EXPECT_EQ(command<UpdateCommand>({"update", "--autolock=false"}).autolock, false);

@@ -4,6 +4,7 @@
 #include "manager/api/cluster_api.h"
 #include "manager/security/data_key.h"
 #include "manager/security/token.h"
+#include "manager/store/cluster_version.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
@@ -24,6 +25,15 @@ Result<Command> set_eviction_hold(Replica& replica, uint64_t seconds) {
   // The store refuses a value that is too large.
   const auto too_large = static_cast<uint64_t>(kMaxEvictionHold / std::chrono::seconds(1)) + 1;
   op.settings.eviction_hold = std::chrono::seconds(std::min(seconds, too_large));
+  return control::propose(replica.store(), std::move(op), {replica.wall(), replica.rng()});
+}
+
+Result<Command> set_default_encryption(Replica& replica, bool encrypt) {
+  const Cluster* cluster = replica.store().cluster();
+  if (cluster == nullptr) return unavailable("the cluster is being initialized: try again");
+  SHOAL_TRY(require_version(replica.store(), ClusterVersion::k0_7, "--encrypt-by-default"));
+  SetClusterSettings op{.expected_version = cluster->version, .settings = cluster->settings};
+  op.settings.encrypt_by_default = encrypt;
   return control::propose(replica.store(), std::move(op), {replica.wall(), replica.rng()});
 }
 
@@ -68,9 +78,12 @@ void ClusterApi::update_cluster(const CallPtr& call, const std::string& request_
       done(result ? ok_status() : Status(result.error()));
     });
   }
-  if (field == "eviction_hold") {
-    const auto set = [this, seconds = request.eviction_hold_seconds()] {
-      return set_eviction_hold(replica_, seconds);
+  if (field == "eviction_hold" || field == "encrypt_by_default") {
+    const auto set = [this, is_hold = field == "eviction_hold",
+                      seconds = request.eviction_hold_seconds(),
+                      encrypt = request.encrypt_by_default()] {
+      return is_hold ? set_eviction_hold(replica_, seconds)
+                     : set_default_encryption(replica_, encrypt);
     };
     return change(replica_, set, [done](const Result<Answer>& result) {
       done(result ? ok_status() : Status(result.error()));
@@ -81,8 +94,8 @@ void ClusterApi::update_cluster(const CallPtr& call, const std::string& request_
   }
   if (field != "autolock") {
     return done(invalid_argument("unknown cluster setting \"" + field.substr(0, 64) +
-                                 "\": expected autolock, cert_grace, dispatcher_heartbeat or "
-                                 "eviction_hold"));
+                                 "\": expected autolock, cert_grace, dispatcher_heartbeat, "
+                                 "encrypt_by_default or eviction_hold"));
   }
   const auto build = [this, call, request_id]() -> Result<Command> {
     const bool on =
@@ -114,6 +127,7 @@ void ClusterApi::update_settings(const CallPtr& call, StatusDone done) {
     const uint64_t version = store.cluster() == nullptr ? 0 : store.cluster()->version;
     op.expected_version = caught_up(request.version(), store.cluster_spec_version(), version);
     op.settings = SHOAL_TRY(wire::from_wire(request.settings()));
+    op.settings.encrypt_by_default.reset();  // Only update_cluster() changes it.
     op.heartbeat_period = std::chrono::milliseconds(request.dispatcher_heartbeat_ms());
     op.node_certificate_validity = SHOAL_TRY(certificate_validity(request.cert_expiry_seconds()));
     return control::propose(replica_.store(), std::move(op), draw());

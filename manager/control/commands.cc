@@ -155,6 +155,7 @@ Result<Command> init_cluster(const Store& store, Cluster cluster, Node node, Dra
   if (cluster.mask_length_v6 == 0) cluster.mask_length_v6 = kDefaultMaskLengthV6;
   cluster.next_vni = kFirstUpperVni;
   if (cluster.cluster_version == 0) cluster.cluster_version = state_version();
+  cluster.settings.encrypt_by_default = cluster.encrypt_by_default;
   auto& pools = cluster.address_pools;
   if (!has_family(pools, Family::kV4)) pools.push_back(default_pool_v4());
   if (!has_family(pools, Family::kV6)) pools.push_back(random_ula_pool(draw.rng));

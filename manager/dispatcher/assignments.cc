@@ -166,6 +166,7 @@ void Dispatcher::refresh_common() {
   info.gossip_keys = cluster->gossip_keys;
   info.data_path_port = cluster->data_path_port;
   info.encrypt_by_default = cluster->encrypt_by_default;
+  info.encryption_waits_for = encryption_.waits_for();
   info.cluster_version = cluster_version(store_);
   info.root_certificates = cluster->trusted_roots();
   const auto& removed = cluster->removed_nodes;

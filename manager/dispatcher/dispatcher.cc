@@ -62,6 +62,7 @@ void Dispatcher::step_down(const Error& reason) {
   nat_.clear();
   recovery_reports_.clear();
   version_raiser_.clear();
+  encryption_.clear();
   address_checks_.clear();
   claims_.clear();
 }
@@ -445,6 +446,9 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
       effects.commands.emplace_back(std::move(command));
     }
     if (const auto raise = version_raiser_.take_command(now)) effects.commands.emplace_back(*raise);
+    if (auto encrypt = encryption_.take_command()) {
+      effects.commands.emplace_back(std::move(*encrypt));
+    }
     if (common_stale_) refresh_common();
     share_health(now);
   }

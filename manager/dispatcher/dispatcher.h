@@ -58,6 +58,7 @@
 #include "base/types/result.h"
 #include "manager/dispatcher/admission_queue.h"
 #include "manager/dispatcher/broadcast_pace.h"
+#include "manager/dispatcher/encryption_upgrade.h"
 #include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/leader_load.h"
 #include "manager/dispatcher/life_signs.h"
@@ -200,6 +201,18 @@ class Dispatcher {
                         const LifeSigns* signs, Instant now);
   // Before tick(), the server answers each of nat().due() with nat().observe().
   NatWatch& nat() { return nat_; }
+  // Returns the number of a check of the tunnel's port among all nodes, if one is due. The server
+  // passes it to tunnel_port_checked() with the result.
+  std::optional<uint64_t> take_tunnel_port_check(Instant now) {
+    return leading_ ? encryption_.take_check(now) : std::nullopt;
+  }
+  Instant next_tunnel_port_check() const {
+    return leading_ ? encryption_.next_deadline() : Instant::max();
+  }
+  void tunnel_port_checked(uint64_t check, const Reach& reach, Instant now) {
+    encryption_.checked(check, reach, now);
+    common_stale_ = true;
+  }
   // Replaces the warnings that the node reported.
   void health_reported(StreamId stream, const std::vector<HealthWarning>& warnings);
   // What became of the node's tasks; those of others are passed over. It happened at `wall`.
@@ -453,6 +466,7 @@ class Dispatcher {
   const SummarizeContainer summarize_;
   RecoveryWaits recovery_waits_;
   VersionRaiser version_raiser_{store_, kProposeAgain};
+  EncryptionUpgrade encryption_{store_};
   std::vector<AddressCheck> address_checks_;
   Instant next_share_;
   std::map<StreamId, Claim> claims_;

@@ -422,6 +422,19 @@ void DispatcherServer::stop() {
   push_timer_->cancel();
 }
 
+void DispatcherServer::check_tunnel_port(Instant now) {
+  const std::optional<uint64_t> check = core_.take_tunnel_port_check(now);
+  if (!check) return;
+  std::vector<NodeId> nodes;
+  for (const Node* node : replica_.store().nodes()) nodes.push_back(node->id);
+  check_reach(ReachTransport::kTunnel, nodes,
+              [this, alive = lifetime_.watch(), number = *check](const Reach& reach) {
+                if (alive.ended()) return;
+                core_.tunnel_port_checked(number, reach, clock_.now());
+                push();
+              });
+}
+
 void DispatcherServer::pump() {
   if (pumping_) return;  // a refused proposal calls back from inside
   pumping_ = true;
@@ -436,6 +449,7 @@ void DispatcherServer::pump() {
   observe_addresses(now);
   core_.tick(now);
   relayed_.tick(clock_.now());
+  check_tunnel_port(now);
   while (true) {
     Dispatcher::Effects effects = core_.take_effects(clock_.now());
     if (effects.empty()) break;
@@ -474,8 +488,8 @@ void DispatcherServer::pump() {
   }
   encoder_.prune();
   pumping_ = false;
-  const Instant next =
-      std::min({core_.next_deadline(), core_.next_observation(), relayed_.next_deadline()});
+  const Instant next = std::min({core_.next_deadline(), core_.next_observation(),
+                                 core_.next_tunnel_port_check(), relayed_.next_deadline()});
   if (stopped_ || next == Instant::max()) return timer_->cancel();
   timer_->wake_at(next, lifetime_.guard([this] { pump(); }));
 }

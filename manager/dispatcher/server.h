@@ -135,6 +135,7 @@ class DispatcherServer {
   Status admit_unary(const Unary& call);
   void finish(const Unary& call, const Status& status);
   void catch_up();
+  void check_tunnel_port(Instant now);
   void push();
   void pump();
   std::string leader_text() const;

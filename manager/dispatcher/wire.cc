@@ -33,6 +33,7 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
   info.set_root_certificates(message.root_certificates);
   info.set_checking_nat(message.checking_nat);
   info.set_cluster_version(message.cluster_version);
+  info.set_encryption_waits_for(message.encryption_waits_for);
 }
 
 void put(dispatch::ManagerMessage& out, const Assignments& message) {

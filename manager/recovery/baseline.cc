@@ -71,6 +71,10 @@ void add_cluster(const Cluster& cluster, std::vector<UserObject>& out) {
                      .number(settings.snapshot_interval.value_or(0))
                      .number(settings.kept_log_entries.value_or(0))
                      .value()});
+  // Only an operator opts out. The leader of an upgraded cluster turns encryption on by itself.
+  if (!settings.encrypt_by_default.value_or(true)) {
+    out.back().content = Fingerprint("cleartext").number(out.back().content).value();
+  }
   UserObject tokens{
       "the join tokens",
       Fingerprint("tokens").text(cluster.worker_secret).text(cluster.manager_secret).value()};

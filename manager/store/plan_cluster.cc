@@ -208,6 +208,11 @@ Result<Store::Plan> Store::plan(const SetClusterSettings& op, const Context& con
   }
   after.settings = op.settings;
   if (!op.settings.eviction_hold) after.settings.eviction_hold = cluster_->settings.eviction_hold;
+  if (op.settings.encrypt_by_default) {
+    after.encrypt_by_default = *op.settings.encrypt_by_default;
+  } else {
+    after.settings.encrypt_by_default = cluster_->settings.encrypt_by_default;
+  }
   after.settings.updated_at = context.now;
   after.version = context.index;
   return Plan{after, {{after, false}}};

@@ -196,6 +196,7 @@ common::ClusterSettings to_wire(const ClusterSettings& settings) {
   if (settings.snapshot_interval) out.set_snapshot_interval(*settings.snapshot_interval);
   if (settings.kept_log_entries) out.set_kept_log_entries(*settings.kept_log_entries);
   if (settings.eviction_hold) out.set_eviction_hold(settings.eviction_hold->count());
+  if (settings.encrypt_by_default) out.set_encrypt_by_default(*settings.encrypt_by_default);
   out.set_force_rotate(settings.force_rotate);
   out.set_updated_at(settings.updated_at.nanoseconds);
   put_unknown(settings.unknown, out);
@@ -209,6 +210,7 @@ Result<ClusterSettings> from_wire(const common::ClusterSettings& settings) {
   if (settings.has_snapshot_interval()) out.snapshot_interval = settings.snapshot_interval();
   if (settings.has_kept_log_entries()) out.kept_log_entries = settings.kept_log_entries();
   if (settings.has_eviction_hold()) out.eviction_hold = Duration(settings.eviction_hold());
+  if (settings.has_encrypt_by_default()) out.encrypt_by_default = settings.encrypt_by_default();
   out.force_rotate = settings.force_rotate();
   out.updated_at = {settings.updated_at()};
   out.unknown = SHOAL_TRY(unknown_of(settings));

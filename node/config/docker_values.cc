@@ -197,7 +197,7 @@ Status adapt_network_options(Table& root, Config& out) {
     if (options.contains(manager::kEncryptedOption)) {
       return wrong(given, kKey,
                    "a single host cannot decide which networks are encrypted: remove the option, "
-                   "and use `shoal init --encrypt-by-default` or `network create -o encrypted`");
+                   "and see `shoal update --encrypt-by-default` for the cluster's setting");
     }
     note_unapplied("default-network-opts for driver " + told(driver) +
                        " are ignored: pass them to `network create` with -o",

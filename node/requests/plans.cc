@@ -234,7 +234,7 @@ Result<Identity> plan_init(const Context& c, const control::InitRequest& request
   cluster.worker_secret = random_bytes(c.rng, manager::kTokenSecretSize);
   cluster.manager_secret = random_bytes(c.rng, manager::kTokenSecretSize);
   if (request.autolock()) cluster.unlock_key = random_bytes(c.rng, manager::kUnlockKeySize);
-  cluster.encrypt_by_default = request.encrypt_by_default();
+  cluster.encrypt_by_default = request.encrypt_by_default() || !request.clear_by_default();
   if (request.dispatcher_heartbeat_ms() != 0) {
     cluster.heartbeat_period = std::chrono::milliseconds(request.dispatcher_heartbeat_ms());
     SHOAL_TRY(manager::check_heartbeat(cluster.heartbeat_period));

@@ -21,8 +21,8 @@ bool has_settings(const control::InitRequest& request) {
          request.data_path_port() != 0 || request.gossip_port() != 0 ||
          request.default_addr_pools_size() > 0 || request.default_addr_pool_mask_length() != 0 ||
          request.cert_expiry_seconds() != 0 || request.encrypt_by_default() ||
-         request.dispatcher_heartbeat_ms() != 0 || request.autolock() ||
-         request.availability() == common::AVAILABILITY_PAUSE ||
+         request.clear_by_default() || request.dispatcher_heartbeat_ms() != 0 ||
+         request.autolock() || request.availability() == common::AVAILABILITY_PAUSE ||
          request.availability() == common::AVAILABILITY_DRAIN;
 }
 

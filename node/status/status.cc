@@ -62,6 +62,7 @@ void fill_managers(const Context& c, control::StatusResponse& out) {
 void fill_cluster_version(const worker::Worker& worker, control::StatusResponse& out) {
   const uint32_t version = worker.cluster()->cluster_version;
   out.set_cluster_version(std::string(manager::release_name(version)));
+  out.set_encryption_waits_for(worker.cluster()->encryption_waits_for);
   if (version >= manager::state_version()) return;
   std::vector<const manager::Node*> nodes;
   for (const auto& [id, node] : worker.catalogue().nodes()) nodes.push_back(&node);

@@ -101,8 +101,9 @@ void AssignmentCache::count_entries(size_t entries) {
 ClusterInfo AssignmentCache::cluster() const {
   ClusterInfo cluster = context_.cluster.value_or(ClusterInfo());
   cluster.gossip_seeds = seeds_();
-  // The cache has no place for these two.
+  // The cache has no place for these.
   cluster.warnings.clear();
+  cluster.encryption_waits_for.clear();
   cluster.checking_nat = false;
   return cluster;
 }

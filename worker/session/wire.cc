@@ -51,6 +51,7 @@ Result<ClusterInfo> from_wire(const dispatch::ClusterInfo& cluster) {
   out.root_certificates = cluster.root_certificates();
   out.checking_nat = cluster.checking_nat();
   out.cluster_version = cluster.cluster_version();
+  out.encryption_waits_for = cluster.encryption_waits_for();
   return out;
 }
 

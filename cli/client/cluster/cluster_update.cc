@@ -3,6 +3,12 @@
 namespace shoal::cli {
 
 Result<std::string> update_cluster(Client& client, const UpdateCommand& command) {
+  if (command.encrypt_by_default) {
+    control::UpdateClusterRequest encryption;
+    encryption.add_fields("encrypt_by_default");
+    encryption.set_encrypt_by_default(*command.encrypt_by_default);
+    SHOAL_TRY(client.call(kUpdateCluster, encryption));
+  }
   if (command.heartbeat_ms != 0) {
     control::UpdateClusterRequest heartbeat;
     heartbeat.add_fields("dispatcher_heartbeat");
