@@ -158,6 +158,9 @@ Status read_objects(Cluster& cluster, const Project& project, Facts& facts) {
 }
 
 Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project, Facts& facts) {
+  const auto status = SHOAL_TRY(client.call(kStatus, control::StatusRequest()));
+  // A node learns the setting in its first session.
+  facts.encrypts_by_default = status.encrypt_by_default() || status.cluster_version().empty();
   const auto nodes = SHOAL_TRY(client.call(kListNodes, control::ListNodesRequest()));
   facts.nodes.clear();
   for (const common::Node& node : nodes.nodes()) {

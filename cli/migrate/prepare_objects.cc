@@ -27,7 +27,7 @@ Status copy_node_specs(Migration& migration) {
 Status copy_networks(Migration& migration) {
   const Situation& situation = migration.situation();
   std::vector<const Value*> networks = migration.scope().networks;
-  // Shoal creates an ingress network by itself, but one without options.
+  // Shoal would create an ingress network by itself, but with the cluster's defaults.
   const Value* const ingress = situation.swarm.ingress();
   if (ingress != nullptr && migration.target().ingress() == nullptr) networks.push_back(ingress);
   Value::Array requests;
@@ -35,7 +35,6 @@ Status copy_networks(Migration& migration) {
     if (migration.target().network_named(text_at(*network, "Name")) != nullptr) continue;
     Remarks remarks;
     Value request = translate_network(*network, situation, remarks);
-    if (network == ingress && members_at(request, "Options").empty()) continue;
     if (remarks.refusals.empty()) requests.push_back(std::move(request));
   }
   // Shoal must not allocate a subnet that a later network is to keep.

@@ -41,6 +41,7 @@ Value review_document(const Review& review) {
   }
   return Value::object({{"Movable", !review.has_refusals()},
                         {"Objects", std::move(objects)},
+                        {"Unencrypted", array_of(review.unencrypted)},
                         {"Unseen", array_of(review.unseen)}});
 }
 
@@ -59,8 +60,12 @@ std::string review_remarks(const Review& review) {
     for (const std::string& text : each.remarks.differences) differences.push_back(object + text);
     for (const std::string& text : each.remarks.refusals) refusals.push_back(object + text);
   }
-  return section("Differences", differences) + section("Not seen", review.unseen) +
-         section("Cannot move", refusals);
+  std::vector<std::string> commands;
+  commands.reserve(review.unencrypted.size());
+  for (const std::string& name : review.unencrypted) commands.push_back(encryption_command(name));
+  return section("Differences", differences) +
+         section("These networks stay unencrypted, as in Swarm. After the move, run", commands) +
+         section("Not seen", review.unseen) + section("Cannot move", refusals);
 }
 
 std::string section(const std::string& heading, const std::vector<std::string>& lines) {

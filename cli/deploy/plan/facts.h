@@ -105,6 +105,7 @@ struct Facts {
   Value::Array networks;                     // including the local ones of this host
   std::map<FileName, Value> files;           // the documents of all secrets and configs
   Value::Array containers;                   // that `compose up` has created on this host
+  bool encrypts_by_default = true;           // the cluster's setting, for a new ingress network
 
   // The managers' record of the node that has a volume's data, by the volume's name.
   std::map<std::string, std::string> recorded_nodes;

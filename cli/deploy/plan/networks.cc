@@ -42,7 +42,7 @@ Result<Value> network_request(Stack& stack, const std::string& name, const Value
                                  {"EnableIPv6", at(definition, "enable_ipv6")},
                                  {"Labels", at(definition, "labels")}});
   put_entry(request, "Labels", kStackLabel, stack.name);
-  // This traffic has never left the host before.
+  // This traffic has never left the host before, so a cluster's opt-out does not cover it.
   put(request, "Options.encrypted", "true");
   for (const auto& [key, value] : members_at(definition, "driver_opts")) {
     if (!key.starts_with(kBridgeOption)) {
@@ -66,12 +66,6 @@ Result<Value> network_request(Stack& stack, const std::string& name, const Value
   return request;
 }
 
-bool is_encrypted(const Value& network) {
-  const Value& option = at(network, "Options.encrypted");
-  const Result<bool> value = parse_bool("", option.text());
-  return !option.is_null() && (!value || *value);
-}
-
 // Returns the key of a setting that the existing network lacks, or "".
 std::string unmet_setting(const Value& request, const Value& existing) {
   if (flag_at(request, "Internal") != flag_at(existing, "Internal")) return "internal";
@@ -91,21 +85,17 @@ std::string unmet_setting(const Value& request, const Value& existing) {
 Status check_existing_network(Stack& stack, const Value& definition, const Value& request,
                               const Value& existing) {
   const std::string name = text_at(request, "Name");
-  const bool asked = !at(definition, "driver_opts.encrypted").is_null();
-  const bool lacks_encryption = is_encrypted(request) && !is_encrypted(existing);
-  const std::string unmet =
-      asked && lacks_encryption ? "driver_opts" : unmet_setting(request, existing);
-  if (!unmet.empty()) {
+  if (const std::string unmet = unmet_setting(request, existing); !unmet.empty()) {
     return conflict(
-        format("{} exists with another value for {}, and a network cannot change; give the network "
-               "another name",
+        format("{} exists with another value for {}, and a deployment changes no network; give the "
+               "network another name",
                name, unmet));
   }
-  if (lacks_encryption) {
-    stack.warnings.insert("network " + name +
-                          " exists, and does not ask for encryption; give it another name in the "
-                          "file to get an encrypted one");
-  }
+  if (!has_encryption(request) || has_encryption(existing)) return ok_status();
+  const std::string problem =
+      format("{} exists, and is not encrypted; run `{}`", name, encryption_command(name));
+  if (!at(definition, "driver_opts.encrypted").is_null()) return conflict(problem);
+  stack.warnings.insert("network " + problem);
   return ok_status();
 }
 
@@ -122,7 +112,7 @@ Status define_network(Draft& draft, const std::string& name, const Value& defini
     if (of_host != nullptr) return conflict(name + " exists only on this host; name an overlay");
     return not_found(
         "the external network does not exist; create it with `shoal network create -d overlay "
-        "--attachable --opt encrypted " +
+        "--attachable " +
         name + "`");
   }
   Value request = SHOAL_TRY(network_request(draft.stack, name, definition));

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/view/container_view.h"
-#include "base/codec/option_text.h"
 #include "base/types/format.h"
 #include "cli/deploy/plan/differences.h"
 #include "cli/deploy/plan/missed_changes.h"
@@ -78,6 +77,24 @@ void warn_of_down_nodes(Stack& stack, const Facts& facts) {
     if (node.status.state == manager::NodeState::kDown) hosts.push_back(node.description.hostname);
   }
   if (!hosts.empty()) stack.warnings.insert(silent_nodes_warning(hosts));
+}
+
+// The routing mesh carries requests over the ingress network, whatever the project's networks are.
+void warn_of_clear_ingress(Stack& stack, const Facts& facts) {
+  const auto publishes = [](const Service& each) {
+    return find_item(items_at(each.spec, kPortsPath), "PublishMode", "ingress") != nullptr;
+  };
+  if (std::ranges::none_of(stack.services, publishes)) return;
+  const auto ingress = std::ranges::find_if(
+      facts.networks, [](const Value& network) { return flag_at(network, "Ingress"); });
+  const bool exists = ingress != facts.networks.end();
+  if (exists ? has_encryption(*ingress) : facts.encrypts_by_default) return;
+  const std::string name = exists ? text_at(*ingress, "Name") : "ingress";
+  stack.crosses_clear_ingress = true;
+  stack.warnings.insert(
+      format("requests to published ports travel between nodes in cleartext, because network {} "
+             "is not encrypted; run `{}`{}",
+             name, encryption_command(name), exists ? "" : " after this deployment"));
 }
 
 class Planner {
@@ -311,6 +328,7 @@ Plan make_plan(Stack stack, const Facts& facts, const std::set<std::string>& dis
   planner.find_orphans(disabled);
   warn_of_local_discovery(plan.stack, facts);
   warn_of_down_nodes(plan.stack, facts);
+  warn_of_clear_ingress(plan.stack, facts);
   return plan;
 }
 
@@ -327,11 +345,12 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   }
   for (const auto& [name, network] : stack.networks) {
     if (network.request.is_null()) continue;
-    const Result<bool> encrypted = parse_bool("", text_at(network.request, "Options.encrypted"));
-    add_line(
-        text, "create",
-        format("network {}{}{}", name, !encrypted || *encrypted ? ", encrypted" : ", not encrypted",
-               network.bridge.empty() ? "" : ", in place of Compose's bridge"));
+    const char* const encrypted =
+        stack.crosses_clear_ingress ? "encrypted except for published ports" : "encrypted";
+    add_line(text, "create",
+             format("network {}, {}{}", name,
+                    has_encryption(network.request) ? encrypted : "not encrypted",
+                    network.bridge.empty() ? "" : ", in place of Compose's bridge"));
   }
   for (const FileKind* kind : {&kSecret, &kConfig}) {
     for (const auto& [name, action] : plan.files) {

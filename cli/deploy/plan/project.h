@@ -13,9 +13,11 @@ namespace shoal::cli::deploy {
 using gotemplate::Value;
 using migrate::array_of;
 using migrate::at;
+using migrate::encryption_command;
 using migrate::entry_at;
 using migrate::find_item;
 using migrate::flag_at;
+using migrate::has_encryption;
 using migrate::items_at;
 using migrate::listed;
 using migrate::members_at;

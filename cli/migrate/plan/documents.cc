@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/json.h"
+#include "base/codec/option_text.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::cli::migrate {
@@ -134,6 +135,16 @@ void drop_entry(Value& document, std::string_view path, std::string_view key) {
   if (at(document, path).find(key) != nullptr) {
     settings::take_member(&place_to_edit(document, path), key);
   }
+}
+
+bool has_encryption(const Value& network) {
+  const Value& option = at(network, "Options.encrypted");
+  const Result<bool> value = parse_bool("", option.text());
+  return !option.is_null() && (!value || *value);
+}
+
+std::string encryption_command(const std::string& network) {
+  return "shoal network update --opt encrypted " + network;
 }
 
 }  // namespace shoal::cli::migrate

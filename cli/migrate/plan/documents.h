@@ -35,6 +35,11 @@ void put(Value& document, std::string_view path, Value value);
 void put_entry(Value& document, std::string_view path, std::string_view key, Value value);
 void drop_entry(Value& document, std::string_view path, std::string_view key);
 
+// Reads a network of Shoal, or a request for one. Swarm encrypts whatever the option's value is.
+bool has_encryption(const Value& network);
+// Returns the command that encrypts an existing overlay.
+std::string encryption_command(const std::string& network);
+
 void append(std::vector<std::string>& to, const std::vector<std::string>& more);
 
 template <typename Texts>

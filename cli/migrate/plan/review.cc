@@ -129,6 +129,13 @@ void review_networks(const Situation& situation, const Scope& scope, Review& rev
   const auto encrypts = [](const Value& network) {
     return at(network, "Options").find("encrypted") != nullptr;
   };
+  const auto note_cleartext = [&](const Value& network, const Value* own) {
+    const Value& result = own != nullptr ? *own : network;
+    if (text_at(result, "Driver") != "overlay" || encrypts(network)) return;
+    if (own == nullptr || !has_encryption(*own)) {
+      review.unencrypted.push_back(text_at(result, "Name"));
+    }
+  };
   for (const Value* network : scope.networks) {
     const std::string name = text_at(*network, "Name");
     const std::string id = text_at(*network, "Id");
@@ -136,9 +143,9 @@ void review_networks(const Situation& situation, const Scope& scope, Review& rev
     Remarks remarks;
     const bool copied = review_namesake(own, "Labels", id, remarks);
     if (own == nullptr) translate_network(*network, situation, remarks);
-    if (own != nullptr && encrypts(*network) && !encrypts(*own)) {
-      remarks.refusals.push_back("It is encrypted, but Shoal's is not. Run `shoal network rm " +
-                                 name + "`, so that it is copied.");
+    if (own != nullptr && encrypts(*network) && !has_encryption(*own)) {
+      remarks.refusals.push_back("It is encrypted, but Shoal's is not. Run `" +
+                                 encryption_command(name) + "`.");
     }
     if (const Status valid = manager::check_name("network", name); !valid) {
       remarks.refusals.push_back("Shoal refuses it: " + valid.error().message + ".");
@@ -147,15 +154,18 @@ void review_networks(const Situation& situation, const Scope& scope, Review& rev
     const bool used = std::ranges::any_of(scope.services, [&](const Service* service) {
       return std::ranges::count(networks_of(*service), id) != 0;
     });
+    if (remarks.refusals.empty()) note_cleartext(*network, own);
     add_object("network", name, std::move(remarks), used, copied, review);
   }
   const Value* const ingress = situation.swarm.ingress();
   if (ingress == nullptr) return;
   const Value* const own = situation.shoal ? situation.shoal->ingress() : nullptr;
   Remarks remarks;
-  if (own != nullptr && encrypts(*ingress) && !encrypts(*own)) {
-    remarks.differences.emplace_back("It is encrypted, but Shoal's ingress network is not.");
+  if (own != nullptr && encrypts(*ingress) && !has_encryption(*own)) {
+    remarks.differences.push_back("It is encrypted, but Shoal's ingress network is not. Run `" +
+                                  encryption_command(text_at(*own, "Name")) + "`.");
   }
+  note_cleartext(*ingress, own);
   review.add("network", text_at(*ingress, "Name"), std::move(remarks));
 }
 

@@ -19,6 +19,7 @@ struct Verdict {
 struct Review {
   std::vector<Verdict> objects;
   std::vector<std::string> unseen;
+  std::vector<std::string> unencrypted;  // the overlays that stay in cleartext, by Shoal's names
   bool lacks_only_space = false;
 
   bool has_refusals() const;

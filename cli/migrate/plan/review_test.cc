@@ -48,8 +48,32 @@ TEST_F(MigrationReview, AMisspelledOptionIsReportedAndLeftOut) {
   add_network("back", R"({"Options": {"encrypt": "true", "color": "red"}})");
   Remarks remarks;
   const Value request = translate_network(situation_.swarm.networks[0], situation_, remarks);
-  EXPECT_EQ(at(request, "Options").json(), R"({"color":"red"})");
+  EXPECT_EQ(at(request, "Options").json(), R"({"color":"red","encrypted":"false"})");
   EXPECT_THAT(verdict("back"), has_result("differs", "not encrypted"));
+}
+
+TEST_F(MigrationReview, NetworksKeepTheirEncryptionAndTheClearOnesAreListed) {
+  add_network("clear");
+  add_network("sealed", R"({"Options": {"encrypted": ""}})");
+  add_network("ingress", R"({"Ingress": true})");
+  const auto option = [this](size_t index) {
+    Remarks remarks;
+    return at(translate_network(situation_.swarm.networks[index], situation_, remarks), "Options")
+        .json();
+  };
+  EXPECT_EQ(option(0), R"({"encrypted":"false"})");
+  EXPECT_EQ(option(1), R"({"encrypted":""})");
+  EXPECT_EQ(option(2), R"({"encrypted":"false"})");
+  EXPECT_EQ(listed(review_move(situation_, scope({})).unencrypted), "clear, ingress");
+  EXPECT_EQ(verdict("clear"), "moves: ");
+
+  shoal_->networks.push_back(document_of(
+      R"({"Name": "mesh", "Driver": "overlay", "Ingress": true, "Options": {"encrypted": ""}})"));
+  shoal_->networks.push_back(document_of(R"({"Name": "sealed", "Driver": "overlay",
+      "Scope": "swarm", "Options": {"encrypted": "false"}})"));
+  EXPECT_EQ(listed(review_move(situation_, scope({})).unencrypted), "clear");
+  EXPECT_THAT(verdict("sealed"),
+              testing::HasSubstr("Run `shoal network update --opt encrypted sealed`"));
 }
 
 TEST_F(MigrationReview, WhatShoalWouldMisreadIsTranslated) {

@@ -116,7 +116,14 @@ void translate_overlay(const Value& network, const Situation& situation, Value& 
   // Swarm encrypts whatever the value is, but in Shoal "false" turns encryption off.
   if (at(request, "Options").find("encrypted") != nullptr) put(request, "Options.encrypted", "");
   drop_missed_protections(request, remarks);
-  if (flag_at(network, "Ingress")) return;
+  // The move must need no port that Swarm did not need, so the cluster's default does not apply.
+  if (at(request, "Options.encrypted").is_null() && at(request, "Options.encryption").is_null()) {
+    put(request, "Options.encrypted", "false");
+  }
+  if (flag_at(network, "Ingress")) {
+    put(request, "EnableIPv6", true);  // Published ports answer on IPv6 addresses too.
+    return;
+  }
   for (const Value& range : items_at(network, "IPAM.Config")) {
     const std::string subnet = text_at(range, "Subnet");
     if (const std::string owner = owner_of_subnet(situation, subnet); !owner.empty()) {
