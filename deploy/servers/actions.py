@@ -32,13 +32,9 @@ def check_health(host: Host, manager: Host, known: set[str] | None = None) -> No
                             f"[{warning['Code']}]")
 
 
-def init(hosts: list[Host], interface: str) -> None:
-    host = hosts[0]
+def init(host: Host, interface: str) -> None:
     known = interface or addresses.is_usable(host.address)
     flags = ["--advertise-addr", interface or host.address] if known else []
-    if reason := addresses.reason_to_encrypt(hosts, interface):
-        say(f"{reason}, so overlays are encrypted by default")
-        flags.append("--encrypt-by-default")
     say(f"{host.name}: creating the cluster")
     host.shoal("init", *flags)
 
@@ -80,7 +76,7 @@ def up(hosts: list[Host], supply: Supply, options: argparse.Namespace) -> None:
             managers += 1
             host.run(apt.CLIENTS, seconds=apt.SECONDS)
         if host is first:
-            init(hosts, options.interface)
+            init(host, options.interface)
         else:
             say(f"{host.name}: joining as a {role}")
             retry(lambda: join(host, first, role, options.interface), options.timeout)

@@ -46,14 +46,3 @@ def advertised(host: Host, interface: str) -> list[str]:
         raise Failure(f"{name} on {host.name} needs exactly one address that other hosts can "
                       f"reach, but has {', '.join(found) or 'none'}: choose another --interface")
     return found
-
-
-def reason_to_encrypt(hosts: list[Host], interface: str) -> str:
-    for host in hosts:
-        addresses = advertised(host, interface)
-        if not addresses:
-            return f"{host.name}: its address may be public"
-        for address in addresses:
-            if ip_address(address).is_global:
-                return f"{host.name}: {address} is a public address"
-    return ""
