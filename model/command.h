@@ -309,6 +309,14 @@ struct RaiseClusterVersion {
   uint32_t version = 0;
 };
 
+// Replaces Network::update, and gives an update without an ID its own. From kSwitch on, it also
+// makes the changes of an update that was not refused.
+struct UpdateNetwork {
+  NetworkId id;
+  uint64_t expected_version = 0;  // The command is refused if the network has another.
+  NetworkUpdate update{};
+};
+
 // Old entries are replayed, so the effect of an operation never changes: a new effect is a new
 // operation, or a new field.
 using Operation =
@@ -318,7 +326,7 @@ using Operation =
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
                  SetFileData, RecordSlots, RecoverNode, RecordRelease, RelocateServices,
-                 RaiseClusterVersion>;
+                 RaiseClusterVersion, UpdateNetwork>;
 
 struct Command {
   WallTime proposed_at;

@@ -17,6 +17,7 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 #include "base/types/zoned_ip.h"
+#include "model/network_update.h"
 #include "model/unknown.h"
 
 namespace shoal::manager {
@@ -101,6 +102,10 @@ inline bool is_by_esp(const NetworkSpec& spec) {
   const auto back_end = spec.options.find(kEncryptionOption);
   return is_encrypted(spec) && back_end != spec.options.end() && back_end->second == kEspBackEnd;
 }
+inline OverlayTransport overlay_transport(const NetworkSpec& spec) {
+  if (!is_encrypted(spec)) return OverlayTransport::kVxlan;
+  return is_by_esp(spec) ? OverlayTransport::kEsp : OverlayTransport::kTunnel;
+}
 
 struct Network {
   NetworkId id;
@@ -114,6 +119,7 @@ struct Network {
   // and its VNI. This was its name. Its spec has a generated one, so that the name is free again.
   std::string removed_name;
   Unknown unknown;
+  NetworkUpdate update{};  // the running or the last one
 
   bool is_removed() const { return !removed_name.empty(); }
 

@@ -4,8 +4,8 @@ shoal_proto(proto_store HOT FILES raft store DEPS proto_objects)
 # The calls of the command line.
 shoal_proto(proto_calls
   FILES agent_exec archives container_control containers control control_ca control_cluster
-        control_files control_projects control_rebalance control_update events external images
-        resources streams
+        control_files control_networks control_projects control_rebalance control_update events
+        external images resources streams
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
   FILES agent_flows agent_host agent_images agent_ingress agent_migration agent_paths agent_ports

@@ -61,10 +61,11 @@ void Store::erase(const Cluster& /*cluster*/) { SHOAL_CHECK(false, "a cluster is
 void Store::put(const Network& network) {
   const auto [it, added] = networks_.try_emplace(network.id, network);
   if (!added) {
-    SHOAL_CHECK(network.is_removed(), "only its removal changes a network");
     unindex(it->second.network);
     it->second.network = network;
+    it->second.addresses.add_subnets(network);
   }
+  if (network.update.is_running()) updating_.insert(network.id);
   if (network.is_removed()) retired_.insert(network.id);
   network_index_.emplace(network.id, &it->second);
   network_names_.emplace(network.spec.name, network.id);
@@ -82,6 +83,7 @@ void Store::put(const Network& network) {
 
 void Store::unindex(const Network& network) {
   network_names_.erase(network.spec.name);
+  updating_.erase(network.id);
   for (const Subnet& subnet : network.subnets) subnets_.remove(subnet.prefix);
   if (!network.spec.swarm_scope) vnis_.release(network.vni);
   if (network.spec.ingress) ingress_ = NetworkId();

@@ -81,6 +81,7 @@ class Store {
   // network() and networks() include the removed networks whose tasks are still stopping.
   const Network* network(const NetworkId& id) const;
   const std::set<NetworkId>& retired_networks() const { return retired_; }
+  const std::set<NetworkId>& updating_networks() const { return updating_; }
   // By name, then id, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Network*> find_network(std::string_view text) const;
   std::vector<const Network*> networks() const;  // by name
@@ -216,6 +217,7 @@ class Store {
   Result<Plan> plan(const Command& command, uint64_t index) const;
   Result<Plan> plan(const InitCluster& op, const Context& context) const;
   Result<Plan> plan(const CreateNetwork& op, const Context& context) const;
+  Result<Plan> plan(const UpdateNetwork& op, const Context& context) const;
   Result<Plan> plan(const RemoveNetwork& op, const Context& context) const;
   Result<Plan> plan(const RetireNetwork& op, const Context& context) const;
   Result<Plan> plan(const AttachEndpoint& op, const Context& context) const;
@@ -354,6 +356,7 @@ class Store {
 
   std::map<std::string, NetworkId> network_names_;
   std::set<NetworkId> retired_;  // the networks for which is_removed() is true
+  std::set<NetworkId> updating_;  // the networks whose update is running
   SubnetIndex subnets_;
   VniPool vnis_;
   // cluster_->next_vni follows from the network that drew last and from the cluster's record,

@@ -269,6 +269,14 @@ Result<Operation> read(const store::RecoverNode& message) {
   return Operation(std::move(op));
 }
 
+Result<Operation> read(const store::UpdateNetwork& message) {
+  UpdateNetwork op;
+  op.id = SHOAL_TRY(NetworkId::parse(message.id()));
+  op.expected_version = message.expected_version();
+  op.update = SHOAL_TRY(from_wire(message.update()));
+  return Operation(std::move(op));
+}
+
 }  // namespace
 
 Result<Operation> operation_from_wire(const store::Command& message) {
@@ -277,6 +285,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.init_cluster());
     case store::Command::kCreateNetwork:
       return read(message.create_network());
+    case store::Command::kUpdateNetwork:
+      return read(message.update_network());
     case store::Command::kRemoveNetwork:
       return Operation(RemoveNetwork{SHOAL_TRY(NetworkId::parse(message.remove_network().id()))});
     case store::Command::kAttachEndpoint:

@@ -24,6 +24,11 @@ void put(store::Command& out, const CreateNetwork& op) {
 void put(store::Command& out, const RemoveNetwork& op) {
   out.mutable_remove_network()->set_id(op.id.str());
 }
+void put(store::Command& out, const UpdateNetwork& op) {
+  out.mutable_update_network()->set_id(op.id.str());
+  out.mutable_update_network()->set_expected_version(op.expected_version);
+  *out.mutable_update_network()->mutable_update() = to_wire(op.update);
+}
 void put(store::Command& out, const AttachEndpoint& op) {
   auto* message = out.mutable_attach_endpoint();
   message->set_id(op.id.str());

@@ -34,7 +34,13 @@ std::string seconds(Duration duration) {
 
 AddressSpace::AddressSpace(const Network& network)
     : network_id_(network.id), name_(network.spec.name) {
-  for (const Subnet& subnet : network.subnets) subnets_.push_back(make_state(subnet));
+  add_subnets(network);
+}
+
+void AddressSpace::add_subnets(const Network& network) {
+  for (size_t i = subnets_.size(); i < network.subnets.size(); ++i) {
+    subnets_.push_back(make_state(network.subnets[i]));
+  }
 }
 
 AddressSpace::SubnetState AddressSpace::make_state(const Subnet& subnet) {

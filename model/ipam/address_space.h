@@ -31,6 +31,8 @@ inline constexpr Duration kQuarantine = std::chrono::seconds(60);
 class AddressSpace {
  public:
   explicit AddressSpace(const Network& network);
+  // Takes the subnets that an update has appended to the network's.
+  void add_subnets(const Network& network);
 
   // Says whether an allocation may take a quarantined address when no other is free.
   enum class Reuse { kNever, kOldest };

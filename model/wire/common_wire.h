@@ -38,6 +38,8 @@ Result<Subnet> from_wire(const common::Subnet& subnet);
 
 common::NetworkSpec to_wire(const NetworkSpec& spec);
 Result<NetworkSpec> from_wire(const common::NetworkSpec& spec);  // driver "" reads as "overlay"
+common::NetworkUpdate to_wire(const NetworkUpdate& update);
+Result<NetworkUpdate> from_wire(const common::NetworkUpdate& update);
 common::Network to_wire(const Network& network);
 Result<Network> from_wire(const common::Network& network);
 

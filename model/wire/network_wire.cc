@@ -23,6 +23,30 @@ void put_common(common::Subnet& out, const std::optional<Prefix>& ip_range,
   }
 }
 
+void put_network_edit(common::NetworkEdit& out, const NetworkEdit& edit) {
+  if (edit.encrypted) out.set_encrypted(*edit.encrypted);
+  out.set_back_end(edit.back_end);
+  if (edit.attachable) out.set_attachable(*edit.attachable);
+  for (const Prefix& subnet : edit.added_subnets) out.add_added_subnets(subnet.str());
+  out.mutable_added_labels()->insert(edit.added_labels.begin(), edit.added_labels.end());
+  for (const std::string& key : edit.removed_labels) out.add_removed_labels(key);
+}
+
+Result<NetworkEdit> read_network_edit(const common::NetworkEdit& edit) {
+  NetworkEdit out;
+  if (edit.has_encrypted()) out.encrypted = edit.encrypted();
+  out.back_end = SHOAL_TRY(text(edit.back_end(), "the encryption back end", kMaxText));
+  if (edit.has_attachable()) out.attachable = edit.attachable();
+  const auto parse = [](const std::string& subnet) { return Prefix::parse(subnet); };
+  out.added_subnets = SHOAL_TRY(list<Prefix>(edit.added_subnets(), "subnets", kMaxList, parse));
+  out.added_labels = SHOAL_TRY(labels(edit.added_labels(), "labels"));
+  SHOAL_TRY(count(static_cast<size_t>(edit.removed_labels_size()), "removed labels", kMaxLabels));
+  for (const std::string& key : edit.removed_labels()) {
+    out.removed_labels.insert(SHOAL_TRY(text(key, "a removed label", kMaxLabelValue)));
+  }
+  return out;
+}
+
 }  // namespace
 
 common::Subnet to_wire(const SubnetSpec& subnet) {
@@ -112,6 +136,41 @@ Result<NetworkSpec> from_wire(const common::NetworkSpec& spec) {
   return out;
 }
 
+common::NetworkUpdate to_wire(const NetworkUpdate& update) {
+  common::NetworkUpdate out;
+  out.set_stage(static_cast<common::NetworkUpdate::Stage>(update.stage));
+  out.set_from_transport(static_cast<common::NetworkUpdate::Transport>(update.from));
+  out.set_to_transport(static_cast<common::NetworkUpdate::Transport>(update.to));
+  out.set_id(update.id);
+  if (update.edit != NetworkEdit()) put_network_edit(*out.mutable_edit(), update.edit);
+  out.set_force(update.force);
+  out.set_refusal(update.refusal);
+  for (const NodeId& node : update.unconfirmed) out.add_unconfirmed(node.str());
+  out.set_problem(update.problem);
+  return out;
+}
+
+Result<NetworkUpdate> from_wire(const common::NetworkUpdate& update) {
+  if (!common::NetworkUpdate::Stage_IsValid(update.stage()) ||
+      !common::NetworkUpdate::Transport_IsValid(update.from_transport()) ||
+      !common::NetworkUpdate::Transport_IsValid(update.to_transport())) {
+    return invalid_argument("the network's update has an unknown stage or transport");
+  }
+  NetworkUpdate out;
+  out.stage = static_cast<NetworkUpdate::Stage>(update.stage());
+  out.from = static_cast<OverlayTransport>(update.from_transport());
+  out.to = static_cast<OverlayTransport>(update.to_transport());
+  out.id = update.id();
+  out.edit = SHOAL_TRY(read_network_edit(update.edit()));
+  out.force = update.force();
+  out.refusal = SHOAL_TRY(text(update.refusal(), "the update's refusal", kMaxLabelValue));
+  const auto parse = [](const std::string& id) { return NodeId::parse(id); };
+  out.unconfirmed =
+      SHOAL_TRY(list<NodeId>(update.unconfirmed(), "unconfirmed nodes", kMaxUpdateNodes, parse));
+  out.problem = SHOAL_TRY(text(update.problem(), "the update's problem", kMaxLabelValue));
+  return out;
+}
+
 common::Network to_wire(const Network& network) {
   common::Network out;
   out.set_id(network.id.str());
@@ -122,6 +181,7 @@ common::Network to_wire(const Network& network) {
   out.set_updated_at(network.updated_at.nanoseconds);
   out.set_version(network.version);
   out.set_removed_name(network.removed_name);
+  if (network.update != NetworkUpdate()) *out.mutable_update() = to_wire(network.update);
   put_unknown(network.unknown, out);
   return out;
 }
@@ -141,6 +201,7 @@ Result<Network> from_wire(const common::Network& network) {
   out.updated_at = {network.updated_at()};
   out.version = network.version();
   out.removed_name = SHOAL_TRY(text(network.removed_name(), "the network's former name", kMaxText));
+  if (network.has_update()) out.update = SHOAL_TRY(from_wire(network.update()));
   out.unknown = SHOAL_TRY(unknown_of(network));
   return out;
 }

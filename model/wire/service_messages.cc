@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "base/codec/unicode.h"
 #include "base/crypto/crypto.h"
 #include "model/weight.h"
 #include "model/wire/checks.h"
@@ -198,6 +199,28 @@ Result<std::vector<TaskReport>> from_wire(const dispatch::TaskReports& reports) 
                             out.status = SHOAL_TRY(from_wire(report.status()));
                             return out;
                           });
+}
+
+dispatch::NetworkProgress to_wire(const NetworkProgress& progress) {
+  dispatch::NetworkProgress out;
+  out.set_network_id(progress.network.str());
+  out.set_version(progress.version);
+  for (size_t i = 0; i < std::min(progress.unreachable.size(), kMaxUpdateNodes); ++i) {
+    out.add_unreachable(progress.unreachable[i].str());
+  }
+  out.set_problem(printable_text(progress.problem, kMaxText / 2, ""));
+  return out;
+}
+
+Result<NetworkProgress> from_wire(const dispatch::NetworkProgress& progress) {
+  NetworkProgress out;
+  out.network = SHOAL_TRY(NetworkId::parse(progress.network_id()));
+  out.version = progress.version();
+  const auto parse = [](const std::string& id) { return NodeId::parse(id); };
+  out.unreachable =
+      SHOAL_TRY(list<NodeId>(progress.unreachable(), "unreachable nodes", kMaxUpdateNodes, parse));
+  out.problem = printable_text(progress.problem(), kMaxText / 2, "");
+  return out;
 }
 
 services::LogPosition to_wire(const LogPosition& position) {

@@ -21,6 +21,9 @@ dispatch::Identity to_wire(const EndpointIdentity& identity);
 Result<EndpointIdentity> from_wire(const dispatch::Identity& identity);
 dispatch::TaskReports to_wire(const std::vector<TaskReport>& reports);
 Result<std::vector<TaskReport>> from_wire(const dispatch::TaskReports& reports);
+// It shortens a list or a text that exceeds the limits of from_wire().
+dispatch::NetworkProgress to_wire(const NetworkProgress& progress);
+Result<NetworkProgress> from_wire(const dispatch::NetworkProgress& progress);
 services::LogPosition to_wire(const LogPosition& position);
 Result<LogPosition> from_wire(const services::LogPosition& position);
 dispatch::ReadLogs to_wire(const ReadLogs& read);

@@ -64,6 +64,9 @@ struct CommandText {
   std::string operator()(const manager::CreateNetwork& op) const {
     return "create network " + op.id.str() + " \"" + op.spec.name + "\"";
   }
+  std::string operator()(const manager::UpdateNetwork& op) const {
+    return "update network " + op.id.str();
+  }
   std::string operator()(const manager::RemoveNetwork& op) const {
     return "remove network " + op.id.str();
   }

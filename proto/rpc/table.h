@@ -37,6 +37,7 @@
   SHOAL_CLUSTER_RPC(X, CreateNetwork, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListNetworks, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectNetwork, kRead) \
+  SHOAL_CLUSTER_RPC(X, UpdateNetwork, kWrite) \
   SHOAL_CLUSTER_RPC(X, RemoveNetwork, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListEndpoints, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectEndpoint, kRead) \
