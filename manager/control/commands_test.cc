@@ -103,6 +103,7 @@ TEST_F(ControlTest, OverlaysAreEncryptedByDefaultWhereTheClusterSaysSo) {
   Cluster cluster = test_cluster();
   cluster.encrypt_by_default = true;
   accept(init_cluster(store_, cluster, test_node("h1", Role::kManager), draw()));
+  EXPECT_EQ(store_.cluster()->settings.encrypt_by_default, true);
   NetworkSpec clear = spec("clear");
   clear.options["encrypted"] = "false";
   const auto shop = create_network(store_, spec("shop"), {}, draw());

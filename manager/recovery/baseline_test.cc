@@ -48,6 +48,16 @@ TEST_F(BaselineTest, EachChangeByAUserIsNamed) {
                                 "the join tokens", "the removal of 1 object"}));
 }
 
+TEST_F(BaselineTest, OnlyOptingOutOfEncryptionIsAUsersChange) {
+  SetClusterSettings op;
+  op.settings.encrypt_by_default = true;
+  must(op);
+  EXPECT_EQ(changes(), Changes());
+  op.settings.encrypt_by_default = false;
+  must(op);
+  EXPECT_EQ(changes(), Changes{"the cluster's settings"});
+}
+
 TEST_F(BaselineTest, AChangeThatWasUndoneDoesNotCount) {
   must(network_op("brief"));
   EXPECT_EQ(changes(), Changes{"network \"brief\""});

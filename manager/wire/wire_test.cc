@@ -103,6 +103,7 @@ Cluster cluster() {
   out.removed_nodes = {{id<NodeId>('x'), WallTime{123}}, {id<NodeId>('y'), WallTime{}}};
   out.next_vni = Vni{5000};
   out.encrypt_by_default = true;
+  out.settings.encrypt_by_default = true;
   out.version = 25;
   return out;
 }

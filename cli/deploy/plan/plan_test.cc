@@ -53,6 +53,20 @@ These keys have no meaning on a cluster: expose
 )");
 }
 
+TEST_F(DeployPlan, AClearIngressNetworkIsNamedWithItsRemedy) {
+  facts_.encrypts_by_default = false;
+  EXPECT_THAT(text(), HasSubstr("network shop_default, encrypted except for published ports\n"));
+  EXPECT_THAT(text(), HasSubstr("`shoal network update --opt encrypted ingress` after this"));
+
+  facts_.networks = {json_of(R"({"Name": "mesh", "Ingress": true, "Options": {"encrypted": ""}})")};
+  EXPECT_THAT(text(), HasSubstr("network shop_default, encrypted\n"));
+  EXPECT_THAT(text(), Not(HasSubstr("cleartext")));
+
+  facts_.encrypts_by_default = true;
+  put(facts_.networks[0], "Options.encrypted", "false");
+  EXPECT_THAT(text(), HasSubstr("run `shoal network update --opt encrypted mesh`\n"));
+}
+
 TEST_F(DeployPlan, AnUnchangedProjectOnlyRunsItsJobs) {
   deploy();
   EXPECT_EQ(text(), R"(Plan for shop:

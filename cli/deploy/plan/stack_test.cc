@@ -273,6 +273,10 @@ TEST(ComposeTranslation, LeavesObjectsOfOthersAlone) {
   facts.networks = {json_of(R"({"Name": "shop_default", "Scope": "swarm", "Internal": true})")};
   EXPECT_THAT(translate(project, facts).refusals,
               Contains(HasSubstr("another value for internal")));
+
+  facts.networks = {json_of(R"({"Name": "shop_default", "Scope": "swarm"})")};
+  EXPECT_THAT(translate(project, facts).warnings,
+              Contains(HasSubstr("run `shoal network update --opt encrypted shop_default`")));
 }
 
 TEST(ComposeTranslation, ChecksEarlyOnlyIfTheCheckIsRareAndNoDependentTrustsIt) {
