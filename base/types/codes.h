@@ -137,7 +137,9 @@ enum CodeTrait : uint8_t {
   X(kPolicyRuleUnmatched, "policy-rule-unmatched", kHealth, kWarning, 0) \
   X(kPoolFull, "pool-full", kHealth, kWarning, 0) \
   X(kPortBlocked, "port-blocked", kHealth, kError, 0) \
+  X(kPortClosedByFirewall, "port-closed-by-firewall", kFirewall, kNote, 0) \
   X(kPortInUse, "port-in-use", kHealth, kError, 0) \
+  X(kPortKeptOpen, "port-kept-open", kFirewall, kWarning, 0) \
   X(kPortNotPublished, "port-not-published", kHealth, kError, 0) \
   X(kPortsNotReserved, "ports-not-reserved", kHealth, kWarning, 0) \
   X(kProcessLimit, "process-limit", kLimits, kWarning, 0) \
