@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "manager/dispatcher/reach_check.h"
+#include "manager/dispatcher/reach.h"
 #include "manager/store/store.h"
 
 namespace shoal::manager {

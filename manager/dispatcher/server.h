@@ -21,6 +21,7 @@
 #include "manager/dispatcher/forwarder.h"
 #include "manager/dispatcher/life_signs.h"
 #include "manager/dispatcher/log_broker.h"
+#include "manager/dispatcher/reach_check.h"
 #include "manager/dispatcher/relayed_calls.h"
 #include "manager/dispatcher/session_stream.h"
 
@@ -64,6 +65,9 @@ class DispatcherServer {
   // Sends the call over the node's session. `done` is called once, on the strand.
   void call_node(const shoal::control::CallNodeRequest& request, Duration timeout,
                  RelayedCalls::Done done);
+  // See reach_check.h. `done` is called once, on the strand, and possibly before this returns.
+  void check_reach(ReachTransport transport, const std::vector<NodeId>& nodes,
+                   std::function<void(Reach)> done);
   // Emits the event here, and sends it to the other managers.
   void emit_service_event(const std::string& service_id, const std::string& action,
                           const events::Attributes& attributes);

@@ -3,6 +3,7 @@
 #include "base/runtime/events.h"
 #include "manager/dispatcher/server.h"
 #include "model/health_report.h"
+#include "model/nat.h"
 #include "model/wire/health_wire.h"
 #include "proto/control_cluster.pb.h"
 
@@ -54,6 +55,23 @@ void DispatcherServer::call_node(const shoal::control::CallNodeRequest& request,
                      unavailable("node " + name + " does not read from its session"), false);
   }
   push();  // This sets the timer for the call's deadline.
+}
+
+void DispatcherServer::check_reach(ReachTransport transport, const std::vector<NodeId>& nodes,
+                                   std::function<void(Reach)> done) {
+  ReachQuestion question{transport, nodes, {}, static_cast<uint64_t>(clock_.wall().nanoseconds)};
+  for (const Node* node : replica_.store().nodes()) {
+    if (node->addresses.control && is_relay(*node)) question.relays.push_back(node->id);
+  }
+  const auto call = [this](const NodeId& node, const char* method, std::string bytes,
+                           RelayedCalls::Done answered) {
+    shoal::control::CallNodeRequest request;
+    request.set_node_id(node.str());
+    request.set_method(method);
+    request.set_request(std::move(bytes));
+    call_node(request, kReachCallTime, std::move(answered));
+  };
+  probe_reach(std::move(question), call, std::move(done));
 }
 
 void DispatcherServer::receive_health(StreamId id, const dispatch::Health& health) {
