@@ -79,6 +79,20 @@ Status check_can_encrypt(std::string_view name, const NodeDescription& descripti
                        std::string(need.remedy));
 }
 
+std::string encryption_notice(const NodeDescription& description) {
+  if (has(description, kTunnelFeature)) return {};
+  const std::string remedy =
+      "Run `modprobe tun`, or give this host's container /dev/net/tun. Then restart shoald.\n";
+  if (has(description, kEspFeature)) {
+    return "Warning: this host has no working /dev/net/tun, so it can use an encrypted overlay\n"
+           "only if that overlay uses IPsec ESP.\n" +
+           remedy;
+  }
+  return "Warning: this host cannot encrypt overlay traffic, because it has neither a working\n"
+         "/dev/net/tun nor IPsec ESP. It can use only overlays with `--opt encrypted=false`.\n" +
+         remedy;
+}
+
 std::vector<std::string> encryption_warnings(const NetworkSpec& spec,
                                              const std::vector<const Node*>& nodes) {
   std::vector<const Node*> keyless;

@@ -24,6 +24,9 @@ void choose_back_end(NetworkSpec& spec, const std::vector<const Node*>& nodes);
 Status check_can_encrypt(std::string_view name, const NodeDescription& description,
                          const NetworkSpec& spec);
 
+// Returns what `init` and `join` print on a host that cannot run the tunnel, and otherwise nothing.
+std::string encryption_notice(const NodeDescription& description);
+
 // A sentence for each reason why some of `nodes` cannot take part, naming them. A node without
 // features is one of which they are not known.
 std::vector<std::string> encryption_warnings(const NetworkSpec& spec,

@@ -2,6 +2,7 @@
 
 #include "diagnose/observe/live_swarm.h"
 #include "manager/backup/backup.h"
+#include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
 #include "manager/security/token.h"
 #include "manager/wire/store_wire.h"
@@ -46,8 +47,10 @@ control::JoinResponse join_response(const Identity& identity) {
   return response;
 }
 
-std::string port_notice_of(const Identity& identity) {
-  return diagnose::port_notice({identity.advertise.port, identity.gossip_port});
+std::string notice_of(const Context& c, const Identity& identity) {
+  const std::string ports = diagnose::port_notice({identity.advertise.port, identity.gossip_port});
+  const std::string encryption = manager::control::encryption_notice(c.description);
+  return ports + (ports.empty() || encryption.empty() ? "" : "\n") + encryption;
 }
 
 }  // namespace
@@ -66,7 +69,7 @@ Result<control::InitResponse> serve_init(Context& c, const control::InitRequest&
   control::InitResponse response = init_response(identity);
   response.set_worker_token(
       manager::format_token(init.cluster.root_certificate, init.cluster.worker_secret));
-  response.set_port_notice(port_notice_of(identity));
+  response.set_port_notice(notice_of(c, identity));
   if (!init.cluster.unlock_key.empty()) {
     response.set_unlock_key(manager::format_unlock_key(init.cluster.unlock_key));
   }
@@ -81,7 +84,7 @@ void serve_join(Context& c, const control::JoinRequest& request,
     control::JoinResponse response = join_response(joined->identity);
     if (joined->nat_address) response.set_nat_address(joined->nat_address->str());
     response.set_remote(joined->nat_address == joined->identity.data_path);
-    response.set_port_notice(port_notice_of(joined->identity));
+    response.set_port_notice(notice_of(c, joined->identity));
     return done(std::move(response));
   }
   const auto answer = [&c, done](const Status& status) {
@@ -124,7 +127,7 @@ Result<control::RestoreResponse> serve_restore(Context& c, const control::Restor
   response.set_networks(header.networks);
   response.set_endpoints(header.endpoints);
   response.set_nodes(header.nodes - (restored.in_place && header.nodes > 0 ? 1 : 0));
-  response.set_port_notice(port_notice_of(restored.identity));
+  response.set_port_notice(notice_of(c, restored.identity));
   response.set_locked(restored.locked);
   return response;
 }
