@@ -127,7 +127,7 @@ PathSelector::Actions PathSelector::tick(Instant now) {
     if (other.probe_at <= now) probe(other, now);
   }
   if (!is_up() && current_.probed_at == now) {
-    actions_.handshake = needed_ || (settings_.behind_nat && settings_.peer_is_relay);
+    actions_.handshake = needed_ || holds_relay_open();
   }
   if (current_.path.relay && current_.answered_at == now && current_.replied && search_at_ <= now) {
     actions_.offer = true;
@@ -221,8 +221,13 @@ void PathSelector::choose(Instant now) {
   if (current_.tries != 0 || !carries_records()) probe_current(now);
 }
 
+bool PathSelector::holds_relay_open() const {
+  return settings_.peer_is_relay && (settings_.behind_nat || current_.path.is_stream());
+}
+
 std::optional<Duration> PathSelector::keep_alive() const {
-  if (settings_.behind_nat) return settings_.peer_is_relay ? kRelayKeepAlive : kKeepAlive;
+  if (holds_relay_open()) return kRelayKeepAlive;
+  if (settings_.behind_nat) return kKeepAlive;
   if (current_.path.relay || current_.path.address != settings_.listed) return kKeepAlive;
   return std::nullopt;
 }

@@ -42,8 +42,8 @@ class PathSelector {
   static constexpr Duration kProbeRetry = std::chrono::milliseconds(400);
   // For an idle path that crosses a NAT or a relay. Routers may forget a mapping after 20 s.
   static constexpr Duration kKeepAlive = std::chrono::seconds(10);
-  // For the path from behind a NAT to a relay. Until the next probe, nobody can reach a node whose
-  // router has a new address.
+  // For the path from behind a NAT to a relay, and for a stream, which ends when it is silent.
+  // Until the next probe, nobody can reach a node whose router has a new address.
   static constexpr Duration kRelayKeepAlive = std::chrono::seconds(2);
   static constexpr Duration kFirstSearch = std::chrono::seconds(2);
   // It exceeds the 30 s for which a Linux router remembers a failed attempt.
@@ -120,6 +120,8 @@ class PathSelector {
   void probe_alternatives(Instant now);
   bool replaces_current(const Candidate& other, Instant now) const;
   void choose(Instant now);
+  // The peer is a relay, and can reach this node only while this node keeps the path open.
+  bool holds_relay_open() const;
   std::optional<Duration> keep_alive() const;
 
   Settings settings_;

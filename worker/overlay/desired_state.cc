@@ -44,9 +44,11 @@ bool DesiredState::concerns_networks(const AssignmentChange& change) {
   const auto is_used = [this](const NetworkId& id) {
     return endpoints_on_.contains(id) || !context_.ports.sandboxes.table().on_network(id).empty();
   };
-  // A relay keeps its tunnel for the other nodes' encrypted networks.
-  const bool encrypted = context_.catalogue().has_encrypted_network();
-  const bool others = std::exchange(has_encrypted_network_, encrypted) != encrypted;
+  // A relay keeps its tunnel for the other nodes' encrypted networks, and the check of the
+  // firewall looks at the ports that any network needs.
+  const std::pair kinds(context_.catalogue().has_encrypted_network(),
+                        context_.catalogue().has_clear_overlay());
+  const bool others = std::exchange(network_kinds_, kinds) != kinds;
   const bool vips = change.service_names && !endpoints_on_.empty();
   if (vips) vips_.clear();
   return others || vips || std::ranges::any_of(update.removed_networks, is_used) ||

@@ -45,7 +45,7 @@ class DesiredState {
   std::map<EndpointId, DepartedEndpoint> suspended_;
   std::map<NetworkId, SharedList<Ip>> vips_;  // of the networks in endpoints_on_
   bool networks_stale_ = true;
-  bool has_encrypted_network_ = false;
+  std::pair<bool, bool> network_kinds_;  // The cluster has encrypted ones, and clear ones.
   bool hosts_stale_ = true;
   uint64_t addresses_version_ = 0;
 };

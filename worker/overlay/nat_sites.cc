@@ -99,8 +99,9 @@ void NatSites::fill(WorkerState& state) const {
   state.data_path_address = local_;
   state.behind_nat = local_ != advertised_;
   state.site = site_;
-  state.keeps_tunnel =
-      site_.virtual_address || (site_.relay && context_.catalogue().has_encrypted_network());
+  state.cluster_encrypts = context_.catalogue().has_encrypted_network();
+  state.cluster_uses_vxlan = context_.catalogue().has_clear_overlay();
+  state.keeps_tunnel = site_.virtual_address || (site_.relay && state.cluster_encrypts);
   if (!site_.virtual_address) return;
   const NodesById& nodes = context_.catalogue().nodes();
   if (const auto own = nodes.find(context_.self); own != nodes.end()) {
@@ -143,7 +144,7 @@ void NatSites::set_tunnel_paths(TunnelPaths paths) {
   }
   std::map<NodeId, Instant> before = std::exchange(over_tcp_since_, {});
   for (const TunnelPath& path : tunnel_paths_.paths) {
-    if (!site_.nat_address || !path.over_tcp || path.route != TunnelRoute::kDirect) continue;
+    if (!path.over_tcp || path.route != TunnelRoute::kDirect) continue;
     over_tcp_since_.insert(*before.try_emplace(path.peer, context_.ports.clock.now()).first);
   }
 }
@@ -166,9 +167,13 @@ std::vector<HealthWarning> NatSites::warnings(const std::vector<OverlayNetwork>&
   for (const auto& [relay, since] : over_tcp_since_) {
     const auto node = nodes.find(relay);
     if (node == nodes.end() || context_.ports.clock.now() - since < kTcpWarningDelay) continue;
+    // Only the end that has dialed warns.
+    if (!manager::is_relay(node->second)) continue;
     relays.insert(node->second.description.hostname);
   }
-  if (!relays.empty()) out.push_back(tcp_path_warning(relays, vxlan::kTunnelPort));
+  if (!relays.empty()) {
+    out.push_back(tcp_path_warning(relays, vxlan::kTunnelPort, site_.nat_address.has_value()));
+  }
   for (HealthWarning& warning :
        cut_network_warnings(nodes, context_.self, networks, peers_.remotes())) {
     out.push_back(std::move(warning));

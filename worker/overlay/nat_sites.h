@@ -61,7 +61,7 @@ class NatSites {
   Ip local_;
   Site site_;
   TunnelPaths tunnel_paths_;
-  std::map<NodeId, Instant> over_tcp_since_;  // of the relays that this node has dialed
+  std::map<NodeId, Instant> over_tcp_since_;  // of the peers at the other end of a stream
   SiteAddresses addresses_;
   PeerMoves moves_;
   bool tunnels_allowed_ = true;

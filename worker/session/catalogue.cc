@@ -66,6 +66,7 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
   if (assignments.lists_all_shared()) {
     networks_.clear();
     encrypted_networks_.clear();
+    clear_overlays_.clear();
     ingress_networks_.clear();
     networks_by_name_.clear();
     std::set<ServiceId> unlisted;
@@ -102,8 +103,15 @@ void Catalogue::index_network(const NetworkId& id, bool present) {
   if (stored == networks_.end()) return;
   const manager::NetworkSpec& spec = stored->second->spec;
   set_member(networks_by_name_, spec.name, id, present);
+  const manager::NetworkUpdate& update = stored->second->update;
+  // An update that turns encryption on or off needs both transports.
+  const bool both = update.is_running() && (update.from == manager::OverlayTransport::kVxlan) !=
+                                               (update.to == manager::OverlayTransport::kVxlan);
   encrypted_networks_.erase(id);
-  if (present && manager::is_encrypted(spec)) encrypted_networks_.insert(id);
+  if (present && (both || manager::is_encrypted(spec))) encrypted_networks_.insert(id);
+  clear_overlays_.erase(id);
+  const bool overlay = present && spec.driver == "overlay" && !stored->second->is_removed();
+  if (overlay && (both || !manager::is_encrypted(spec))) clear_overlays_.insert(id);
   ingress_networks_.erase(id);
   if (present && spec.ingress) ingress_networks_.insert(id);
 }

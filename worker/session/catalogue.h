@@ -73,6 +73,7 @@ class Catalogue {
 
   const std::map<NetworkId, NetworkPtr>& networks() const { return networks_; }
   bool has_encrypted_network() const { return !encrypted_networks_.empty(); }
+  bool has_clear_overlay() const { return !clear_overlays_.empty(); }
   // Returns null if there is none.
   NetworkPtr ingress_network() const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
@@ -129,6 +130,7 @@ class Catalogue {
   std::map<NetworkId, NetworkPtr> networks_;
   std::set<NetworkId> ingress_networks_;
   std::set<NetworkId> encrypted_networks_;
+  std::set<NetworkId> clear_overlays_;
   std::map<std::string, std::set<NetworkId>> networks_by_name_;
   std::map<EndpointId, manager::Endpoint> endpoints_;
   std::map<NodeId, manager::Node> nodes_;

@@ -134,7 +134,7 @@ struct TunnelHost {
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
   NodeId node;
   Site site{};
-  // These two are as in vxlan::TunnelPeer. Only a node behind NAT has `tcp_ports`.
+  // These two are as in vxlan::TunnelPeer.
   std::vector<HostPort> other_addresses{};
   std::vector<HostPort> tcp_ports{};
   // The node's endpoints name this address, at which it has not answered yet (peer_moves.h).
@@ -171,6 +171,9 @@ struct WorkerState {
   bool keeps_tunnel = false;
   EndpointPolicies policies{};
   std::vector<Ip> side_addresses{};  // A relay serves the tunnel at those that the host has.
+  // The cluster has a network of this kind, with or without an endpoint on this node.
+  bool cluster_encrypts = false;
+  bool cluster_uses_vxlan = true;
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };

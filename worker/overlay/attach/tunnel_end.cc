@@ -16,6 +16,9 @@ constexpr Duration kPatience = std::chrono::seconds(20);
 // How often a host is spoken to whose keys must always be there. Far below the time after which
 // keys are renewed, which happens only where there was traffic.
 constexpr Duration kKeepKeys = std::chrono::seconds(30);
+// If a stateful firewall closes the tunnel's port, a relay reaches this node only on a flow that
+// this node has begun. Linux forgets an idle UDP flow after 30 s.
+constexpr Duration kKeepRelayOpen = std::chrono::seconds(20);
 
 vxlan::NodeTunnel::Forwarding forwarding_of(const TunnelNetwork& network) {
   vxlan::NodeTunnel::Forwarding forwarding;
@@ -146,14 +149,14 @@ Status TunnelEnd::send_peers(const WorkerState& state, const SharedList<TunnelKe
   if (!hosts_ && state.tunnel_hosts.empty() && !complete_) return ok_status();
   dataplane::SetPeers request{role, {}, {esp_hosts.begin(), esp_hosts.end()}};
   for (const TunnelHost& host : state.tunnel_hosts) {
-    request.peers.push_back(
-        {.key = host.key,
-         .address = HostPort{host.vtep, vxlan::kTunnelPort},
-         .keep_alive = esp_hosts.contains_sorted(host.key) ? kKeepKeys : Duration::zero(),
-         .relay = host.site.relay,
-         .behind_nat = host.site.nat_address.has_value(),
-         .other_addresses = host.other_addresses,
-         .tcp_ports = host.tcp_ports});
+    const Duration for_esp = esp_hosts.contains_sorted(host.key) ? kKeepKeys : Duration::zero();
+    request.peers.push_back({.key = host.key,
+                             .address = HostPort{host.vtep, vxlan::kTunnelPort},
+                             .keep_alive = host.site.relay ? kKeepRelayOpen : for_esp,
+                             .relay = host.site.relay,
+                             .behind_nat = host.site.nat_address.has_value(),
+                             .other_addresses = host.other_addresses,
+                             .tcp_ports = host.tcp_ports});
   }
   SHOAL_TRY(process_.call(std::move(request)));
   hosts_ = state.tunnel_hosts;
@@ -184,7 +187,7 @@ Status TunnelEnd::send_side_addresses(const std::vector<Ip>& wanted) {
 }
 
 void TunnelEnd::accept_stream(const WorkerState& state, UniqueFd connection) {
-  if (!running_ || !state.site.virtual_address) return;
+  if (!running_ || !state.site.relay) return;
   std::vector<UniqueFd> fds;
   fds.push_back(std::move(connection));
   // The node connects again if this fails.

@@ -32,7 +32,7 @@ class TunnelEnd {
   // of networks that ESP seals always have keys. An error says why no encrypted network works on
   // this host. `link_mtu` is that of the underlay, or 0 if nothing follows it.
   Status ensure(const WorkerState& state, const Reconciled& wanted, uint32_t link_mtu);
-  // Hands a connection to the tunnel, or closes it if no node is behind NAT.
+  // Hands a connection to the tunnel, or closes it if this node is no relay.
   void accept_stream(const WorkerState& state, UniqueFd connection);
   // Makes the network's TAP device in `space`, its overlay's namespace.
   Status make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space);

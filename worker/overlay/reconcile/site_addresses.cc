@@ -8,7 +8,10 @@ namespace shoal::worker {
 
 void add_site_addresses(const SiteAddresses& known, const Site& own, const manager::Node& node,
                         uint16_t tunnel_port, TunnelHost& host) {
-  if (!own.nat_address) return;
+  if (!own.nat_address) {
+    if (host.site.relay && node.addresses.control) host.tcp_ports = {*node.addresses.control};
+    return;
+  }
   const auto add = [&all = host.other_addresses](const HostPort& address) {
     if (std::ranges::count(all, address) == 0) all.push_back(address);
   };

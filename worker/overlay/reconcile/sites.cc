@@ -89,12 +89,15 @@ std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& se
                     "others can reach"}};
 }
 
-HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port) {
+HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port,
+                               bool behind_nat) {
   const std::string port = std::to_string(tunnel_port) + "/udp";
   return {Code::kPortBlocked,
-          port + " is blocked from this node to " + named_nodes(relays) +
-              ", so encrypted overlay traffic takes a slower path over TCP",
-          "allow " + port + " to the managers in this site's firewall and in theirs"};
+          port + " is blocked " + (behind_nat ? "from this node to " : "between this node and ") +
+              named_nodes(relays) + ", so encrypted overlay traffic takes a slower path over TCP",
+          "allow " + port +
+              (behind_nat ? " to the managers in this site's firewall and in theirs"
+                          : " between all nodes, in their firewalls and in any security group")};
 }
 
 std::vector<HealthWarning> cut_network_warnings(const NodesById& nodes, const NodeId& self,

@@ -47,7 +47,8 @@ std::optional<VirtualNetwork> plan_virtual_network(const WorkerState& state, uin
 // Returns the warnings about `self` behind NAT.
 std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& self);
 // Returns the warning of a node that reaches the relays with these hostnames only over TCP.
-HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port);
+HealthWarning tcp_path_warning(const std::set<std::string>& relays, uint16_t tunnel_port,
+                               bool behind_nat);
 // Returns a warning for each of `networks` that does not use the tunnel, and has an endpoint
 // on a node that only the tunnel reaches.
 std::vector<HealthWarning> cut_network_warnings(const NodesById& nodes, const NodeId& self,
