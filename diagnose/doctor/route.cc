@@ -209,6 +209,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(api::Caller& caller,
     excuse_nodes_without_relay(survey);
     prober.probe();
   }
+  excuse_unused_ports(survey);
 
   // These threads read only the IDs of the nodes, which the prober leaves alone.
   const std::vector<size_t> answering = nodes_safe_to_ask(survey);

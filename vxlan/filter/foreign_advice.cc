@@ -21,10 +21,6 @@ constexpr char kNetworkStem[] = "br-";
 constexpr char kEgressChain[] = "SHOAL-EGRESS";
 // A worker needs the default control port once it is promoted.
 constexpr uint16_t kDefaultControlPort = 2377;
-// Encrypted overlays use this port.
-constexpr char kTunnelPortText[] = "7947";
-// The kernel passes each packet that ESP has decrypted to the input chain again, for this port.
-constexpr char kEspPortText[] = "7948";
 constexpr char kIptablesReplies[] = "-m conntrack --ctstate ESTABLISHED,RELATED";
 constexpr char kNftablesReplies[] = "ct state established,related";
 
@@ -144,10 +140,11 @@ class Remedy {
   std::vector<std::pair<std::string, std::string>> ports() const {
     const uint16_t control = needs_.cluster.control_port;
     std::vector<std::pair<std::string, std::string>> out = {
-        {"tcp", std::to_string(control != 0 ? control : kDefaultControlPort)},
-        {"udp", std::to_string(needs_.cluster.data_path_port)},
-        {"udp", kTunnelPortText},
-        {"udp", kEspPortText}};
+        {"tcp", std::to_string(control != 0 ? control : kDefaultControlPort)}};
+    if (needs_.cluster.vxlan)
+      out.emplace_back("udp", std::to_string(needs_.cluster.data_path_port));
+    out.emplace_back("udp", std::to_string(kSampleTunnelPort));
+    out.emplace_back("udp", std::to_string(kSampleEspPort));
     if (needs_.cluster.gossip_port == 0) return out;
     out.emplace_back("tcp", std::to_string(needs_.cluster.gossip_port));
     out.emplace_back("udp", std::to_string(needs_.cluster.gossip_port));
@@ -453,6 +450,7 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
   Sentences tables;
   std::set<std::string> forwarded;
   bool input = false;
+  std::set<std::string> ports;
   Remedy remedy(needs, legacy_is_default);
   for (const ForeignDrop& drop : drops) {
     remedy.add(drop);
@@ -460,6 +458,7 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
     add_once(tables, "table " + drop.family + " " + shell_safe(drop.table) +
                          (drop.legacy ? " of iptables-legacy" : ""));
     input = input || drop.input;
+    ports.insert(drop.ports.begin(), drop.ports.end());
     if (!drop.input) forwarded.insert(drop.links.begin(), drop.links.end());
   }
   if (tables.empty()) return std::nullopt;
@@ -468,7 +467,12 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
     losses.push_back("forwarded packets for " + first_names(forwarded) +
                      ", so containers lose external connectivity or published ports");
   }
-  if (input) losses.emplace_back("control, gossip or VXLAN packets from other nodes");
+  if (input) {
+    losses.push_back((ports.empty() ? "replies" : join(ports, ", ")) + " from other nodes");
+    if (ports == std::set{std::to_string(kSampleTunnelPort) + "/udp"}) {
+      losses.back() += ", so encrypted overlay traffic may stall briefly or take a slower path";
+    }
+  }
   return HealthWarning{
       Code::kFirewallDropsTraffic,
       "the host firewall (" + join(tables, ", ") + ") drops " + join(losses, ", and it drops "),

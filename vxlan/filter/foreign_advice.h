@@ -41,6 +41,10 @@ struct ClusterTraffic {
   uint16_t control_port = 0;  // 0: This node is no manager.
   // The public addresses of nodes behind NAT. They need only a manager's ports.
   std::set<Ip> routers{};
+  // The transports that overlays use. The ports of the others may be closed.
+  bool vxlan = true;
+  bool tunnel = false;
+  bool esp = false;
 
   friend bool operator==(const ClusterTraffic&, const ClusterTraffic&) = default;
 };
@@ -55,6 +59,10 @@ struct FirewallNeeds {
 // IP protocol numbers.
 inline constexpr uint8_t kSampleTcp = 6;
 inline constexpr uint8_t kSampleUdp = 17;
+// Encrypted overlays use this port.
+inline constexpr uint16_t kSampleTunnelPort = 7947;
+// The kernel passes each packet that ESP has decrypted to the input chain again, for this port.
+inline constexpr uint16_t kSampleEspPort = 7948;
 
 // A packet that a firewall must accept. It is only imagined, never sent.
 struct SamplePacket {
@@ -113,6 +121,7 @@ struct ForeignDrop {
   // ufw may manage none of this table, as with IPV6=no.
   bool ufw_runs = false;
   bool ufw_installed = false;
+  std::set<std::string> ports{};  // that it closes at the input hook, such as "7946/udp"
 };
 
 // Returns nothing if no traffic is lost. `legacy_is_default` says which backend the command

@@ -137,6 +137,10 @@ std::optional<ForeignDrop> drops_of(const BaseChain& chain, const std::vector<Sa
       const bool earlier = place.chain == drop.place.chain && place.position < drop.place.position;
       if (drop.place.chain.empty() || earlier) drop.place = place;
       if (each.in_use) drop.links.insert(each.link);
+      if (each.input && packet.port && packet.state != SamplePacket::State::kEstablished) {
+        drop.ports.insert(std::to_string(*packet.port) +
+                          (packet.protocol == kSampleTcp ? "/tcp" : "/udp"));
+      }
     }
   }
   if (!drops) return std::nullopt;

@@ -80,10 +80,14 @@ std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const s
       reply.tcp_flags = kSampleSynAck;
       out.push_back(reply);
     }
+    packet.port = kSampleTunnelPort;
+    if (cluster.tunnel) out.push_back(packet);
     // Shoal exempts VXLAN from connection tracking (untracked.h).
-    packet.port = cluster.data_path_port;
     packet.state = SamplePacket::State::kUntracked;
-    out.push_back(packet);
+    packet.port = cluster.data_path_port;
+    if (cluster.vxlan) out.push_back(packet);
+    packet.port = kSampleEspPort;
+    if (cluster.esp) out.push_back(packet);
   }
   sampled = 0;
   for (const Ip& router : cluster.routers) {

@@ -45,6 +45,7 @@ struct NodeView {
   std::vector<PeerAddresses> peers;
   bool encrypts = false;     // The cluster has an encrypted network.
   bool uses_esp = false;     // One of them is encrypted with ESP.
+  bool uses_vxlan = false;   // The cluster has an unencrypted overlay.
   bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
   std::vector<NetworkSubnet> subnets;
   std::vector<NetworkSubnet> unused;  // those of the default bridge, while it has no endpoint

@@ -43,7 +43,7 @@ std::vector<PortNeed> needed_ports(const NodeView& view) {
   out.push_back({view.gossip_port, true});
   out.push_back({view.gossip_port, false});
   // Shoal exempts VXLAN from connection tracking.
-  out.push_back({view.data_path_port, false, true, true});
+  if (view.uses_vxlan) out.push_back({view.data_path_port, false, true, true});
   if (!view.member || view.encrypts) out.push_back({vxlan::kTunnelPort, false, true});
   if (view.uses_esp) out.push_back({vxlan::kEspPort, false, true, true});
   return out;
@@ -152,6 +152,9 @@ class InputCheck {
                      !view_.member || view_.manager ? view_.listen.port : uint16_t{0}};
     for (const PeerAddresses& peer : view_.peers) needs.cluster.peers.insert(peer.cluster);
     needs.cluster.routers = view_.needs.cluster.routers;
+    needs.cluster.vxlan = view_.uses_vxlan;
+    needs.cluster.tunnel = !view_.member || view_.encrypts;
+    needs.cluster.esp = view_.uses_esp;
     const auto advice = vxlan::check_foreign_firewalls(needs);
     if (!advice) return "";
     const std::optional<HealthWarning>& warning = *advice;

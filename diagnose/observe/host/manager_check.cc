@@ -66,6 +66,7 @@ Outcome check_address(const NodeView& view, const ManagerTarget& target, const H
   if (facts.cluster.reaction == Reaction::kAccepted && !facts.handshake_error) {
     std::vector<std::future<PortFacts>> probes;
     for (const uint16_t port : {gossip.port, view.data_path_port, vxlan::kTunnelPort}) {
+      if (port == view.data_path_port && !view.uses_vxlan) continue;
       probes.push_back(concurrently([&, port] { return probe_udp({address.ip, port}, deadline); }));
     }
     for (auto& probe : probes) facts.udp.push_back(probe.get());

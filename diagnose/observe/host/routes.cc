@@ -116,6 +116,7 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
     }
   }
   view.uses_esp = !out.esp_networks.empty();
+  view.uses_vxlan = catalogue.has_clear_overlay();
   view.holds_vxlan = !part.worker().sandboxes().table().all(worker::Scope::kOverlay).empty() &&
                      std::ranges::count(out.warnings, WarningCode(Code::kOverlayNetwork),
                                         &HealthWarning::code) == 0;

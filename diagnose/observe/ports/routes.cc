@@ -258,6 +258,8 @@ agent::ListenForProbesResponse describe_listeners(const AgentContext& node) {
         parts.worker != nullptr &&
         parts.worker->worker().snapshot().counters.contains("gossip_packets_sent_total"));
     response.set_behind_nat(is_own_host_behind_nat(parts));
+    response.set_vxlan_unused(parts.worker != nullptr &&
+                              !parts.worker->worker().catalogue().has_clear_overlay());
     response.set_unix_us(node.clock.wall().nanoseconds / 1000);
     return response;
   });

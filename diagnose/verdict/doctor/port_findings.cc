@@ -130,7 +130,7 @@ void add_merging_ports(std::vector<FaultGroup>& all, FaultGroup group) {
 }
 
 // Where all other ports fail, so does the cluster port, although it is probed in fewer directions.
-void merge_into_dead_links(std::vector<FaultGroup>& groups) {
+void merge_into_dead_links(const Survey& survey, std::vector<FaultGroup>& groups) {
   constexpr size_t kPortsOfEveryNode = 4;
   for (FaultGroup& dead : groups) {
     std::set<std::string> ports;
@@ -139,7 +139,9 @@ void merge_into_dead_links(std::vector<FaultGroup>& groups) {
       ports.insert(fault.what);
       pairs.emplace(fault.from, fault.to);
     }
-    if (ports.size() < kPortsOfEveryNode) continue;
+    if (pairs.empty()) continue;
+    const bool excused = survey.nodes[pairs.begin()->second].listening.vxlan_unused();
+    if (ports.size() + (excused ? 1 : 0) < kPortsOfEveryNode) continue;
     const auto is_dead = [&](const PairFault& fault) {
       return pairs.contains({fault.from, fault.to});
     };
@@ -290,7 +292,7 @@ PortVerdicts judge_ports(const Survey& survey) {
       add_merging_ports(verdicts.blocked, std::move(group));
     }
   }
-  merge_into_dead_links(verdicts.blocked);
+  merge_into_dead_links(survey, verdicts.blocked);
   verdicts.filtered = group_faults(filtered.faults, {});
   verdicts.black_holes = group_faults(sizes.faults, std::move(sizes.passed));
   return verdicts;
@@ -323,7 +325,13 @@ diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& g
     text.summary += ", so encrypted overlay traffic takes a slower path over TCP";
     return diagnose::warning_finding(Code::kPortBlocked, as_sentences(std::move(text)));
   }
-  return diagnose::error_finding(Code::kPortBlocked, as_sentences(std::move(text)));
+  // The tunnel may use a relay, or pass a stateful firewall because both ends send.
+  const bool bypassed = std::ranges::all_of(group.faults, [&survey](const PairFault& each) {
+    return each.flow->kind == agent::TUNNEL_UDP &&
+           !survey.broken_overlays.contains({each.from, each.to});
+  });
+  const auto make = bypassed ? diagnose::warning_finding : diagnose::error_finding;
+  return make(Code::kPortBlocked, as_sentences(std::move(text)));
 }
 
 diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& group) {

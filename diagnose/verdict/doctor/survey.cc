@@ -96,6 +96,13 @@ bool plan_for_dropouts(Survey& survey) {
   return !dropouts.empty();
 }
 
+void excuse_unused_ports(Survey& survey) {
+  std::erase_if(survey.flows, [&survey](const Flow& flow) {
+    return flow.kind == agent::DATA_PATH_UDP && !flow.passed &&
+           survey.nodes[flow.to].listening.vxlan_unused();
+  });
+}
+
 void note_paths(Survey& survey, size_t node, const agent::CheckPathsResponse& paths) {
   for (const agent::PathCheck& check : paths.checks()) {
     const agent::Path& path = check.path();

@@ -115,6 +115,8 @@ void plan_flows(Survey& survey);
 // Treats the nodes that stopped answering during the probes as silent ones, and plans their flows.
 // Returns false if there are none.
 bool plan_for_dropouts(Survey& survey);
+// Drops the failed probes of a data path port that no overlay uses. The others still test the MTU.
+void excuse_unused_ports(Survey& survey);
 // Records the broken paths among the checks of one node.
 void note_paths(Survey& survey, size_t node, const agent::CheckPathsResponse& paths);
 // Returns sizes between the largest packet that arrived and the smallest that was lost, ascending.

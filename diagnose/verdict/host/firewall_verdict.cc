@@ -1,5 +1,7 @@
 #include "diagnose/verdict/host/firewall_verdict.h"
 
+#include <algorithm>
+
 #include "base/codec/unicode.h"
 
 namespace shoal::diagnose::host_check {
@@ -22,7 +24,11 @@ diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
   if (!remedy_for_all.empty()) text.remedy = std::move(remedy_for_all);
   text.summary = "The firewall of " + host + (member ? " drops " : " would drop ") +
                  and_list(ports) + " from other nodes.";
-  return member ? diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text))
+  // The tunnel finds another path.
+  const bool breaks = member && std::ranges::any_of(dropped, [](const DroppedPort& each) {
+                        return each.packet.port != vxlan::kSampleTunnelPort;
+                      });
+  return breaks ? diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text))
                 : diagnose::warning_finding(Code::kFirewallDropsTraffic, std::move(text));
 }
 

@@ -99,7 +99,10 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
                 complete,
                 uplinks_.names(),
                 state.tunnel_hosts,
-                state.site};
+                state.site,
+                state.cluster_uses_vxlan,
+                state.cluster_encrypts,
+                !models.wanted().esp.networks.empty()};
   if (inputs == inputs_ && installed_ && socket_) {
     if (!look) return false;
     const Result<uint32_t> generation = socket_->generation();
@@ -109,6 +112,10 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
   const std::set<Ip> members = other_members(models);
   vxlan::ClusterTraffic traffic{local.ip, members, state.gossip_port, local.port,
                                 state.control_port};
+  traffic.vxlan = inputs.uses_vxlan;
+  // A node behind NAT needs no open port.
+  traffic.tunnel = inputs.encrypts && !state.site.nat_address;
+  traffic.esp = inputs.esp;
   for (const auto& [router, hidden] : routers_of(state)) {
     traffic.routers.insert(router);
     traffic.peers.erase(hidden);

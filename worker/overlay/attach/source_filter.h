@@ -46,6 +46,9 @@ class SourceFilter {
     std::set<std::string> uplinks;
     SharedList<TunnelHost> hosts;
     Site site;
+    bool uses_vxlan = false;
+    bool encrypts = false;
+    bool esp = false;
 
     friend bool operator==(const Inputs&, const Inputs&) = default;
   };
