@@ -20,8 +20,8 @@ struct RegistrySettings {
 // ("docker.io"). An empty server means Docker Hub.
 std::string registry_host(std::string_view server);
 
-// Returns whether the registry at HOST[:PORT] is on this host or is listed as insecure. Blocks to
-// resolve the host's name if the list has a subnet.
+// Returns whether the registry at HOST[:PORT] is on this host or is listed as insecure. For
+// subnets, see insecure_subnets.h.
 bool is_insecure_registry(const RegistrySettings& settings, const std::string& host);
 
 // Returns the mirrors in the format of containers-registries.conf(5).
