@@ -161,6 +161,7 @@ void Node::start_containers() {
                    c.config.default_stop_timeout, c.config.log_driver.value_or(""),
                    c.config.log_opts.value_or(std::map<std::string, std::string>())}};
   places.runtimes = c.config.runtimes;
+  places.defaults.no_new_privileges = c.config.no_new_privileges.value_or(false);
   places.defaults.runtime = choose_default_runtime();
   const auto name_defaults = [&c] {
     return c.strand.call(

@@ -22,6 +22,7 @@ struct ContainerDefaults {
   std::string log_driver{};              // Empty means json-file.
   std::map<std::string, std::string> log_options{};
   std::string runtime{};  // Empty means runc.
+  bool no_new_privileges = false;
 };
 
 }  // namespace shoal::worker

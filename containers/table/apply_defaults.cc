@@ -16,6 +16,11 @@ void apply_defaults(const ContainerDefaults& defaults, containers::ContainerSpec
     added.set_hard(limit.hard);
   }
   if (runtime_of(spec).empty()) set_runtime(defaults.runtime, spec);
+  constexpr char kNoNewPrivileges[] = "no-new-privileges";
+  const auto decides = [&](const std::string& text) { return text.starts_with(kNoNewPrivileges); };
+  if (defaults.no_new_privileges && std::ranges::none_of(spec.security_options(), decides)) {
+    spec.add_security_options(kNoNewPrivileges);
+  }
   // A task without a timeout has a service whose grace period is 10 seconds.
   if (defaults.stop_timeout && !spec.has_stop_timeout() && !is_task_spec(spec)) {
     spec.set_stop_timeout(*defaults.stop_timeout);

@@ -378,6 +378,7 @@ const std::vector<Key>& keys() {
       {"proxies", true, take_proxies},
       key("default-ulimits", true, &Config::default_ulimits, default_ulimits_of),
       key("default-stop-timeout", true, &Config::default_stop_timeout, seconds_of<0, INT32_MAX>),
+      key("no-new-privileges", true, &Config::no_new_privileges, flag_of),
   };
   return all;
 }
@@ -419,6 +420,7 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
     IgnoredKey ignored;
     if (!taken) ignored = SHOAL_TRY(ignored_key(value, name, dialect));
     if (dialect == Dialect::kDocker && is_empty_text(value)) continue;
+    if (ignored.refused) return wrong(value, name, ignored.warning);
     if (taken) {
       const Status valid = known->take(value, name, out);
       // dockerd accepts any hostname here, and 0.1.0 started with such a daemon.json.

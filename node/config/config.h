@@ -75,6 +75,7 @@ struct Config {
   std::optional<uint32_t> default_stop_timeout;  // seconds
   std::optional<std::string> log_driver;         // the default of containers
   std::optional<std::map<std::string, std::string>> log_opts;
+  std::optional<bool> no_new_privileges;  // the default of containers
   worker::OciRuntimes runtimes;
   std::optional<std::string> default_runtime;
   // runc replaces a default that cannot run on this host. 0.3.0 ignored the key in a daemon.json.

@@ -52,13 +52,14 @@ constexpr KeyReason kUnnecessaryKeys[] = {
     {"swarm-default-advertise-addr", "use --advertise-addr with `shoal init` or `shoal join`"},
 };
 
+// Each reason says what the host would lack without the key.
 constexpr KeyReason kSecurityKeys[] = {
     {"authorization-plugins", "no plugin authorizes requests to the daemon"},
-    {"no-new-privileges", "containers lack this protection, so setuid programs gain privileges"},
-    {"rootless", "containers lack this protection, because the daemon runs as root"},
-    {"seccomp-profile", "containers lack this profile's protection and use the built-in profile"},
-    {"selinux-enabled", "containers lack the protection of SELinux labels"},
-    {"userns-remap", "containers lack this protection, so their root user is root on the host"},
+    {"rootless", "the daemon runs as root"},
+    {"seccomp-profile",
+     "containers use the built-in profile unless they have --security-opt seccomp=FILE"},
+    {"selinux-enabled", "containers have no SELinux labels"},
+    {"userns-remap", "root in a container is root on the host"},
 };
 
 // Reports whether a value asks for more than Shoal does anyway.
@@ -78,7 +79,9 @@ std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
   const std::string ignored = "option \"" + std::string(key) + "\" is ignored";
   for (const auto& [name, reason] : kSecurityKeys) {
     if (name != key || !asks_for_more(key, value)) continue;
-    return IgnoredKey{"unsupported " + ignored + ": " + std::string(reason), true};
+    return IgnoredKey{.warning = "Shoal does not apply this protection, so " + std::string(reason) +
+                                 ": to accept that, give shoald a file without this key",
+                      .refused = true};
   }
   for (const auto& [name, reason] : kUnnecessaryKeys) {
     if (name != key) continue;

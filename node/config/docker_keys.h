@@ -1,6 +1,7 @@
 // The keys of Docker's daemon.json that have no effect in Shoal. Pure.
 //
-// Each is accepted with a warning, so that the host's own file can be used as it is.
+// Each is accepted with a warning, so that the host's own file can be used as it is, unless it asks
+// for a protection.
 #pragma once
 
 #include <optional>
@@ -16,6 +17,7 @@ struct IgnoredKey {
   std::string warning;
   // dockerd would behave differently, so `shoal status` repeats the warning.
   bool has_effect_in_docker = false;
+  bool refused = false;  // The key asks for a protection, and `warning` is the error.
 };
 
 // Returns nothing if dockerd, in versions 20.10 to 29, does not know `key` either.

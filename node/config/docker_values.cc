@@ -167,23 +167,33 @@ Status take_address_pools(Table& root, Config& out) {
   return ok_status();
 }
 
-void drop_unknown_bridge_options(Table& options, Config& out) {
+manager::Labels option_texts(const Table& options) {
+  manager::Labels out;
+  for (const auto& [key, value] : options) {
+    // A value of another type might ask for anything.
+    const auto* text = std::get_if<std::string>(&value.held);
+    out[key] = text == nullptr ? "?" : *text;
+  }
+  return out;
+}
+
+Status drop_unknown_bridge_options(Table& options, Config& out) {
+  const auto missed =
+      manager::find_missed_protections({.driver = "bridge", .options = option_texts(options)});
+  if (!missed.empty()) {
+    return invalid_argument("default-network-opts: " + missed[0].cause + ": " + missed[0].remedy);
+  }
   std::erase_if(options, [&](const auto& option) {
     const auto parsed = worker::parse_bridge_options({{option.first, ""}});
     const bool unknown = !parsed && (parsed.error().code == ErrorClass::kUnimplemented ||
                                      parsed.error().reason == ErrorReason::kUnknownBridgeOption);
-    // A value of another type might ask for anything.
-    const auto* text = std::get_if<std::string>(&option.second.held);
-    const auto missed = manager::find_missed_protections(
-        {.driver = "bridge", .options = {{option.first, text == nullptr ? "?" : *text}}});
-    if (unknown && !missed.empty()) {
-      note_unapplied("default-network-opts: " + missed[0].cause + "; " + missed[0].remedy, out);
-    } else if (unknown) {
+    if (unknown) {
       out.notes.push_back("unsupported bridge option " + told(option.first) +
                           " in default-network-opts is ignored");
     }
     return unknown;
   });
+  return ok_status();
 }
 
 Status adapt_network_options(Table& root, Config& out) {
@@ -199,14 +209,20 @@ Status adapt_network_options(Table& root, Config& out) {
                    "a single host cannot decide which networks are encrypted: remove the option, "
                    "and see `shoal update --encrypt-by-default` for the cluster's setting");
     }
+    // Like the options of an endpoint, these never reach a network's driver.
+    const auto missed = manager::find_missed_endpoint_protections(option_texts(options));
+    if (!missed.empty()) {
+      return wrong(given, kKey,
+                   "Shoal does not apply the protection " + told(missed[0].key) + " for driver " +
+                       told(driver) + ": remove it, and pass it to `network create` with -o");
+    }
     note_unapplied("default-network-opts for driver " + told(driver) +
                        " are ignored: pass them to `network create` with -o",
                    out);
   }
   std::erase_if(*drivers, [](const auto& item) { return item.first != "bridge"; });
-  if (auto* bridge = find_value<Table>(*drivers, "bridge"))
-    drop_unknown_bridge_options(*bridge, out);
-  return ok_status();
+  auto* bridge = find_value<Table>(*drivers, "bridge");
+  return bridge == nullptr ? ok_status() : drop_unknown_bridge_options(*bridge, out);
 }
 
 }  // namespace

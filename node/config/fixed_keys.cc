@@ -60,6 +60,7 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
   if (running.default_stop_timeout != wanted.default_stop_timeout) {
     out.emplace_back("default-stop-timeout");
   }
+  if (running.no_new_privileges != wanted.no_new_privileges) out.emplace_back("no-new-privileges");
   if (running.runtimes != wanted.runtimes) out.emplace_back("runtimes");
   if (running.default_runtime != wanted.default_runtime) out.emplace_back("default-runtime");
   return out;

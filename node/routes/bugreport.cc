@@ -95,6 +95,7 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   add("insecure-registries", started.insecure_registries);
   add("registry-mirrors", without_paths(started.registry_mirrors));
   add("default-stop-timeout", started.default_stop_timeout);
+  add("no-new-privileges", started.no_new_privileges);
   add("default-runtime", started.default_runtime);
   add("log-level", current.log_level);
   add("advertise-addr", current.advertise_addr);
