@@ -23,7 +23,7 @@ struct ProtectiveOption {
   std::string_view stem;     // A key whose name begins like this means the option.
   Protects protects;
   std::string_view unset;  // the value that applies without the option
-  bool warns = false;      // With another driver, a value that protects raises a warning.
+  bool missed = false;     // With another driver, a network lacks this protection.
 };
 
 constexpr ProtectiveOption kProtectiveOptions[] = {
@@ -165,12 +165,15 @@ std::optional<MissedProtection> missed_option(const NetworkSpec& spec, const std
                             "write \"" + std::string(meant->key) + "\", or remove the option"};
   }
   // A bridge's traffic stays on its host, and Compose reads the same files as `stack deploy`.
-  const bool harmless = encrypts ? spec.driver == "bridge" && key == meant->key : !meant->warns;
+  const bool isolates = meant->protects == Protects::kByMode &&
+                        (value == "private" || value == "vepa" || value == "routed" ||
+                         (value == "isolated" && !spec.internal));
+  const bool harmless =
+      encrypts ? spec.driver == "bridge" && key == meant->key : !meant->missed && !isolates;
   if (harmless) return std::nullopt;
   return MissedProtection{key, cause + " with the driver " + spec.driver,
                           "use the driver " + std::string(meant->drivers) + " with the option \"" +
-                              std::string(meant->key) + "\", or remove the option",
-                          encrypts};
+                              std::string(meant->key) + "\", or remove the option"};
 }
 
 // `place` names the list of options in which the key stands, and which does not apply it.
@@ -248,10 +251,9 @@ std::vector<MissedProtection> find_missed_protections(const NetworkSpec& spec) {
 }
 
 Status check_protections(const NetworkSpec& spec) {
-  for (const MissedProtection& missed : find_missed_protections(spec)) {
-    if (missed.refused) return invalid_argument(missed.cause + ": " + missed.remedy);
-  }
-  return ok_status();
+  const std::vector<MissedProtection> missed = find_missed_protections(spec);
+  if (missed.empty()) return ok_status();
+  return invalid_argument(missed.front().cause + ": " + missed.front().remedy);
 }
 
 std::vector<HealthWarning> protection_warnings(std::span<const Network* const> networks) {

@@ -18,7 +18,6 @@ struct MissedProtection {
   std::string key;  // of the option or label
   std::string cause;
   std::string remedy;
-  bool refused = true;  // false: a new network may have it
 };
 
 // The options of a plugin's network are the plugin's, and are not checked.

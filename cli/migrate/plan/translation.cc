@@ -101,7 +101,6 @@ void drop_missed_protections(Value& request, Remarks& remarks) {
     spec.options[key] = entry_at(request, "Options", key);
   }
   for (const manager::MissedProtection& missed : manager::find_missed_protections(spec)) {
-    if (!missed.refused) continue;
     drop_entry(request, "Options", missed.key);
     remarks.differences.push_back("As in Swarm, " + missed.cause +
                                   ". The option is left out. In the stack file, " + missed.remedy +
