@@ -5,6 +5,7 @@
 
 #include "model/port.h"
 #include "model/quote.h"
+#include "model/spec/log_config.h"
 
 namespace shoal {
 namespace {
@@ -77,6 +78,7 @@ Status check_container_limits(const containers::ContainerSpec& spec) {
     SHOAL_TRY(check_limit("bytes in the log option " + quote_input(key), value.size(),
                           kMaxLogOptionBytes));
   }
+  SHOAL_TRY(check_new_log_options(log_options_of(spec)));
   for (const containers::Attachment& attachment : spec.networks()) {
     const size_t published = SHOAL_TRY(count_ports(attachment.spec().ports()));
     SHOAL_TRY(check_limit("published ports", published, kMaxContainerPorts));

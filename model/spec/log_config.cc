@@ -74,6 +74,7 @@ constexpr std::string_view kSyslogFacilities =
 // Docker takes any text for this switch, so stored specs may have one that kSwitch refuses.
 constexpr char kSkipVerifyOption[] = "syslog-tls-skip-verify";
 constexpr std::string_view kSkipVerifyWords = "true t 1 yes y on";
+constexpr std::string_view kVerifyWords = "false f 0 no n off";
 
 constexpr size_t kMaxSocketPathBytes = 107;
 
@@ -244,6 +245,14 @@ Result<LogOptions> decode_log_options(const std::string& driver, const LogOption
     }
   }
   return out;
+}
+
+Status check_new_log_options(const LogOptions& options) {
+  const auto given = options.find(kSkipVerifyOption);
+  if (given == options.end() || given->second.empty()) return ok_status();
+  const std::string word = to_lowercase(given->second);
+  if (has_log_word(kSkipVerifyWords, word) || has_log_word(kVerifyWords, word)) return ok_status();
+  return bad_log_option(kSkipVerifyOption, given->second, "true or false");
 }
 
 std::string log_setting_since_0_3(const std::string& driver, const LogOptions& options) {

@@ -36,6 +36,9 @@ LogOptions log_options_of(const containers::ContainerSpec& spec);
 // An empty `driver` stands for a node's default, so the options of every driver are valid.
 Result<LogOptions> decode_log_options(const std::string& driver, const LogOptions& options);
 
+// Refuses the values that decode_log_options() accepts only because a stored spec may have them.
+Status check_new_log_options(const LogOptions& options);
+
 // Returns a phrase for what 0.2.0 ignores, such as "log driver syslog", or an empty string.
 std::string log_setting_since_0_3(const std::string& driver, const LogOptions& options);
 

@@ -57,6 +57,9 @@ Result<Config> load_config(const std::string& path) {
   if (!root) return root.error().wrap(path);
   auto config = interpret(*root, dialect);
   if (!config) return config.error().wrap(path);
+  if (const Status known = check_new_log_options(config->log_opts.value_or(LogOptions())); !known) {
+    return known.error().wrap(path);
+  }
   if (const Status valid = check_log_defaults(*config); !valid) {
     if (!is_json) return valid.error().wrap(path);
     // dockerd has more drivers, and 0.2.0 started with such a file.
