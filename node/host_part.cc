@@ -180,6 +180,7 @@ void HostPart::configure(const Config& config) {
   if (config.default_address_pools) settings.pools = *config.default_address_pools;
   if (beside_swarm_) settings.pools = worker::pools_beside_docker(std::move(settings.pools));
   if (config.default_network_opts) settings.default_options = *config.default_network_opts;
+  settings.default_binding = default_binding_of(config);
   settings.direct_routing = config.allow_direct_routing.value_or(false);
   const auto bridge = default_bridge_of(config);
   SHOAL_CHECK(bridge.ok(), "a configuration is checked when it is read");

@@ -2,6 +2,7 @@
 
 #include "model/ipam/subnet_plan.h"
 #include "worker/host/drivers/bridge.h"
+#include "worker/host/drivers/bridge_options.h"
 #include "worker/host/local/predefined.h"
 
 namespace shoal::node {
@@ -76,7 +77,7 @@ Result<std::optional<manager::NetworkSpec>> default_bridge_of(const Config& conf
   if (config.mtu) set("driver.mtu", std::to_string(*config.mtu));
   if (config.icc) set("bridge.enable_icc", text(*config.icc));
   if (config.ip_masq) set("bridge.enable_ip_masquerade", text(*config.ip_masq));
-  if (config.ip) set("bridge.host_binding_ipv4", config.ip->str());
+  if (config.ip && !config.bridge) set("bridge.host_binding_ipv4", config.ip->str());
   SHOAL_TRY(worker::BridgeDriver().validate(out));
   if (!config.bridge) return std::optional(std::move(out));
   if (out != worker::predefined_spec(worker::kDefaultBridge)) {
@@ -85,6 +86,14 @@ Result<std::optional<manager::NetworkSpec>> default_bridge_of(const Config& conf
         "bridge");
   }
   return std::optional<manager::NetworkSpec>();
+}
+
+Ip default_binding_of(const Config& config) {
+  if (config.default_network_opts && config.default_network_opts->contains("bridge")) {
+    const auto parsed = worker::parse_bridge_options(config.default_network_opts->at("bridge"));
+    if (parsed && !parsed->host_binding.is_unspecified()) return parsed->host_binding;
+  }
+  return config.ip && !config.ip->is_unspecified() ? *config.ip : Ip();
 }
 
 }  // namespace shoal::node

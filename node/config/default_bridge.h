@@ -16,4 +16,8 @@ namespace shoal::node {
 // Null: bridge = "none". kInvalidArgument for keys that do not go together.
 Result<std::optional<manager::NetworkSpec>> default_bridge_of(const Config& config);
 
+// Returns this host's default binding address: that of default-network-opts, or else `ip`, or else
+// 0.0.0.0.
+Ip default_binding_of(const Config& config);
+
 }  // namespace shoal::node

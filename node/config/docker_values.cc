@@ -76,7 +76,7 @@ void adapt_default_bridge(Table& root, Config& out) {
   const auto* bridge = find_value<std::string>(root, "bridge");
   if (bridge != nullptr && *bridge == "none") {
     // dockerd refuses bip and bip6 in this case, so they stay.
-    for (const char* key : {"icc", "ip", "ip-masq", "ipv6", "mtu", "default-gateway",
+    for (const char* key : {"icc", "ip-masq", "ipv6", "mtu", "default-gateway",
                             "default-gateway-v6", "fixed-cidr", "fixed-cidr-v6"}) {
       ignore_key(root, key, "there is no default bridge", out);
     }

@@ -58,7 +58,7 @@ constexpr std::array<Known, 10> kKnown = {{
        out.inhibit_ipv4 = SHOAL_TRY(parse_bool_option(key, value));
        return ok_status();
      }},
-    {"com.docker.network.bridge.host_binding_ipv4",
+    {kHostBindingOption,
      [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
        const Result<Ip> ip = Ip::parse(value);
        if (!ip || ip->is_multicast()) {

@@ -13,6 +13,8 @@
 
 namespace shoal::worker {
 
+inline constexpr char kHostBindingOption[] = "com.docker.network.bridge.host_binding_ipv4";
+
 struct BridgeOptions {
   std::string bridge_name;  // empty: of the network's id
   bool masquerade = true;

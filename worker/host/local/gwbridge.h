@@ -50,6 +50,7 @@ class Gwbridge final : public WaysOut {
     // The book's: to be written down, and `done` when they are.
     std::function<void(std::function<void(Status)> done)> networks_changed;
     std::function<void(std::function<void(const HostPass&)>)> refresh_kernel;
+    std::function<Ip(const manager::Network&)> publishes_at;  // for a port without an address
   };
   // Of the bridge, when it is made next.
   struct Settings {

@@ -65,7 +65,7 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
     return done(add_publication(id, *twin).bindings);
   }
   const manager::Network& network = *home_.book().network(out->network_id);
-  const auto requests = plan_ports(ports, ground_of(network, Ip(), *out));
+  const auto requests = plan_ports(ports, ground_of(network, home_.publishes_at(network), *out));
   if (!requests) return done(requests.error());
   if (is_external(id)) ports_.host_ports.leave_unbound(id);
   ports_.host_ports.take(

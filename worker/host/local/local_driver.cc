@@ -4,6 +4,7 @@
 #include "base/runtime/log.h"
 #include "model/container/ipv6_option.h"
 #include "model/quote.h"
+#include "worker/host/drivers/bridge_options.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/published.h"
@@ -85,7 +86,7 @@ Result<NetworkId> LocalNetworks::validate(AttachRequest& request) const {
   const bool lacks_v6 =
       !found->spec.ipv6 || manager::options_disable_ipv6(request.spec.driver_options);
   if (request.for_task && lacks_v6 && !is_plugin(found->spec.driver)) {
-    const Ip default_ip = book_->driver(found->id).publishes_at(*found);
+    const Ip default_ip = publishes_at(*found);
     SHOAL_TRY(plan_ports(request.spec.ports, {found->spec.name, false, default_ip, true}));
   }
   request.network = found->id.str();
@@ -141,12 +142,18 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
   });
 }
 
+Ip LocalNetworks::publishes_at(const manager::Network& network) const {
+  const bool decides =
+      network.spec.driver == "bridge" && network.spec.options.contains(kHostBindingOption);
+  return decides ? book_->driver(network.id).publishes_at(network) : settings_.default_binding;
+}
+
 void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager::Endpoint>& done) {
   const manager::Network& network = *book_->network(endpoint.network_id);
   const Driver& driver = book_->driver(network.id);
   const Status possible = driver.may_publish(network);
   if (!possible) return done(possible.error());
-  PublishGround ground = ground_of(network, driver.publishes_at(network), endpoint);
+  PublishGround ground = ground_of(network, publishes_at(network), endpoint);
   ground.may_relay = own_relay_target(endpoint).any_address;
   auto requests = plan_ports(endpoint.spec.ports, ground);
   if (!requests) return done(requests.error());

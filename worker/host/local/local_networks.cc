@@ -112,6 +112,7 @@ std::vector<LocalPool> LocalNetworks::all_pools() const {
 void LocalNetworks::configure(LocalSettings settings) {
   settings_ = std::move(settings);
   gwbridge_.configure(settings_.gwbridge);
+  if (plugins_) plugins_->set_default_binding(settings_.default_binding);
   if (!book_ || stopping_) return;
   book_->set_pools(all_pools());
   review_default_bridge([] {});
@@ -435,7 +436,8 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
             save_networks(std::move(done));
           },
       .refresh_kernel =
-          [this](std::function<void(const HostPass&)> done) { refresh_kernel(std::move(done)); }};
+          [this](std::function<void(const HostPass&)> done) { refresh_kernel(std::move(done)); },
+      .publishes_at = [this](const manager::Network& each) { return publishes_at(each); }};
 }
 
 SwarmNetworks::Home LocalNetworks::swarm_home() {

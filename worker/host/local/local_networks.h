@@ -43,6 +43,8 @@ struct LocalSettings {
   // The same; null: there is none.
   std::optional<manager::NetworkSpec> default_bridge = predefined_spec(kDefaultBridge);
   Gwbridge::Settings gwbridge;
+  // For ports that are published from then on, if neither they nor their bridge name an address.
+  Ip default_binding{};
   bool bridge_exists = false;  // An earlier daemon left it in the kernel. Read by start() only.
 };
 
@@ -228,6 +230,8 @@ class LocalNetworks final : private NetworkDriver {
   }
 
   std::vector<LocalPool> all_pools() const;
+  // Returns the address for a port that names none.
+  Ip publishes_at(const manager::Network& network) const;
   Gwbridge::Home gwbridge_home();
   SwarmNetworks::Home swarm_home();
   HostState desired() const;

@@ -26,6 +26,7 @@ Error no_driver(const std::string& driver, const Error& error) {
 
 void LocalNetworks::use_plugins(plugin::Plugins::Ports ports, plugin::Ledger ledger) {
   plugins_ = std::make_unique<plugin::Plugins>(std::move(ports), std::move(ledger));
+  plugins_->set_default_binding(settings_.default_binding);
 }
 
 plugin::Plugins::Ports LocalNetworks::no_plugins(std::function<void(std::function<void()>)> post) {

@@ -107,7 +107,7 @@ void LocalNetworks::set_share(const EndpointId& id, const EndpointShare& share,
       std::optional<std::vector<std::string>> kept;
       if (const manager::Network* network = book_->network(record->endpoint.network_id);
           network != nullptr && !by_gwbridge) {
-        const Ip default_ip = book_->driver(network->id).publishes_at(*network);
+        const Ip default_ip = publishes_at(*network);
         PublishGround ground = ground_of(*network, default_ip, record->endpoint);
         ground.may_relay = own_relay_target(record->endpoint).any_address;
         kept = bindings_to_keep(share, ground);

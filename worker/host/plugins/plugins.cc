@@ -12,10 +12,13 @@ constexpr size_t kMostSilent = 256;  // plugins that do not answer, and are told
 constexpr std::string_view kRevoke = "NetworkDriver.RevokeExternalConnectivity";
 
 // They were read when the attach was asked for.
-std::vector<PortSpec> ports_of(const manager::Endpoint& endpoint) {
+std::vector<PortSpec> ports_of(const manager::Endpoint& endpoint, const Ip& default_binding) {
   std::vector<PortSpec> out;
   for (const std::string& text : endpoint.spec.ports) {
-    if (const Result<PortSpec> port = parse_port_spec(text)) out.push_back(*port);
+    const Result<PortSpec> port = parse_port_spec(text);
+    if (!port) continue;
+    out.push_back(*port);
+    if (!port->host_ip && default_binding != Ip()) out.back().host_ip = default_binding;
   }
   return out;
 }
@@ -182,7 +185,7 @@ void Plugins::create_endpoint(const manager::Network& network, manager::Endpoint
   const auto ipam = capabilities_.find(network.spec.ipam_driver);
   const bool ipam_knows_mac = ipam != capabilities_.end() && ipam->second.needs_mac;
   if (!endpoint.spec.mac && !ipam_knows_mac) endpoint.mac = Mac();
-  const Call call = plugin::create_endpoint(driver, endpoint, ports_of(endpoint));
+  const Call call = plugin::create_endpoint(driver, endpoint, ports_of(endpoint, default_binding_));
   const auto created = std::make_shared<manager::Endpoint>(std::move(endpoint));
   const auto take = [created](std::string_view answer) -> Status {
     *created = SHOAL_TRY(parse_endpoint(answer, *created));
@@ -212,7 +215,7 @@ void Plugins::join(const manager::Network& network, const manager::Endpoint& end
     ledger_[key].answer = std::move(answer);
     return ok_status();
   };
-  const Call call = plugin::join(driver, endpoint, sandbox, ports_of(endpoint));
+  const Call call = plugin::join(driver, endpoint, sandbox, ports_of(endpoint, default_binding_));
   create(key, plugin::leave(driver, endpoint), {[call] { return call; }, joined},
          [this, done = std::move(done)](const Status& status) {
            if (!status) return done(status);
@@ -252,7 +255,8 @@ void Plugins::lead_out(const manager::Network& network, const manager::Endpoint&
     } else {
       undo.erase(undo.begin());
     }
-    const Call call = leads ? program_external(driver, endpoint, ports_of(endpoint)) : revoke;
+    const Call call =
+        leads ? program_external(driver, endpoint, ports_of(endpoint, default_binding_)) : revoke;
     save([=, this](const Status&) {
       ask(call, kPatience, [=, this](const Result<std::string>& answer) {
         const Status status = done_by(driver, answer);

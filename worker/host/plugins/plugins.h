@@ -49,6 +49,9 @@ class Plugins {
   // Whether a network of that spec has anything to do with a plugin.
   static bool concerned(const manager::NetworkSpec& spec);
 
+  // A driver is told this address for each port that names none, unless it is 0.0.0.0.
+  void set_default_binding(const Ip& address) { default_binding_ = address; }
+
   // Before anything else: `owners` are the networks and endpoints that are there.
   void start(const std::set<std::string>& owners);
   // After start(), for each network: if its IPAM plugin has RequiresRequestReplay, requests the
@@ -157,6 +160,7 @@ class Plugins {
   std::map<std::string, std::shared_ptr<Request>> prepared_;  // by network
   std::map<std::string, Replay> replays_;                     // by network
   std::map<std::string, IpamCapabilities> capabilities_;      // by IPAM plugin
+  Ip default_binding_;
   bool settled_ = false;
   Serial serial_;  // by entry
 };
