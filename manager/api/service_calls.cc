@@ -9,7 +9,6 @@
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "manager/control/slot_volumes.h"
-#include "model/settings/service_labels.h"
 #include "model/settings/service_table.h"
 #include "model/spec/limits.h"
 #include "model/spec/runtime.h"
@@ -136,21 +135,6 @@ const Service& service_in(const Answer& answer) {
   return *service;
 }
 
-// As in Docker, the ingress network gives a task external connectivity, on which it may rely.
-template <typename Response>
-void answer_with(const Store& store, const Service& service, Response& response) {
-  *response.mutable_service() = wire::to_wire(service);
-  const ServiceSpec& spec = service.spec;
-  if (std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) == 0 ||
-      !has_only_internal_networks(store, spec) || parse_service_labels(spec).policy.out) {
-    return;
-  }
-  response.add_warnings("service \"" + spec.name +
-                        "\" has only internal networks, but its published port lets its tasks "
-                        "reach their host and the outside: to prevent that, give the service the "
-                        "label shoal.allow.out=none");
-}
-
 }  // namespace
 
 shoal::control::ListedTask listed_task(const control::TaskView& view) {
@@ -202,8 +186,8 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
   };
   const auto answer = [this, call, done](const Result<Answer>& made) {
     if (!made) return done(made.error());
-    answer_with(replica_.store(), service_in(*made),
-                response_of<shoal::control::CreateServiceResponse>(*call));
+    *response_of<shoal::control::CreateServiceResponse>(*call).mutable_service() =
+        wire::to_wire(service_in(*made));
     done(ok_status());
   };
   const auto propose = now.retried_since == 0 ? change : change_again;
@@ -258,8 +242,8 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
   };
   const auto answer = [this, call, done](const Result<Answer>& changed) {
     if (!changed) return done(changed.error());
-    answer_with(replica_.store(), service_in(*changed),
-                response_of<shoal::control::UpdateServiceResponse>(*call));
+    *response_of<shoal::control::UpdateServiceResponse>(*call).mutable_service() =
+        wire::to_wire(service_in(*changed));
     done(ok_status());
   };
   prepare_ingress(build, [this, build, answer, retry, done](const Status& ready) {

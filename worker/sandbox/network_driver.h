@@ -54,6 +54,8 @@ class NetworkDriver {
   virtual NameLimits name_limits(const NetworkId& id) const = 0;
   // Returns the addresses of "host-gateway" for a namespace that is on no bridge network.
   virtual std::vector<Ip> host_addresses(const NamespaceRef& /*space*/) const { return {}; }
+  // Returns whether the workload's policy lists destinations outside the cluster.
+  virtual bool has_outgoing_rules(const NamespaceRef& /*space*/) const { return false; }
 
   // Checks that the namespace exists, may join the network and has no interface `ifname`. The
   // result identifies the namespace permanently. kNotFound means that the namespace is gone.

@@ -71,7 +71,8 @@ NameServers name_servers_of(const std::vector<SandboxResolvers::Member>& members
 }  // namespace
 
 Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> members,
-                              const std::vector<Ip>& host, std::vector<HostsLine> linked) {
+                              const std::vector<Ip>& host, std::vector<HostsLine> linked,
+                              bool has_outgoing_rules) {
   // The networks "host" and "none" have no DNS records.
   std::erase_if(members, [](const Member& member) {
     if (member.network == nullptr) return false;
@@ -101,7 +102,8 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
     resolver.scopes.at(static_cast<size_t>(endpoint->scope)) = true;
     if (names.resolver.project.empty()) names.resolver.project = endpoint->record.project;
     if (network == nullptr) continue;
-    may_forward = may_forward || !network->spec.internal;
+    const bool only_publishes = network->spec.ingress && members.size() > 1 && !has_outgoing_rules;
+    may_forward = may_forward || (!network->spec.internal && !only_publishes);
     add_names(names, endpoint->record.endpoint, *network);
   }
   for (HostGateway& gateway : names.gateways) {

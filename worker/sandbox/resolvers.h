@@ -51,8 +51,11 @@ class SandboxResolvers {
 
   // Starts, reconfigures or stops the resolver of a namespace with these plumbed endpoints.
   // `host` is what "host-gateway" means if none of them is on a bridge. `linked` goes into hosts.
+  // Beside internal networks, the ingress network resolves external names only if the workload
+  // `has_outgoing_rules`.
   Status sync(const NamespaceRef& space, std::vector<Member> members,
-              const std::vector<Ip>& host = {}, std::vector<HostsLine> linked = {});
+              const std::vector<Ip>& host = {}, std::vector<HostsLine> linked = {},
+              bool has_outgoing_rules = false);
   // Returns the port to which the drivers redirect queries: 0 if the namespace has no resolver, or
   // a shared one.
   uint16_t port(const NamespaceRef& space) const;

@@ -164,7 +164,9 @@ Status Sandboxes::sync_resolver(const NamespaceRef& space) {
   const NetworkDriver* const local = slot(Scope::kLocal).driver;
   std::vector<Ip> host;
   if (local != nullptr && has_extra_hosts(table_, space)) host = local->host_addresses(space);
-  Status served = resolvers_.sync(space, members(space), host, linked_hosts(table_, space));
+  const bool has_rules = local != nullptr && local->has_outgoing_rules(space);
+  Status served =
+      resolvers_.sync(space, members(space), host, linked_hosts(table_, space), has_rules);
   if (resolvers_.port(space) != port) {
     for (const SandboxEndpoint* each : table_.in_namespace(space_key(space))) table_.touch(*each);
   }
@@ -172,10 +174,13 @@ Status Sandboxes::sync_resolver(const NamespaceRef& space) {
 }
 
 void Sandboxes::review_host_gateway(const NamespaceRef& space) {
-  if (resolvers_.port(space) == 0 || !has_extra_hosts(table_, space)) return;
+  if (has_extra_hosts(table_, space)) review_resolver(space);
+}
+
+void Sandboxes::review_resolver(const NamespaceRef& space) {
+  if (resolvers_.port(space) == 0) return;
   if (const Status served = sync_resolver(space); !served) {
-    log::warn("sandbox", "cannot update the address of host-gateway error={}",
-              served.error().message);
+    log::warn("sandbox", "cannot update a resolver error={}", served.error().message);
   }
 }
 

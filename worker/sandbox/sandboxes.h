@@ -95,6 +95,8 @@ class Sandboxes {
   Status sync(Scope scope, const NamespaceRef& space);
   // NetworkDriver::host_addresses() may have changed for this namespace.
   void review_host_gateway(const NamespaceRef& space);
+  // The same for NetworkDriver::has_outgoing_rules().
+  void review_resolver(const NamespaceRef& space);
 
   void attach(Scope scope, AttachRequest request, std::function<void(Result<Attached>)> done);
   // `endpoint` is a name, an ID or an ID prefix. Without a `network`, it must be unique among the

@@ -276,6 +276,7 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   space.leg = Leg{std::move(record)};
   save_leg(*space.leg);
   home_.egress_changed(space.ref);
+  if (has_outgoing_rules(key)) ports_.sandboxes.review_resolver(space.ref);
   pass_soon(key);
 }
 

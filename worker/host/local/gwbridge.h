@@ -94,6 +94,8 @@ class Gwbridge final : public WaysOut {
 
   // A leg holds the default routes of its namespace, so no local endpoint may have one.
   bool has_leg(const std::string& key) const;
+  // Returns whether the namespace's gateway endpoint has an `out` list that allows something.
+  bool has_outgoing_rules(const std::string& key) const;
   // Returns an empty ID if the namespace has no endpoint on the gateway bridge.
   EndpointId leg_id(const std::string& key) const;
   bool is_leg(const manager::Endpoint& endpoint) const {

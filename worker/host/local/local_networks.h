@@ -151,6 +151,9 @@ class LocalNetworks final : private NetworkDriver {
     return {.aliases = id != default_bridge_};
   }
   std::vector<Ip> host_addresses(const NamespaceRef& space) const override;
+  bool has_outgoing_rules(const NamespaceRef& space) const override {
+    return gwbridge_.has_outgoing_rules(space_key(space));
+  }
   void check_namespace(const AttachRequest& request, const std::string& ifname,
                        Done<NamespaceRef> done) override;
   Result<NetworkId> validate(AttachRequest& request) const override;

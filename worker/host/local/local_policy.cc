@@ -69,6 +69,9 @@ bool Gwbridge::update_policy(const std::string& key, manager::EndpointSpec& spec
   const EndpointTable::List workload = ports_.sandboxes.table().in_namespace(key);
   std::optional<manager::PolicyText> policy = home_.policies.change_for(spec.policy, workload);
   if (policy) spec.policy = std::move(*policy);
+  if (spec.policy.out == kNoRules && home_.policies.is_published_and_internal(workload)) {
+    return !std::exchange(spec.names.servers, {}).empty() || policy.has_value();
+  }
   if (spec.policy.empty() || !spec.names.servers.empty()) return policy.has_value();
   spec.names.servers = name_servers_in(workload);
   return policy.has_value() || !spec.names.servers.empty();
@@ -80,6 +83,14 @@ void Gwbridge::review_policy(const std::string& key, Leg& leg) {
   relay_ports(key);
   put_wanted(leg.record);
   pass_soon(key);
+  ports_.sandboxes.review_resolver(leg.record.space);
+}
+
+bool Gwbridge::has_outgoing_rules(const std::string& key) const {
+  const auto found = spaces_.find(key);
+  if (found == spaces_.end()) return false;
+  const std::optional<Leg>& leg = found->second.leg;
+  return leg && leg->record.endpoint.spec.policy.out.value_or(kNoRules) != kNoRules;
 }
 
 void Gwbridge::review_policies() {

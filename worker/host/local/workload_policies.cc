@@ -88,6 +88,32 @@ ServiceId WorkloadPolicies::service_of(const manager::Endpoint& endpoint) const 
   return task == catalogue_->tasks().end() ? ServiceId() : task->second.task.service_id;
 }
 
+bool WorkloadPolicies::is_published_and_internal(const EndpointTable::List& endpoints) const {
+  if (catalogue_ == nullptr) return false;
+  const auto is_marked = [this](const NetworkId& id, bool manager::NetworkSpec::* flag) {
+    const auto found = catalogue_->networks().find(id);
+    return found != catalogue_->networks().end() && found->second->spec.*flag;
+  };
+  const ServiceView* service = nullptr;
+  std::vector<NetworkId> others;
+  for (const SandboxEndpoint* each : endpoints) {
+    const manager::Endpoint& endpoint = each->record.endpoint;
+    if (is_marked(endpoint.network_id, &manager::NetworkSpec::ingress)) {
+      service = catalogue_->service(service_of(endpoint));
+    } else {
+      others.push_back(endpoint.network_id);
+    }
+  }
+  if (service == nullptr) return false;
+  // A task that loses its only network gains nothing by that.
+  if (others.empty()) {
+    for (const ServiceView::Network& each : service->networks) others.push_back(each.id);
+  }
+  return !others.empty() && std::ranges::all_of(others, [&](const NetworkId& id) {
+    return is_marked(id, &manager::NetworkSpec::internal);
+  });
+}
+
 std::optional<manager::PolicyText> WorkloadPolicies::change_for(
     const manager::PolicyText& held, const EndpointTable::List& endpoints) const {
   const auto unless_held = [&](const manager::PolicyText& policy) {
@@ -100,7 +126,13 @@ std::optional<manager::PolicyText> WorkloadPolicies::change_for(
     if (services_ == nullptr || !services_->knows(service)) continue;
     if (!confirmed_ && concerns_host(held)) return std::nullopt;
     const WorkloadPolicyPtr policy = services_->of_service(service);
-    return policy == nullptr ? unless_held({}) : unless_held(policy->text);
+    manager::PolicyText text = policy == nullptr ? manager::PolicyText() : without_in(policy->text);
+    if (!text.out && is_published_and_internal(endpoints)) {
+      text.out = kNoRules;
+      // An audit must neither open the way out nor enforce the service's own list.
+      if (std::exchange(text.audit, false)) text.published.reset();
+    }
+    return unless_held(text);
   }
   // A container's policy never changes.
   if (concerns_host(held)) return std::nullopt;

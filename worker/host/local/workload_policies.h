@@ -1,6 +1,9 @@
 // WorkloadPolicies decides which network policy applies to a workload's endpoints on this host's
 // bridges: a standalone container's own, or the service's for a task. No I/O.
 //
+// The ingress network gives a task a gateway endpoint. If the task's other networks are all
+// internal, its `out` is therefore "none", unless the service has a list of its own.
+//
 // The record of each such endpoint holds the policy that was applied last. It changes only when the
 // new policy is known, so a restarted daemon, or a task whose service was removed, opens nothing.
 #pragma once
@@ -18,6 +21,8 @@ namespace shoal::worker {
 
 class PolicyResolver;
 
+inline constexpr char kNoRules[] = "none";
+
 // Returns the DNS servers that a workload's endpoints ask for.
 std::vector<ZonedIp> name_servers_in(const EndpointTable::List& endpoints);
 // `ports` are PortBinding's texts.
@@ -34,6 +39,8 @@ class WorkloadPolicies {
   // and differs from `held`.
   std::optional<manager::PolicyText> change_for(const manager::PolicyText& held,
                                                 const EndpointTable::List& endpoints) const;
+  // Returns whether these endpoints are a task's whose networks, except ingress, are all internal.
+  bool is_published_and_internal(const EndpointTable::List& endpoints) const;
   // Returns an empty ID unless the endpoint is known to belong to a task.
   ServiceId service_of(const manager::Endpoint& endpoint) const;
   const Catalogue* catalogue() const { return catalogue_; }
