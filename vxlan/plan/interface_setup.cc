@@ -24,6 +24,8 @@ class SetupPlanner {
     if (!bridged) plan_routes(wanted);
     provide(Kind::kEndpoint);
     provide(Kind::kInterface);
+    if (provided_.process.empty()) return;
+    provided_.planned.insert({Kind::kProcess, EndpointId(provided_.process)});
   }
 
  private:
@@ -43,7 +45,10 @@ class SetupPlanner {
   bool is_outdated(const Provision& each, const std::vector<Route>& wanted) const {
     const bool routed = std::ranges::count(wanted, each.prefix, &Route::destination) > 0;
     // A new endpoint brings the routes of its own network, but no default route that was removed.
-    if (each.kind == Kind::kRemoved) return is_new_ && routed && each.prefix.length != 0;
+    // For a container, it may be a reconnection that nobody has asked for, so it brings neither.
+    if (each.kind == Kind::kRemoved) {
+      return is_new_ && routed && each.prefix.length != 0 && provided_.process.empty();
+    }
     if (each.endpoint != desired_.id || each.kind == Kind::kEndpoint) return false;
     if (setup_.link == nullptr) return true;
     if (each.kind == Kind::kAddress)

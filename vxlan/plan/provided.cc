@@ -35,7 +35,7 @@ void Provided::note_removed(const Prefix& destination) {
 
 void Provided::forget(const EndpointId& id) {
   std::erase_if(done, [&](const Provision& each) { return each.endpoint == id; });
-  if (std::ranges::count(done, Provision::Kind::kEndpoint, &Provision::kind) == 0) done.clear();
+  end_if_unused(done, process);
 }
 
 void Provided::forget_absent(const NamespaceState& inside) {
@@ -43,7 +43,18 @@ void Provided::forget_absent(const NamespaceState& inside) {
     if (each.kind != Provision::Kind::kEndpoint) continue;
     if (find_interface(inside, each.endpoint) == nullptr) forget(each.endpoint);
   }
-  if (std::ranges::count(done, Provision::Kind::kEndpoint, &Provision::kind) == 0) done.clear();
+  end_if_unused(done, process);
+}
+
+void end_if_unused(Provisions& provisions, const std::string& process) {
+  using Kind = Provision::Kind;
+  if (std::ranges::contains(provisions, Kind::kEndpoint, &Provision::kind)) return;
+  const Provision own{Kind::kProcess, EndpointId(process)};
+  const bool lives_on = provisions.contains(own) &&
+                        std::ranges::contains(provisions, Kind::kRemoved, &Provision::kind);
+  std::erase_if(provisions, [&](const Provision& each) {
+    return !lives_on || (each.kind != Kind::kRemoved && each != own);
+  });
 }
 
 std::string to_text(const Provisions& provisions) {
@@ -61,7 +72,7 @@ Provisions parse_provisions(std::string_view text) {
     std::vector<std::string_view> words = split_words(line);
     words.resize(3);
     const Result<Prefix> prefix = Prefix::parse(words[1]);
-    if (!prefix || words[0].size() != 1 || !std::string_view("eiarx").contains(words[0])) continue;
+    if (!prefix || words[0].size() != 1 || !std::string_view("eiarxp").contains(words[0])) continue;
     provisions.insert(
         {static_cast<Provision::Kind>(words[0][0]), EndpointId(std::string(words[2])), *prefix});
   }

@@ -194,7 +194,7 @@ Result<bool> plumb(const vxlan::DesiredEndpoint& wanted, const vxlan::NamespaceS
   const std::string alias = vxlan::endpoint_alias(wanted.id);
   vxlan::ObservedEndpoint observed;
   ProvidedFile file(plumbing.run_dir, handle.opened.ref);
-  vxlan::Provided provided{file.provisions(), {}, handle.route_edits};
+  vxlan::Provided provided{file.provisions(), {}, handle.route_edits, file.process()};
   observed.inside = SHOAL_TRY(review_inside(handle.socket, wanted.id, alias, provided));
   observed.overlay = seen;
   SHOAL_TRY(review_default_routes(wanted, handle.socket, provided));
@@ -296,8 +296,9 @@ Result<bool> raise_loopback(const EndpointId& id, const Plumbing& plumbing,
 
 void forget_provided(const std::string& run_dir, const DepartedEndpoint& departed,
                      EndpointHandle* handle) {
-  ProvidedFile file(run_dir, handle != nullptr ? handle->opened.ref : departed.space);
-  vxlan::Provided provided{file.provisions(), {}, {}};
+  const NamespaceRef& space = handle != nullptr ? handle->opened.ref : departed.space;
+  ProvidedFile file(run_dir, space);
+  vxlan::Provided provided{file.provisions(), {}, {}, file.process()};
   if (handle != nullptr) {
     // The workload may have removed a route since the last pass.
     provided.edits = handle->route_edits;
@@ -306,6 +307,13 @@ void forget_provided(const std::string& run_dir, const DepartedEndpoint& departe
     if (!seen) log::debug("data_plane", "cannot list routes error={}", seen.error().message);
   }
   provided.forget(departed.id);
+  if (std::ranges::contains(provided.done, vxlan::Provision::Kind::kRemoved,
+                            &vxlan::Provision::kind)) {
+    const Status there = still_there(space);
+    if (!there && there.error().code == ErrorClass::kNotFound) {
+      vxlan::end_if_unused(provided.done, "");
+    }
+  }
   file.store(provided.done);
 }
 

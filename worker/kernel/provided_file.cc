@@ -32,6 +32,8 @@ ProvidedFile::ProvidedFile(const std::string& run_dir, const NamespaceRef& space
   path_ =
       run_dir + "/interfaces/" + std::to_string(space.device) + "-" + std::to_string(space.inode);
   known_ = read_provisions(path_);
+  if (!space.path.empty() || space.pid_start_time == 0) return;
+  process_ = std::to_string(space.pid) + "-" + std::to_string(space.pid_start_time);
 }
 
 void ProvidedFile::store(const vxlan::Provisions& provisions) {
@@ -46,7 +48,7 @@ void ProvidedFile::store(const vxlan::Provisions& provisions) {
     if (!known_.contains(each)) merged.insert(each);
   }
   // Each of two loops may remove an endpoint while it believes that the other's remains.
-  if (has_endpoint(known_) && !has_endpoint(merged)) merged.clear();
+  if (has_endpoint(known_)) vxlan::end_if_unused(merged, process_);
   known_ = provisions;
   if (const Status written = write_provisions(path_, merged); !written) {
     log::warn("data_plane", "cannot record a workload's addresses and routes error={}",

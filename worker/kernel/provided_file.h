@@ -17,6 +17,7 @@ class ProvidedFile {
   ProvidedFile(const std::string& run_dir, const NamespaceRef& space);
 
   const vxlan::Provisions& provisions() const { return known_; }
+  const std::string& process() const { return process_; }  // for vxlan::Provided
   // Writes what differs from provisions(), so that another loop's changes stay. A failure is only
   // logged, because a full disk must not cost a workload its network.
   void store(const vxlan::Provisions& provisions);
@@ -24,6 +25,7 @@ class ProvidedFile {
 
  private:
   std::string path_;
+  std::string process_;
   vxlan::Provisions known_;
 };
 

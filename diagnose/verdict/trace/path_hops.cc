@@ -60,7 +60,7 @@ diagnose::Hop changed_by_workload(const TraceSubject& subject, std::string hop, 
   diagnose::FindingText text{
       std::move(summary),
       "Shoal keeps what a workload changes in its interfaces; to reset them, restart the "
-      "container, or detach the namespace from all networks and attach it again",
+      "container or process, or detach a --netns namespace from all networks and attach it again",
       {std::move(evidence)},
       {subject.hostname}};
   return diagnose::failed_hop(std::move(hop),
