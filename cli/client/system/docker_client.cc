@@ -56,6 +56,7 @@ Error run_docker_client(const DockerCommand& command, const std::string& socket)
   words.insert(words.end(), command.arguments.begin(), command.arguments.end());
   if (command.name == "stack") {
     if (const Status matched = match_suggestion_versions(words); !matched) return matched.error();
+    if (const Status kept = check_stack_ports(words); !kept) return kept.error();
   }
   // The client keeps the descriptors from the user's shell, which `-f <(command)` needs.
   execvp(words[0].c_str(), argv_of(words).data());

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,8 +12,11 @@
 #include <cstring>
 #include <utility>
 
+#include "base/runtime/files.h"
+#include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/number.h"
+#include "cli/client/system/stack_ports.h"
 
 namespace shoal::cli {
 namespace {
@@ -142,6 +146,55 @@ Result<std::optional<std::string>> peek_stack_file(const std::string& path) {
   return internal_error(std::string("cannot copy a stack file: ") + std::strerror(errno));
 }
 
+struct LoadedStack {
+  bool succeeded = false;
+  std::string output;
+  std::string log;
+};
+
+// Runs `docker stack COMMAND...` for these files, at an address at which no daemon can listen.
+Result<LoadedStack> load_stack_offline(const std::vector<std::string>& command,
+                                       const std::vector<StackFileName>& files) {
+  const UniqueFd output = SHOAL_TRY(file_in_memory(""));
+  const UniqueFd messages = SHOAL_TRY(file_in_memory(""));
+  SpawnOptions options{{"docker", "--host", "unix:///dev/null", "--log-level", "warn", "stack"},
+                       {SpawnOptions::kDevNull, output.get(), messages.get()}};
+  options.arguments.append_range(command);
+  bool reads_input = false;
+  for (const StackFileName& file : files) {
+    options.arguments.push_back("--compose-file=" + file.path);
+    struct stat status{};
+    if (!SHOAL_TRY(peek_stack_file(file.path)).has_value()) {
+      if (stat(file.path.c_str(), &status) != 0 || !S_ISFIFO(status.st_mode)) return LoadedStack();
+      return invalid_argument("cannot check the ports in the named pipe " + file.path +
+                              ": pass it on the standard input, with -c -");
+    }
+    const int inherited = inherited_descriptor(file.path);
+    if (inherited < 0) continue;
+    const auto index = static_cast<size_t>(inherited);
+    options.descriptors.resize(std::max(options.descriptors.size(), index + 1),
+                               SpawnOptions::kDevNull);
+    options.descriptors[index] = inherited;
+    reads_input = reads_input || file.path == "-";
+  }
+  pid_t pid = 0;
+  const int error = spawn_process(std::move(options), pid);
+  if (error == ENOENT) return LoadedStack();
+  int result = 0;
+  if (error != 0 || waitpid(pid, &result, 0) != pid || !WIFEXITED(result)) {
+    return internal_error("cannot check the stack's ports, because the Docker client failed");
+  }
+  if (reads_input) lseek(STDIN_FILENO, 0, SEEK_SET);
+  const auto text_of = [](const UniqueFd& file) {
+    return read_file("/proc/self/fd/" + std::to_string(file.get()), kMaxStackFileBytes);
+  };
+  LoadedStack out;
+  out.succeeded = result == 0;
+  out.output = SHOAL_TRY(text_of(output));
+  out.log = SHOAL_TRY(text_of(messages));
+  return out;
+}
+
 }  // namespace
 
 std::string stack_file_version(std::string_view text) {
@@ -189,6 +242,17 @@ Status match_suggestion_versions(std::vector<std::string>& arguments) {
                                      "/dev/fd/" + std::to_string(copy.release()));
   }
   return ok_status();
+}
+
+Status check_stack_ports(const std::vector<std::string>& arguments) {
+  const auto deploys = [](const std::string& word) { return word == "deploy" || word == "up"; };
+  const std::vector<StackFileName> files = find_stack_files(arguments);
+  if (files.empty() || std::ranges::none_of(arguments, deploys)) return ok_status();
+  const LoadedStack loaded = SHOAL_TRY(load_stack_offline({"config"}, files));
+  if (loaded.succeeded) return check_dropped_addresses(loaded.log, loaded.output);
+  // Clients before version 23 have no `stack config`, and load the files before they connect.
+  const LoadedStack tried = SHOAL_TRY(load_stack_offline({"deploy", "check"}, files));
+  return check_dropped_addresses(tried.log, "");
 }
 
 }  // namespace shoal::cli

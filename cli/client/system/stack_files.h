@@ -1,4 +1,6 @@
-// Lets the output of `shoal flows --suggest` be deployed together with any stack file.
+// Prepares and checks the files of `shoal stack`.
+//
+// It lets the output of `shoal flows --suggest` be deployed together with any stack file.
 //
 // Docker's stack loader refuses files whose `version` differs, and a file without one counts as
 // the newest version that the client knows. No fixed text therefore fits every file. `shoal stack`
@@ -23,5 +25,9 @@ std::optional<std::string> suggestion_with_version(std::string text, const std::
 // Replaces the suggestions among the files of a `docker stack` command with copies in memory, whose
 // descriptors stay open for the client. The client itself reports a file that cannot be read.
 Status match_suggestion_versions(std::vector<std::string>& arguments);
+
+// Lets the client load the files of a `docker stack deploy` without a daemon, and refuses a port
+// whose address it drops (stack_ports.h). Other commands and invalid files are left to the client.
+Status check_stack_ports(const std::vector<std::string>& arguments);
 
 }  // namespace shoal::cli
