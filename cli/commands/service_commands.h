@@ -32,6 +32,7 @@ struct ServiceUpdateCommand {
   bool rollback = false;  // to the spec before
   bool detach = false;
   bool earlier = false;  // The rollback goes one release further back.
+  bool old_secrets = false;  // The rollback also restores the secrets.
 };
 struct ServiceScaleCommand {
   std::vector<std::pair<std::string, uint32_t>> services;

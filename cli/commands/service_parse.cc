@@ -52,6 +52,8 @@ class Builder {
         "Command and arguments of the tasks, as one shell-quoted string");
     update->add_flag("--force", changed->force, "Replace the tasks even if nothing has changed");
     update->add_flag("--rollback", changed->rollback, "Roll back to the previous configuration");
+    update->add_flag("--old-secrets", changed->old_secrets, "Also roll back the secrets")
+        ->needs("--rollback");
     add_registry_flags(update, changed->flags);
     add_following(update, changed->detach);
     update->callback([take = take_, update = update, changed = changed] {
@@ -65,6 +67,7 @@ class Builder {
     add_service(back, rollback->service);
     back->add_flag("--earlier", rollback->earlier,
                    "Return to the release before the one that the last update replaced");
+    back->add_flag("--old-secrets", rollback->old_secrets, "Also roll back the secrets");
     add_following(back, rollback->detach);
 
     auto [scale, scaled] =
@@ -155,8 +158,8 @@ class Builder {
   static void check_alone(const CLI::App& update) {
     for (const CLI::Option* option : update.get_options({})) {
       const std::string name = option->get_name();
-      const bool fits =
-          name == "SERVICE" || name == "--rollback" || name == "--detach" || name == "--quiet";
+      const bool fits = name == "SERVICE" || name == "--rollback" || name == "--old-secrets" ||
+                        name == "--detach" || name == "--quiet";
       if (option->count() == 0 || fits) continue;
       throw CLI::ValidationError("--rollback", "cannot be combined with " + name +
                                                    ": apply that flag in a separate update");

@@ -6,6 +6,7 @@
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
 #include "manager/control/kept_data.h"
+#include "manager/control/kept_secrets.h"
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "manager/control/slot_volumes.h"
@@ -135,6 +136,27 @@ const Service& service_in(const Answer& answer) {
   return *service;
 }
 
+// Makes a manual rollback keep the service's data and secrets. Returns the warnings for the user.
+Result<std::vector<std::string>> adapt_rollback(const Store& store, const Service& service,
+                                                bool old_secrets, control::ServiceChange& change) {
+  const std::optional<ServiceSpec>& asked = service.rollback_target(change.to_earlier);
+  if (!asked) return std::vector<std::string>();
+  control::RollbackChoice choice{*asked, change.to_earlier};
+  if (!old_secrets) {
+    choice = SHOAL_TRY(control::rollback_with_secrets(store, service, change.to_earlier));
+  }
+  change.to_earlier = choice.to_earlier;
+  change.adapted_target =
+      control::rollback_with_data(store, service, choice.spec, summarize_container, with_data_of);
+  if (change.adapted_target) {
+    choice.warnings.push_back("service \"" + service.spec.name +
+                              "\" keeps the node and the storage that have its data now");
+  } else if (service.rollback_target(change.to_earlier) != choice.spec) {
+    change.adapted_target = std::move(choice.spec);
+  }
+  return std::move(choice.warnings);
+}
+
 }  // namespace
 
 shoal::control::ListedTask listed_task(const control::TaskView& view) {
@@ -216,20 +238,17 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
     const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
-    const std::optional<ServiceSpec>& back = stored->rollback_target(wanted.to_earlier);
+    std::vector<std::string> warnings;
     if (wanted.spec) {
       control::repin_released(store, *stored, summarize_container, *wanted.spec);
-    } else if (back) {
-      wanted.adapted_target =
-          control::rollback_with_data(store, *stored, *back, summarize_container, with_data_of);
+    } else {
+      warnings = SHOAL_TRY(adapt_rollback(store, *stored, asked.old_secrets(), wanted));
     }
+    const std::optional<ServiceSpec>& back = stored->rollback_target(wanted.to_earlier);
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
     auto& response = response_of<shoal::control::UpdateServiceResponse>(*call);
     response.clear_warnings();
-    if (wanted.adapted_target) {
-      response.add_warnings("service \"" + stored->spec.name +
-                            "\" keeps the node and the storage that have its data now");
-    }
+    for (const std::string& warning : warnings) response.add_warnings(warning);
     if (std::get<UpdateService>(command.operation).rollback && back) {
       SHOAL_TRY(control::check_network_labels(store, *back, stored, summarize_container));
     }

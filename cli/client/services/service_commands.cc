@@ -58,6 +58,7 @@ class Executor {
       request.set_spec_version(service.spec_version());
       request.set_rollback(true);
       request.set_to_earlier(command.earlier);
+      request.set_old_secrets(command.old_secrets);
       if (command.earlier && !service.has_earlier()) {
         return conflict("service \"" + service.spec().name() +
                         "\" does not have an earlier spec to roll back to" +
