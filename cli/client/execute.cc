@@ -230,7 +230,8 @@ class Executor {
         " networks, " + std::to_string(response.endpoints()) + " endpoints, " +
         std::to_string(response.nodes()) + " other nodes.\n\n" + kAfterRefounding +
         "If no node has reconnected after 30 seconds, run 'shoal join' with this address on one "
-        "of them. It keeps its tasks, and the others follow it.\n";
+        "of them. It keeps its tasks, and the others follow it.\n"
+        "The join tokens are new, and earlier ones admit no node: 'shoal join-token' shows them.\n";
     if (response.locked()) out_ += kLockedCluster;
     if (!response.port_notice().empty()) out_ += "\n" + response.port_notice();
     return ok_status();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/codec/bytes.h"
+#include "manager/security/token.h"
 #include "manager/store/refound.h"
 #include "manager/wire/store_wire.h"
 #include "raft/driver/refound.h"
@@ -30,6 +32,12 @@ Result<NewGroup> plan_new_group(const Founder& founder, std::optional<Restoratio
     SHOAL_TRY(restored.finish_load(end.index));
     SHOAL_TRY(founder.succession.record(restored, baseline_of(restored)));
     while (out.member.raft_id == 0) out.member.raft_id = rng.next();
+    if (from->is_backup) {
+      Bytes secrets(2 * kTokenSecretSize);
+      rng.fill(secrets);
+      how.worker_secret = as_text(secrets).substr(0, kTokenSecretSize);
+      how.manager_secret = as_text(secrets).substr(kTokenSecretSize);
+    }
   } else {
     // The raft id stays: it is in two files, and only one can change in one step. Nobody who knew
     // it is listened to any more.

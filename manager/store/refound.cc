@@ -90,6 +90,8 @@ Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refound
       generation = cluster->generation;
       cluster->next_vni = jumped(cluster->next_vni, generation);
       cluster->version = how.index;
+      if (!how.worker_secret.empty()) cluster->worker_secret = how.worker_secret;
+      if (!how.manager_secret.empty()) cluster->manager_secret = how.manager_secret;
     } else if (auto* node = std::get_if<Node>(&object)) {
       if (node->id == how.self.id) {
         has_self = true;

@@ -2,7 +2,8 @@
 // lost
 // (`shoal init --force-new-cluster`) or from a backup. Pure.
 //
-// Networks, endpoints, leases, quarantine, CA, tokens and nodes stay. The other managers are
+// The join tokens of a backup are replaced, because they may have leaked and been rotated since.
+// Networks, endpoints, leases, quarantine, CA and nodes stay. The other managers are
 // workers from now on: their daemons, should they come back, find that out and give up their copy
 // of the state. The generation counts up, which is how they know whose word is the later one.
 //
@@ -10,6 +11,7 @@
 // (manager/orchestrator/recovery_wait.h), and addresses and VNIs continue far from the last ones.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "base/types/result.h"
@@ -24,6 +26,9 @@ struct Refounding {
   WallTime now;
   uint64_t index = 0;  // of the new group's first snapshot: the version of what changes
   uint64_t min_generation = 0;
+  // The secrets of the new join tokens. If they are empty, the tokens stay.
+  std::string worker_secret{};
+  std::string manager_secret{};
 };
 
 // kDataLoss when there is no cluster among the objects.

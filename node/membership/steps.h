@@ -27,6 +27,7 @@ struct Snapshot {
   std::vector<manager::Object> objects;
   uint64_t index = 0;
   uint64_t term = 0;
+  bool is_backup = false;
 };
 
 // node/paths.h describes the first three, which the core creates and removes directly.

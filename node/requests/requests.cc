@@ -104,12 +104,13 @@ Result<control::RestoreResponse> serve_restore(Context& c, const control::Restor
     const manager::Backup backup = SHOAL_TRY(manager::decode_backup(file.data(), key));
     header = backup.header;
     std::vector<manager::Object> objects = SHOAL_TRY(manager::wire::decode_snapshot(backup.state));
-    return membership::Snapshot{std::move(objects), header.index, header.term};
+    return membership::Snapshot{std::move(objects), header.index, header.term, true};
   };
   manager::Restoration state;
   const auto plan_node = [&](const manager::Cluster& cluster,
                              membership::Snapshot from) -> Result<Founding> {
     state = {std::move(from.objects), from.index, from.term};
+    state.is_backup = from.is_backup;
     const Identity planned = SHOAL_TRY(plan_restore(c, file.settings(), cluster, state));
     return Founding{planned, [&] {
                       return c.manager->refound(std::move(state), kBootstrapTimeout,
