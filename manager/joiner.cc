@@ -75,10 +75,11 @@ void Joiner::answered(const std::shared_ptr<Attempt>& attempt, const grpc::Statu
     file.members.push_back({member.raft_id(), member.address(), false});
   }
   if (file.raft_id == 0) return finish(data_loss("the leader's response has no raft ID"));
-  finish(std::move(file));
+  finish(Admitted{std::move(file), attempt->response.unlock_key(),
+                  attempt->response.unlock_key_version()});
 }
 
-void Joiner::finish(Result<RaftMemberFile> result) {
+void Joiner::finish(Result<Admitted> result) {
   const Done done = std::exchange(done_, nullptr);
   if (done) done(std::move(result));
 }

@@ -23,7 +23,12 @@ namespace shoal::manager {
 
 class Joiner {
  public:
-  using Done = std::function<void(Result<RaftMemberFile>)>;
+  struct Admitted {
+    RaftMemberFile member;
+    std::string unlock_key;  // It is empty without autolock.
+    uint64_t version = 0;    // of the cluster object with that key
+  };
+  using Done = std::function<void(Result<Admitted>)>;
 
   Joiner(Strand& strand, IdentityFiles identity, HostPort self)
       : strand_(strand), identity_(std::move(identity)), self_(self), timer_(strand.make_timer()) {}
@@ -42,7 +47,7 @@ class Joiner {
   };
   void ask(Instant now);
   void answered(const std::shared_ptr<Attempt>& attempt, const grpc::Status& status);
-  void finish(Result<RaftMemberFile> result);
+  void finish(Result<Admitted> result);
 
   Strand& strand_;
   IdentityFiles identity_;

@@ -17,12 +17,12 @@ Status check_not_lost(const std::string& state_dir) {
   const std::string tables = tables_path(state_dir);
   const bool forgotten = std::filesystem::exists(forgotten_path(state_dir), error);
   if (forgotten || !std::filesystem::exists(tables, error)) return ok_status();
-  const auto lock = SHOAL_TRY(DataKey::lock_of(key_path(state_dir)));
-  if (lock == DataKey::Lock::kOpen) {
-    const auto key = SHOAL_TRY(DataKey::load(key_path(state_dir), ""));
-    const auto found = SHOAL_TRY(Tables::open(tables, key.for_store(kTablesKey)));
-    if (SHOAL_TRY(found->load()).applied_index == 0) return ok_status();
-  }
+  // Unused tables load with any key, and their own key may be locked or may never have been stored.
+  const auto key = DataKey::load(key_path(state_dir), "");
+  const auto found =
+      SHOAL_TRY(Tables::open(tables, key ? key->for_store(kTablesKey) : crypto::StoreKeys()));
+  const auto content = found->load();
+  if (content && content->applied_index == 0) return ok_status();
   return data_loss("the file " + raft_member_path(state_dir) +
                    " is missing, but the rest of this manager's state exists");
 }
@@ -65,7 +65,7 @@ Status check_state_in_log(raft::RocksLogStore& log) {
 
 // The tables follow from the raft log: damaged, they are made anew, if it holds the whole state.
 Result<std::unique_ptr<StateMachine>> open_machine(const std::string& state_dir,
-                                                   const crypto::Key& key,
+                                                   const crypto::StoreKeys& key,
                                                    raft::RocksLogStore& log) {
   const std::string path = tables_path(state_dir);
   const auto open = [&]() -> Result<std::unique_ptr<StateMachine>> {

@@ -26,6 +26,7 @@
 #include <string>
 #include <vector>
 
+#include "base/crypto/sealer.h"
 #include "base/ports/ports.h"
 #include "base/runtime/strand.h"
 #include "base/runtime/unique_fd.h"
@@ -48,6 +49,8 @@ struct ManagerConfig {
   std::string unlock_key;    // of a locked state; else empty
   LifeSigns* life_signs = nullptr;         // of the nodes; may be null
   std::function<void()> on_lock_change{};  // Autolock was turned on or off. It runs on the strand.
+  // Returns whether the node's files depend on this one of node_secrets(). It runs on the strand.
+  std::function<bool(const crypto::Key&)> needs_node_secret{};
 };
 
 // A backup to go on from, and who does.
@@ -56,6 +59,7 @@ struct Restoration {
   uint64_t index = 0;
   uint64_t term = 0;
   Node self;  // not among the objects
+  bool is_backup = false;  // A backup gets new join tokens, unlike a manager's own damaged files.
 };
 
 // PEM: a node's certificate chain, and the roots that it trusts.
@@ -168,6 +172,8 @@ class Manager {
   // What the state on disk is sealed under now (autolock), 32 bytes; empty: it is not locked. Also
   // after stop().
   virtual std::string unlock_key() const = 0;
+  // Protects the node's TLS key (node/identity/sealed_key.h). It derives from the data key.
+  virtual crypto::StoreKeys node_secrets() const = 0;
 
   // Returns the credentials that this replica has for a service and the registry of `image`. They
   // are for this daemon's own calls to that registry, so no RPC offers them.

@@ -30,6 +30,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       join_timer_(strand.make_timer()),
       quorum_timer_(strand.make_timer()),
       key_timer_(strand.make_timer()),
+      reseal_timer_(strand.make_timer()),
       assembly_(make_assembly()),
       survey_(std::make_unique<QuorumSurvey>(clock, *assembly_, assembly_->calls())),
       succession_(make_succession()),
@@ -67,6 +68,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           log::error("manager", "cannot write the state tables error={}",
                                      error.message);
                         }});
+  if (data_key_.is_replacing()) reseal_stores();
 }
 
 std::unique_ptr<Assembly> ManagerImpl::make_assembly() {
@@ -111,6 +113,7 @@ ManagerImpl::~ManagerImpl() {
     join_timer_.reset();
     quorum_timer_.reset();
     key_timer_.reset();
+    reseal_timer_.reset();
   };
   if (strand_.on_strand()) {
     teardown();
@@ -165,6 +168,7 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   // fsync.
   key_timer_->wake_at(clock_.now() + kFollowKeyAgain,
                       lifetime_.guard([this] { follow_unlock_key(); }));
+  if (!resealing_.empty()) finish_key_replacement();
 }
 
 void ManagerImpl::bootstrap(InitCluster init, Done done) {
@@ -191,9 +195,8 @@ void ManagerImpl::propose_init() {
   Command command = *std::exchange(init_, std::nullopt);
   assembly_->propose(std::move(command), [this](const Result<Answer>& answer) {
     if (!answer) return finish_pending(answer.error());
-    finish_pending(write_raft_member(
-        config_.state_dir,
-        {own_raft_id(), {{own_raft_id(), config_.control_address.str(), false}}}));
+    finish_pending(
+        commit_member({own_raft_id(), {{own_raft_id(), config_.control_address.str(), false}}}));
   });
 }
 
@@ -207,7 +210,10 @@ Status ManagerImpl::start_member(const RaftMemberFile& file) {
 Status ManagerImpl::resume() {
   if (stopped_) return unavailable("this manager is stopping");
   if (driver() != nullptr) return conflict("this manager is already running");
-  return start_member(SHOAL_TRY(read_raft_member(config_.state_dir)));
+  const RaftMemberFile member = SHOAL_TRY(read_raft_member(config_.state_dir));
+  // This replaces a key that 0.6.0 has sealed. follow_unlock_key() retries and reports a failure.
+  (void)store_data_key(data_key_.unlock_key(), 0);
+  return start_member(member);
 }
 
 void ManagerImpl::join(std::vector<HostPort> managers, Duration timeout, Done done) {
@@ -217,10 +223,11 @@ void ManagerImpl::join(std::vector<HostPort> managers, Duration timeout, Done do
   pending_ = std::move(done);
   if (driver() != nullptr) return wait_until_caught_up();
   joiner_->start(managers, clock_.now(), join_deadline_,
-                 [this](const Result<RaftMemberFile>& file) {
-                   if (!file) return finish_pending(file.error());
-                   Status status = write_raft_member(config_.state_dir, *file);
-                   if (status) status = start_member(*file);
+                 [this](const Result<Joiner::Admitted>& admitted) {
+                   if (!admitted) return finish_pending(admitted.error());
+                   Status status = store_data_key(admitted->unlock_key, admitted->version);
+                   if (status) status = commit_member(admitted->member);
+                   if (status) status = start_member(admitted->member);
                    if (!status) return finish_pending(status);
                    wait_until_caught_up();
                  });
@@ -281,30 +288,6 @@ void ManagerImpl::leader_changed() {
   if (leader_callback_) leader_callback_(status());
 }
 
-void ManagerImpl::follow_unlock_key() {
-  const Cluster* cluster = store().cluster();
-  if (cluster == nullptr || stopped_) return;
-  const bool was_locked = !data_key_.unlock_key().empty();
-  const Status followed = data_key_.follow(cluster->unlock_key, cluster->version);
-  if (followed) {
-    const bool locked = !data_key_.unlock_key().empty();
-    if (locked != was_locked) {
-      log::info("manager", "autolock changed autolock={}", locked ? "on" : "off");
-      if (config_.on_lock_change) config_.on_lock_change();
-    }
-    data_key_error_.clear();
-    return;
-  }
-  if (data_key_error_.empty()) {
-    log::error("manager", "cannot apply the cluster's unlock key error={}",
-               followed.error().message);
-  }
-  data_key_error_ =
-      "cannot apply the cluster's unlock key on this manager: " + followed.error().message;
-  key_timer_->wake_at(clock_.now() + kFollowKeyAgain,
-                      lifetime_.guard([this] { follow_unlock_key(); }));
-}
-
 // Stopping.
 
 void ManagerImpl::leave_and_stop(Duration timeout, Done done) {
@@ -335,6 +318,7 @@ void ManagerImpl::stop() {
   join_timer_->cancel();
   quorum_timer_->cancel();
   key_timer_->cancel();
+  reseal_timer_->cancel();
   ca_supervisor_->stop();
   succession_->stop();
   joiner_->cancel();

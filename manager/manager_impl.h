@@ -5,6 +5,8 @@
 // that die with them, on the strand.
 #pragma once
 
+#include <future>
+
 #include "base/types/lifetime.h"
 #include "manager/api/ca_rotation.h"
 #include "manager/api/ca_service.h"
@@ -33,6 +35,9 @@ namespace shoal::manager {
 // When the data key is compared with the cluster's unlock key again: after a start, by when the log
 // is replayed, and after a disk that refused.
 inline constexpr Duration kFollowKeyAgain = std::chrono::seconds(5);
+// While the data key is replaced. A failed attempt may have filled the disk, so the next one waits.
+inline constexpr Duration kResealPoll = std::chrono::milliseconds(50);
+inline constexpr Duration kResealAgain = std::chrono::seconds(30);
 // How often join() looks whether this member has caught up.
 inline constexpr Duration kJoinPoll = std::chrono::milliseconds(50);
 // Without a leader for so long, and too few voters heard of: the quorum is lost. An election takes
@@ -63,6 +68,7 @@ class ManagerImpl final : public Manager {
   const Store& store() const override { return machine_->store(); }
   void read(Done done) override { assembly_->read(std::move(done)); }
   std::string unlock_key() const override { return data_key_.unlock_key(); }
+  crypto::StoreKeys node_secrets() const override;
   std::optional<RegistryCredentials> registry_credentials(const ServiceId& service,
                                                           const std::string& image) const override;
   Result<OwnCertificate> issue_own_certificate(const OwnCertificate& current,
@@ -97,7 +103,14 @@ class ManagerImpl final : public Manager {
   void propose_init();
   void wait_until_caught_up();
   void finish_pending(const Status& status);
+
+  // manager_keys.cc
   void follow_unlock_key();
+  Status store_data_key(const std::string& unlock_key, uint64_t version);
+  Status commit_member(const RaftMemberFile& file);
+  void reseal_stores();
+  void finish_key_replacement();
+
   Result<NewGroup> plan_refound(std::optional<Restoration> from);
   void start_refounded(const RaftMemberFile& member);
   void finish_refound();
@@ -116,6 +129,8 @@ class ManagerImpl final : public Manager {
   Rng& rng_;
   DataKey data_key_;
   std::string data_key_error_;  // why it does not follow the cluster's unlock key
+  std::string reseal_error_;    // why its replacement has not finished
+  std::vector<std::future<Status>> resealing_;  // the stores that are being rewritten
   std::unique_ptr<raft::RocksLogStore> log_;
   std::unique_ptr<StateMachine> machine_;
   RaftGuard guard_;
@@ -124,6 +139,7 @@ class ManagerImpl final : public Manager {
   std::unique_ptr<Timer> join_timer_;
   std::unique_ptr<Timer> quorum_timer_;
   std::unique_ptr<Timer> key_timer_;
+  std::unique_ptr<Timer> reseal_timer_;
   std::unique_ptr<Assembly> assembly_;
   std::unique_ptr<QuorumSurvey> survey_;
   std::unique_ptr<Succession> succession_;

@@ -122,7 +122,7 @@ void ManagerImpl::finish_refound() {
   read([this, alive = lifetime_.watch()](const Status& status) {
     if (alive.ended() || !refounded_) return;
     const RaftMemberFile member = *std::exchange(refounded_, std::nullopt);
-    finish_pending(status ? write_raft_member(config_.state_dir, member) : status);
+    finish_pending(status ? commit_member(member) : status);
   });
 }
 

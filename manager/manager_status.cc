@@ -46,6 +46,7 @@ ManagerStatus ManagerImpl::status() const {
   out.awaits_node_update = assembly_->calls().awaits_node_update();
   out.error = !raft.error.empty() ? raft.error : machine_->disk_error();
   if (out.error.empty()) out.error = data_key_error_;
+  if (out.error.empty()) out.error = reseal_error_;
   out.halted = raft.halted;
   out.warnings = assembly_->raft_warnings(raft);
   out.term = raft.term;

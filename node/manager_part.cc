@@ -9,8 +9,6 @@
 #include "base/codec/shell_word.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
-#include "manager/security/data_key.h"
-#include "manager/state_layout.h"
 #include "node/identity/live_files.h"
 #include "raft/transport/link.h"
 #include "vxlan/crypt/stream.h"
@@ -45,13 +43,11 @@ Error with_remedy(Error error, const std::string& state_dir) {
 
 }  // namespace
 
-Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity, const Paths& paths,
-                                                       const std::string& unlock_key,
-                                                       manager::LifeSigns& life_signs,
-                                                       Strand& strand, Clock& clock, Rng& rng,
-                                                       std::shared_ptr<grpc::Service> image_supply,
-                                                       TakeStream take_stream,
-                                                       std::function<void()> on_lock_change) {
+Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
+    const Identity& identity, const Paths& paths, const std::string& unlock_key,
+    manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
+    std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream,
+    std::function<void()> on_lock_change, NeedsSecret needs_node_secret) {
   // The listen address may appear later, so only a port that is in use prevents the start.
   const Status free = diagnose::check_port_free(identity.listen, true, false, "cluster");
   if (!free && free.error().code == ErrorClass::kAlreadyExists) return free.error();
@@ -64,11 +60,10 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity,
   config.unlock_key = unlock_key;
   config.life_signs = &life_signs;
   config.on_lock_change = std::move(on_lock_change);
+  config.needs_node_secret = std::move(needs_node_secret);
   auto opened = manager::Manager::open(config, strand, clock, rng);
   if (!opened) return with_remedy(opened.error(), paths.state_dir);
   std::unique_ptr<ManagerPart> part(new ManagerPart(std::move(*opened), paths.state_dir, strand));
-  part->secret_ = SHOAL_TRY(manager::DataKey::load(manager::key_path(config.state_dir), unlock_key))
-                      .for_store(manager::kNodeSecretKey);
   part->image_supply_ = std::move(image_supply);
   SHOAL_TRY(part->serve(identity.listen, config.identity, std::move(take_stream)));
   return part;

@@ -24,16 +24,15 @@ class ManagerPart {
  public:
   // Takes a connection of the tunnel (vxlan/crypt/stream.h), on the listener's thread.
   using TakeStream = std::function<void(UniqueFd)>;
+  using NeedsSecret = std::function<bool(const crypto::Key&)>;  // See ManagerConfig.
 
   // Opens the state, with the unlock key if it is locked, and listens on the cluster port.
   // kAlreadyExists when that is taken; else as Manager::open().
-  static Result<std::unique_ptr<ManagerPart>> open(const Identity& identity, const Paths& paths,
-                                                   const std::string& unlock_key,
-                                                   manager::LifeSigns& life_signs, Strand& strand,
-                                                   Clock& clock, Rng& rng,
-                                                   std::shared_ptr<grpc::Service> image_supply,
-                                                   TakeStream take_stream,
-                                                   std::function<void()> on_lock_change);
+  static Result<std::unique_ptr<ManagerPart>> open(
+      const Identity& identity, const Paths& paths, const std::string& unlock_key,
+      manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
+      std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream,
+      std::function<void()> on_lock_change, NeedsSecret needs_node_secret);
   // Stops; what is on disk stays.
   ~ManagerPart();
 
@@ -53,7 +52,6 @@ class ManagerPart {
   manager::Manager& manager() { return *manager_; }
 
   // Any thread.
-  const crypto::Key& secret() const { return secret_; }  // See identity/sealed_key.h.
   void disconnect_all() { listener_->disconnect_all(); }
   uint64_t connections_refused() const { return listener_->refused(); }
 
@@ -70,7 +68,6 @@ class ManagerPart {
   std::unique_ptr<manager::Manager> manager_;
   const std::string state_dir_;  // the node's
   Strand& strand_;
-  crypto::SecretKey secret_;
   std::shared_ptr<grpc::Service> image_supply_;
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<Listener> listener_;

@@ -20,6 +20,7 @@
 #include "node/host/overlay_removal.h"
 #include "node/identity/host_record.h"
 #include "node/identity/renewal.h"
+#include "node/identity/sealed_key.h"
 #include "node/images/supply_ports.h"
 #include "node/status/status.h"
 #include "worker/tasks/service_volumes.h"
@@ -280,10 +281,15 @@ class RealManager final : public membership::ManagerSteps {
         if (c.worker) c.worker->accept_stream(std::move(*held));
       });
     };
+    const auto on_lock_change = [&c] { c.queue([&c] { c.member.follow_autolock(); }); };
+    const auto needs_node_secret = [&c](const crypto::Key& secret) {
+      const std::optional<Identity>& self = c.member.identity();
+      return self && is_protected_by(*self, secret);
+    };
     std::unique_ptr<ManagerPart> opened = SHOAL_TRY(
         ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
                           worker::make_supply_service(*c.image_supply, make_image_admission(c)),
-                          take_stream, [&c] { c.queue([&c] { c.member.follow_autolock(); }); }));
+                          take_stream, on_lock_change, needs_node_secret));
     c.on_strand([&] {
       c.manager.swap(opened);
       c.parts.manager = &raw().local_cluster();
@@ -332,6 +338,7 @@ class RealManager final : public membership::ManagerSteps {
     std::optional<manager::Restoration> state;
     if (from) {
       state = {std::move(from->objects), from->index, from->term};
+      state->is_backup = from->is_backup;
       state->self.id = identity.node;  // The state may be older than this node.
       state->self.description = context_.description;
       state->self.addresses = addresses_of(identity);

@@ -9,6 +9,11 @@ namespace {
 constexpr size_t kNonceSize = std::tuple_size_v<Nonce>;
 constexpr size_t kHiddenSize = 16;
 
+std::string hidden_under(const Key& key, std::string_view text) {
+  const Key hidden = derive_key(key, text);
+  return std::string(as_text(ByteView(hidden).first(kHiddenSize)));
+}
+
 }  // namespace
 
 std::string Sealer::seal(std::string_view place, std::string_view record) {
@@ -20,8 +25,8 @@ std::string Sealer::seal(std::string_view place, std::string_view record) {
   }
   std::string out(reinterpret_cast<const char*>(nonce.data()), nonce.size());
   out.resize(kNonceSize + record.size() + kTagSize);
-  seal_into({reinterpret_cast<uint8_t*>(out.data()) + kNonceSize, record.size() + kTagSize}, key_,
-            nonce, as_bytes(place), as_bytes(record));
+  seal_into({reinterpret_cast<uint8_t*>(out.data()) + kNonceSize, record.size() + kTagSize},
+            keys_.current, nonce, as_bytes(place), as_bytes(record));
   return out;
 }
 
@@ -30,18 +35,21 @@ Result<std::string> Sealer::open(std::string_view place, std::string_view sealed
   Nonce nonce{};
   std::memcpy(nonce.data(), sealed.data(), nonce.size());
   std::string out(sealed.size() - kSealOverhead, '\0');
-  const bool opened = open_into({reinterpret_cast<uint8_t*>(out.data()), out.size()}, key_, nonce,
-                                as_bytes(place), as_bytes(sealed.substr(kNonceSize)));
-  if (!opened) {
+  const auto opens = [&](const Key& key) {
+    return open_into({reinterpret_cast<uint8_t*>(out.data()), out.size()}, key, nonce,
+                     as_bytes(place), as_bytes(sealed.substr(kNonceSize)));
+  };
+  if (!opens(keys_.current) && !(keys_.former && opens(*keys_.former))) {
     return data_loss(
         "cannot decrypt the record: it is damaged, misplaced, or encrypted with another key");
   }
   return out;
 }
 
-std::string Sealer::hide(std::string_view text) const {
-  const Key hidden = derive_key(key_, text);
-  return std::string(as_text(ByteView(hidden).first(kHiddenSize)));
+std::string Sealer::hide(std::string_view text) const { return hidden_under(keys_.current, text); }
+
+bool Sealer::hides(std::string_view text, std::string_view hidden) const {
+  return hidden == hide(text) || (keys_.former && hidden == hidden_under(*keys_.former, text));
 }
 
 Tag tag_of(std::string_view sealed) {

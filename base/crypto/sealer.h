@@ -7,6 +7,7 @@
 #pragma once
 
 #include <array>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,10 +18,19 @@ namespace shoal::crypto {
 inline constexpr size_t kSealOverhead = 24 + kTagSize;
 using Tag = std::array<uint8_t, kTagSize>;
 
+// The key of a store. While it replaces another key, records under that one still open.
+struct StoreKeys {
+  // NOLINTNEXTLINE(google-explicit-constructor): most stores have only one key.
+  StoreKeys(const Key& key = {}) : current(key) {}
+
+  SecretKey current;
+  std::optional<SecretKey> former;
+};
+
 class Sealer {
  public:
   // `run`: random, drawn anew for every sealer.
-  Sealer(const Key& key, const std::array<uint8_t, 16>& run) : key_(key), run_(run) {}
+  Sealer(const StoreKeys& keys, const std::array<uint8_t, 16>& run) : keys_(keys), run_(run) {}
 
   std::string seal(std::string_view place, std::string_view record);
   // kDataLoss: damaged, of another place, or sealed with another key.
@@ -28,9 +38,13 @@ class Sealer {
 
   // 16 bytes that stand for `text` and tell nobody what it is.
   std::string hide(std::string_view text) const;
+  // Returns whether `hidden` stands for `text` under one of the keys.
+  bool hides(std::string_view text, std::string_view hidden) const;
+
+  const StoreKeys& keys() const { return keys_; }
 
  private:
-  SecretKey key_;
+  StoreKeys keys_;
   std::array<uint8_t, 16> run_;
   uint64_t count_ = 0;
 };

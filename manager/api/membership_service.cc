@@ -35,17 +35,22 @@ grpc::ServerUnaryReactor* MembershipService::JoinRaft(grpc::CallbackServerContex
   start(context, reactor, [this, request, response](const NodeId& caller, StatusDone done) {
     const auto address = HostPort::parse(request->address());
     if (!address) return done(address.error());
-    members_.join(caller, *address,
-                  [response, done = std::move(done)](const Result<RaftMembers::Joined>& joined) {
-                    if (!joined) return done(joined.error());
-                    response->set_raft_id(joined->raft_id);
-                    for (const raft::Member& member : joined->members) {
-                      auto* out = response->add_members();
-                      out->set_raft_id(member.id);
-                      out->set_address(member.address);
-                    }
-                    done(ok_status());
-                  });
+    members_.join(
+        caller, *address,
+        [this, response, done = std::move(done)](const Result<RaftMembers::Joined>& joined) {
+          if (!joined) return done(joined.error());
+          if (const Cluster* cluster = replica_.store().cluster()) {
+            response->set_unlock_key(cluster->unlock_key);
+            response->set_unlock_key_version(cluster->version);
+          }
+          response->set_raft_id(joined->raft_id);
+          for (const raft::Member& member : joined->members) {
+            auto* out = response->add_members();
+            out->set_raft_id(member.id);
+            out->set_address(member.address);
+          }
+          done(ok_status());
+        });
   });
   return reactor;
 }

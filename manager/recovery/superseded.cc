@@ -15,6 +15,8 @@
 #include "base/runtime/unique_fd.h"
 #include "manager/security/data_key.h"
 #include "manager/state_layout.h"
+#include "manager/tables/state_machine.h"
+#include "raft/storage/store.h"
 
 namespace shoal::manager {
 namespace {
@@ -95,6 +97,24 @@ Status copy_manager_files(const std::filesystem::path& from, const std::filesyst
   return sync_directory_of(to.parent_path().string());
 }
 
+Status reseal_copy(const std::string& copy, DataKey& key) {
+  // After a crash in Manager::set_aside(), the copy shares this file with the running manager.
+  std::error_code absent;
+  const std::string witness = raft_path(copy) + "/" + std::string(raft::kWitnessFile);
+  if (std::filesystem::hard_link_count(witness, absent) != 1) {
+    return conflict("the file " + witness + " is missing, or has another link");
+  }
+  Strand unused;  // Only saves post to it.
+  const crypto::StoreKeys raft_keys = key.for_store(kRaftKey);
+  const auto raft_log = SHOAL_TRY(raft::RocksLogStore::open(raft_path(copy), raft_keys, unused));
+  SHOAL_TRY(raft_log->reseal(raft_keys).get());
+  const crypto::StoreKeys table_keys = key.for_store(kTablesKey);
+  auto tables = SHOAL_TRY(Tables::open(tables_path(copy), table_keys));
+  const auto machine = SHOAL_TRY(StateMachine::open(std::move(tables)));
+  SHOAL_TRY(machine->reseal(table_keys).get());
+  return key.finish_replacement();
+}
+
 }  // namespace
 
 Result<std::string> keep_superseded(const std::string& manager_dir, Superseded reason,
@@ -142,16 +162,18 @@ Status lock_superseded(const std::string& manager_dir, const std::string& unlock
   std::error_code absent;
   for (const auto& entry : std::filesystem::directory_iterator(copies_of(manager_dir), absent)) {
     if (entry.is_symlink(absent)) continue;
-    // A key that is locked already, missing or damaged does not load.
-    Result<DataKey> key = DataKey::load(key_path(entry.path().string()), "");
+    const std::string copy = entry.path().string();
+    // A key that is missing, damaged or under an earlier unlock key does not load.
+    Result<DataKey> key = DataKey::load(key_path(copy), unlock_key);
     if (!key) continue;
     const Status locked = key->follow(unlock_key, UINT64_MAX);
-    if (locked) {
-      log::info("manager",
-                "locked the superseded manager state with the current unlock key path={}",
-                entry.path().string());
-    } else if (first) {
-      first = locked;
+    if (!locked && first) first = locked;
+    if (!locked || !key->is_replacing()) continue;
+    log::info("manager", "locked the superseded manager state with the current unlock key path={}",
+              copy);
+    if (const Status resealed = reseal_copy(copy, *key); !resealed) {
+      log::warn("manager", "superseded manager state keeps its former data key path={} error={}",
+                copy, resealed.error().message);
     }
   }
   return first;

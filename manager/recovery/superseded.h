@@ -36,6 +36,9 @@ void expire_superseded(const std::string& manager_dir, WallTime now);
 
 // Locks each copy whose data key is in the clear, including renamed copies. Such a copy gives the
 // CA key to anyone who has the disk. It goes on after a failure, and returns the first.
+//
+// A data key that was ever in the clear is also replaced. That is impossible for a copy that is
+// damaged or needs an earlier unlock key, which keeps its data key until it expires.
 Status lock_superseded(const std::string& manager_dir, const std::string& unlock_key);
 
 }  // namespace shoal::manager

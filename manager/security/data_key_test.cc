@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/codec/crc32c.h"
 #include "base/runtime/files.h"
 
 namespace shoal::manager {
@@ -28,42 +29,41 @@ class DataKeyTest : public ::testing::Test {
 TEST_F(DataKeyTest, IsMadeOnceAndItsOwnersAlone) {
   EXPECT_EQ(*DataKey::lock_of(path_), DataKey::Lock::kAbsent);
   EXPECT_EQ(DataKey::load(path_, "").error().code, ErrorClass::kNotFound);
-  const auto made = DataKey::make(path_);
-  ASSERT_TRUE(made) << made.error().message;
+  DataKey made = DataKey::make(path_);
+  EXPECT_EQ(*DataKey::lock_of(path_), DataKey::Lock::kAbsent);
+  ASSERT_TRUE(made.follow("", 0));
   struct stat info {};
   ASSERT_EQ(stat(path_.c_str(), &info), 0);
   EXPECT_EQ(info.st_mode & 0777, 0600U);
   EXPECT_EQ(*DataKey::lock_of(path_), DataKey::Lock::kOpen);
   const auto loaded = DataKey::load(path_, "");
   ASSERT_TRUE(loaded);
-  EXPECT_EQ(loaded->for_store("raft"), made->for_store("raft"));
-  EXPECT_NE(loaded->for_store("raft"), loaded->for_store("tables"));
-  EXPECT_NE(DataKey::make(directory_ + "/other")->for_store("raft"), made->for_store("raft"));
+  EXPECT_EQ(loaded->for_store("raft").current, made.for_store("raft").current);
+  EXPECT_NE(loaded->for_store("raft").current, loaded->for_store("tables").current);
+  EXPECT_NE(DataKey::make(path_).for_store("raft").current, made.for_store("raft").current);
 }
 
 TEST_F(DataKeyTest, FollowsTheUnlockKey) {
-  auto key = DataKey::make(path_);
-  ASSERT_TRUE(key);
-  const auto raft = key->for_store("raft");
+  DataKey key = DataKey::make(path_);
+  const auto raft = key.for_store("raft").current;
   const std::string first(32, 'a');
   const std::string second(32, 'b');
-  ASSERT_TRUE(key->follow(first, 5));
+  ASSERT_TRUE(key.follow(first, 5));
   EXPECT_EQ(*DataKey::lock_of(path_), DataKey::Lock::kLocked);
   EXPECT_EQ(DataKey::load(path_, "").error().code, ErrorClass::kConflict);
   EXPECT_EQ(DataKey::load(path_, second).error().code, ErrorClass::kInvalidArgument);
   auto loaded = DataKey::load(path_, first);
   ASSERT_TRUE(loaded);
-  EXPECT_EQ(loaded->for_store("raft"), raft);
+  EXPECT_EQ(loaded->for_store("raft").current, raft);
   ASSERT_TRUE(loaded->follow(second, 9));
   EXPECT_FALSE(DataKey::load(path_, first));
-  EXPECT_EQ(DataKey::load(path_, second)->for_store("raft"), raft);
+  EXPECT_EQ(DataKey::load(path_, second)->for_store("raft").current, raft);
   ASSERT_TRUE(loaded->follow("", 12));
-  EXPECT_EQ(DataKey::load(path_, "")->for_store("raft"), raft);
+  EXPECT_EQ(DataKey::load(path_, "")->for_store("raft").current, raft);
 }
 
 TEST_F(DataKeyTest, AnOlderClusterObjectUnlocksNothing) {
-  auto key = DataKey::make(path_);
-  ASSERT_TRUE(key);
+  Result<DataKey> key = DataKey::make(path_);
   const std::string first(32, 'a');
   const std::string second(32, 'b');
   ASSERT_TRUE(key->follow(first, 5));
@@ -80,9 +80,54 @@ TEST_F(DataKeyTest, AnOlderClusterObjectUnlocksNothing) {
   EXPECT_TRUE(DataKey::load(path_, first));
 }
 
+TEST_F(DataKeyTest, AKeyThatWasInTheClearIsReplacedWhenItIsSealed) {
+  const std::string unlock_key(32, 'a');
+  DataKey key = DataKey::make(path_);
+  ASSERT_TRUE(key.follow("", 1));
+  const crypto::StoreKeys clear = key.for_store("raft");
+  std::ifstream replaced_file(path_, std::ios::binary);
+  ASSERT_TRUE(key.follow(unlock_key, 2));
+  std::string left;
+  std::getline(replaced_file, left);
+  EXPECT_EQ(left, std::string(50, '\0'));
+
+  key = DataKey::load(path_, unlock_key).value();
+  ASSERT_TRUE(key.is_replacing());
+  const crypto::StoreKeys both = key.for_store("raft");
+  EXPECT_NE(both.current, clear.current);
+  EXPECT_TRUE(both.former == clear.current);
+  ASSERT_TRUE(key.follow("", 3));
+  EXPECT_EQ(*DataKey::lock_of(path_), DataKey::Lock::kLocked) << "the new key stays secret";
+
+  ASSERT_TRUE(key.finish_replacement());
+  key = DataKey::load(path_, unlock_key).value();
+  ASSERT_TRUE(key.follow(unlock_key, 4));
+  EXPECT_FALSE(key.is_replacing());
+  EXPECT_EQ(key.for_store("raft").current, both.current);
+  ASSERT_TRUE(key.follow("", 5));
+  ASSERT_TRUE(key.follow(unlock_key, 6));
+  EXPECT_TRUE(key.is_replacing());
+}
+
+TEST_F(DataKeyTest, AKeyThatAnEarlierReleaseSealedIsReplaced) {
+  const std::string unlock_key(32, 'a');
+  ASSERT_TRUE(DataKey::make(path_).follow(unlock_key, 7));
+  std::string file = *read_file(path_);
+  file[4] = 1;  // the version
+  ByteWriter old;
+  old.raw(as_bytes(file).first(file.size() - sizeof(uint32_t)));
+  old.u32(crc32c(old.view()));
+  ASSERT_TRUE(write_file_atomic(path_, as_text(old.view())));
+
+  DataKey key = DataKey::load(path_, unlock_key).value();
+  EXPECT_FALSE(key.is_replacing());
+  ASSERT_TRUE(key.follow(unlock_key, 0));
+  EXPECT_TRUE(DataKey::load(path_, unlock_key)->is_replacing());
+}
+
 TEST_F(DataKeyTest, AnyChangedByteIsRefused) {
   for (const std::string& unlock_key : {std::string(), std::string(32, 'a')}) {
-    ASSERT_TRUE(DataKey::make(path_)->follow(unlock_key, 1));
+    ASSERT_TRUE(DataKey::make(path_).follow(unlock_key, 1));
     const std::string good = *read_file(path_);
     for (size_t i = 0; i < good.size(); ++i) {
       std::string bad = good;

@@ -124,6 +124,12 @@ void StateMachine::write_whole() {
       applied_index_, true);
 }
 
+std::future<Status> StateMachine::reseal(const crypto::StoreKeys& keys) {
+  writer_->use_keys(keys);
+  write_whole();
+  return writer_->purge();
+}
+
 Status StateMachine::restore(raft::Index index,
                              const std::shared_ptr<const raft::SnapshotData>& data) {
   Store store;

@@ -38,6 +38,9 @@ class StateMachine final : public raft::StateMachine {
   std::chrono::nanoseconds tables_wait() const { return writer_->current_wait(); }
   // Waits for the tables.
   void drain() { writer_->drain(); }
+  // Rewrites the tables under `keys.current`. Tables that were opened with a former key need this
+  // before an entry is applied.
+  std::future<Status> reseal(const crypto::StoreKeys& keys);
 
   Result<std::string> apply(raft::Index index, raft::Term term, std::string_view command) override;
   // Read from the tables, as of what was applied last.

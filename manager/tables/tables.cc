@@ -76,14 +76,15 @@ Error disk_error(const std::string& path, const rocksdb::Status& status) {
 
 }  // namespace
 
-Tables::Tables(std::string path, const crypto::Key& key, std::shared_ptr<rocksdb::DB> db)
+Tables::Tables(std::string path, const crypto::StoreKeys& key, std::shared_ptr<rocksdb::DB> db)
     : path_(std::move(path)), db_(std::move(db)), sealer_(key, random_run()) {}
 
 Error Tables::damaged(const std::string& what) const {
   return data_loss("the tables in " + path_ + " are damaged (" + what + ")");
 }
 
-Result<std::unique_ptr<Tables>> Tables::open(const std::string& path, const crypto::Key& key) {
+Result<std::unique_ptr<Tables>> Tables::open(const std::string& path,
+                                             const crypto::StoreKeys& key) {
   SHOAL_TRY(make_directories(path));
   SHOAL_TRY(raft::check_manifest(path));
   SHOAL_TRY(raft::check_table_sums(path));
@@ -96,7 +97,7 @@ Result<std::unique_ptr<Tables>> Tables::open(const std::string& path, const cryp
 }
 
 Result<std::unique_ptr<Tables>> Tables::open_read_only(const std::string& path,
-                                                       const crypto::Key& key) {
+                                                       const crypto::StoreKeys& key) {
   std::error_code error;
   if (!std::filesystem::exists(path + "/CURRENT", error)) {
     return not_found("there are no tables in " + path);
@@ -167,7 +168,10 @@ Result<uint64_t> Tables::load(const Visit& visit) const {
     if (!record) return damaged(record.error().message);
     auto object = wire::decode_object(*record);
     if (!object) return damaged(object.error().message);
-    if (sealed.key != row_of(*object)) return damaged("a record is stored under the wrong key");
+    if (!sealer_.hides(name_of(*object),
+                       std::string_view(sealed.key).substr(sizeof kObjects - 1))) {
+      return damaged("a record is stored under the wrong key");
+    }
     return object;
   };
   SHOAL_TRY(load_records({read, decode, std::cref(visit)}, load_threads()));
@@ -215,6 +219,16 @@ Status Tables::replace(const Objects& objects, uint64_t applied_index, bool at_o
   });
   if (!visited) return visited;
   return status ? commit(batch, applied_index) : status;
+}
+
+void Tables::use_keys(const crypto::StoreKeys& keys) {
+  sealer_ = crypto::Sealer(keys, random_run());
+}
+
+Status Tables::purge() {
+  if (failed_) SHOAL_TRY(reopen());
+  const rocksdb::Status status = raft::purge_old_records(*db_);
+  return status.ok() ? ok_status() : Status(disk_error(path_, status));
 }
 
 // More may have been written meanwhile than what is asked for: the index never goes back.

@@ -40,12 +40,13 @@ class Tables {
 
   // Opens or makes. kConflict when another process has it open; kDataLoss when it is damaged;
   // kUnimplemented when of another format, saying what to do.
-  static Result<std::unique_ptr<Tables>> open(const std::string& path, const crypto::Key& key);
+  static Result<std::unique_ptr<Tables>> open(const std::string& path,
+                                              const crypto::StoreKeys& key);
 
   // Only to look: nothing is written, and a daemon may not have it open. kNotFound when there are
   // none.
   static Result<std::unique_ptr<Tables>> open_read_only(const std::string& path,
-                                                        const crypto::Key& key);
+                                                        const crypto::StoreKeys& key);
 
   using Visit = std::function<void(Object)>;
   // Calls the visitor with each of some objects.
@@ -63,6 +64,11 @@ class Tables {
   // when they are many, and what a crash leaves is damaged tables; only for what lies elsewhere,
   // too. At once: held in memory meanwhile.
   Status replace(const Objects& objects, uint64_t applied_index, bool at_once);
+  // The names of the rows depend on the key, so replace() must come before the next write(). The
+  // same holds for tables that were opened with a former key.
+  void use_keys(const crypto::StoreKeys& keys);
+  // Makes the tables durable, and removes the earlier versions of their rows from the files.
+  Status purge();
 
   // The objects as they are now, serialised, one after the other; from any thread, whatever is
   // written meanwhile.
@@ -85,7 +91,7 @@ class Tables {
   Result<std::unique_ptr<Reader>> reader();
 
  private:
-  Tables(std::string path, const crypto::Key& key, std::shared_ptr<rocksdb::DB> db);
+  Tables(std::string path, const crypto::StoreKeys& key, std::shared_ptr<rocksdb::DB> db);
   Status check_format();
   Status reopen();
   Result<uint64_t> load_applied() const;

@@ -84,6 +84,15 @@ std::future<Status> TablesWriter::sync(uint64_t applied_index) {
   return after_all<void>([this, applied_index] { return tables_->sync(applied_index); });
 }
 
+void TablesWriter::use_keys(const crypto::StoreKeys& keys) {
+  const std::lock_guard lock(mutex_);
+  next_keys_ = keys;
+}
+
+std::future<Status> TablesWriter::purge() {
+  return after_all<void>([this] { return tables_->purge(); });
+}
+
 bool TablesWriter::behind() const {
   const std::lock_guard lock(mutex_);
   return behind_;
@@ -148,6 +157,11 @@ bool TablesWriter::run_to_mark() {
 Status TablesWriter::perform(std::span<Job> jobs) {
   const uint64_t applied_index = jobs.back().applied_index;
   if (const Job& first = jobs.front(); first.objects) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (next_keys_) tables_->use_keys(*next_keys_);
+      next_keys_.reset();
+    }
     // A large state takes long to write, which is no stall as long as it makes progress.
     const auto objects = [&](const Tables::Visit& visit) {
       return first.objects([&](Object object) {

@@ -46,6 +46,10 @@ class TablesWriter {
   // Everything given so far, and that nothing is missing up to `applied_index`, outlives a loss of
   // power.
   std::future<Status> sync(uint64_t applied_index);
+  // The next replace() and all later writes use `keys`.
+  void use_keys(const crypto::StoreKeys& keys);
+  // As Tables::purge(), after everything given so far. kUnavailable: the tables are behind.
+  std::future<Status> purge();
 
   // Whether replace() is due: what was given to write() was dropped.
   bool behind() const;
@@ -79,6 +83,7 @@ class TablesWriter {
   std::atomic<Moment> busy_since_ = Moment::max();
   mutable std::mutex mutex_;  // guards what follows
   std::vector<Job> jobs_;
+  std::optional<crypto::StoreKeys> next_keys_;
   bool scheduled_ = false;  // run() comes
   bool at_once_ = false;    // without waiting for more
   std::condition_variable gathered_;

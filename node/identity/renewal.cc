@@ -38,6 +38,16 @@ Result<Renewed> sign_own_certificate(const Context& c, const Identity& identity)
   return checked_renewal(own.certificate, signing.private_key, own.roots, c.clock.wall());
 }
 
+// While the data key is replaced, `identity` may still belong to the former one.
+crypto::SecretKey secret_of(const crypto::StoreKeys& secrets, const Identity& identity) {
+  return secrets.former && is_protected_by(identity, *secrets.former) ? *secrets.former
+                                                                      : secrets.current;
+}
+
+crypto::StoreKeys node_secrets(const Context& c) {
+  return c.strand.call([&c] { return c.manager->manager().node_secrets(); });
+}
+
 }  // namespace
 
 std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c) {
@@ -60,7 +70,7 @@ std::unique_ptr<CertificateKeeper> make_certificate_keeper(Context& c) {
 }
 
 Result<Renewed> own_certificate(const Context& c, const Identity& identity) {
-  if (const auto sealed = open_manager_key(identity, c.manager->secret())) {
+  if (const auto sealed = open_manager_key(identity, secret_of(node_secrets(c), identity))) {
     Result<Renewed> kept = checked_renewal(sealed->certificate, sealed->private_key,
                                            identity.root_certificate, c.clock.wall());
     if (kept) {
@@ -76,7 +86,11 @@ Result<Identity> protect_with_own_state(const Context& c, const Identity& identi
   return c.strand.call([&]() -> Result<Identity> {
     const manager::Cluster* cluster = c.manager->manager().store().cluster();
     if (cluster != nullptr) {
-      return protect_identity(identity, *cluster, c.manager->secret(), c.clock.wall());
+      const crypto::StoreKeys secrets = c.manager->manager().node_secrets();
+      Result<Identity> next = protect_identity(identity, *cluster, secrets.current, c.clock.wall());
+      if (next || !secrets.former) return next;
+      // A state that has missed a CA rotation cannot sign the new worker's certificate yet.
+      return protect_identity(identity, *cluster, secret_of(secrets, identity), c.clock.wall());
     }
     // The tables are being rebuilt, and a later call seals the key.
     if (identity.is_protected()) return identity;
@@ -89,7 +103,7 @@ Result<Renewed> prove_unlock(const Context& c, std::vector<HostPort> managers,
   const Identity& self = c.member.self();
   std::erase_if(managers, [&](const HostPort& each) { return each == self.advertise; });
   const std::string proof = unlock_key.empty()
-                                ? manager::proof_of_state(c.manager->secret())
+                                ? manager::proof_of_state(secret_of(node_secrets(c), self))
                                 : manager::proof_of_unlock_key(unlock_key, self.node);
   return unlock_certificate(self, proof, managers, c.clock, c.role_work.token());
 }

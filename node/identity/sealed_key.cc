@@ -28,6 +28,10 @@ std::string stored_lock_digest(const Identity& identity) {
   return info ? info->claims.lock_digest : std::string();
 }
 
+bool is_protected_by(const Identity& identity, const crypto::Key& secret) {
+  return stored_lock_digest(identity) == manager::lock_digest_of(manager::proof_of_state(secret));
+}
+
 std::string seal_manager_key(const Identity& identity, const crypto::Key& secret) {
   ByteWriter out;
   out.text(identity.certificate);

@@ -15,6 +15,8 @@ Status add_worker_certificate(Identity& identity, const manager::Cluster& cluste
                               const std::string& lock_digest, WallTime now);
 // Returns the lock digest in the worker's certificate, or an empty string.
 std::string stored_lock_digest(const Identity& identity);
+// Returns whether the sealed key and the lock digest of `identity` belong to `secret`.
+bool is_protected_by(const Identity& identity, const crypto::Key& secret);
 
 std::string seal_manager_key(const Identity& identity, const crypto::Key& secret);
 // Returns nothing if the identity has no sealed key, or one under another secret.

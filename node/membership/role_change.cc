@@ -105,6 +105,11 @@ Status accept_renewal(Member& member, const Identity& from, const Renewed& renew
       steps.disk.has(File::kSuccessor)) {
     return unavailable("a newer cluster has demoted this manager, which has not yielded yet");
   }
+  // The manager may have closed since it signed this certificate, and only it can seal the key.
+  if (renewed.has_manager_certificate() && renewed.worker_certificate.empty() &&
+      !steps.manager.is_open() && !member.locked() && steps.disk.has(File::kManagerLock)) {
+    return unavailable("cannot encrypt the new key while this node's manager is not running");
+  }
   SHOAL_TRY(install_certificate(member, renewed));
   member.follow_autolock();
   if (renewed.role == from.role) return ok_status();

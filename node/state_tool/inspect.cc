@@ -273,9 +273,10 @@ bool has_manager_state(const std::string& directory) {
   }
   // A manager applies entries only after it has written raft_member, so that file was lost.
   const auto key = manager::DataKey::load(manager::key_path(directory), "");
-  if (!key) return true;
-  const auto tables = manager::Tables::open_read_only(manager::tables_path(directory),
-                                                      key->for_store(manager::kTablesKey));
+  // Unused tables load with any key.
+  const auto tables = manager::Tables::open_read_only(
+      manager::tables_path(directory),
+      key ? key->for_store(manager::kTablesKey) : crypto::StoreKeys());
   if (!tables) return tables.error().code == ErrorClass::kDataLoss;
   const auto applied_index = (*tables)->load([](const manager::Object&) {});
   return !applied_index || *applied_index != 0;
@@ -357,7 +358,7 @@ class Inspector {
     return std::optional(SHOAL_TRY(manager::DataKey::load(path, unlock_key)));
   }
 
-  void raft_log(const crypto::Key& key) {
+  void raft_log(const crypto::StoreKeys& key) {
     std::string entries;
     const auto visit = [&](const raft::Entry& entry) {
       std::string text;
@@ -416,7 +417,7 @@ class Inspector {
     if (!whole) problem("the raft snapshot: " + whole.error().message);
   }
 
-  void tables(const crypto::Key& key) {
+  void tables(const crypto::StoreKeys& key) {
     const auto opened =
         manager::Tables::open_read_only(manager::tables_path(paths_.manager_dir()), key);
     if (!opened) return problem(opened.error().message);

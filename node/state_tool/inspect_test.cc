@@ -36,10 +36,10 @@ class InspectState : public ::testing::Test {
   }
 
   void create_tables(uint64_t applied_index) const {
-    const auto key = manager::DataKey::make(manager::key_path(paths_.manager_dir()));
-    ASSERT_TRUE(key.ok());
+    auto key = manager::DataKey::make(manager::key_path(paths_.manager_dir()));
+    ASSERT_TRUE(key.follow("", 0).ok());
     const auto tables = manager::Tables::open(manager::tables_path(paths_.manager_dir()),
-                                              key->for_store(manager::kTablesKey));
+                                              key.for_store(manager::kTablesKey));
     ASSERT_TRUE(tables.ok());
     ASSERT_TRUE((*tables)->write({}, applied_index).ok());
   }

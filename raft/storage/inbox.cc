@@ -2,11 +2,17 @@
 
 namespace shoal::raft {
 
+void FileInbox::use_key(const crypto::Key& key) {
+  const std::lock_guard lock(key_mutex_);
+  key_ = crypto::SecretKey(key);
+}
+
 Result<uint64_t> FileInbox::begin(const SnapshotMeta& meta, uint64_t size,
                                   const crypto::Sha256& digest) {
   if (writer_ && meta == meta_ && size == size_ && digest == digest_) return writer_->size();
   writer_.reset();
   if (size > kMaxSnapshotBytes) return invalid_argument("the received snapshot is too large");
+  const std::lock_guard lock(key_mutex_);
   writer_ = SHOAL_TRY(StateFileWriter::create(directory_, key_, meta.index, meta.term));
   meta_ = meta;
   size_ = size;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "raft/driver/ports.h"
@@ -19,10 +20,13 @@ class FileInbox final : public SnapshotInbox {
                          const crypto::Sha256& digest) override;
   Status add(uint64_t offset, std::string_view piece) override;
   Result<std::shared_ptr<const Snapshot>> finish() override;
+  // Later snapshots are sealed under `key`. Any thread.
+  void use_key(const crypto::Key& key);
 
  private:
   const std::string directory_;
-  const crypto::SecretKey key_;
+  std::mutex key_mutex_;  // guards key_
+  crypto::SecretKey key_;
   std::unique_ptr<StateFileWriter> writer_;  // none: nothing was begun
   SnapshotMeta meta_;
   uint64_t size_ = 0;

@@ -18,7 +18,7 @@ constexpr char kWhat[] = "the raft log";
 class Inspection {
  public:
   // Nothing is sealed here, so the sealer needs no run of its own.
-  Inspection(rocksdb::DB& database, const std::string& directory, const crypto::Key& key)
+  Inspection(rocksdb::DB& database, const std::string& directory, const crypto::StoreKeys& key)
       : database_(database), directory_(directory), key_(key), sealer_(key, {}) {}
 
   LogReport run(const std::function<void(const Entry&)>& visit) {
@@ -143,7 +143,7 @@ class Inspection {
 
   rocksdb::DB& database_;
   const std::string& directory_;
-  const crypto::Key& key_;
+  const crypto::StoreKeys& key_;
   const crypto::Sealer sealer_;
   format::State state_;
   Term term_ = 0;
@@ -163,7 +163,7 @@ Status check_format(rocksdb::DB& database, const std::string& directory) {
 
 }  // namespace
 
-Result<LogReport> inspect_log(const std::string& directory, const crypto::Key& key,
+Result<LogReport> inspect_log(const std::string& directory, const crypto::StoreKeys& key,
                               const std::function<void(const Entry&)>& visit) {
   std::error_code error;
   if (!std::filesystem::exists(directory + "/CURRENT", error)) {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "base/crypto/crypto.h"
+#include "base/crypto/sealer.h"
 #include "raft/storage/format.h"
 
 namespace shoal::raft {
@@ -27,7 +27,7 @@ struct LogReport {
 // `key`: what the store is sealed under. `visit` gets each entry that can be read, in order.
 // kNotFound: no database in `directory`; kDataLoss: it cannot be opened at all; kUnimplemented: of
 // another format.
-Result<LogReport> inspect_log(const std::string& directory, const crypto::Key& key,
+Result<LogReport> inspect_log(const std::string& directory, const crypto::StoreKeys& key,
                               const std::function<void(const Entry&)>& visit);
 
 }  // namespace shoal::raft

@@ -121,6 +121,14 @@ Status check_manifest(const std::string& directory) {
   return data_loss(path + " ends with an incomplete record");
 }
 
+rocksdb::Status purge_old_records(rocksdb::DB& database) {
+  rocksdb::Status flushed = database.Flush(rocksdb::FlushOptions());
+  if (!flushed.ok()) return flushed;
+  rocksdb::CompactRangeOptions options;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  return database.CompactRange(options, nullptr, nullptr);
+}
+
 Error rocksdb_error(const rocksdb::Status& status, const std::string& what,
                     const std::string& path) {
   const std::string detail = what + " in " + path + ": " + status.ToString();

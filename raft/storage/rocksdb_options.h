@@ -2,6 +2,7 @@
 // megabytes: small write buffers, one small block cache shared by all, two background threads.
 #pragma once
 
+#include <rocksdb/db.h>
 #include <rocksdb/options.h>
 
 #include <string>
@@ -19,6 +20,9 @@ rocksdb::Options small_rocksdb_options();
 // (its format: RocksDB's log, blocks of 32 KiB with records of crc u32 | length u16 | type u8 |
 // data). A directory without a database is fine.
 Status check_manifest(const std::string& directory);
+
+// Makes all writes durable, and removes the overwritten and deleted records from the files.
+rocksdb::Status purge_old_records(rocksdb::DB& database);
 
 // An error for people: kConflict when another process has the database open, kDataLoss for
 // corruption (says to remove and rejoin this manager), kResourceExhausted for a full disk, else

@@ -38,8 +38,9 @@ std::array<uint8_t, 16> random_run() {
 
 }  // namespace
 
-StateFile::StateFile(std::string path, int fd, const crypto::Key& key, Index index, Term term)
-    : fd_(fd), sealer_(key, random_run()), index_(index), term_(term), path_(std::move(path)) {}
+StateFile::StateFile(std::string path, int fd, const crypto::StoreKeys& keys, Index index,
+                     Term term)
+    : fd_(fd), sealer_(keys, random_run()), index_(index), term_(term), path_(std::move(path)) {}
 
 StateFile::~StateFile() {
   if (!kept_) unlink(path_.c_str());
@@ -47,11 +48,11 @@ StateFile::~StateFile() {
 }
 
 Result<std::shared_ptr<const StateFile>> StateFile::open(const std::string& path,
-                                                         const crypto::Key& key, Index index,
+                                                         const crypto::StoreKeys& keys, Index index,
                                                          Term term) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return system_error("cannot open", path);
-  std::shared_ptr<StateFile> file(new StateFile(path, fd, key, index, term));
+  std::shared_ptr<StateFile> file(new StateFile(path, fd, keys, index, term));
   file->kept_ = true;
   struct stat status {};
   if (fstat(fd, &status) != 0) return system_error("cannot read", path);

@@ -18,7 +18,7 @@ class StateFile final : public SnapshotData {
  public:
   // What snapshot-<index> of an earlier run holds. kNotFound, kDataLoss (its length).
   static Result<std::shared_ptr<const StateFile>> open(const std::string& path,
-                                                       const crypto::Key& key, Index index,
+                                                       const crypto::StoreKeys& keys, Index index,
                                                        Term term);
   ~StateFile() override;
   StateFile(const StateFile&) = delete;
@@ -30,10 +30,14 @@ class StateFile final : public SnapshotData {
   Result<std::string> read(uint64_t offset, size_t most) const override;
   // Renames it; the directory is not synced. From now on it stays.
   Status keep_as(const std::string& path) const;
+  // Returns false if the file may be under another key.
+  bool is_under(const crypto::Key& key) const {
+    return !sealer_.keys().former && crypto::constant_time_equal(sealer_.keys().current, key);
+  }
 
  private:
   friend class StateFileWriter;
-  StateFile(std::string path, int fd, const crypto::Key& key, Index index, Term term);
+  StateFile(std::string path, int fd, const crypto::StoreKeys& keys, Index index, Term term);
   Status load_part(uint64_t number) const;  // mutex_ held
 
   const int fd_;

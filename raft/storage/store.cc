@@ -45,22 +45,23 @@ std::array<uint8_t, 16> random_run() {
 
 }  // namespace
 
-RocksLogStore::RocksLogStore(std::string directory, const crypto::Key& key, Strand& strand)
+RocksLogStore::RocksLogStore(std::string directory, const crypto::StoreKeys& keys, Strand& strand)
     : directory_(std::move(directory)),
       strand_(strand),
-      key_(key),
-      inbox_(directory_, key),
-      sealer_(key, random_run()),
+      inbox_(directory_, keys.current),
+      key_(keys.current),
+      sealer_(keys, random_run()),
       writer_("raft-snapshot", kSnapshotNice),
       thread_("raft-log") {}
 
 RocksLogStore::~RocksLogStore() = default;
 
 Result<std::unique_ptr<RocksLogStore>> RocksLogStore::open(const std::string& directory,
-                                                           const crypto::Key& key, Strand& strand) {
+                                                           const crypto::StoreKeys& keys,
+                                                           Strand& strand) {
   SHOAL_TRY(make_directories(directory));
   remove_unfinished(directory);
-  std::unique_ptr<RocksLogStore> store(new RocksLogStore(directory, key, strand));
+  std::unique_ptr<RocksLogStore> store(new RocksLogStore(directory, keys, strand));
   SHOAL_TRY(run_on(store->thread_, [&] { return store->open_database(); }));
   return store;
 }
@@ -103,6 +104,42 @@ Result<LogStore::Loaded> RocksLogStore::load() {
 
 Result<std::shared_ptr<const SnapshotData>> RocksLogStore::load_snapshot() {
   return run_on(thread_, [this] { return open_snapshot(); });
+}
+
+std::future<Status> RocksLogStore::reseal(const crypto::StoreKeys& keys) {
+  const auto done = std::make_shared<std::promise<Status>>();
+  std::future<Status> result = done->get_future();
+  thread_.post([this, keys, done] { done->set_value(rewrite(keys)); });
+  return result;
+}
+
+Status RocksLogStore::rewrite(const crypto::StoreKeys& keys) {
+  sealer_ = crypto::Sealer(keys, random_run());
+  inbox_.use_key(keys.current);
+  {
+    const std::lock_guard lock(mutex_);
+    key_ = keys.current;
+  }
+  // Only the driver may clear a failure, by load().
+  if (!failed_.ok()) return failed_;
+  Result<Loaded> loaded = read_all();
+  std::vector<Save> saves(1);
+  if (loaded) saves.front().batch.entries = std::move(loaded->entries);
+  failed_ = loaded ? write(saves) : Status(loaded.error());
+  if (!failed_.ok()) return failed_;
+  // A large state has no file.
+  auto file = StateFile::open(snapshot_path(state_.snapshot.index), keys, state_.snapshot.index,
+                              state_.snapshot.term);
+  if (!file && file.error().code != ErrorClass::kNotFound) return file.error();
+  if (file) SHOAL_TRY(keep_state(Snapshot{state_.snapshot, *file}));
+  const rocksdb::Status purged = purge_old_records(*database_);
+  if (!purged.ok()) return rocksdb_error(purged, std::string(kWhat), directory_);
+  return ok_status();
+}
+
+crypto::SecretKey RocksLogStore::current_key() const {
+  const std::lock_guard lock(mutex_);
+  return key_;
 }
 
 Result<LogStore::Loaded> RocksLogStore::read_all() {
@@ -176,7 +213,7 @@ std::string RocksLogStore::snapshot_path(Index index) const {
 Result<std::shared_ptr<const SnapshotData>> RocksLogStore::open_snapshot() {
   const SnapshotMeta& meta = state_.snapshot;
   if (meta.index == 0) return not_found("there is no raft snapshot in " + directory_);
-  auto file = StateFile::open(snapshot_path(meta.index), key_, meta.index, meta.term);
+  auto file = StateFile::open(snapshot_path(meta.index), sealer_.keys(), meta.index, meta.term);
   if (file) return std::shared_ptr<const SnapshotData>(std::move(*file));
   if (file.error().code != ErrorClass::kNotFound) return file.error();
   return bad_record(

@@ -15,6 +15,7 @@
 
 #include <chrono>
 #include <deque>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -46,7 +47,7 @@ class RocksLogStore final : public LogStore {
   // kConflict (open elsewhere), kUnimplemented (another format), each saying what to do. `strand`
   // runs the callbacks and must outlive the store.
   static Result<std::unique_ptr<RocksLogStore>> open(const std::string& directory,
-                                                     const crypto::Key& key, Strand& strand);
+                                                     const crypto::StoreKeys& keys, Strand& strand);
   ~RocksLogStore() override;  // finishes the saves under way
 
   Result<Loaded> load() override;
@@ -58,6 +59,9 @@ class RocksLogStore final : public LogStore {
   void save(Batch batch, std::function<void(Status)> done) override;
   // From any thread.
   SyncTimes sync_times() const;
+  // Rewrites the store under `keys.current`, between two saves. `keys.former` must open what is
+  // stored now. After a failure or a crash, the store needs both keys. From any thread.
+  std::future<Status> reseal(const crypto::StoreKeys& keys);
 
  private:
   struct Save {
@@ -65,7 +69,7 @@ class RocksLogStore final : public LogStore {
     std::function<void(Status)> done;
   };
 
-  RocksLogStore(std::string directory, const crypto::Key& key, Strand& strand);
+  RocksLogStore(std::string directory, const crypto::StoreKeys& keys, Strand& strand);
 
   // store.cc
   Status open_database();
@@ -79,6 +83,8 @@ class RocksLogStore final : public LogStore {
 
   // store_write.cc
   void flush();
+  Status rewrite(const crypto::StoreKeys& keys);
+  crypto::SecretKey current_key() const;
   Status write(const std::vector<Save>& saves);
   Status write_synced(rocksdb::WriteBatch& batch);
   void record_sync(std::chrono::steady_clock::duration took);
@@ -94,12 +100,12 @@ class RocksLogStore final : public LogStore {
 
   const std::string directory_;
   Strand& strand_;
-  const crypto::SecretKey key_;
   FileInbox inbox_;
   std::unique_ptr<rocksdb::DB> database_;  // none while it cannot be opened again; failed_ says why
   EarlyFlush early_flush_;
 
-  mutable std::mutex mutex_;  // guards queue_ and sync_us_
+  mutable std::mutex mutex_;  // guards key_, queue_ and sync_us_
+  crypto::SecretKey key_;
   std::vector<Save> queue_;
   std::deque<uint64_t> sync_us_;  // oldest first
 

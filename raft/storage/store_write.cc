@@ -122,7 +122,8 @@ void RocksLogStore::write_out(SnapshotMeta meta, std::unique_ptr<SnapshotSource>
 
 Result<std::shared_ptr<const Snapshot>> RocksLogStore::write_state(
     const SnapshotMeta& meta, SnapshotSource& source, const std::function<void()>& between) {
-  const auto writer = SHOAL_TRY(StateFileWriter::create(directory_, key_, meta.index, meta.term));
+  const auto writer =
+      SHOAL_TRY(StateFileWriter::create(directory_, current_key(), meta.index, meta.term));
   while (true) {
     const std::string piece = SHOAL_TRY(source.next(kSnapshotPiece));
     if (piece.empty()) break;
@@ -139,7 +140,7 @@ Result<std::shared_ptr<const Snapshot>> RocksLogStore::write_state(
 // The data gets the name by which it is found again.
 Status RocksLogStore::keep_state(const Snapshot& snapshot) {
   const auto file = std::dynamic_pointer_cast<const StateFile>(snapshot.data);
-  if (!file) {  // it lies elsewhere
+  if (!file || !file->is_under(current_key())) {  // it lies elsewhere, or under a former key
     class Reader final : public SnapshotSource {
      public:
       explicit Reader(const SnapshotData& data) : data_(data) {}
