@@ -46,6 +46,13 @@ TEST(EncryptionTest, WhoCannotEncryptIsRefusedWithTheReason) {
   EXPECT_FALSE(check_can_encrypt("h1", odd, encrypted()).ok()) << "a key of another length is none";
 }
 
+TEST(EncryptionTest, AHostWithoutTheTunnelGetsANoticeWithARemedy) {
+  EXPECT_EQ(encryption_notice(kWhole.description), "");
+  EXPECT_THAT(encryption_notice(kBare.description), HasSubstr("cannot encrypt overlay traffic"));
+  EXPECT_THAT(encryption_notice(kBare.description), HasSubstr("`modprobe tun`"));
+  EXPECT_THAT(encryption_notice(kEspAlone.description), HasSubstr("only if that overlay uses"));
+}
+
 TEST(EncryptionTest, EachBackEndHasNeedsOfItsOwn) {
   EXPECT_TRUE(check_can_encrypt("h6", kEspAlone.description, encrypted("esp")).ok());
   EXPECT_FALSE(check_can_encrypt("h6", kEspAlone.description, encrypted("tunnel")).ok());

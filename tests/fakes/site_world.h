@@ -83,6 +83,13 @@ struct SiteNode {
 
   const PublicKey& key() const { return identity.public_key; }
   PathKind path(const SiteNode& peer) const { return core->path(peer.key()).kind; }
+  bool admits(const HostPort& from, Instant now) {
+    if (firewall != Firewall::kStateful) return firewall == Firewall::kOpen;
+    const auto flow = flows.find(from);
+    if (flow == flows.end() || now - flow->second > std::chrono::seconds(30)) return false;
+    flow->second = now;
+    return true;
+  }
 
   KeyPair identity;
   HostPort address;
@@ -91,6 +98,10 @@ struct SiteNode {
   std::map<PublicKey, HostPort> remembered;  // where it last met its peers
   SiteRouter* router = nullptr;
   bool relay = false;
+  // The host's firewall. A stateful one admits the datagrams of a flow that this node has begun.
+  enum class Firewall : uint8_t { kOpen, kStateful, kClosed };
+  Firewall firewall = Firewall::kOpen;
+  std::map<HostPort, Instant> flows;  // by remote address, with the time of the last packet
   std::unique_ptr<TunnelCore> core;  // none: the node is down
   uint64_t starts = 0;
   std::map<uint32_t, Session> sessions;
@@ -235,6 +246,7 @@ class SiteWorld {
   void post(SiteNode& sender, const HostPort& to, Bytes packet, uint8_t hops = 0) {
     ++sender.packets_sent;
     if (is_stream_address(to)) return post_on_stream(sender, to, std::move(packet));
+    sender.flows[to] = now;
     const auto called = called_at_.find({&sender, to});
     const HostPort from = called == called_at_.end() ? sender.address : called->second;
     UnderWay sent{&sender, from, to, std::move(packet), nullptr};
@@ -256,6 +268,8 @@ class SiteWorld {
   Duration delay = std::chrono::milliseconds(10);
   Duration jitter{};
   uint64_t loss_percent = 0;
+  // As in a worker, nodes without a router keep tunnels to the relays too, and may use streams.
+  bool holds_relays = false;
   std::set<std::pair<const SiteNode*, const SiteNode*>> broken;  // from, to
 
  private:
@@ -267,6 +281,11 @@ class SiteWorld {
     SiteRouter* lan;  // none: on the internet
     SiteNode* stream_end = nullptr;
   };
+  // Returns nothing for a node without an uplink.
+  static std::optional<Ip> outside_address(const SiteNode& node) {
+    if (node.router == nullptr) return node.address.ip;
+    return node.router->has_uplink ? std::optional(node.router->address) : std::nullopt;
+  }
   struct Stream {
     SiteNode* dialer;
     SiteNode* relay;
@@ -274,13 +293,16 @@ class SiteWorld {
     uint64_t starts;  // of both ends
 
     bool is_open() const {
-      return dialer->router->has_uplink && dialer->router->address == dialed_from &&
-             dialer->starts + relay->starts == starts;
+      return outside_address(*dialer) == dialed_from && dialer->starts + relay->starts == starts;
     }
   };
 
-  static TunnelPeer as_known_to(const SiteNode& node, const SiteNode& peer) {
+  TunnelPeer as_known_to(const SiteNode& node, const SiteNode& peer) const {
     TunnelPeer known{peer.key(), peer.address, {}, peer.relay, peer.router != nullptr};
+    if (holds_relays && peer.relay) {
+      known.keep_alive = std::chrono::seconds(20);
+      known.tcp_ports = {peer.address};
+    }
     if (node.router == nullptr) return known;
     if (peer.second_address) known.other_addresses = {*peer.second_address};
     if (node.remembered.contains(peer.key()))
@@ -302,10 +324,10 @@ class SiteWorld {
       if (stream.dialer == &sender && to == dialed) return deliver(stream.relay, accepted);
       if (stream.relay == &sender && to == accepted) return deliver(stream.dialer, dialed);
     }
+    const std::optional<Ip> source = outside_address(sender);
     for (SiteNode& relay : nodes) {
-      if (to != dialed_stream_address(relay.key()) || !relay.core || !sender.router->has_uplink)
-        continue;
-      streams_.push_back({&sender, &relay, sender.router->address, sender.starts + relay.starts});
+      if (to != dialed_stream_address(relay.key()) || !relay.core || !source) continue;
+      streams_.push_back({&sender, &relay, *source, sender.starts + relay.starts});
       return deliver(&relay, accepted_stream_address(streams_.size() - 1));
     }
   }
@@ -329,7 +351,7 @@ class SiteWorld {
       if (node.router != sent.lan || (!at_first && node.second_address != sent.to) || !node.core)
         continue;
       if (node.second_address) called_at_[{&node, sent.from}] = sent.to;
-      if (!broken.contains({sent.sender, &node})) take(node, sent);
+      if (!broken.contains({sent.sender, &node}) && node.admits(sent.from, now)) take(node, sent);
     }
   }
   void take(SiteNode& node, const UnderWay& sent) {

@@ -255,6 +255,54 @@ TEST(PathSelection, AStreamTakesOverFromUdpAndOutlivesItsConnections) {
   }
 }
 
+TEST(PathSelection, AnIdleHostWithAClosedPortCanBeCalled) {
+  using Firewall = SiteNode::Firewall;
+  // The bits of `closed` stand for the relay, the caller and the callee.
+  for (uint64_t closed = 1; closed < 8; ++closed) {
+    for (const Firewall firewall : {Firewall::kStateful, Firewall::kClosed}) {
+      SCOPED_TRACE(::testing::Message() << closed << " " << static_cast<int>(firewall));
+      SiteWorld world(closed);
+      world.holds_relays = true;
+      SiteNode& relay = world.add_relay();
+      SiteNode& a = world.add_node();
+      SiteNode& b = world.add_node();
+      for (size_t i = 0; i < 3; ++i) {
+        if ((closed >> i & 1) != 0) world.nodes[i].firewall = firewall;
+      }
+      world.start_all();
+      world.run(minutes(5));
+      for (SiteNode* caller : {&a, &relay}) {
+        for (int i = 0; i < 30; ++i) {
+          world.send_frame(*caller, b);
+          world.run(SiteWorld::kStep);
+        }
+        EXPECT_GT(b.received[caller->key()], 0U);
+      }
+      world.talk(a, b, seconds(5));
+      EXPECT_EQ(in_ms(world.talk(a, b, minutes(3))), 0);
+      // Both ends send, which opens a stateful firewall.
+      if (firewall == Firewall::kStateful) {
+        EXPECT_EQ(a.sealing.at(b.key()).to, b.address);
+      }
+    }
+  }
+}
+
+TEST(PathSelection, AStreamOnALanIsKeptBusyAndReturnsAfterTheRelaysRestart) {
+  SiteWorld world;
+  world.holds_relays = true;
+  SiteNode& relay = world.add_relay();
+  SiteNode& node = world.add_node();
+  node.firewall = SiteNode::Firewall::kClosed;
+  world.start_all();
+  for (int round = 0; round < 2; ++round) {
+    world.run(seconds(20));
+    EXPECT_TRUE(node.core->path(relay.key()).over_tcp);
+    EXPECT_LE(in_ms(world.now - relay.core->keys().heard_at(node.key()).value_or(Instant())), 2500);
+    world.start(relay);
+  }
+}
+
 TEST(PathSelection, RandomLossChangesNeitherTheTransportNorTheMtu) {
   for (uint64_t seed = 0; seed < kSiteSeeds; ++seed) {
     SCOPED_TRACE(seed);

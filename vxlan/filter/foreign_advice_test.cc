@@ -96,6 +96,28 @@ TEST(FirewallAdvice, NamesTheNodesAtOtherSitesOneByOne) {
               HasSubstr("source address=203.0.113.7 port port=7947 protocol=udp"));
 }
 
+TEST(FirewallAdvice, AsksOnlyForThePortsOfTransportsInUse) {
+  FirewallNeeds needs{{}, {*Ip::parse("192.0.2.1"), {*Ip::parse("192.0.2.9")}, 0, 4789}};
+  const auto sampled = [&needs] {
+    std::vector<int> ports;
+    for (const SamplePacket& packet : cluster_samples(needs.cluster, "eth0")) {
+      if (packet.protocol == kSampleUdp) ports.push_back(packet.port.value_or(0));
+    }
+    return ports;
+  };
+  EXPECT_EQ(sampled(), std::vector<int>{4789});
+  needs.cluster.vxlan = false;
+  needs.cluster.tunnel = needs.cluster.esp = true;
+  EXPECT_EQ(sampled(), (std::vector<int>{7947, 7948}));
+
+  ForeignDrop drop = forward_drop("inet", "filter", "input");
+  drop.input = true;
+  drop.ports = {"7947/udp"};
+  const HealthWarning warning = advise({&drop, 1}, needs, false).value_or(HealthWarning());
+  EXPECT_THAT(warning.cause, HasSubstr("drops 7947/udp from other nodes, so encrypted"));
+  EXPECT_THAT(warning.remedy, AllOf(HasSubstr("7947"), Not(HasSubstr("4789"))));
+}
+
 TEST(FirewallAdvice, OpensTheClusterPortsOnlyToTheNodesSubnet) {
   ForeignDrop drop = forward_drop("ip", "filter", "INPUT");
   drop.input = drop.has_ufw = true;

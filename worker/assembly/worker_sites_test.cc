@@ -135,6 +135,34 @@ TEST_F(WorkerSites, ARelayRunsTheTunnelWhileAnyNetworkIsEncrypted) {
   EXPECT_FALSE(host_.kernel.state.keeps_tunnel);
 }
 
+TEST_F(WorkerSites, ANodeOnTheLanMayUseAStreamAndThenWarns) {
+  const HostPort cluster_port{kVtep, 2377};
+  for (auto& [id, node] : nodes_) node.addresses.nat_address.reset();
+  nodes_[kOther].addresses.control = cluster_port;
+  send_nodes();
+  for (const TunnelHost& each : host_.kernel.state.tunnel_hosts) {
+    EXPECT_EQ(each.tcp_ports, std::vector<HostPort>(each.node == kOther ? 1 : 0, cluster_port));
+  }
+  TunnelPaths paths;
+  for (const NodeId& peer : {kOther, kThird}) {
+    paths.paths.emplace_back(TunnelPath{peer, TunnelRoute::kDirect}).over_tcp = true;
+  }
+  host_.worker->sites().set_tunnel_paths(paths);
+  EXPECT_EQ(warnings(), "");
+  host_.loop.advance(std::chrono::seconds(6));
+  EXPECT_THAT(warnings(), testing::StartsWith("port-blocked: 7947/udp is blocked between this "
+                                              "node and node other, so"));
+}
+
+TEST_F(WorkerSites, TheStateSaysWhichTransportsTheClusterUses) {
+  EXPECT_TRUE(host_.kernel.state.cluster_encrypts && host_.kernel.state.cluster_uses_vxlan);
+  for (auto& [name, each] : host_.managers.networks) {
+    each.spec.options = {{manager::kEncryptedOption, ""}};
+  }
+  send_nodes();
+  EXPECT_FALSE(host_.kernel.state.cluster_uses_vxlan);
+}
+
 TEST_F(WorkerSites, ARestartWithoutManagersKeepsTheVirtualAddress) {
   host_.loop.advance(AssignmentCache::kDelay * 2);
   host_.gossip.second_network.reset();

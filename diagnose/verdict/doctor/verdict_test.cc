@@ -138,6 +138,24 @@ TEST_F(DoctorVerdict, OneCauseGivesOneFinding) {
   }
 }
 
+TEST_F(DoctorVerdict, TheDataPathPortMayBeClosedIfNoOverlayUsesIt) {
+  cluster(3);
+  block([](const Flow& f) { return f.kind == agent::DATA_PATH_UDP; });
+  excuse_unused_ports(all_.survey);
+  EXPECT_EQ(problems().size(), 1U);
+  for (SurveyNode& node : all_.survey.nodes) node.listening.set_vxlan_unused(true);
+  excuse_unused_ports(all_.survey);
+  EXPECT_EQ(problems(), Words{});
+}
+
+TEST_F(DoctorVerdict, AClosedTunnelPortIsAnErrorOnlyIfAnOverlayBreaks) {
+  cluster(2);
+  fail(0, 1, agent::TUNNEL_UDP);
+  EXPECT_EQ(judge_cluster(all_).findings(0).severity(), Finding::WARNING);
+  all_.survey.broken_overlays.emplace(0, 1);
+  EXPECT_EQ(judge_cluster(all_).findings(0).severity(), Finding::ERROR);
+}
+
 TEST_F(DoctorVerdict, ABlockedPortReplacesOnlyThePathsThatItExplains) {
   cluster(3);
   block([](const Flow& f) { return f.kind == agent::DATA_PATH_UDP && f.from == 1 && f.to == 2; });
