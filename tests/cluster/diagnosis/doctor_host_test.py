@@ -76,7 +76,8 @@ class Hosts(ContainerdTest):
         self.expect_healthy(self.manager, f"{self.manager}:2377")
         note = next(each for each in self.findings(self.manager)
                     if each["Code"] == "check-incomplete")
-        self.assertIn("4789/udp", note["Summary"])
+        self.assertIn("7947/udp", note["Summary"])
+        self.assertNotIn("4789/udp", note["Summary"])
 
     def test_bad_manager_arguments_are_refused(self):
         for arguments in (["a b"], [f"{self.manager}:70000"], [""], [self.manager] * 8):
@@ -101,7 +102,7 @@ class Hosts(ContainerdTest):
                  ("2377/tcp", "prohibited")),
                 ("tcp dport 7946 reject with icmpx admin-prohibited", self.manager,
                  ("7946/tcp", "prohibited")),
-                ("udp dport 4789 reject with icmpx admin-prohibited", self.manager, ("4789/udp",))):
+                ("udp dport 7947 reject with icmpx admin-prohibited", self.manager, ("7947/udp",))):
             with self.subTest(rule), self.faults.on_host("h1", "input", rule):
                 self.expect("port-blocked", *words, managers=[address])
         with self.faults.on_host("h2", "output", "udp dport 7947 drop"):
@@ -126,7 +127,7 @@ class Hosts(ContainerdTest):
             self.expect("firewall-drops-traffic", "would drop 7947/udp from", "admin")
         with self.faults.on_host("h2", "input", "policy drop; ct state established accept"):
             self.follow(self.expect("firewall-drops-traffic", "2377/tcp", "7946/tcp", "7946/udp",
-                                    "4789/udp", "7947/udp"))
+                                    "7947/udp"))
             self.expect_healthy(self.manager)
         with self.faults.on_host("h2", "forward", "policy drop"):
             self.follow(self.expect("firewall-drops-traffic", "forwarded"))

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Encrypted overlays: everything reaches everybody, and nothing of it can be read between hosts."""
+import json
 import os
+import re
 import signal
 import subprocess
 import tempfile
@@ -8,7 +10,9 @@ import time
 from pathlib import Path
 
 import search_path  # noqa: F401
+from advice import warnings
 from lab import SOURCE, ClusterTest, Refused, main, run, slow, wait_until
+from path_faults import PathFaults
 from workload import Workload, finish
 
 CAPTURE = SOURCE / "tests/cluster/programs/capture.py"
@@ -19,6 +23,9 @@ PING_BYTES, LONG_PING_BYTES = 100, 1300
 REKEY_SECONDS = 180  # for what takes 40
 LINES_AFTERWARDS = 50  # of a stream, to see that it goes on
 LINE_BYTES = 82        # of an echoed line with its headers
+# A stateful input firewall that admits Swarm's TCP ports, and these UDP ports.
+FIREWALL = ("policy drop; ct state established,related accept; iif lo accept; "
+            "tcp dport {{ 2377, 7946 }} accept; udp dport {{ {udp} }} accept")
 
 
 class Capture:
@@ -292,6 +299,75 @@ class ByDefault(ClusterTest):
             self.assertEqual("Notes" in shown, bool(options), name)
         again = self.lab.json("h1", "node", "inspect", "self")[0]["Description"]["TunnelKey"]
         self.assertEqual(again, key)
+
+
+class ClosedPorts(ClusterTest):
+    """Each test forms a cluster with default settings behind its hosts' firewalls."""
+    HOSTS = 3
+    JOIN = False
+
+    def form(self):
+        """Returns the output of `init` and of each `join`."""
+        address = self.lab.env("h1")["ADDRESS"]
+        printed = [self.lab.shoal("h1", "init", "--advertise-addr", address).stdout]
+        token = re.search(r"--token (\S+)", printed[0])[1]
+        printed += [self.lab.shoal(host, "join", "--token", token, address).stdout
+                    for host in self.hosts[1:]]
+        for host in self.hosts:
+            self.addCleanup(self.lab.shoal, host, "leave", "--force")
+        return printed
+
+    def connect(self, firewalls):
+        for host, rules in firewalls.items():
+            self.enterContext(PathFaults(self.lab).on_host(host, "input", rules))
+        self.form()
+        self.network("net")
+        ends = [Workload(self, host, f"on-{host}").attach("net") for host in self.hosts]
+        for client in ends:
+            for server in ends:
+                if server is not client:
+                    client.wait_to_reach(server.ip4())
+                    self.assertEqual(client.ping(server.ip4(), LONG_PING_BYTES), "ok")
+
+    def problems(self):
+        report = json.loads(self.lab.shoal("h1", "doctor", "--json", check=False).stdout)
+        return [each for each in report["Findings"] if each["Severity"] != "note"]
+
+    def warning(self, host, code):
+        found = wait_until(lambda: warnings(self.lab, host).get(code), f"{host} warns of {code}")
+        self.assertIn("7947/udp", found["Cause"])
+        return found
+
+    def test_swarms_ports_suffice_on_all_hosts(self):
+        self.connect(dict.fromkeys(self.hosts, FIREWALL.format(udp="7946, 4789")))
+        advice = {host: self.warning(host, "firewall-drops-traffic") for host in self.hosts}
+        self.assertEqual({(each["Severity"], "7947/udp" in each["Summary"])
+                          for each in self.problems()}, {("warning", True)})
+        for host, found in advice.items():
+            self.lab.on(host, "sh", "-ec", re.search("`(.*?)`", found["Remedy"])[1])
+        wait_until(lambda: not self.problems(), "the remedy has opened the port")
+
+    def test_a_host_that_drops_even_replies_uses_the_cluster_port(self):
+        self.connect({"h3": "udp dport 7947 drop"})
+        self.assertIn("over TCP", self.warning("h3", "port-blocked")["Cause"])
+
+    def test_the_vxlan_port_may_be_closed_until_an_overlay_is_clear(self):
+        self.connect(dict.fromkeys(self.hosts, FIREWALL.format(udp="7946, 7947")))
+        self.assertEqual(self.problems(), [])
+        for host in self.hosts:
+            self.assertEqual(warnings(self.lab, host), {})
+        self.network("clear", "--opt", "encrypted=false")
+        wait_until(lambda: "4789/udp" in str(warnings(self.lab, "h2")), "h2 warns")
+        self.assertIn("4789/udp", str(self.problems()))
+
+    def test_init_and_join_say_that_a_host_has_no_tunnel(self):
+        for host in ("h1", "h2"):
+            self.addCleanup(self.lab, "restart", host)
+            self.lab.on(host, "mount", "--bind", "/dev/null", "/dev/net/tun")
+            self.addCleanup(self.lab.on, host, "umount", "/dev/net/tun")
+            self.lab("restart", host)
+        self.assertEqual(["`modprobe tun`" in text for text in self.form()],
+                         [True, True, False])
 
 
 if __name__ == "__main__":

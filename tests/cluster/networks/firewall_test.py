@@ -229,8 +229,8 @@ class OtherFirewalls(FirewallTest):
         self.follow_advice(LEGACY, ["ip filter of iptables-legacy", "ip6 filter of"])
 
     def test_an_nftables_ruleset_that_also_drops_vxlan(self):
-        found = self.follow_advice(NFTABLES, ["inet filter"])
-        self.assertIn("VXLAN", found["Cause"])
+        self.network("clear", "--opt", "encrypted=false")
+        found = self.follow_advice(NFTABLES, ["inet filter", "4789/udp"])
         self.assertIn("/etc/nftables.conf", found["Remedy"])
 
     def test_an_input_policy_that_also_drops_replies(self):
