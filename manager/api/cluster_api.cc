@@ -253,8 +253,12 @@ void ClusterApi::create_network(const CallPtr& call, const LeaderCalls::Call& no
     for (const auto& warning : control::overlay_warnings(network->spec))
       response.add_warnings(warning);
     if (is_encrypted(network->spec)) {
-      for (const auto& warning :
-           control::encryption_warnings(network->spec, replica_.store().nodes())) {
+      // A node that has just joined reports its key with its first session, a moment later.
+      std::vector<const Node*> nodes = replica_.store().nodes();
+      std::erase_if(nodes, [](const Node* node) {
+        return node->description.tunnel_key.empty() && node->status.state == NodeState::kUnknown;
+      });
+      for (const auto& warning : control::encryption_warnings(network->spec, nodes)) {
         response.add_warnings(warning);
       }
     }
