@@ -14,7 +14,7 @@ import pathlib
 import sys
 import time
 
-from measure import REPO, Series, ratio, resident_mb, say
+from measure import CLEAR_CLUSTER, REPO, Series, ratio, resident_mb, say
 
 sys.path.append(str(REPO / "tests/cluster"))
 import search_path  # noqa: E402, F401
@@ -50,7 +50,7 @@ class Host:
         self.cpu = {"attach": Series("ms"), "detach": Series("ms")}
         self.threads = collections.defaultdict(collections.Counter)
         self.idle = 0.0  # as a share of a core
-        crowd.shoal("init")
+        crowd.shoal("init", CLEAR_CLUSTER)
         for index, network in enumerate(self.networks):
             crowd.shoal("network", "create", "-d", "overlay", "--attachable",
                         "--subnet", f"10.{100 + index}.0.0/20", network)

@@ -22,6 +22,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 REPO = HERE.parents[1]
 LAB = str(REPO / "deploy" / "lab")
 RESULTS = REPO / "build" / "benchmarks"
+# Swarm and plain VXLAN do not encrypt, so a benchmark's overlays do so only on request.
+os.environ["SHOAL_LAB_CLEAR"] = "1"
+CLEAR_CLUSTER = "--encrypt-by-default=false"
 
 
 def run(*command, timeout=120, check=True, **options):

@@ -16,7 +16,7 @@ import tempfile
 import boxes  # noqa: F401 (It adds the fixtures of tests/cluster to the search path.)
 import docker_programs
 from libraries import add_libraries
-from measure import REPO, Place, Series, ratio, run, say, wait_until
+from measure import CLEAR_CLUSTER, REPO, Place, Series, ratio, run, say, wait_until
 
 VM = REPO / "deploy" / "vm"
 OURS, THEIRS = (1, 2), (3, 4)  # machines: the manager, who runs the task
@@ -80,7 +80,7 @@ def image(load, path):
 
 def begin_ours(archive):
     manager, worker = OURS
-    shoal(manager, "init", "--advertise-addr", address(manager))
+    shoal(manager, "init", CLEAR_CLUSTER, "--advertise-addr", address(manager))
     token = shoal(manager, "join-token", "worker", "-q").strip()
     shoal(worker, "join", "--token", token, f"{address(manager)}:2377")
     with open(archive, "rb") as file:

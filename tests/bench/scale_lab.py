@@ -13,7 +13,7 @@ import time
 
 from gossip import inside
 from lab_hosts import shoal_binary
-from measure import LAB, run
+from measure import CLEAR_CLUSTER, LAB, run
 
 WIDTH = 8  # commands at a time; more would only take CPU from the daemons
 CONVERGE_SECONDS = 90
@@ -144,7 +144,7 @@ class ScaleLab:
 
     def form_cluster(self, managers):
         self.managers = self.hosts[:managers]
-        self.hosts[0].shoal("init", "--advertise-addr", self.hosts[0].env["ADDRESS"])
+        self.hosts[0].shoal("init", CLEAR_CLUSTER, "--advertise-addr", self.hosts[0].env["ADDRESS"])
         for host in self.managers[1:]:
             self.join("manager", [host])
 

@@ -107,8 +107,8 @@ class FixtureLab(contextlib.ExitStack):
         self.scenario = Scenario(self, version)
 
     def init(self):
-        self.scenario.shoal("h1", f"init --cert-expiry {CERT_EXPIRY} --advertise-addr",
-                            self.scenario.addresses["h1"])
+        self.scenario.shoal("h1", f"init --cert-expiry {CERT_EXPIRY} --encrypt-by-default=false",
+                            "--advertise-addr", self.scenario.addresses["h1"])
 
     def join(self):
         printed = self.scenario.shoal("h1", "join-token worker")

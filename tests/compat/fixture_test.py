@@ -52,6 +52,9 @@ class FixtureChecks:
         run(BIN / "shoal-state", "check", fixture.root / "h1/state")
         start(fixture, answers)
         expect_cluster_version(lab, "h1")
+        if self.RELEASE.version <= (0, 6, 0):  # These releases stored no choice.
+            wait_for(lambda: lab.json("h1", "status", "--json")["EncryptByDefault"], True,
+                     "the upgraded cluster encrypts new overlays")
         scenario.check_answers(answers)
         scenario.check_endpoint_options()
         scenario.check_traffic()

@@ -15,8 +15,9 @@ from unittest import mock
 from releases import BIN, PREVIOUS, SOURCE
 from cluster_version import expect_cluster_version
 from containers import ContainerdTest
-from lab import main, run
+from lab import ClusterTest, main, run, wait_until
 from part import ECHO_PORT, wait_for
+from path_faults import PathFaults
 from scenario import OVERLAYS, SECRET, SERVICE_PORT, Scenario, address
 from workload import finish
 
@@ -128,6 +129,25 @@ class Upgrade(ReleasedLab):
             self.lab.environment["SHOAL_BIN_DIR"] = str(bin_dir)
             scenario.check_answers(answers)
         scenario.check_changes()
+
+
+class DefaultEncryption(ReleasedLab, ClusterTest):
+    def test_it_waits_for_all_nodes_and_for_the_tunnels_port(self):
+        def shoal(*words):
+            return self.lab.on("h1", BIN / "shoal", *words).stdout
+
+        def encrypts(name):
+            shoal("network", "create", "-d", "overlay", name)
+            return "encrypted" in self.lab.json("h1", "network", "inspect", name)[0]["Options"]
+
+        with PathFaults(self.lab).on_host("h2", "input", "udp dport 7947 drop"):
+            self.replace_daemon("h1", BIN)
+            wait_until(lambda: "the default once all nodes run" in shoal("status"), "it waits")
+            self.replace_daemon("h2", BIN)
+            wait_until(lambda: "7947/udp (h1 cannot reach h2)" in shoal("status"), "it names h2")
+            self.assertFalse(encrypts("early"))
+        wait_until(lambda: "encrypted by default" in shoal("status"), "the default changes", 60)
+        self.assertTrue(encrypts("late"))
 
 
 class ManagersFirst(Upgrade, ContainerdTest):

@@ -113,7 +113,7 @@ cp -a /usr/lib/shoal /src/build/release/lib"""
         self.assertIn("The cluster is ready", vm("up", "2"))
         report(vm("exec", "h1", "--", "sh", "-c", "uname -r; containerd --version"))
         vm("exec", "h1", "--", "sh", "-ec",
-           "shoal network create -d overlay --attachable --opt encrypted demo\n"
+           "shoal network create -d overlay --attachable demo\n"
            "shoal run -d --name web --hostname hello --network demo busybox httpd -f -h /etc")
         self.assertEqual(vm("exec", "h2", "--", "shoal", "run", "--rm", "--network", "demo",
                             "busybox", "wget", "-qO-", "http://web/hostname"), "hello\n")

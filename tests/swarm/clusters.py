@@ -151,7 +151,7 @@ class Shoal(Cluster):
     def start_hosts(self):
         containerd = containers.Containerd()
         self.cleanup.callback(containerd.stop)
-        lab = Lab()
+        lab = Lab(clear=True)  # as in Swarm
         lab.environment["SHOAL_LAB_CONTAINERD"] = str(containerd.socket)
         self.cleanup.callback(lab.down)
         lab.up(len(HOSTS))

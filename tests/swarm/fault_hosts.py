@@ -129,6 +129,7 @@ class ShoalHost(Host):
 
     @staticmethod
     def form_cluster(hosts: list[Host], managers: int) -> None:
+        hosts[0].lab.environment["SHOAL_LAB_CLEAR"] = "1"  # as in Swarm
         hosts[0].lab.up(len(hosts), managers)
 
 

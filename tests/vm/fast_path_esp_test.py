@@ -25,7 +25,7 @@ class FastPathBesideEsp(MachineTest):
 
     def test_a_busy_connection_stays_encrypted(self):
         self.configure("overlay-fast-path = true")
-        clear = self.connect("clear")
+        clear = self.connect("clear", "--opt", "encrypted=false")
         sealed = self.connect("sealed", "--opt", "encrypted", "-o", "encryption=esp")
         for host in self.hosts:
             wait_until(lambda h=host: self.has_fast_path(h, "clear"),

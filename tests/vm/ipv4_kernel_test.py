@@ -7,7 +7,7 @@ from container_host_test import MAKE_IMAGE
 from machines import COMMAND_SECONDS, MachineTest, main, wait_until
 from workload import Workload
 
-NETWORKS = {"clear": (), "tunnel": ("--opt", "encrypted"),
+NETWORKS = {"clear": ("--opt", "encrypted=false"), "tunnel": (),
             "esp": ("--opt", "encrypted", "--opt", "encryption=esp")}
 SERVE = "mkdir -p /www; echo hello >/www/index.html; exec httpd -f -p 80 -h /www"
 

@@ -37,7 +37,7 @@ class Limits(MachineTest):
         self.assertEqual(self.sysctl(name), 100_000)
 
     def test_many_endpoints_lose_no_packets_and_a_small_table_is_reported(self):
-        self.network("mesh", "--internal")
+        self.network("mesh", "--internal", "--opt", "encrypted=false")
         done = self.lab.on("h1", "python3", "-B", SOURCE / "tests/vm/full_mesh.py", "mesh",
                            ENDPOINTS, timeout=2 * COMMAND_SECONDS)
         result = json.loads(done.stdout)

@@ -6,7 +6,7 @@ from workload import Workload
 
 class Overlay(MachineTest):
     def setUp(self):
-        self.network("shop", "--ipv6")
+        self.network("shop", "--ipv6", "--opt", "encrypted=false")
         self.web = Workload(self, "h2", "web").attach("shop", "--alias", "www")
         self.client = Workload(self, "h1", "client").attach("shop")
 

@@ -105,7 +105,6 @@ class ClusterScript(ContainerdTest):
             "lists/lock", [*self.script, "up", "h5", "--interface", "public"], env=self.environment)
         self.assertEqual(code, 0, output)
         self.assertRegex(output, "h5: waiting up to 900 s for the lock .*lists/lock")
-        self.assertIn("192.88.99.1 is a public address", output)
         self.lab.shoal("h5", "network", "create", "-d", "overlay", "net")
         self.assertIn("encrypted", self.lab.json("h5", "network", "inspect", "net")[0]["Options"])
 

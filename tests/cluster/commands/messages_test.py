@@ -113,7 +113,7 @@ class Exits(OneNode):
 
     @slow
     def test_the_last_process_on_an_overlay(self):
-        for name, flags in (("plain", ()), ("safe", ("-o", "encrypted"))):
+        for name, flags in (("plain", ("-o", "encrypted=false")), ("safe", ())):
             self.exit_while_attached(self.network(name, *flags))
         self.assert_only_drift_is_reported()
 

@@ -35,6 +35,7 @@ ALWAYS_TRUE = {"path-broken", "connection-failed"}
 
 
 class Causes(ContainerdTest):
+    CLEAR = True
     HOSTS = 3
 
     def setUp(self):

@@ -83,6 +83,7 @@ def direction(sender, receiver, both):
 
 class Paths(Diagnosis, ClusterTest):
     """h1 is the manager, and the faults lie between the workers h2 and h3."""
+    CLEAR = True
     HOSTS = 3
 
     def pair(self, *flags):
@@ -180,6 +181,7 @@ class Paths(Diagnosis, ClusterTest):
 
 @slow
 class Managers(Diagnosis, ClusterTest):
+    CLEAR = True
     HOSTS = 4
     MANAGERS = 3
 
@@ -224,6 +226,7 @@ class Managers(Diagnosis, ClusterTest):
 
 
 class Workloads(Diagnosis, ContainerdTest):
+    CLEAR = True
     HOSTS = 2
 
     @classmethod

@@ -8,7 +8,7 @@ import signal
 import search_path  # noqa: F401
 from clocks import Clocks
 from containers import ContainerdTest, main
-from lab import SOURCE, Refused, wait_until
+from lab import CLEAR_CLUSTER, SOURCE, Refused, wait_until
 from path_faults import PathFaults
 from workload import Workload
 
@@ -34,7 +34,7 @@ class Hosts(ContainerdTest):
         cls.manager = cls.lab.env("h1")["ADDRESS"]
         cls.manager6 = cls.lab.env("h1")["ADDRESS6"]
         cls.unused = cls.manager.rsplit(".", 1)[0] + ".253"
-        cls.lab.shoal("h1", "init", "--advertise-addr", cls.manager)
+        cls.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", cls.manager)
 
     def findings(self, *managers, host="h2"):
         done = self.lab.shoal(host, "doctor", "--json", *managers, check=False)

@@ -8,7 +8,7 @@ import re
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
-from lab import Refused, slow, wait_until
+from lab import CLEAR_CLUSTER, Refused, slow, wait_until
 from path_faults import PathFaults
 
 BAD_PACKETS = "gossip_dropped_(too|not_ours)|encrypted_dropped|refused"
@@ -53,7 +53,8 @@ class Cluster(Doctor, ContainerdTest):
         self.expect()
 
     def test_a_healthy_cluster_gets_a_checklist_and_no_trace_of_the_probes(self):
-        self.network("safe", "--opt", "encrypted")
+        self.network("safe")
+        self.network("open", "--opt", "encrypted=false")
         self.lab.on("h2", "ip", "netns", "add", "inside")
         self.addCleanup(self.lab.on, "h2", "ip", "netns", "del", "inside")
         self.lab.shoal("h2", "attach", "safe", "--netns", "/run/netns/inside", "--name", "inside")
@@ -150,7 +151,7 @@ class RoutedUnderlay(Doctor, ContainerdTest):
               chain own {{ type filter hook output priority 0; icmpv6 type nd-redirect drop; }}
             }}'""")
         self.shell("h1", f"ip neighbor flush dev eth0; ip route add fd99::/64 via {h3['ADDRESS6']}")
-        self.lab.shoal("h1", "init", "--advertise-addr", h1["ADDRESS"] + ":2400",
+        self.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", h1["ADDRESS"] + ":2400",
                        "--data-path-addr", h1["ADDRESS6"], "--data-path-port", "4800")
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
         self.lab.shoal("h2", "join", "--token", token, "--advertise-addr", public,

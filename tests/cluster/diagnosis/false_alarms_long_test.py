@@ -42,6 +42,7 @@ def frozen(pid):
 
 
 class FalseAlarms(ContainerdTest):
+    CLEAR = True
     HOSTS = 3
 
     def setUp(self):

@@ -101,6 +101,7 @@ class OneHost(ClusterTest):
 
 class Cluster(ContainerdTest):
     """h1 and h2 are managers, and h3 is a worker. Prometheus runs on h1."""
+    CLEAR = True
     HOSTS = 3
     MANAGERS = 2
 

@@ -20,6 +20,7 @@ VERDICT_SECONDS = 9
 
 class Paths(ClusterTest):
     """h1 is the manager. Faults that do not hide each other are planted together, to save time."""
+    CLEAR = True
     HOSTS = 4
 
     def setUp(self):

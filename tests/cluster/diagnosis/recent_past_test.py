@@ -19,6 +19,7 @@ for _ in range(300):
 
 
 class Links(Doctor, ContainerdTest):
+    CLEAR = True
     HOSTS = 3
 
     def sees(self, state, host="h1", peer="h3"):

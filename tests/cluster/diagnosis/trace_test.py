@@ -24,6 +24,8 @@ signal.pause()
 
 
 class Trace(ClusterTest):
+    CLEAR = True
+
     def why(self, source, destination, code=None, *words):
         """Waits for a report with that cause, or with none, and returns the cause."""
         def matching():

@@ -64,6 +64,7 @@ def node(name):
 
 class Page(ContainerdTest):
     """h1 is the manager. `web` runs on h2 and `client` on h1. The last test takes h3 down."""
+    CLEAR = True
     HOSTS = 3
 
     @classmethod

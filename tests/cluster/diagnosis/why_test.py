@@ -47,6 +47,7 @@ class Why:
 
 class Cluster(Why, ContainerdTest):
     """h1 is the manager. The service web has two tasks on each host."""
+    CLEAR = True
 
     @classmethod
     def setUpClass(cls):
@@ -166,6 +167,8 @@ class Cluster(Why, ContainerdTest):
 
 
 class Endpoints(Why, ClusterTest):
+    CLEAR = True
+
     def pair(self, *flags):
         self.network("net", *flags)
         client = Workload(self, "h1", "client").attach("net")

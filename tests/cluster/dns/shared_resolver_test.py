@@ -55,6 +55,7 @@ class Container:
 
 class SharedResolver(containers.ContainerdTest):
     """The service `web` runs on h1. dockerd runs on h2, with `client` on `blue` and on `local`."""
+    CLEAR = True
 
     @classmethod
     def setUpClass(cls):

@@ -178,7 +178,8 @@ class Networks(DockerTest):
             self.assertIn(f"{gateway}\thost.docker.internal", hosts)
 
     def test_near_misses_of_protective_options_are_refused(self):
-        for meant, *flags in (('"encrypted"', "overlay", "-o", "encrypt=true"),
+        for meant, *flags in (('"encrypted"', "overlay", "-o", "encrypt=true", "-o",
+                               "encrypted=false"),
                               ("bridge.enable_icc", "bridge", "-o", "icc=false"),
                               ("--internal", "bridge", "--scope", "swarm", "-o", "internal=true")):
             self.assertIn(meant, self.refusal("network", "create", "-d", *flags, "typo"))

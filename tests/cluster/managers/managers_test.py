@@ -62,6 +62,7 @@ class OnlyManagerGone(ClusterTest):
 
 @slow
 class AllManagersGone(ClusterTest):
+    CLEAR = True
     HOSTS = 5
     MANAGERS = 3
 

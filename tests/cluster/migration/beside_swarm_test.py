@@ -7,7 +7,7 @@ import search_path  # noqa: F401
 import containers
 import dockerd
 import lab
-from lab import ClusterTest, slow, wait_until
+from lab import CLEAR_CLUSTER, ClusterTest, slow, wait_until
 from workload import Workload
 
 # Takes dockerd's name, and the ports that dockerd holds on a node of a Swarm.
@@ -59,7 +59,7 @@ class ImitationTest(ClusterTest):
         return stop
 
     def init(self):
-        return self.lab.shoal("h1", "init").stdout
+        return self.lab.shoal("h1", "init", CLEAR_CLUSTER).stdout
 
 
 class SwarmHosts(ImitationTest):
@@ -171,7 +171,7 @@ class RealSwarm(containers.ContainerdTest):
         self.docker["h1"]("node", "promote", "h2")
         wait_until(lambda: self.docker["h2"]("node", "ls"), "h2 is a manager of the Swarm too")
 
-        for name, flags in (("clear", ()), ("encrypted", ("-o", "encrypted"))):
+        for name, flags in (("clear", ("-o", "encrypted=false")), ("encrypted", ())):
             self.network(name, *flags)
             client = Workload(self, "h1", f"{name}-client").attach(name)
             client.wait_to_reach(Workload(self, "h2", f"{name}-server").attach(name).ip4())

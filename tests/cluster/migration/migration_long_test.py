@@ -332,15 +332,17 @@ class Migration(LiveSwarm):
         self.remove_later("networks", "vault")
         self.addCleanup(self.remove, "sealed")
         self.swarm.docker("network", "create", "-d", "overlay", "-o", "encrypted", "vault")
-        self.shoal.docker("network", "create", "-d", "overlay", "vault")
+        self.shoal.docker("network", "create", "-d", "overlay", "-o", "encrypted=false", "vault")
         # Swarm's encryption needs ESP, so no task runs.
         self.swarm.docker("service", "create", "-d", "--no-resolve-image", "--replicas", "0",
                           "--label", "com.docker.stack.namespace=sealed", "--name", "sealed_app",
                           "--network", "vault", "box")
         refusal = self.assert_stops_nothing("run", "sealed", "--yes")
-        self.lab.on("h1", *re.search("`(shoal network rm .*?)`", refusal)[1].split())
+        self.lab.on("h1", *re.search("`(shoal network update .*?)`", refusal)[1].split())
         self.migrate("run", "sealed", "--yes")
-        self.assertIn("encrypted", self.shoal.api("GET", "/networks/vault")["Options"])
+        self.assertIn("encrypted", self.lab.json("h1", "network", "inspect", "vault")[0]["Options"])
+        self.assertNotEqual(self.shoal.api("GET", "/networks/vault")["Options"]["encrypted"],
+                            "false")
 
     def assert_shop_runs_in(self, cluster):
         """Call this when a command has returned: it has waited for the tasks."""

@@ -7,6 +7,7 @@ from workload import Workload
 
 UNDERLAY_MTU = 1500   # what deploy/lab makes
 OVERHEAD = 50         # VXLAN over IPv4: 14 inner Ethernet + 8 VXLAN + 8 UDP + 20 IPv4
+TUNNEL_OVERHEAD = 70  # the encrypted tunnel over IPv4, which overlays use by default
 
 
 class Connectivity(ClusterTest):
@@ -45,7 +46,7 @@ class Connectivity(ClusterTest):
                     self.assertEqual(said["result"], "ok", said)
 
     def test_the_mtu_is_what_the_underlay_carries_to_the_byte(self):
-        mtu = UNDERLAY_MTU - OVERHEAD
+        mtu = UNDERLAY_MTU - TUNNEL_OVERHEAD
         self.assertEqual(self.client.endpoints["shop"]["MTU"], mtu)
         self.assertEqual(self.client.link()["mtu"], mtu)
         self.client.wait_to_reach(self.web.ip4())
@@ -53,7 +54,8 @@ class Connectivity(ClusterTest):
 
     def test_an_overlay_has_the_mtu_and_the_vxlan_id_of_its_options(self):
         self.network("own", "--ipv6", "-o", "com.docker.network.driver.mtu=1400",
-                     "-o", "com.docker.network.driver.overlay.vxlanid_list=70000")
+                     "-o", "com.docker.network.driver.overlay.vxlanid_list=70000",
+                     "-o", "encrypted=false")
         near, far = (Workload(self, host, f"on-{host}").attach("own") for host in ("h1", "h2"))
         near.wait_to_reach(far.ip4())
         capture = Capture(self)

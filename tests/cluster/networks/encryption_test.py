@@ -88,7 +88,7 @@ class Encrypted(ClusterTest):
 
     def test_all_reach_all_and_nothing_can_be_read(self):
         capture = Capture(self)
-        ends = self.ends("safe", "--opt", "encrypted")
+        ends = self.ends("safe")
         self.all_reach_all(ends)
         ends[0].assert_mtu(ends[0].endpoints["safe"]["MTU"], ends[1])
         for server in (ends[1].ip4(), ends[1].ip6()):
@@ -281,10 +281,14 @@ class ByDefault(ClusterTest):
     HOSTS = 1
     JOIN = False
 
+    def setUp(self):
+        self.addCleanup(self.lab.shoal, "h1", "leave", "--force")
+
     def test_overlays_are_encrypted_unless_told_otherwise(self):
         address = self.lab.env("h1")["ADDRESS"]
-        self.lab.shoal("h1", "init", "--encrypt-by-default", "--advertise-addr", address)
-        self.assertTrue(self.lab.json("h1", "status", "--json")["EncryptByDefault"])
+        self.lab.shoal("h1", "init", "--advertise-addr", address)
+        wait_until(lambda: self.lab.json("h1", "status", "--json")["EncryptByDefault"],
+                   "status shows the setting")
         self.network("safe")
         self.network("open", "-o", "encrypted=false")
         key = self.lab.json("h1", "node", "inspect", "self")[0]["Description"]["TunnelKey"]
@@ -299,6 +303,37 @@ class ByDefault(ClusterTest):
             self.assertEqual("Notes" in shown, bool(options), name)
         again = self.lab.json("h1", "node", "inspect", "self")[0]["Description"]["TunnelKey"]
         self.assertEqual(again, key)
+
+    def encrypts(self, name, *flags):
+        """Creates an overlay, unless it is ingress, and returns whether it is encrypted."""
+        if name != "ingress":
+            self.lab.shoal("h1", "network", "create", "-d", "overlay", *flags, name)
+        return "encrypted" in self.lab.json("h1", "network", "inspect", name)[0]["Options"]
+
+    def test_dockers_init_encrypts_too_and_the_setting_can_change(self):
+        environment = self.lab.env("h1")
+        self.lab.on("h1", "curl", "-fsS", "--unix-socket", environment["DOCKER_SOCKET"], "-H",
+                    "Content-Type: application/json", "-d",
+                    f'{{"AdvertiseAddr": "{environment["ADDRESS"]}"}}', "http://h1/swarm/init")
+        self.assertEqual([self.encrypts("ingress"), self.encrypts("first")], [True, True])
+        self.lab.shoal("h1", "update", "--encrypt-by-default=false")
+        self.assertEqual([self.encrypts("ingress"), self.encrypts("second")], [True, False])
+        self.lab.shoal("h1", "update", "--encrypt-by-default")
+        self.assertTrue(self.encrypts("third"))
+
+    def test_an_opt_out_outlasts_a_restore_and_a_forced_cluster(self):
+        address = ("--advertise-addr", self.lab.env("h1")["ADDRESS"])
+        backup = Path(self.enterContext(tempfile.TemporaryDirectory()), "backup")
+        self.lab.shoal("h1", "init", "--encrypt-by-default=false", *address)
+        self.lab.shoal("h1", "backup", backup)
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "restore", backup, *address)
+        self.lab.shoal("h1", "init", "--force-new-cluster")
+        status = wait_until(lambda: (shown := self.lab.json("h1", "status", "--json"))[
+            "Membership"] == "active" and shown["ClusterVersion"] and shown, "h1 has a session")
+        self.assertEqual((status["EncryptByDefault"], status["EncryptionWaitsFor"]), (False, ""))
+        self.assertEqual([self.encrypts("open"), self.encrypts("safe", "-o", "encrypted")],
+                         [False, True])
 
 
 class ClosedPorts(ClusterTest):

@@ -10,13 +10,15 @@ PORT = 7000
 
 
 class FastPathTest(ClusterTest):
+    CLEAR = True
+
     @classmethod
     def setUpClass(cls):
         config = tempfile.NamedTemporaryFile("w", suffix=".toml")
         cls.addClassCleanup(config.close)
         config.write("overlay-fast-path = true\n")
         config.flush()
-        cls.lab = Lab()
+        cls.lab = Lab(clear=cls.CLEAR)
         cls.disabled = Lab()  # This starts the same lab's daemons without the setting.
         cls.lab.environment["SHOAL_LAB_CONFIG"] = config.name
         cls.addClassCleanup(cls.lab.down)

@@ -106,6 +106,7 @@ def commands_of(found):
 
 class FirewallTest(ContainerdTest):
     """h1 has the firewall. h2 runs a service's task, and stands for the outside."""
+    CLEAR = True
 
     @classmethod
     def setUpClass(cls):

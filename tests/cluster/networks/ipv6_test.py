@@ -4,7 +4,7 @@ import json
 
 import search_path  # noqa: F401
 from kernel import overlays
-from lab import ClusterTest, main, wait_until
+from lab import CLEAR_CLUSTER, ClusterTest, main, wait_until
 from workload import Workload
 
 UNDERLAY_MTU, VXLAN_OVERHEAD = 1500, 70
@@ -18,7 +18,7 @@ class Ipv6Underlay(ClusterTest):
     def setUpClass(cls):
         super().setUpClass()
         first = cls.lab.env("h1")["ADDRESS6"]
-        cls.lab.shoal("h1", "init", "--advertise-addr", first)
+        cls.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", first)
         for host, role in (("h2", "manager"), ("h3", "worker")):
             token = cls.lab.shoal("h1", "join-token", role, "-q").stdout.strip()
             cls.lab.shoal(host, "join", "--token", token, f"[{first}]:2377")

@@ -6,6 +6,8 @@ from workload import Workload
 
 
 class Isolation(ClusterTest):
+    CLEAR = True
+
     def setUp(self):
         self.network("red", "--ipv6")
         self.network("blue", "--ipv6")

@@ -53,6 +53,8 @@ class NarrowTest(ShopTest):
 
 
 class Ipv4Underlay(NarrowTest):
+    CLEAR = True
+
     def test_the_routing_mesh_falls_back_to_ipv4_at_1280_and_returns_to_ipv6(self):
         h1_v6 = self.lab.env("h1")["ADDRESS6"]
         self.outside("ip", "address", "replace", h1_v6.split("::")[0] + "::fa/64", "dev", "fabric",

@@ -29,6 +29,8 @@ for _ in range(200000):
 
 
 class MulticastLong(ClusterTest):
+    CLEAR = True
+
     def setUp(self):
         self.network("lan", "--ipv6")
         self.sender = Member(self, "h1", "sender", "lan")

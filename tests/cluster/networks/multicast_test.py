@@ -22,6 +22,7 @@ def is_announcement(frame):
 
 
 class Multicast(ClusterTest):
+    CLEAR = True
     HOSTS = 3
 
     def members(self, *flags):

@@ -14,6 +14,8 @@ NOTICE = "the routing mesh uses policy routing instead"
 
 
 class OldKernel(ShopTest):
+    CLEAR = True
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()

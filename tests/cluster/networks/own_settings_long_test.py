@@ -12,6 +12,8 @@ from workload import Workload
 
 
 class HandedOver(PluginTest):
+    CLEAR = True
+
     def mtu_of(self, container):
         return int(self.d1("exec", container, "cat", "/sys/class/net/eth0/mtu").stdout)
 

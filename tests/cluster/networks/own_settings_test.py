@@ -35,6 +35,7 @@ done
 
 
 class OwnSettings(ClusterTest):
+    CLEAR = True
     HOSTS = 1
 
     @classmethod

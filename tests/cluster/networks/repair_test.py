@@ -16,6 +16,8 @@ REPAIR_SECONDS = 5  # of idle time
 
 
 class Repair(ClusterTest):
+    CLEAR = True
+
     def setUp(self):
         self.network("shop", "--ipv6")
         self.web = Workload(self, "h1", "web").attach("shop")

@@ -7,7 +7,7 @@ from ipaddress import ip_address, ip_network
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
-from lab import SOURCE, ClusterTest, run, wait_until
+from lab import CLEAR_CLUSTER, SOURCE, ClusterTest, run, wait_until
 from workload import Workload
 
 
@@ -26,7 +26,7 @@ class RoutedNodes(ClusterTest):
                 ip address add {cls.GATEWAYS[other]}/32 dev lo
                 ip route add default via {cls.GATEWAYS[host]} dev eth0 onlink""")
         cls.lab("restart", "h1", "h2")
-        cls.lab.shoal("h1", "init", "--advertise-addr", cls.ADDRESSES["h1"])
+        cls.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", cls.ADDRESSES["h1"])
         token = cls.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
         cls.lab.shoal("h2", "join", "--token", token, "--advertise-addr", cls.ADDRESSES["h2"],
                       cls.ADDRESSES["h1"])

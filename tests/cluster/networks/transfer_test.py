@@ -8,6 +8,8 @@ GIBIBYTE = 1 << 30
 
 
 class Transfer(ClusterTest):
+    CLEAR = True
+
     def test_a_gibibyte_each_way(self):
         self.network("shop", "--ipv6")
         ends = [Workload(self, host, f"end{host[1:]}").attach("shop") for host in self.hosts]

@@ -28,6 +28,8 @@ nft add rule inet other input tcp dport 7 drop
 
 
 class Cleanup(ContainerdTest):
+    CLEAR = True
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()

@@ -22,6 +22,7 @@ def copy_state(lab, original, clone):
 
 class Clones(ClusterTest):
     """h1 to h3 are managers, h4 is a worker, and h5 is the spare host that receives the copies."""
+    CLEAR = True
     HOSTS = 4
     MANAGERS = 3
 

@@ -11,6 +11,7 @@ MEBIBYTE, GIBIBYTE = 1 << 20, 1 << 30
 
 
 class Crash(ClusterTest):
+    CLEAR = True
     HOSTS = 3
 
     def setUp(self):

@@ -10,6 +10,7 @@ SLEEPER = ("--network", "host", "--stop-grace-period", "1s", "--entrypoint", "sl
 
 
 class CutOff(ShopTest):
+    CLEAR = True
     HOSTS = 2
 
     @classmethod

@@ -41,6 +41,8 @@ def blocking_readers(path):
 
 
 class Outages(ClusterTest):
+    CLEAR = True
+
     def look_up(self, workload, *names):
         """Starts lookups that go on until assert_none_failed()."""
         process = workload.start("python3", "-SB",

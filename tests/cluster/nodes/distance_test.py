@@ -33,7 +33,7 @@ class Distance(ShopTest):
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
         self.lab.shoal("h2", "join", "--token", token, self.addresses["h1"])
         far, near = Workload(self, "h2", "far"), Workload(self, "h1", "near")
-        for network, flags in (("clear", ()), ("secret", ("--opt", "encrypted"))):
+        for network, flags in (("clear", ("--opt", "encrypted=false")), ("secret", ())):
             self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", *flags,
                            network)
             far.attach(network)

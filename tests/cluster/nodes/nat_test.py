@@ -12,7 +12,7 @@ LINK = "shoal_nat"
 
 
 class NatTest(SitesTest):
-    INIT_FLAGS = ()
+    INIT_FLAGS = ("--encrypt-by-default=false",)
 
     def virtual_address(self, host):
         shown = self.lab.on(host, "ip", "-br", "-4", "address", "show", LINK, check=False).stdout

@@ -15,6 +15,7 @@ LONG = 25     # a cut after which everything that backs off has backed off
 
 
 class Partition(ClusterTest):
+    CLEAR = True
     HOSTS = 3
 
     def setUp(self):

@@ -17,7 +17,7 @@ NETWORK = "net"
 class SitesTest(ContainerdTest):
     JOIN = False
     SITES = ()  # For each router, its hosts and the flags of `deploy/lab site`.
-    INIT_FLAGS = ("--encrypt-by-default",)
+    INIT_FLAGS = ()
     numbers = itertools.count()
 
     @classmethod

@@ -12,6 +12,8 @@ MEMBERS_TABLE = "shoal-vxlan"
 
 
 class Teardown(ClusterTest):
+    CLEAR = True
+
     def processes(self, host):
         """Command lines of what runs in the host's network namespace."""
         pids = run("ip", "netns", "pids", os.path.basename(self.lab.env(host)["NETNS"]))
@@ -150,6 +152,7 @@ class Alone(ClusterTest):
 
 
 class Down(ClusterTest):
+    CLEAR = True
     HOSTS = 3
 
     def traces(self):

@@ -62,5 +62,5 @@ class Underlay:
 
 
 def create_networks(lab):
-    for name, flags in (("clear", ()), ("encrypted", ("--opt", "encrypted"))):
+    for name, flags in (("clear", ("--opt", "encrypted=false")), ("encrypted", ())):
         lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", *flags, name)

@@ -15,6 +15,8 @@ HEARTBEAT_SECONDS = 2
 
 
 class Witnesses(ShopTest):
+    CLEAR = True
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()

@@ -22,6 +22,7 @@ def address(endpoint):
 
 class External(ClusterTest):
     """h1 is the manager. The calls go to h2 unless a test names another host."""
+    CLEAR = True
 
     @classmethod
     def setUpClass(cls):

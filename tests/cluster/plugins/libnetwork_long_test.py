@@ -11,6 +11,8 @@ from libnetwork_test import PAGE, PLUGIN, SERVE, SHOAL, PluginTest, main
 
 
 class Outages(PluginTest):
+    CLEAR = True
+
     def test_both_daemons_are_killed(self):
         self.overlay("crash", "--subnet", "10.33.0.0/24")
         for docker in (self.d1, self.d2):

@@ -15,7 +15,7 @@ class NormalPath(AllPairs, DockerTest):
     HOSTS = 2
 
     def test_a_clear_overlay(self):
-        self.compare_with_model(1, 3)
+        self.compare_with_model(1, 3, "--opt", "encrypted=false")
 
     @slow
     def test_many_policies(self):
@@ -28,6 +28,7 @@ class NormalPath(AllPairs, DockerTest):
 
 @slow
 class FastPath(AllPairs, DockerTest):
+    CLEAR = True
     HOSTS = 2
 
     @classmethod

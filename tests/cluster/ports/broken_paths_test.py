@@ -65,6 +65,8 @@ class Requests:
 
 
 class BrokenPaths(ShopTest):
+    CLEAR = True
+
     def setUp(self):
         super().setUp()
         self.faults = PathFaults(self.lab)

@@ -32,6 +32,7 @@ RESET, REFUSED, SILENT = "ConnectionResetError", "ConnectionRefusedError", "Time
 
 class DeadNode(ShopTest):
     """The only task runs on h2, and can move to h1. It echoes TCP, and its kernel refuses UDP."""
+    CLEAR = True
     HOSTS = 2
 
     def setUp(self):

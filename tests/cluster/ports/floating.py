@@ -123,6 +123,7 @@ class Holder(Client):
 
 
 class FloatingTest(ContainerdTest):
+    CLEAR = True
     HOSTS = 3
 
     def transports(self):

@@ -12,6 +12,8 @@ ROUNDS = 10  # of requests to every node
 
 
 class Ingress(ShopTest):
+    CLEAR = True
+
     @slow
     def test_it_can_be_encrypted(self):
         """A service is asked by way of every node, before and after."""

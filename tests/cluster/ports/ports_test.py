@@ -2,7 +2,7 @@
 """Ports that another program holds: said in a sentence, nothing is half made, and all works once
 they are free again."""
 import search_path  # noqa: F401
-from lab import ClusterTest, main, wait_until
+from lab import CLEAR_CLUSTER, ClusterTest, main, wait_until
 from workload import Workload
 
 TAKER = """
@@ -27,7 +27,7 @@ class Ports(ClusterTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.address = cls.lab.env("h1")["ADDRESS"]
-        cls.lab.shoal("h1", "init", "--advertise-addr", cls.address)
+        cls.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", cls.address)
         cls.lab.shoal("h2", "join", "--token", cls.token(), cls.address)  # h3 is never part of it
 
     @classmethod

@@ -34,6 +34,8 @@ def router(name):
 
 
 class Routing(PublishedTest):
+    CLEAR = True
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()

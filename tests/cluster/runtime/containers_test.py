@@ -45,8 +45,7 @@ class Containers(ContainerdTest):
         web = self.status("web")
         before = web["State"]
 
-        self.lab("kill", "h1")
-        # By its address: names of a host whose daemon is away are hidden.
+        self.lab("kill", "--daemon-only", "h1")
         address = web["NetworkSettings"]["Networks"]["shop"]["IPAddress"]
         self.assertEqual(self.fetch(address), "the page", "while its daemon is away")
         self.lab("start", "h1")

@@ -61,6 +61,7 @@ class Writer(threading.Thread):
 
 @slow
 class UnderLoad(Rotation, ContainerdTest):
+    CLEAR = True
     HOSTS = 5
     MANAGERS = 3
 

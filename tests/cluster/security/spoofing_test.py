@@ -132,6 +132,8 @@ def flood_frames(me):
 
 
 class SpoofingTest(ClusterTest):
+    CLEAR = True
+
     maxDiff = None
 
     def bridge(self, name, *flags):

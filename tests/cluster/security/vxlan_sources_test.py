@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import search_path  # noqa: F401
 from inject import ethernet, udp
 from idle_clock import daemons, idle_seconds_until
-from lab import ClusterTest, main, run, slow, wait_until
+from lab import CLEAR_CLUSTER, ClusterTest, main, run, slow, wait_until
 from workload import Workload
 
 SEND = """
@@ -39,7 +39,7 @@ class Sources(ClusterTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.address = {host: cls.lab.env(host)[cls.ADDRESS] for host in cls.hosts}
-        cls.lab.shoal("h1", "init", "--advertise-addr", cls.address["h1"],
+        cls.lab.shoal("h1", "init", CLEAR_CLUSTER, "--advertise-addr", cls.address["h1"],
                       "--data-path-port", cls.PORT)
         cls.join("h2")
         cls.lab.on("h1", "ip", "addr", "add", cls.SECOND, "dev", "lo")

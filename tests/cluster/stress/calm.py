@@ -20,7 +20,7 @@ import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
 from lab import wait_until
 
-NETWORKS = {"clear": (), "secret": ("--opt", "encrypted"), "dual": ("--ipv6",)}
+NETWORKS = {"clear": ("--opt", "encrypted=false"), "secret": (), "dual": ("--ipv6",)}
 DOCTOR_SECONDS = 20
 
 

@@ -344,7 +344,7 @@ def main():
         print("SKIPPED: not installed:", *missing(), file=sys.stderr)
         sys.exit(SKIPPED)
     containerd = Containerd()
-    lab = Lab()
+    lab = Lab(clear=True)
     lab.environment["SHOAL_LAB_CONTAINERD"] = str(containerd.socket)
     clocks = Clocks(lab, HOSTS)
     hangs = HangFaults(lab, containerd, random.Random(arguments.seed))

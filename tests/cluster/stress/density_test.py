@@ -18,6 +18,8 @@ SETTLED = 120
 
 
 class FullHost(ClusterTest):
+    CLEAR = True
+
     def setUp(self):
         self.network("wide", "--subnet", "10.100.0.0/20", "--ipv6")
         self.far = Workload(self, "h1", "far")

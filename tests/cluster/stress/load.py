@@ -229,7 +229,7 @@ def main():
         print("SKIPPED: not installed:", *missing(), file=sys.stderr)
         sys.exit(SKIPPED)
     containerd = Containerd()
-    lab = Lab()
+    lab = Lab(clear=True)
     lab.environment["SHOAL_LAB_CONTAINERD"] = str(containerd.socket)
     load = Load(lab, 3 if arguments.brief else 5, 3, arguments.rate, arguments.seed)
     try:

@@ -29,6 +29,7 @@ done
 
 
 class Scale(ClusterTest):
+    CLEAR = True
     HOSTS = 3
 
     def kernel(self, host):

@@ -20,7 +20,7 @@ import time
 
 import search_path  # noqa: F401
 from kernel import overlays
-from lab import SKIPPED, SOURCE, Lab, Refused, wait_until
+from lab import CLEAR_CLUSTER, SKIPPED, SOURCE, Lab, Refused, wait_until
 from others import alike, belongings, plant, whole_host
 from soak_acts import FIRST_PORT, OFF, ON, PORTS
 from workload import TRAFFIC, finish
@@ -100,7 +100,7 @@ class Soak:
     # --- what stays ---
 
     def set_up(self):
-        self.shoal("init", "--advertise-addr", self.lab.env(HOST)["ADDRESS"])
+        self.shoal("init", CLEAR_CLUSTER, "--advertise-addr", self.lab.env(HOST)["ADDRESS"])
         for name, flags in NETWORKS.items():
             self.shoal("network", "create", *flags, name)
         for space in STEADY:

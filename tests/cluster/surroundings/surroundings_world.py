@@ -5,7 +5,7 @@ from surroundings_operator import OVERLAYS, Network, Operator, Workload
 from surroundings_plan import HOSTS, beside, read_plans, subnet_of
 
 NETWORK_FLAGS = {"bridge": "-d bridge", "bridge6": "-d bridge --ipv6",
-                 "overlay": "-d overlay --attachable",
+                 "overlay": "-d overlay --attachable --opt encrypted=false",
                  "encrypted": "-d overlay --attachable --opt encrypted"}
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from outer import SLOW_SECONDS, OuterTest, main
 
 HOSTS = ("h1", "h2", "h3")
-OVERLAYS = {"clear": (), "tunnel": ("-o", "encrypted"),
+OVERLAYS = {"clear": ("-o", "encrypted=false"), "tunnel": (),
             "esp": ("-o", "encrypted", "-o", "encryption=esp")}
 SERVE = ("busybox", "httpd", "-f", "-h", "/etc")
 
