@@ -27,6 +27,7 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
       members_(*this),
       dispatcher_(ports_.strand, ports_.clock, *this, ports_.life_signs, ports_.leader_link),
       gossip_keys_(ports_.clock, *this, dispatcher_.core(), ports_.life_signs),
+      network_updater_(ports_.strand, ports_.clock, *this, dispatcher_.core()),
       inviter_(ports_.store, dispatcher_.core(), self_, ports_.life_signs),
       orchestrator_(
           ports_.strand, ports_.clock, *this, LeaderTime{[this](WallTime) {
@@ -44,6 +45,8 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
        std::bind_front(&DispatcherServer::emit_service_event, &dispatcher_),
        std::bind_front(&DispatcherServer::emit_node_event, &dispatcher_)});
   api_.set_yield(hooks_.yield);
+  api_.set_network_updater(std::bind_front(&NetworkUpdater::serve, &network_updater_));
+  dispatcher_.set_progress_sink(std::bind_front(&NetworkUpdater::reported, &network_updater_));
 }
 
 raft::Driver& Assembly::make_driver(raft::RaftId id, std::vector<raft::Member> peers,
@@ -63,6 +66,7 @@ raft::Driver& Assembly::make_driver(raft::RaftId id, std::vector<raft::Member> p
 void Assembly::stop() {
   if (std::exchange(stopped_, true)) return;
   housekeeping_timer_->cancel();
+  network_updater_.stop();
   orchestrator_.stop();
   log_calls_.stop();
   dispatcher_.stop();
@@ -95,6 +99,7 @@ void Assembly::applied(const std::vector<Change>& changes) {
     if (std::holds_alternative<Cluster>(change.object)) follow_raft_settings();
   }
   dispatcher_.applied(changes);
+  network_updater_.store_changed();
   orchestrator_.applied(changes);
 }
 
@@ -102,6 +107,7 @@ void Assembly::store_replaced() {
   gossip_keys_.store_changed();
   follow_raft_settings();
   dispatcher_.store_replaced();
+  network_updater_.store_changed();
   orchestrator_.store_replaced();
 }
 
@@ -129,6 +135,7 @@ void Assembly::on_leader_change(raft::RaftId leader, raft::Term term, bool is_se
     if (alive.ended() || stopped_) return;
     dispatcher_.leader_changed();
     gossip_keys_.leader_changed();
+    network_updater_.leader_changed();
     orchestrator_.leader_changed();
     calls_.leader_changed();
     log_calls_.leader_changed();

@@ -16,6 +16,7 @@
 #include "manager/dispatcher/inviter.h"
 #include "manager/dispatcher/server.h"
 #include "manager/gossip_key_rotation.h"
+#include "manager/network_updater.h"
 #include "manager/orchestrator_loop.h"
 #include "manager/proposer.h"
 #include "raft/driver/driver.h"
@@ -133,6 +134,7 @@ class Assembly final : public Replica, private raft::Observer {
   RaftMembers members_;
   DispatcherServer dispatcher_;
   GossipKeyRotation gossip_keys_;
+  NetworkUpdater network_updater_;
   Inviter inviter_;
   OrchestratorLoop orchestrator_;
   LogCalls log_calls_;

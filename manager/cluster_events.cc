@@ -54,7 +54,7 @@ std::optional<EventSubject> event_subject(const Object& object) {
   if (const auto* node = std::get_if<Node>(&object)) return subject_of(*node);
   if (const auto* network = std::get_if<Network>(&object)) {
     const std::string& name = network->is_removed() ? network->removed_name : network->spec.name;
-    return EventSubject{"network", network->id.str(), name, {}};
+    return EventSubject{"network", network->id.str(), name, {}, network->updated_at};
   }
   if (const auto* file = std::get_if<TaskFile>(&object); file != nullptr && !file->superseded) {
     const char* const type = file->kind == FileKind::kSecret ? "secret" : "config";
@@ -98,7 +98,7 @@ void ClusterEvents::rebuild(const Store& store) {
     nodes_.emplace(node->id, *node);
   }
   for (const Network* network : store.networks()) {
-    if (!network->is_removed()) known_.try_emplace(network->id.str());
+    if (!network->is_removed()) known_[network->id.str()].updated_at = network->updated_at;
   }
   for (const FileKind kind : {FileKind::kSecret, FileKind::kConfig}) {
     for (const TaskFile* file : store.files(kind)) known_.try_emplace(file->id.str());
@@ -115,6 +115,14 @@ void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) 
     const auto* network = std::get_if<Network>(&change.object);
     const bool retired = network != nullptr && network->is_removed();
     if (retired && change.removed) continue;
+    if (network != nullptr && !change.removed) {
+      // Of the stages of an update, only the one that changes the network is an event.
+      const auto known = known_.find(network->id.str());
+      const bool is_known = known != known_.end();
+      if (retired ? !is_known : is_known && known->second.updated_at == network->updated_at) {
+        continue;
+      }
+    }
     const auto* node = std::get_if<Node>(&change.object);
     if (node != nullptr && !note_node(*node, change.removed)) continue;
     note(change.object, change.removed || retired, index > last_old_index_);

@@ -41,7 +41,7 @@ class ClusterEvents {
  private:
   struct Known {
     events::Attributes watched;
-    WallTime updated_at;  // of a service's spec or credentials
+    WallTime updated_at;  // of a network, or of a service's spec or credentials
   };
 
   void note(const Object& object, bool removed, bool is_news);

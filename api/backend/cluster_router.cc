@@ -6,7 +6,7 @@
 #include "api/backend/default_driver.h"
 #include "api/backend/local_router.h"
 #include "api/backend/name_precedence.h"
-#include "manager/control/encryption.h"
+#include "manager/control/network_updates.h"
 #include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
@@ -68,7 +68,7 @@ Status inspect_network(const worker::Worker& worker, const ClusterCall& call) {
   }
   std::vector<const manager::Node*> nodes;
   for (const auto& [id, node] : worker.catalogue().nodes()) nodes.push_back(&node);
-  for (const auto& note : manager::control::explain_encryption(network.spec, nodes)) {
+  for (const auto& note : manager::control::explain_overlay(network, nodes)) {
     response.add_notes(note);
   }
   for (const std::string& note : floating_notes(worker, network)) response.add_notes(note);

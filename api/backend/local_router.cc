@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/events.h"
+#include "base/types/format.h"
 #include "model/network_protections.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
@@ -95,6 +96,13 @@ bool remove(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   return true;
 }
 
+Status refuse_local_update(const LocalNetworks& local, const std::string& name) {
+  const manager::Network& network = *SHOAL_TRY(local.book().find_network(name));
+  return invalid_argument(
+      format("network \"{}\" has the driver {}: only overlay networks can be updated",
+             network.spec.name, network.spec.driver));
+}
+
 Status inspect_network(const LocalNetworks& local, const ClusterCall& call) {
   const auto& request = request_of<control::InspectNetworkRequest>(call);
   const manager::Network& network = *SHOAL_TRY(local.book().find_network(request.network()));
@@ -155,6 +163,12 @@ bool answer_locally(LocalNetworks& local, const std::shared_ptr<ClusterCall>& ca
       return create(local, call);
     case ClusterMethod::kRemoveNetwork:
       return remove(local, call);
+    case ClusterMethod::kUpdateNetwork: {
+      const std::string& name = request_of<control::UpdateNetworkRequest>(*call).network();
+      if (!local.is_local_network(name)) return false;
+      call->done(refuse_local_update(local, name));
+      return true;
+    }
     case ClusterMethod::kInspectNetwork:
       if (!local.is_local_network(request_of<control::InspectNetworkRequest>(*call).network())) {
         return false;

@@ -116,6 +116,8 @@ void find_name_of_call(Strand& strand, const Parts& parts, const rpc::Call& call
   switch (call.method) {
     case rpc::MethodId::kRemoveNetwork:
       return by_network(rpc::request_of<control::RemoveNetworkRequest>(call));
+    case rpc::MethodId::kUpdateNetwork:
+      return by_network(rpc::request_of<control::UpdateNetworkRequest>(call));
     case rpc::MethodId::kInspectNetwork:
       return by_network(rpc::request_of<control::InspectNetworkRequest>(call));
     case rpc::MethodId::kListEndpoints:

@@ -1,6 +1,8 @@
-// The commands for host maintenance, as plain structs.
+// The commands for the maintenance of hosts and networks, as plain structs.
 #pragma once
 
+#include <map>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -24,8 +26,18 @@ struct ServiceMoveCommand {
   std::string node;
   bool dry_run = false;
 };
+struct NetworkUpdateCommand {
+  std::string network;
+  std::map<std::string, std::string> options;
+  std::optional<bool> attachable;
+  std::vector<std::string> subnet_add;
+  std::map<std::string, std::string> label_add;
+  std::vector<std::string> label_rm;
+  bool force = false;
+};
 
-using MaintenanceCommand = std::variant<NodeDrainCommand, NodeActivateCommand,
-                                        ServiceRebalanceCommand, ServiceMoveCommand>;
+using MaintenanceCommand =
+    std::variant<NodeDrainCommand, NodeActivateCommand, ServiceRebalanceCommand, ServiceMoveCommand,
+                 NetworkUpdateCommand>;
 
 }  // namespace shoal::cli

@@ -70,7 +70,38 @@ class NetworkCommands : CommandBuilder {
         leaf<NetworkRemoveCommand>(network, "rm", "Remove one or more networks");
     remove->add_option("NETWORK", remove_command->networks, "Network name or ID")->required();
     remove->add_flag("-f,--force", remove_command->force, "Ignore networks that do not exist");
+    add_network_update(network);
     add_network_uses(network);
+  }
+
+  void add_network_update(CLI::App* network) {
+    const auto command = std::make_shared<NetworkUpdateCommand>();
+    const auto attachable = std::make_shared<bool>(false);
+    CLI::App* update =
+        network->add_subcommand("update", "Update an overlay network while it is in use");
+    update->add_option("NETWORK", command->network, "Network name or ID")->required();
+    add_pairs(update, "-o,--opt", command->options,
+              "Change the encryption: encrypted, encrypted=false, or encryption=tunnel or esp; "
+              "repeatable");
+    add_repeatable(update, "--subnet-add", command->subnet_add,
+                   "Add a subnet in CIDR format; repeatable");
+    update
+        ->add_flag("--attachable", *attachable,
+                   "Allow standalone containers and `shoal attach`, or forbid them with =false")
+        ->check(boolean_value());
+    add_pairs(update, "--label-add", command->label_add,
+              "Add or update a network label: KEY=VALUE; repeatable");
+    add_repeatable(update, "--label-rm", command->label_rm,
+                   "Remove a network label by its key; repeatable");
+    update
+        ->add_flag("-f,--force", command->force,
+                   "Leave out the nodes that do not answer; they catch up when they reconnect")
+        ->check(boolean_value());
+    update->add_flag("-q,--quiet", invocation_.output.quiet, "Hide progress output");
+    update->callback([&invocation = invocation_, update, command, attachable] {
+      if (update->count("--attachable") > 0) command->attachable = *attachable;
+      invocation.command = ServiceCommand(MaintenanceCommand(*command));
+    });
   }
 
   void add_filters(CLI::App* app, const std::string& names, std::vector<std::string>& filters) {

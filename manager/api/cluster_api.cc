@@ -11,6 +11,7 @@
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
 #include "manager/control/network_spec.h"
+#include "manager/control/network_updates.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
 #include "model/wire/checks.h"
@@ -137,6 +138,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return remove_node(call, now.retried_since != 0, std::move(done));
     case ClusterMethod::kCreateNetwork:
       return create_network(call, now, std::move(done));
+    case ClusterMethod::kUpdateNetwork:
+      return update_network_(call, done);
     case ClusterMethod::kRemoveNetwork:
       return remove_network(call, now, std::move(done));
     case ClusterMethod::kReleaseEndpoint:
@@ -452,7 +455,7 @@ Status ClusterApi::answer_read(const ClusterCall& call) {
       for (const auto& endpoint : view.endpoints)
         *response.add_endpoints() = wire::to_wire(endpoint);
       for (const auto& usage : view.usage) *response.add_usage() = wire::to_wire(usage);
-      for (const auto& note : control::explain_encryption(view.network.spec, store.nodes())) {
+      for (const auto& note : control::explain_overlay(view.network, store.nodes())) {
         response.add_notes(note);
       }
       break;

@@ -42,6 +42,9 @@ class ClusterApi final : public ClusterHandler {
   // Supplies the way to serve `shoal raft yield`, which concerns this manager and needs no leader.
   void set_yield(std::function<Status()> yield) { yield_ = std::move(yield); }
 
+  using ServeCall = std::function<void(const std::shared_ptr<ClusterCall>&, const StatusDone&)>;
+  void set_network_updater(ServeCall serve) { update_network_ = std::move(serve); }
+
   void handle(std::shared_ptr<ClusterCall> call) override;
   void open(std::shared_ptr<LogStream> stream) override;
   void after(std::function<void()> work) override { strand_.post(std::move(work)); }
@@ -96,6 +99,7 @@ class ClusterApi final : public ClusterHandler {
   NodeRelay node_relay_;
   std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;
+  ServeCall update_network_;
   Lifetime lifetime_;
 };
 

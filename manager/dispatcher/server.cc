@@ -192,6 +192,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     receive_health(id, message.health());
   } else if (message.has_tunnel()) {
     receive_tunnel(id, message.tunnel());
+  } else if (message.has_network()) {
+    receive_progress(id, message.network());
   } else if (message.has_holdings()) {
     receive_holdings(id, message.holdings());
   } else if (message.has_unknown_tasks()) {
@@ -203,7 +205,7 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
   stream->second->read();
   // Many nodes say these at the same time, and one answer does for all.
   if (message.has_tasks() || message.has_services() || message.has_health() ||
-      message.has_answer() || message.has_identities()) {
+      message.has_answer() || message.has_identities() || message.has_network()) {
     return push();
   }
   pump();

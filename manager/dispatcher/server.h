@@ -60,6 +60,9 @@ class DispatcherServer {
     pump();
   }
   LogSource& logs() { return logs_; }
+  // It receives the nodes' reports on the updates of networks.
+  using ProgressSink = std::function<void(const NodeId&, const NetworkProgress&)>;
+  void set_progress_sink(ProgressSink sink) { progress_sink_ = std::move(sink); }
   // Returns what the node last reported in its session, or null.
   const common::TunnelSummary* tunnel_of(const NodeId& node) const;
   // Sends the call over the node's session. `done` is called once, on the strand.
@@ -99,6 +102,7 @@ class DispatcherServer {
   void receive(StreamId id, const dispatch::WorkerMessage& message);
   void receive_health(StreamId id, const dispatch::Health& health);
   void receive_tunnel(StreamId id, const common::TunnelSummary& tunnel);
+  void receive_progress(StreamId id, const dispatch::NetworkProgress& message);
   void receive_holdings(StreamId id, const dispatch::Holdings& message);
   void receive_unknown_tasks(StreamId id, const dispatch::UnknownTasks& message);
   SessionOrigin origin_of(StreamId id, const dispatch::Register& sent) const;
@@ -161,6 +165,7 @@ class DispatcherServer {
   std::unordered_map<StreamId, common::TunnelSummary> tunnels_;
   // The warnings that events have announced. Unlike the core's, they outlast a node's session.
   std::map<NodeId, std::vector<HealthWarning>> announced_;
+  ProgressSink progress_sink_;
   BatchEncoder encoder_;
   std::multimap<EndpointId, Unary> held_calls_;  // They count as unary_calls_.
   std::atomic<StreamId> next_stream_{1};

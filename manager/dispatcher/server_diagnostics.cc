@@ -5,6 +5,7 @@
 #include "model/health_report.h"
 #include "model/nat.h"
 #include "model/wire/health_wire.h"
+#include "model/wire/service_messages.h"
 #include "proto/control_cluster.pb.h"
 
 namespace shoal::manager {
@@ -15,6 +16,12 @@ constexpr Duration kRelayReturnTime = std::chrono::milliseconds(50);
 constexpr size_t kMaxMethodPath = 256;
 
 }  // namespace
+
+void DispatcherServer::receive_progress(StreamId id, const dispatch::NetworkProgress& message) {
+  const NodeId* node = core_.node_of(id);
+  const Result<NetworkProgress> progress = wire::from_wire(message);
+  if (node != nullptr && progress && progress_sink_) progress_sink_(*node, *progress);
+}
 
 Result<StreamId> DispatcherServer::callable_stream(const Node& node) const {
   const std::string name = replica_.store().node_name(node.id);

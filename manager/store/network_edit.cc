@@ -84,6 +84,15 @@ Result<Store::Plan> Store::plan(const UpdateNetwork& op, const Context& context)
       return invalid_argument(
           format("network \"{}\" is the ingress network, which cannot be attachable", spec.name));
     }
+    if (before->spec.attachable && !spec.attachable) {
+      for (const Endpoint* endpoint : endpoints_of(op.id)) {
+        if (!endpoint->service_id.empty()) continue;
+        return conflict(
+            format("network \"{}\" must stay attachable while {} ({}) is attached to it: "
+                   "disconnect the standalone containers first",
+                   spec.name, endpoint->spec.name, place_of(*endpoint)));
+      }
+    }
     SHOAL_TRY(check_labels("network labels", spec.labels));
     SHOAL_TRY(check_labels("network options", spec.options));
     const std::vector<Subnet> added = SHOAL_TRY(plan_added_subnets(*before, edit, subnets_));

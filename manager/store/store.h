@@ -355,7 +355,7 @@ class Store {
   std::vector<Object> loading_;  // the others
 
   std::map<std::string, NetworkId> network_names_;
-  std::set<NetworkId> retired_;  // the networks for which is_removed() is true
+  std::set<NetworkId> retired_;   // the networks for which is_removed() is true
   std::set<NetworkId> updating_;  // the networks whose update is running
   SubnetIndex subnets_;
   VniPool vnis_;

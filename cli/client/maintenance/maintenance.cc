@@ -154,6 +154,40 @@ class MaintenanceExecutor {
 
   Status operator()(const ServiceMoveCommand& command) { return moves::execute(client_, command); }
 
+  Status operator()(const NetworkUpdateCommand& command) {
+    control::UpdateNetworkRequest request;
+    request.set_network(command.network);
+    request.mutable_options()->insert(command.options.begin(), command.options.end());
+    if (command.attachable) request.set_attachable(*command.attachable);
+    request.mutable_add_subnets()->Add(command.subnet_add.begin(), command.subnet_add.end());
+    request.mutable_add_labels()->insert(command.label_add.begin(), command.label_add.end());
+    request.mutable_remove_labels()->Add(command.label_rm.begin(), command.label_rm.end());
+    request.set_force(command.force);
+    const auto begun = SHOAL_TRY(client_.call(kUpdateNetwork, request));
+    for (const std::string& warning : begun.warnings()) warn_user(warning);
+
+    const Interruption interruption(kWaitAgain);
+    request.set_network(begun.network().id());
+    request.set_follow(begun.network().update().id());
+    const auto look = [&request](Client& client) -> Result<HandoverReport> {
+      const auto answer = SHOAL_TRY(client.call(kUpdateNetwork, request));
+      HandoverReport report;
+      report.done = answer.done();
+      if (!report.done) report.lines.push_back(answer.progress());
+      report.warnings.assign(answer.warnings().begin(), answer.warnings().end());
+      return report;
+    };
+    // Labels and --attachable are stored by now, and the wait only lets the nodes hear of them.
+    const bool needs_nodes = !command.options.empty() || !command.subnet_add.empty();
+    const auto end = watch_handovers(client_, output_.quiet || !needs_nodes, look);
+    if (needs_nodes) {
+      if (!end) return end.error();
+      for (const std::string& warning : end->warnings) warn_user(warning);
+    }
+    out_ += command.network + "\n";
+    return ok_status();
+  }
+
   Status operator()(const ServiceRebalanceCommand& command) {
     control::RebalanceServicesRequest request;
     request.mutable_services()->Add(command.services.begin(), command.services.end());

@@ -1,4 +1,4 @@
-// Executes `node drain`, `node activate` and `service rebalance`.
+// Executes `node drain`, `node activate`, `service rebalance` and `network update`.
 #pragma once
 
 #include <string>
