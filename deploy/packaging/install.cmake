@@ -58,6 +58,7 @@ else()
   shoal_install_configuration(firewalld.xml firewalld/services/shoal.xml)
 endif()
 shoal_install("${shoal_files}/sysusers.conf" "${shoal_libdir}/sysusers.d/shoal.conf")
+file(INSTALL "${shoal_files}/check-config" DESTINATION "${shoal_libdir}/shoal" TYPE PROGRAM)
 shoal_install("${shoal_files}/shoal-dataplane.8" "${shoal_mandir}/man8/shoal-dataplane.8")
 shoal_install("${shoal_files}/shoal-log.8" "${shoal_mandir}/man8/shoal-log.8")
 

@@ -106,6 +106,7 @@ def upgrade(hosts: list[Host], supply: Supply, options: argparse.Namespace) -> N
     if not all(map(supply.is_current, hosts)):
         check_managers(first)
     packages = supply.prepare(hosts, node_versions(first))
+    check_all(packages, lambda host: packages[host].check_config(host))
     # The leader follows the other managers, so that the upgrade causes only one election.
     ranks = {node["ID"]: (node["Role"], node["ManagerStatus"] == "Leader")
              for node in first.nodes()}

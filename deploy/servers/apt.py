@@ -34,6 +34,14 @@ if command -v containerd >/dev/null || command -v shoald >/dev/null; then runtim
 else runtime=containerd; fi
 add "$work"/*.deb $runtime
 """
+# The package is on the standard input. Nothing is installed.
+CHECK_CONFIG = f"check_config() (\n{(DEPLOY / 'packaging/check-config').read_text()})\n" + """
+work=$(mktemp -d -p /var/tmp); trap 'rm -rf "$work"' EXIT; trap 'exit 1' HUP PIPE
+cat >"$work/shoal.deb"
+dpkg-deb --extract "$work/shoal.deb" "$work/root"
+set +e
+check_config "$work/root/usr/bin/shoald"
+"""
 CLIENTS = PRELUDE + f"""
 for names in 'docker-ce-cli docker-compose-plugin' 'docker-cli docker-compose'; do
   ! {HAS_COMPOSE} || break

@@ -22,6 +22,11 @@ class Package:
         self.version, self.arch = name.groups()
         self.symbols = path.with_name(f"shoal-dbgsym_{self.version}_{self.arch}.deb")
 
+    def check_config(self, host: Host) -> None:
+        code, _, errors = host.attempt(apt.CHECK_CONFIG, data=self.data, seconds=apt.SECONDS)
+        if code:
+            raise Failure(f"{host.name} is not ready for {self.version}:\n{errors.rstrip()}")
+
     def install(self, host: Host) -> None:
         files = [(TarInfo("shoal.deb"), self.data)]
         if host.facts["symbols"]:  # They depend on the exact version of the programs.
