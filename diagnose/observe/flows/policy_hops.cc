@@ -58,7 +58,12 @@ void add_outbound_policy(const RunningParts& parts, const TraceSubject& source,
   const worker::EdgeOwners owners = parts.host->networks().edge_owners();
   const auto owner = owners.workloads.find(endpoint->addresses.front().ip);
   const auto policy = owner == owners.workloads.end() ? nullptr : policy_of(parts, owner->second);
-  if (policy == nullptr || !policy->rules.out) return;
+  if (policy == nullptr || !policy->rules.out) {
+    if (!source.confined) return;
+    trace.set_policy_drops_ping(true);
+    *trace.add_hops() = on_host(judge_confined_task(source.name, *destination), source.hostname);
+    return;
+  }
   const std::vector<Ip> nodes = node_addresses(parts);
   const auto judge = [&](uint32_t port) {
     return judge_outbound_policy(policy_party(*policy), policy->rules, *destination,

@@ -241,7 +241,8 @@ Result<agent::NameTrace> trace_name(const TraceSubject& subject, const vxlan::Na
   evidence.shared_resolver = evidence.uses_resolver && setup.shared_resolver;
   evidence.own_upstreams = !evidence.uses_resolver || !setup.own_upstreams.empty();
   evidence.forwards =
-      evidence.own_upstreams || !std::ranges::all_of(subject.endpoints, &TracedEndpoint::internal);
+      !subject.confined && (evidence.own_upstreams ||
+                            !std::ranges::all_of(subject.endpoints, &TracedEndpoint::internal));
   const std::vector<ZonedIp>& upstreams = !evidence.uses_resolver  ? plan.servers
                                           : evidence.own_upstreams ? setup.own_upstreams
                                                                    : setup.host_upstreams;

@@ -110,6 +110,18 @@ Result<std::vector<Member>> members_of(const AgentContext& node, const OpenedNam
   return out;
 }
 
+bool is_published_on_internal_networks(const std::vector<Member>& members) {
+  bool published = false;
+  bool internal = false;
+  for (const Member& each : members) {
+    const manager::NetworkSpec& spec = each.network.spec;
+    if (!each.gateway && !spec.ingress && !spec.internal) return false;
+    published = published || spec.ingress;
+    internal = internal || spec.internal;
+  }
+  return published && internal;
+}
+
 bool is_hosts(const OpenedNamespace& space) { return vxlan::is_in_namespace(space.fd); }
 
 Result<OpenedNamespace> namespace_of(const containers::Container& container) {
@@ -419,6 +431,9 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
     out.names.resolver_port = resolvers.listening_port(ref);
     out.names.shared_resolver = out.names.resolver_port != resolvers.port(ref);
     out.names.host_upstreams = parts.host->configured_upstreams();
+    subject.confined =
+        is_published_on_internal_networks(members) &&
+        !parts.host->networks().gwbridge().has_outgoing_rules(worker::space_key(ref));
     const std::vector<const SandboxEndpoint*> locals = attached_endpoints(parts);
     const std::vector<manager::Endpoint> legs = parts.host->networks().legs();
     for (const HostPort& wanted : addresses) {

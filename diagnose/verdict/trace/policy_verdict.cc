@@ -113,6 +113,16 @@ const PeerRule* find_inbound_rule(std::span<const PeerRule> rules,
   return found == rules.end() ? nullptr : &*found;
 }
 
+Hop judge_confined_task(const std::string& task, const Ip& destination) {
+  diagnose::FindingText text{
+      .summary = quote_input(task) + " cannot reach " + destination.str() +
+                 ", because it is only on internal networks",
+      .remedy =
+          "give its service a network that was created without --internal, or list the "
+          "destination in the service's label shoal.allow.out"};
+  return diagnose::failed_hop(kPolicyHop, diagnose::make_finding(Code::kNoRoute, std::move(text)));
+}
+
 Hop judge_inbound_policy(const PolicyParty& owner, const policy::Policy& policy,
                          const policy::ServiceIndex& services,
                          const std::optional<PolicyParty>& client, policy::Target target) {

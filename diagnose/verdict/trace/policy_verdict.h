@@ -23,6 +23,9 @@ const policy::PeerRule* find_inbound_rule(std::span<const policy::PeerRule> rule
                                           const manager::ServiceId& owner,
                                           const policy::Peer& client, policy::Target target);
 
+// Returns the failed hop of a published task on internal networks that has no `out` label.
+diagnose::Hop judge_confined_task(const std::string& task, const Ip& destination);
+
 // Each of the following requires that `policy` has the label that it judges. In audit mode the hop
 // passes, and says what enforcement would do. The hop names no node.
 

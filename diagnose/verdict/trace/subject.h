@@ -50,6 +50,8 @@ struct TraceSubject {
   std::map<Ip, std::string> services;  // by VIP
   std::vector<uint16_t> published_ports;
   std::map<Ip, std::string> nodes;  // hostnames by data path address
+  // It is a published task on internal networks, and no label opens a way out for it.
+  bool confined = false;
 
   std::string quoted() const { return quote_input(name); }
   std::string node_at(const Ip& vtep) const {
