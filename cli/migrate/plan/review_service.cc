@@ -166,6 +166,24 @@ void review_shared_volumes(const Service& service, const Situation& situation, c
   }
 }
 
+// `spec` names its networks.
+void review_way_out(const Value& spec, const Cluster& swarm, Remarks& remarks) {
+  const auto is_in_mesh = [](const Value& port) { return text_at(port, "PublishMode") != "host"; };
+  const auto is_internal = [&swarm](const Value& use) {
+    const Value* const network = swarm.network_named(text_at(use, "Target"));
+    return network != nullptr && flag_at(*network, "Internal");
+  };
+  const Value::Array& uses = items_at(spec, kNetworksPath);
+  if (uses.empty() || !std::ranges::all_of(uses, is_internal) ||
+      std::ranges::none_of(items_at(spec, "EndpointSpec.Ports"), is_in_mesh) ||
+      !entry_at(spec, "Labels", "shoal.allow.out").empty()) {
+    return;
+  }
+  remarks.differences.emplace_back(
+      "It has only internal networks, so its tasks will no longer reach their host or the outside. "
+      "If they must, list the destinations in the service label shoal.allow.out.");
+}
+
 void remove_repeats(std::vector<std::string>& sentences) {
   std::set<std::string> seen;
   std::erase_if(sentences, [&seen](const std::string& each) { return !seen.insert(each).second; });
@@ -210,6 +228,7 @@ Remarks review_service(const Service& service, const Situation& situation, const
     remarks.differences.emplace_back("Its update is paused. In Shoal, all tasks get the new spec.");
   }
   for (const Value& node : situation.swarm.nodes) review_binds(service, node, situation, remarks);
+  review_way_out(spec, situation.swarm, remarks);
   review_placement(service, situation, remarks);
   if (situation.shoal) review_ports(service, *situation.shoal, "Shoal", remarks);
   if (!service.finished) review_anonymous_volumes(service, situation, remarks);
