@@ -77,6 +77,21 @@ TEST(NetworkProtections, ANearMissCountsOnlyIfItAsksForAMissingProtection) {
        .options = {{"host_binding", "127.0.0.1"}, {bridge + "host_binding_ipv4", "192.0.2.1"}}}));
 }
 
+TEST(NetworkProtections, AProtectionOfAnotherDriverIsRefused) {
+  const std::pair<std::string, std::string> cases[] = {{"enable_icc", "false"},
+                                                       {"enable_ip_masquerade", "0"},
+                                                       {"host_binding_ipv4", "127.0.0.1"},
+                                                       {"gateway_mode_ipv4", "routed"},
+                                                       {"gateway_mode_ipv6", "isolated"}};
+  for (const auto& [name, value] : cases) {
+    const std::string key = "com.docker.network.bridge." + name;
+    EXPECT_THAT(option_error("overlay", key, value), HasSubstr("use the driver bridge")) << key;
+    EXPECT_EQ(option_error("bridge", key, value), "") << key;
+  }
+  EXPECT_THAT(option_error("overlay", "macvlan_mode", "private"), HasSubstr("driver macvlan"));
+  EXPECT_EQ(option_error("overlay", "com.docker.network.bridge.host_binding_ipv4", "0.0.0.0"), "");
+}
+
 TEST(NetworkProtections, MisplacedOptionsThatAskForNothingAreAccepted) {
   const Labels options = {{"encrypted", "false"}, {"internal", "false"}, {"disable_ipv6", "0"}};
   EXPECT_TRUE(find_missed_endpoint_protections(options).empty());

@@ -42,6 +42,16 @@ TEST(LogSettings, OnlyATrueValueSkipsVerification) {
   for (const char* value : {"false", "0", "no", "", "ture"}) EXPECT_FALSE(skips(value)) << value;
 }
 
+TEST(LogSettings, ANewSpecNeedsAKnownValueToSkipVerification) {
+  const auto check = [](const char* value) {
+    LogOptions options;
+    options["syslog-tls-skip-verify"] = value;
+    return check_new_log_options(options).ok();
+  };
+  for (const char* value : {"True", "1", "false", "no", ""}) EXPECT_TRUE(check(value)) << value;
+  EXPECT_FALSE(check("ture"));
+}
+
 TEST(LogSettings, InvalidOptionsAreRefusedByName) {
   const std::tuple<const char*, LogOptions, const char*> cases[] = {
       {"", {{"syslog-address", "udp://a"}}, "unknown log opt 'syslog-address' for json-file"},

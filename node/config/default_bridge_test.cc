@@ -87,5 +87,19 @@ TEST(DefaultBridge, NoneTurnsItOffAtTheNextStart) {
   EXPECT_THAT(fixed_differences(Config(), *none), ElementsAre("bridge"));
 }
 
+TEST(DefaultBridge, EitherKeyGivesTheHostItsDefaultBindingAddress) {
+  const auto binding = [](const std::string& keys) {
+    return default_binding_of(json("{" + keys + "}").value()).str();
+  };
+  const std::string option = R"("default-network-opts": {"bridge":
+    {"com.docker.network.bridge.host_binding_ipv4": "127.0.0.2"}})";
+  EXPECT_EQ(binding(""), "0.0.0.0");
+  EXPECT_EQ(binding(R"("ip": "::")"), "0.0.0.0");
+  EXPECT_EQ(binding(R"("ip": "127.0.0.1")"), "127.0.0.1");
+  EXPECT_EQ(binding(R"("ip": "127.0.0.1", "bridge": "none")"), "127.0.0.1");
+  EXPECT_EQ(binding(option), "127.0.0.2");
+  EXPECT_EQ(binding(R"("ip": "127.0.0.1", )" + option), "127.0.0.2");
+}
+
 }  // namespace
 }  // namespace shoal::node

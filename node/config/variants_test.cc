@@ -145,16 +145,33 @@ TEST(DaemonJson, UsableValuesSurviveNextToIgnoredOnes) {
   EXPECT_FALSE(accepted(R"({"bip": "10.1.0.1/24", "fixed-cidr": "10.1.0.0/16"})").fixed_cidr);
 }
 
-TEST(DaemonJson, AMissingProtectionIsAStatusWarning) {
-  const std::pair<std::string, std::string> cases[] = {
-      {"userns-remap", "\"default\""},
-      {"seccomp-profile", "\"/etc/docker/seccomp.json\""},
-      {"no-new-privileges", "true"},
-      {"selinux-enabled", "true"},
-      {"default-runtime", "\"runsc\""},
-      {"authorization-plugins", "[\"opa\"]"},
-      {"rootless", "true"},
-      {"iptables", "false"}};
+TEST(DaemonJson, AMissingProtectionIsRefused) {
+  const std::pair<const char*, const char*> cases[] = {
+      {R"({"userns-remap": "default"})", "userns-remap: Shoal does not apply"},
+      {R"({"seccomp-profile": "/etc/seccomp.json"})", "seccomp-profile: Shoal does not apply"},
+      {R"({"selinux-enabled": true})", "selinux-enabled: Shoal does not apply"},
+      {R"({"authorization-plugins": ["opa"]})", "authorization-plugins: Shoal does not apply"},
+      {R"({"rootless": true})", "rootless: Shoal does not apply"},
+      {R"({"default-network-opts": {"bridge": {"icc": "false"}}})", "bridge.enable_icc"},
+      {R"({"default-network-opts": {"overlay": {"shoal.multicast": "false"}}})",
+       "does not apply the protection"}};
+  for (const auto& [json, error] : cases) {
+    EXPECT_THAT(error_of(Dialect::kDocker, json), HasSubstr(error)) << json;
+  }
+  EXPECT_THAT(accepted(R"({"userns-remap": "", "authorization-plugins": []})").health_warnings,
+              IsEmpty());
+}
+
+TEST(DaemonJson, NoNewPrivilegesIsRead) {
+  const Config config = accepted(R"({"no-new-privileges": true})");
+  EXPECT_EQ(config.no_new_privileges, true);
+  EXPECT_THAT(config.notes, IsEmpty());
+  EXPECT_THAT(fixed_differences(Config(), config), ElementsAre("no-new-privileges"));
+}
+
+TEST(DaemonJson, AnUnknownRuntimeAndDisabledRulesAreStatusWarnings) {
+  const std::pair<std::string, std::string> cases[] = {{"default-runtime", "\"runsc\""},
+                                                       {"iptables", "false"}};
   for (const auto& [key, value] : cases) {
     const Config config = accepted(std::string("{\"").append(key).append("\": ") + value + "}");
     EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr(key)));

@@ -177,7 +177,7 @@ class WorkloadChanges : public EndpointPlan {
 
   // Does what the worker does. It applies at most `max_ops` operations, as if it then died.
   std::vector<std::string> pass(const DesiredEndpoint& wanted, size_t max_ops = 99) {
-    Provided provided{parse_provisions(stored_), {}, std::exchange(edits_, {})};
+    Provided provided{parse_provisions(stored_), {}, std::exchange(edits_, {}), process_};
     provided.review(wanted_.id, kernel_.inside);
     Plan plan = *plan_endpoint(wanted, kernel_.observe(), 0, &provided);
     if (plan.size() > max_ops) {
@@ -206,6 +206,7 @@ class WorkloadChanges : public EndpointPlan {
   DesiredEndpoint other_;
   RouteEdits edits_;
   std::string stored_;
+  std::string process_;
 };
 
 TEST_F(WorkloadChanges, AllOfThemStay) {
@@ -305,6 +306,25 @@ TEST_F(WorkloadChanges, ANewNamespaceWithTheSameInodeInheritsNothing) {
   delete_interface();
   pass(other_);
   EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth1"));
+}
+
+TEST_F(WorkloadChanges, OnlyTheSameProcessKeepsItsRemovedRoutesAfterItsLastEndpoint) {
+  const auto reconnect_as = [this](const char* process) {
+    Provided provided{parse_provisions(stored_), {}, {}, process_};
+    provided.forget(wanted_.id);
+    stored_ = to_text(provided.done);
+    delete_interface();
+    process_ = process;
+    pass(wanted_);
+  };
+  process_ = "7-100";
+  delete_route("0.0.0.0/0");
+  delete_route("10.0.2.0/24");
+  pass(wanted_);
+  reconnect_as("7-100");
+  EXPECT_THAT(routes(), ElementsAre("::/0 eth0"));
+  reconnect_as("7-200");
+  EXPECT_THAT(routes(), ElementsAre("0.0.0.0/0 eth0", "10.0.2.0/24 eth0", "::/0 eth0"));
 }
 
 TEST_F(WorkloadChanges, ARemovedRouteWithoutAnyEndpointIsForgotten) {

@@ -70,5 +70,21 @@ TEST_F(SharedResolver, TheIngressNetworkAnswersOnlyWithoutAnotherOverlay) {
   EXPECT_EQ(served().networks, std::vector{attached_.record.endpoint.network_id});
 }
 
+TEST_F(SharedResolver, TheIngressNetworkOpensNoExternalNamesBesideInternalNetworks) {
+  manager::Network ingress;
+  ingress.spec.ingress = true;
+  SandboxEndpoint published;
+  published.scope = Scope::kOverlay;
+  std::vector<SandboxResolvers::Member> members;
+  members.push_back({&published, &ingress});
+  ASSERT_TRUE(resolvers_.sync(space_, members).ok());
+  EXPECT_TRUE(served().may_forward);
+  members.push_back({&attached_, &internal_});
+  ASSERT_TRUE(resolvers_.sync(space_, members).ok());
+  EXPECT_FALSE(served().may_forward);
+  ASSERT_TRUE(resolvers_.sync(space_, members, {}, {}, true).ok());
+  EXPECT_TRUE(served().may_forward);
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -243,6 +243,16 @@ TEST_F(GwbridgeTest, PortsLeadToTheWayOutWhateverItIs) {
   EXPECT_THAT(host_ports_.held, IsEmpty());
 }
 
+TEST_F(GwbridgeTest, APortWithoutAnAddressGetsTheHostsDefault) {
+  LocalSettings settings;
+  settings.default_binding = *Ip::parse("127.0.0.1");
+  local_->configure(settings);
+  EXPECT_TRUE(lead("/a", true).ok());
+  const auto published = publish("/a", "8080:80");
+  ASSERT_TRUE(published.ok()) << published.error().message;
+  EXPECT_THAT(*published, ElementsAre("127.0.0.1:8080:80/tcp"));
+}
+
 TEST_F(GwbridgeTest, PortsAreLedAllTheWhileOfAStart) {
   EXPECT_TRUE(lead("/a", true).ok());
   const auto published = publish("/a", "8080:80");

@@ -57,6 +57,38 @@ TEST_F(WorkloadPoliciesTest, ATaskOnABridgeFollowsItsService) {
   EXPECT_EQ(enforced(), std::nullopt);
 }
 
+TEST_F(WorkloadPoliciesTest, APublishedTaskOnInternalNetworksHasNoWayOut) {
+  Assignments all = assignment(std::nullopt);
+  std::map<char, SandboxEndpoint> endpoints;
+  for (const char kind : {'i', 'v', 'o'}) {  // ingress, internal and open
+    manager::Network& network = all.networks.emplace_back();
+    network.id = NetworkId(std::string(kIdLength, kind));
+    network.spec.name = std::string(1, kind);
+    network.spec.ingress = kind == 'i';
+    network.spec.internal = kind == 'v';
+    endpoints[kind].record.endpoint.network_id = network.id;
+    endpoints[kind].record.endpoint.service_id = all.services[0].id;
+  }
+  const auto applied = [&](std::string_view kinds) {
+    catalogue_.apply(all);
+    resolver_->follow(all);
+    WorkloadPolicies policies;
+    policies.follow(&catalogue_, resolver_.get());
+    EndpointTable::List list;
+    for (const char kind : kinds) list.push_back(&endpoints.at(kind));
+    return policies.change_for({}, list).value_or(manager::PolicyText());
+  };
+  EXPECT_EQ(applied("iv").out, "none");
+  for (const char* kinds : {"i", "v", "io", "ivo"}) EXPECT_TRUE(applied(kinds).empty()) << kinds;
+  all.services[0].networks.emplace_back().id = all.networks[1].id;
+  EXPECT_EQ(applied("i").out, "none") << "after the loss of its network";
+  all.services[0].policy.audit = true;
+  EXPECT_EQ(applied("iv").out, "none");
+  EXPECT_FALSE(applied("iv").audit);
+  all.services[0].policy.out = "internet";
+  EXPECT_EQ(applied("iv").out, "internet");
+}
+
 TEST_F(WorkloadPoliciesTest, AnOlderCacheOpensNothing) {
   receive(assignment("internet"));
   attach_task();
