@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/types/format.h"
 #include "base/types/number.h"
 #include "model/container/ipv6_option.h"
 #include "model/ipam/ipam_driver.h"
@@ -208,6 +209,28 @@ bool sysctl_is_met(const Labels& options, const std::string& key, const std::str
   return applied != options.end() && applied->second == value;
 }
 
+std::string stored_network_remedy(const NetworkSpec& spec, const MissedProtection& missed) {
+  const auto is_missed = [&missed](const NetworkSpec& updated) {
+    return std::ranges::contains(find_missed_protections(updated), missed.key,
+                                 &MissedProtection::key);
+  };
+  std::string recreate = "remove the network and create it again; " + missed.remedy;
+  if (spec.driver == "overlay") {
+    NetworkSpec updated = spec;
+    updated.labels.erase(missed.key);
+    if (!is_missed(updated)) {
+      return format("{}, and run `shoal network update --label-rm KEY {}`", missed.remedy,
+                    spec.name);
+    }
+    updated.options.try_emplace(kEncryptedOption);
+    if (!is_missed(updated)) {
+      // The update is refused until all nodes are upgraded.
+      return format("run `shoal network update --opt encrypted {}`, or {}", spec.name, recreate);
+    }
+  }
+  return recreate;
+}
+
 }  // namespace
 
 std::vector<MissedProtection> find_missed_endpoint_protections(const Labels& options) {
@@ -266,7 +289,7 @@ std::vector<HealthWarning> protection_warnings(std::span<const Network* const> n
     if (missed.empty() || ++count > kMaxNamed) continue;
     out.push_back({Code::kSettingIgnored,
                    "network " + quote_input(network->spec.name) + ": " + missed.front().cause,
-                   "remove the network and create it again; " + missed.front().remedy});
+                   stored_network_remedy(network->spec, missed.front())});
   }
   if (count > kMaxNamed) {
     out.back().cause += " (one of " + std::to_string(count) + " networks with such a setting)";

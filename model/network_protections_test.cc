@@ -158,6 +158,8 @@ TEST(NetworkProtections, StoredNetworksRaiseABoundedNumberOfWarnings) {
   ASSERT_EQ(warnings.size(), 3U);
   EXPECT_EQ(warnings[0].code, "setting-ignored");
   EXPECT_THAT(warnings[0].cause, HasSubstr("not encrypted"));
+  EXPECT_THAT(warnings[0].remedy, HasSubstr("run `shoal network update --opt encrypted typo`"));
+  EXPECT_THAT(warnings[1].remedy, HasSubstr("create it again"));
   EXPECT_THAT(warnings[1].cause, HasSubstr("with the driver overlay"));
   EXPECT_THAT(warnings[2].cause, HasSubstr("4 networks"));
 }

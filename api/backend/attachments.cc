@@ -204,8 +204,7 @@ Status Attachments::check_settings(const std::string& network, common::EndpointS
     SHOAL_TRY(parts_.local->book().check_settings(found->id, settings));
   }
   if ((found->spec.driver == "overlay" || found->spec.swarm_scope) && !found->spec.attachable) {
-    return permission_denied("network \"" + found->spec.name +
-                             "\" is not attachable: create it with --attachable");
+    return manager::not_attachable_error(found->spec);
   }
   if (found->spec.driver != "overlay") return ok_status();
   SHOAL_TRY(manager::check_endpoint_spec(settings));

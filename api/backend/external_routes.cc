@@ -5,6 +5,7 @@
 #include "api/backend/routes.h"
 #include "manager/security/data_key.h"
 #include "model/quote.h"
+#include "model/rules/rules.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "worker/assembly/worker.h"
@@ -202,10 +203,7 @@ class ExternalService {
     const worker::Worker& worker = *parts().worker;
     Result<manager::Network> network = worker.catalogue().find_network(reference);
     if (network && network->is_removed()) network = not_found("no such network: " + reference);
-    if (network && !network->spec.attachable) {
-      return permission_denied("network \"" + network->spec.name +
-                               "\" is not attachable: create it with --attachable");
-    }
+    if (network && !network->spec.attachable) return manager::not_attachable_error(network->spec);
     if (worker.driver().reaches_managers()) return network;
     return unavailable("cannot allocate addresses on network " + quote_input(reference) +
                        " because no manager is reachable: see `shoal status`");

@@ -22,7 +22,7 @@ constexpr Need kTunnelNeed{kTunnelFeature, "no working /dev/net/tun",
                            "load the tun module there and restart shoald"};
 constexpr Need kEspNeed{kEspFeature, "no kernel support for IPsec ESP with AES-GCM",
                         "load the esp4, esp6 and xfrm_user modules there and restart shoald, or "
-                        "create the network with -o encryption=tunnel"};
+                        "run `shoal network update -o encryption=tunnel NETWORK`"};
 
 const Need& need_of(const NetworkSpec& spec) { return is_by_esp(spec) ? kEspNeed : kTunnelNeed; }
 

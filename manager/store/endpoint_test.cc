@@ -90,8 +90,8 @@ TEST_F(EndpointTest, Refusals) {
   closed.spec.attachable = false;
   run(closed);
   EXPECT_EQ(refusal(attach_op("closed", "h1", "x")),
-            "permission_denied: network \"closed\" is not attachable: create it with "
-            "--attachable");
+            "permission_denied: network \"closed\" is not attachable: run `shoal network update "
+            "--attachable closed` on a manager");
   op = attach_op("shop", "h1", "x");
   op.spec.addresses = {ip("10.0.0.2")};
   EXPECT_THAT(refusal(op), HasSubstr("is already in use by endpoint \"web\""));

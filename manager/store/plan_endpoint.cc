@@ -1,3 +1,5 @@
+#include <utility>
+
 #include "base/ports/ports.h"
 #include "base/types/error_reason.h"
 #include "manager/store/name_holder.h"
@@ -23,10 +25,7 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   }
   const bool of_node =
       state->network.spec.ingress && op.spec.name == ingress_endpoint_name(op.node_id);
-  if (!state->network.spec.attachable && !of_node) {
-    return permission_denied("network \"" + network_name +
-                             "\" is not attachable: create it with --attachable");
-  }
+  if (!state->network.spec.attachable && !of_node) return not_attachable_error(state->network.spec);
   if (node(op.node_id) == nullptr) {
     return not_found("no such node: " + printable(op.node_id.str()));
   }
@@ -95,11 +94,13 @@ Result<Store::Plan> Store::plan(const AttachEndpoint& op, const Context& context
 }
 
 Result<Endpoint> Store::lease(const NetworkState& state, Endpoint endpoint, Rng& rng,
-                              const Context& context, std::vector<Change>& changes) {
+                              const Context& context, std::vector<Change>& changes) const {
   const auto reuse =
       context.reuse_quarantined ? AddressSpace::Reuse::kOldest : AddressSpace::Reuse::kNever;
-  auto chosen =
-      state.addresses.choose(endpoint.spec.addresses, context.now, reuse, context.avoided);
+  // A task stores the error, so its remedy changes only once all managers would store the same.
+  const bool can_add_subnet = cluster_->cluster_version >= std::to_underlying(ClusterVersion::k0_7);
+  auto chosen = state.addresses.choose(endpoint.spec.addresses, context.now, reuse, context.avoided,
+                                       can_add_subnet);
   // No traffic uses a virtual IP on the ingress network, so it yields to a task or a node.
   if (!chosen && state.network.spec.ingress && !endpoint.is_vip() &&
       endpoint.spec.addresses.empty()) {

@@ -285,8 +285,8 @@ class Store {
   Status check_attach(const AttachEndpoint& op, const NetworkState*& state) const;
   Status check_node_update(const Node& before, const Node& after) const;
   // An endpoint with an address of each family and a MAC; `changes` get it and what goes with it.
-  static Result<Endpoint> lease(const NetworkState& state, Endpoint endpoint, Rng& rng,
-                                const Context& context, std::vector<Change>& changes);
+  Result<Endpoint> lease(const NetworkState& state, Endpoint endpoint, Rng& rng,
+                         const Context& context, std::vector<Change>& changes) const;
   // Where an endpoint is, for refusals: "node h1", "service".
   std::string place_of(const Endpoint& endpoint) const;
   void plan_release(const Endpoint& endpoint, WallTime now, std::vector<Change>& changes) const;

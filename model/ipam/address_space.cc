@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "base/types/check.h"
+#include "base/types/format.h"
 #include "model/ipam/subnet_plan.h"
 
 namespace shoal::manager {
@@ -70,7 +71,8 @@ AddressSpace::SubnetState& AddressSpace::at(const Ip& ip) {
 }
 
 Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested, WallTime now,
-                                                  Reuse reuse, const std::set<Ip>& avoided) const {
+                                                  Reuse reuse, const std::set<Ip>& avoided,
+                                                  bool can_add_subnet) const {
   Choice choice;
   for (const Ip& ip : requested) SHOAL_TRY(choose_requested(ip));
   for (const Family family : {Family::kV4, Family::kV6}) {
@@ -81,8 +83,9 @@ Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested,
                                     [family](const Ip& ip) { return ip.family() == family; });
     if (asked != requested.end()) {
       choice.addresses.push_back({*asked, find(*asked)->subnet.prefix.length});
-    } else if (has_subnet && !draw(family, now, reuse, avoided, choice)) {
-      SHOAL_TRY(draw(family, now, reuse, {}, choice));
+    } else if (has_subnet && !draw(family, now, reuse, avoided, choice) &&
+               !draw(family, now, reuse, {}, choice)) {
+      return full(family, now, can_add_subnet);
     }
   }
   for (const Prefix& address : choice.addresses) {
@@ -117,12 +120,12 @@ Status AddressSpace::choose_requested(const Ip& ip) const {
   return ok_status();
 }
 
-Status AddressSpace::draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
-                          Choice& choice) const {
+bool AddressSpace::draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
+                        Choice& choice) const {
   const auto pick = [&](const SubnetState& state, const Ip& ip) {
     choice.addresses.push_back({ip, state.subnet.prefix.length});
     choice.cursors.push_back({network_id_, state.subnet.prefix, ip.plus(1)});
-    return ok_status();
+    return true;
   };
   const Resting::value_type* oldest = nullptr;
   for (const SubnetState& state : subnets_) {
@@ -135,7 +138,7 @@ Status AddressSpace::draw(Family family, WallTime now, Reuse reuse, const std::s
     if (first->first <= now) return pick(state, first->second);
     if (oldest == nullptr || *first < *oldest) oldest = &*first;
   }
-  if (reuse == Reuse::kNever || oldest == nullptr) return full(family, now);
+  if (reuse == Reuse::kNever || oldest == nullptr) return false;
   return pick(*find(oldest->second), oldest->second);
 }
 
@@ -163,7 +166,7 @@ std::optional<Ip> AddressSpace::next_free(const SubnetState& state, const std::s
   return std::nullopt;
 }
 
-Error AddressSpace::full(Family family, WallTime now) const {
+Error AddressSpace::full(Family family, WallTime now, bool can_add_subnet) const {
   Count sum;
   std::string ranges;
   std::optional<WallTime> next;
@@ -184,6 +187,11 @@ Error AddressSpace::full(Family family, WallTime now) const {
                         " quarantined, 0 free; ";
   if (next) {
     message += "the first quarantined one is free again in " + seconds(*next - now) + "; ";
+  }
+  if (can_add_subnet) {
+    return resource_exhausted(
+        format("{}detach endpoints, or run `shoal network update --subnet-add SUBNET {}`", message,
+               name_));
   }
   return resource_exhausted(message +
                             "detach endpoints or create the network with a larger --subnet");

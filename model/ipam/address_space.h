@@ -44,9 +44,9 @@ class AddressSpace {
   // One address of each family the network has, as `requested` where it says so (at most one of
   // each family). Changes nothing. kInvalidArgument (outside, reserved), kAlreadyExists (held,
   // naming the endpoint), kResourceExhausted (full, with the numbers). An address of `avoided`
-  // is chosen only if it is requested, or if no other is left.
+  // is chosen only if it is requested, or if no other is left. `can_add_subnet` chooses the remedy.
   Result<Choice> choose(std::span<const Ip> requested, WallTime now, Reuse reuse = Reuse::kNever,
-                        const std::set<Ip>& avoided = {}) const;
+                        const std::set<Ip>& avoided = {}, bool can_add_subnet = false) const;
   // Returns true if each family can allocate `count` addresses without touching the quarantine.
   bool has_free(uint64_t count) const;
 
@@ -94,10 +94,11 @@ class AddressSpace {
   SubnetState& at(const Ip& ip);
   const SubnetState* find(const Ip& ip) const;
   Status choose_requested(const Ip& ip) const;
-  Status draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
-              Choice& choice) const;
+  // Returns false if the family has no address left.
+  bool draw(Family family, WallTime now, Reuse reuse, const std::set<Ip>& avoided,
+            Choice& choice) const;
   static std::optional<Ip> next_free(const SubnetState& state, const std::set<Ip>& avoided);
-  Error full(Family family, WallTime now) const;
+  Error full(Family family, WallTime now, bool can_add_subnet) const;
 
   NetworkId network_id_;
   std::string name_;

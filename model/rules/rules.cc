@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/unicode.h"
+#include "base/types/format.h"
 #include "base/types/number.h"
 #include "base/types/strings.h"
 #include "model/container/long_names.h"
@@ -134,6 +135,13 @@ Status check_network_spec(const NetworkSpec& spec) {
     }
   }
   return check_subnet_specs(spec);
+}
+
+Error not_attachable_error(const NetworkSpec& spec) {
+  std::string remedy = format("run `shoal network update --attachable {}` on a manager", spec.name);
+  if (spec.ingress) remedy = "use another network";
+  if (spec.swarm_scope) remedy = "create it with --attachable";
+  return permission_denied(format("network \"{}\" is not attachable: {}", spec.name, remedy));
 }
 
 Status check_endpoint_name(std::string_view name) {

@@ -41,6 +41,8 @@ Status check_labels(std::string_view noun, const Labels& labels);
 // labels.
 Status check_network_spec(const NetworkSpec& spec);
 Status check_endpoint_spec(const EndpointSpec& spec);
+// Returns the refusal of a standalone endpoint on a network that is not attachable.
+Error not_attachable_error(const NetworkSpec& spec);
 
 // A node is down after three of them: below the least one a busy host would be, beyond the most its
 // tasks would be missed for minutes.

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "base/types/format.h"
 #include "base/types/ip.h"
 #include "diagnose/verdict/doctor/wording.h"
 
@@ -58,15 +59,13 @@ AddressUse use_of_subnet(const control::InspectNetworkResponse& network,
 
 std::string full_subnet_remedy(const common::Network& network) {
   const std::string reference = reference_to(network.spec().name(), network.id());
-  if (!network.spec().ingress()) {
-    return "Remove endpoints that are not needed (`shoal network inspect " + reference +
-           "` lists them), or recreate the network with a larger --subnet";
+  if (network.spec().driver() == "overlay") {
+    return format(
+        "Choose an unused subnet, and add it with `shoal network update --subnet-add SUBNET {}`",
+        reference);
   }
-  return "Recreate the network, which closes the routing mesh meanwhile: take the ports off all "
-         "services with `shoal service update --publish-rm`, run `shoal network rm " +
-         reference +
-         "` and `shoal network create --ingress --ipv6 ingress` with its old --opt flags, and "
-         "publish the ports again. In a small address pool, also pass a larger --subnet";
+  return "Remove endpoints that are not needed (`shoal network inspect " + reference +
+         "` lists them), or recreate the network with a larger --subnet";
 }
 
 }  // namespace

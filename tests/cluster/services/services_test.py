@@ -111,7 +111,7 @@ class Services(ShopTest):
             "nowhere": "change the constraint", "large": "reserve less",
             "everywhere": "reserve less", "unhealthy": "test the command",
             "sick": "reduce --health-interval", "worse": "test the command",
-            "addressless": "a larger --subnet", "portless": "publish another",
+            "addressless": "--subnet-add", "portless": "publish another",
             "crashing": "`shoal service logs ",
         }
 
