@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <map>
 #include <tuple>
+#include <utility>
 
 #include "base/types/error_reason.h"
 #include "manager/store/earlier_spec.h"
@@ -9,6 +10,7 @@
 #include "manager/store/release_records.h"
 #include "manager/store/store.h"
 #include "model/bound_port.h"
+#include "model/cluster_version.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/rules/service_rules.h"
@@ -337,7 +339,9 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   after.ports = SHOAL_TRY(publish(spec, before));
   set_task(after, spec.task, op.new_revision);
   after.previous = before->spec;
-  after.earlier = earlier_spec_after(*before, op, spec);
+  // The stored version is the same on every manager and in every replay.
+  const bool skips_secrets = cluster_->cluster_version >= std::to_underlying(ClusterVersion::k0_7);
+  after.earlier = earlier_spec_after(*before, op, spec, skips_secrets);
   after.spec = spec;
   after.schedule = updated_schedule(*before, after, op.schedule, context.now);
   note_pins(*this, *before, op, after);
