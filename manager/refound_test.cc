@@ -40,6 +40,10 @@ TEST_F(RefoundTest, ASurvivorGoesOnAloneAndTheOthersAreTold) {
   EXPECT_THAT(refused.error_message(), HasSubstr("--force-new-cluster"));
   EXPECT_TRUE(may_go_on_alone().ok());
 
+  const auto manager_secret = [&] {
+    return b.strand->call([&] { return b.manager->store().cluster()->manager_secret; });
+  };
+  const std::string secret = manager_secret();
   b.stop();
   b.open();
   const Status alone =
@@ -48,6 +52,7 @@ TEST_F(RefoundTest, ASurvivorGoesOnAloneAndTheOthersAreTold) {
   EXPECT_TRUE(b.status().is_leader);
   EXPECT_EQ(b.status().members.size(), 1U);
   EXPECT_TRUE(create_network(b, "later").ok());
+  EXPECT_EQ(manager_secret(), secret);
   EXPECT_EQ(create_network(b, "web").error_code(), grpc::StatusCode::ALREADY_EXISTS);
 
   // It is that way after a restart too.
@@ -108,7 +113,7 @@ TEST_F(RefoundTest, ABackupIsTheWholeStateAndBecomesAClusterOfItsOwn) {
   ASSERT_TRUE(backup.ok()) << backup.error().message;
   EXPECT_EQ(backup->header.networks, 1U);
   Restoration restoration{wire::decode_snapshot(backup->state).value(), backup->header.index,
-                          backup->header.term, Node{}};
+                          backup->header.term, Node{}, true};
   Host& other = add_host("other");
   std::array<uint8_t, 16> random;
   rng_.fill(random);
@@ -119,11 +124,17 @@ TEST_F(RefoundTest, ABackupIsTheWholeStateAndBecomesAClusterOfItsOwn) {
       *sign_node_certificate(root_, request.csr, {other.id, other.cluster, Role::kManager},
                              std::chrono::hours(1), clock_.wall()),
       request.private_key, root_.certificate);
+  const auto cluster_on = [](Host& host) {
+    return host.strand->call([&host] { return Cluster(*host.manager->store().cluster()); });
+  };
+  const Cluster before = cluster_on(a);
   a.stop();
   other.open();
   const Status restored = other.wait_for(
       [&](Manager::Done done) { other.manager->refound(restoration, std::move(done)); });
   ASSERT_TRUE(restored.ok()) << restored.error().message;
+  EXPECT_NE(cluster_on(other).worker_secret, before.worker_secret);
+  EXPECT_NE(cluster_on(other).manager_secret, before.manager_secret);
   EXPECT_EQ(create_network(other, "web").error_code(), grpc::StatusCode::ALREADY_EXISTS);
   EXPECT_TRUE(create_network(other, "later").ok());
 }

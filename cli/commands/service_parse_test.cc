@@ -92,6 +92,9 @@ TEST(ServiceParse, BooleanFlagsTakeDockersSpellings) {
 TEST(ServiceParse, ARollbackStandsAlone) {
   EXPECT_TRUE(parsed<ServiceUpdateCommand>({"service", "update", "--rollback", "web"}).rollback);
   EXPECT_TRUE(parsed<ServiceUpdateCommand>({"service", "rollback", "-d", "web"}).rollback);
+  EXPECT_TRUE(
+      parsed<ServiceUpdateCommand>({"service", "rollback", "--old-secrets", "web"}).old_secrets);
+  EXPECT_FALSE(refusal({"service", "update", "--old-secrets", "web"}).empty());
   EXPECT_THAT(refusal({"service", "update", "--rollback", "--image", "nginx", "web"}),
               HasSubstr("cannot be combined with --image"));
 }

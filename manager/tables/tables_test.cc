@@ -68,6 +68,21 @@ class TablesTest : public ::testing::Test {
   std::string path_;
 };
 
+TEST_F(TablesTest, ResealedTablesNeedOnlyTheNewKey) {
+  fill(*open(), 10);
+  const std::string path = path_ + "/tables";
+  crypto::StoreKeys keys(crypto::Key{42});
+  keys.former = crypto::SecretKey(kKey);
+  auto machine = StateMachine::open(Tables::open(path, keys).value()).value();
+  ASSERT_TRUE(machine->reseal(keys).get().ok());
+  fill(*machine, 10);
+  const auto objects = machine->store().objects();
+  machine.reset();
+  EXPECT_FALSE(Tables::open(path, kKey).value()->load().ok());
+  machine = StateMachine::open(Tables::open(path, keys.current).value()).value();
+  EXPECT_TRUE(machine->store().objects() == objects);
+}
+
 TEST_F(TablesTest, EverythingIsThereAfterReopening) {
   auto machine = open();
   EXPECT_EQ(machine->applied_index(), 0U);

@@ -87,6 +87,39 @@ class SnapshotTest : public ::testing::Test {
   std::unique_ptr<RocksLogStore> store_;
 };
 
+TEST_F(SnapshotTest, AResealedStoreNeedsOnlyTheNewKey) {
+  const auto save_snapshot = [this](const std::shared_ptr<const Snapshot>& snapshot) {
+    LogStore::Batch batch;
+    batch.snapshot = snapshot;
+    batch.snapshot_replaces_log = true;
+    batch.entries.resize(1);
+    batch.entries[0].index = snapshot->meta.index + 1;
+    batch.entries[0].term = 2;
+    return save(std::move(batch));
+  };
+  const auto opens_with = [this](const crypto::StoreKeys& keys) {
+    store_.reset();
+    store_ = RocksLogStore::open(directory_, keys, strand_).value();
+    const auto loaded = store_->load();
+    const auto data = store_->load_snapshot();
+    return loaded && loaded->entries.size() == 1 && data && read_all(**data);
+  };
+  ASSERT_TRUE(save_snapshot(write_out(10, std::make_unique<Pattern>(100)).value()));
+  crypto::StoreKeys keys(crypto::Key{42});
+  keys.former = crypto::SecretKey(kKey);
+  ASSERT_TRUE(opens_with(keys)) << "as after a crash";
+  ASSERT_TRUE(store_->reseal(keys).get());
+  EXPECT_FALSE(opens_with(kKey));
+  ASSERT_TRUE(opens_with(keys.current));
+
+  // This snapshot is written under one key, and saved under the next.
+  const auto late = write_out(20, std::make_unique<Pattern>(100)).value();
+  keys.former = std::exchange(keys.current, crypto::SecretKey(crypto::Key{43}));
+  ASSERT_TRUE(store_->reseal(keys).get());
+  ASSERT_TRUE(save_snapshot(late));
+  EXPECT_TRUE(opens_with(keys.current));
+}
+
 TEST_F(SnapshotTest, IsWrittenOutReadAnywhereAndSaved) {
   for (const uint64_t size : {uint64_t{0}, uint64_t{1}, uint64_t{format::kSnapshotPart},
                               uint64_t{2 * format::kSnapshotPart + 77}}) {

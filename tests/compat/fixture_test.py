@@ -102,6 +102,12 @@ class FixtureChecks:
             part.prepare_hosts()
         scenario.shoal("h1", f"restore --advertise-addr {scenario.addresses['h1']}",
                        release / "cluster.backup")
+        answers = dict(answers)
+        token = "h1 join-token worker -q"
+        self.assertNotEqual(scenario.ask(token), answers.pop(token))
+        if swarm := answers.get("h1 GET /swarm"):
+            tokens = scenario.ask("h1 GET /swarm")["JoinTokens"]
+            answers["h1 GET /swarm"] = swarm | {"JoinTokens": tokens}
         # The restoring host is a new node, so the nodes and its own endpoints and volumes differ.
         scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h1")
                                 and q.split()[1] not in ("node", "endpoint", "volume")})

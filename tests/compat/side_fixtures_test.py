@@ -176,6 +176,7 @@ class Autolock(SideTest):
         lab.on("h1", "sh", "-c", 'shoal unlock <"$0"', self.RELEASE.data / "locked/unlock-key")
         wait_until(lambda: "autolock-incomplete" not in warnings(lab, "h1"), "the warning ends")
         self.assertEqual(role(), "worker")
+        wait_until(lambda: "replaced the data key" in lab.log("h1", lines=400), "the key is new")
         if in_the_clear:
             self.assertEqual([path for path in state.rglob("*")
                               if path.is_file() and key_line in path.read_bytes()], [])

@@ -75,6 +75,7 @@ class Backup(ClusterTest):
             self.assertLessEqual(self.addresses("h2", "crowd").items(), truth.items())
             self.lab.shoal("h2", "leave", "--force")
         said = self.restore("h1", last)
+        self.assertIn("The join tokens are new", said)
         self.assertIn("now the only manager of cluster", said)
         self.assertEqual(self.addresses("h1", "crowd"), truth)
         for host in ("h4", "h5"):

@@ -12,6 +12,7 @@ from workload import Workload
 KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/]{43}")
 LOCKED = "Run `shoal unlock` on this node"
 SEALED = 2   # the kind of a data key file, its sixth byte
+ONE_SEALED_KEY = 90   # the size of that file when no former key is left
 
 
 class Locked(ClusterTest):
@@ -33,12 +34,28 @@ class Locked(ClusterTest):
         for host in hosts:
             file = self.state(host) / "manager/data_key"
             wait_until(lambda: file.read_bytes()[5] == SEALED, f"{host} is to be locked")
+            wait_until(lambda: file.stat().st_size == ONE_SEALED_KEY, f"{host} has one data key")
             self.assertEqual(file.stat().st_mode & 0o777, 0o600)
             self.assertEqual(file.parent.stat().st_mode & 0o777, 0o700)
 
     def restart_locked(self, host):
         self.lab("restart", host)
         wait_until(lambda: self.membership(host) == "locked", f"{host} is locked")
+
+    def replacements(self, host):
+        """Counts the data keys that had been stored in the clear, and were replaced."""
+        return Path(self.lab.env(host)["LOG"]).read_text().count("replaced the data key")
+
+    def opens_with(self, host, data_key):
+        """Stops the host, and returns whether this key file opens its state."""
+        self.lab("stop", host)
+        file = self.state(host) / "manager/data_key"
+        present = file.read_bytes()
+        file.write_bytes(data_key)
+        done = self.lab.on(host, "shoal-state", "check", str(self.state(host)), check=False)
+        file.write_bytes(present)
+        self.lab("start", host)
+        return done.returncode == 0
 
     def answers(self, host):
         done = self.lab.shoal(host, "node", "ls", check=False)
@@ -55,6 +72,7 @@ class Autolock(Locked):
         self.network("secretnetwork")
         client = Workload(self, "h1", "client").attach("secretnetwork")
         server = Workload(self, "h2", "server").attach("secretnetwork")
+        in_the_clear = (self.state("h2") / "manager/data_key").read_bytes()
         said = self.lab.shoal("h1", "update", "--autolock=true").stdout
         self.assertIn("Cluster updated.", said)
         self.assertIn("store this key in a password manager", said)
@@ -62,6 +80,7 @@ class Autolock(Locked):
         self.assertEqual(self.lab.shoal("h2", "unlock-key", "-q").stdout.strip(), key)
         self.assertNotIn("SWMKEY", self.lab.shoal("h1", "update", "--autolock=true").stdout)
         self.wait_sealed("h1", "h2", "h3")
+        self.assertFalse(self.opens_with("h2", in_the_clear))
 
         self.restart_locked("h2")
         self.assertIn(LOCKED, self.lab.shoal("h2", "status").stdout)
@@ -106,10 +125,12 @@ class Autolock(Locked):
         self.lab.shoal("h1", "node", "demote", "h3")
         wait_until(lambda: self.membership("h3") == "active", "h3 is no locked manager any more")
         self.assertFalse((self.state("h3") / "manager/data_key").exists())
+        replacements = self.replacements("h3")
         self.lab.shoal("h1", "node", "promote", "h3")
         wait_until(lambda: self.answers("h3"), "h3 is a manager once more")
         self.wait_sealed("h3")
         self.assertNotEqual((self.state("h3") / "manager/data_key").read_bytes(), before)
+        self.assertEqual(self.replacements("h3"), replacements, "the key was never in the clear")
 
         self.lab.shoal("h1", "update", "--autolock=false")
         self.refused("h1", "no unlock key is set", "unlock-key")
@@ -267,6 +288,7 @@ class InitAutolock(Locked):
         self.restart_locked("h1")
         self.assertEqual(self.unlock("h1", key).returncode, 0)
         wait_until(lambda: self.answers("h1"), "h1 is a manager again")
+        self.assertEqual(self.replacements("h1"), 0, "the key was never in the clear")
         # Who lost the key can leave, and nothing is left.
         self.restart_locked("h1")
         self.refused("h1", "already part of a cluster", "init")

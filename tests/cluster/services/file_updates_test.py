@@ -90,12 +90,13 @@ class FileUpdates(FilesApp, DockerTest):
         self.deploy("b", "site-2", "key-2", ROLLING)
         self.settled("shop_web", "b site-2 key-2")
         self.docker("service", "rollback", "-d", "shop_web")
-        self.settled("shop_web", "a site-1 key-1")
+        self.settled("shop_web", "a site-1 key-2")
         self.deploy("b", "site-2", "key-2", ROLLING)
         task = self.settled("shop_web", "b site-2 key-2")
         self.deploy("b", "site-2", "key-2", ROLLING)
         self.assertEqual(self.settled("shop_web", "b site-2 key-2"), task)
-        self.assertEqual(self.journal(), ["a site-1 key-1", "b site-2 key-2"] * 2)
+        self.assertEqual(self.journal(), ["a site-1 key-1", "b site-2 key-2",
+                                          "a site-1 key-2", "b site-2 key-2"])
 
     def test_a_service_outside_a_stack_follows_by_itself(self):
         self.create_app("plain")
@@ -107,7 +108,7 @@ class FileUpdates(FilesApp, DockerTest):
         self.assertEqual((after["ID"], after["Spec"]), (before["ID"], spec))
         self.assertGreater(after["Version"]["Index"], before["Version"]["Index"])
 
-    def test_an_old_secret_stays_encrypted_and_returns_with_a_rollback(self):
+    def test_an_old_secret_stays_encrypted_and_returns_only_on_request(self):
         self.create_app("vault")
         new = self.write("key", "key-2")
         printed = self.shoal("secret", "update", "vault", new).stdout
@@ -134,8 +135,17 @@ class FileUpdates(FilesApp, DockerTest):
             self.assertNotRegex(path.read_bytes(), b"key-[12]\n", path)
         self.lab("start", "h1")
         wait_until(lambda: self.shoal("service", "ps", "vault"), "the manager answers")
-        self.shoal("service", "rollback", "-d", "vault")
+        refused = self.shoal("service", "rollback", "-d", "vault", check=False)
+        self.assertIn("`shoal service rollback --old-secrets vault`", refused.stderr)
+        self.shoal("service", "rollback", "-d", "--old-secrets", "vault")
         self.settled("vault", "a site-1 key-1")
+
+        self.shoal("service", "update", "-d", "--env-add", "WORD=b", "vault")
+        self.settled("vault", "b site-1 key-1")
+        self.shoal("secret", "update", "-d", "vault", self.write("key", "key-3"))
+        self.settled("vault", "b site-1 key-3")
+        self.assertIn("--old-secrets", self.shoal("service", "rollback", "-d", "vault").stderr)
+        self.settled("vault", "a site-1 key-3")
 
     def test_a_broken_config_is_rolled_back(self):
         self.create_app("careful", "--update-failure-action", "rollback", monitor="30s")
@@ -159,7 +169,8 @@ class Restored(FilesApp, DockerTest):
         self.shoal("backup", backup)
         self.shoal("leave", "--force")
         self.shoal("restore", backup, "--advertise-addr", self.lab.env("h1")["ADDRESS"])
-        wait_until(lambda: self.shoal("service", "rollback", "-d", "kept"), "the manager answers")
+        wait_until(lambda: self.shoal("service", "rollback", "-d", "--old-secrets", "kept"),
+                   "the manager answers")
         self.settled("kept", "a site-1 key-1")
         self.shoal("secret", "update", "-d", "kept", self.write("key", "key-3"))
         self.settled("kept", "a site-1 key-3")

@@ -134,7 +134,7 @@ class Secrets(ContainerdTest):
         self.assertEqual(self.inside(host, "cat", "/run/secrets/password"), "other")
         wait_until(lambda: self.lab.shoal("h1", "secret", "rm", "password"), "the old one is free")
         with self.assertRaisesRegex(Refused, "no such secret: password"):
-            self.lab.shoal("h1", "service", "rollback", "app")
+            self.lab.shoal("h1", "service", "rollback", "--old-secrets", "app")
         on_worker = self.lab.shoal("h2", "secret", "ls", check=False)
         self.assertIn("run this on a manager", on_worker.stderr)
 
