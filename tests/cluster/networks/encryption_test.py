@@ -323,7 +323,7 @@ class ByDefault(ClusterTest):
 
     def test_an_opt_out_outlasts_a_restore_and_a_forced_cluster(self):
         address = ("--advertise-addr", self.lab.env("h1")["ADDRESS"])
-        backup = Path(self.enterContext(tempfile.TemporaryDirectory()), "backup")
+        backup = self.lab.env("h1")["STATE_DIR"] + "-backup"
         self.lab.shoal("h1", "init", "--encrypt-by-default=false", *address)
         self.lab.shoal("h1", "backup", backup)
         self.lab.shoal("h1", "leave", "--force")
