@@ -154,7 +154,7 @@ void add_host_only(Table& table, const GuardRules& rules) {
                               kRouterSolicitation, kRouterAdvertisement, kAdvertisement,
                               kMldV2Report};
   // A VXLAN device must see ARP and solicitations to answer them, and never sends them on.
-  if (rules.uplink != kVxlanName) {
+  if (!is_vxlan_name(rules.uplink)) {
     chain.rules.push_back(Rule().is(kEtherType, kEtherArp).drop());
     types.emplace_back(kSolicitation);
   }

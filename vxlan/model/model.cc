@@ -67,8 +67,15 @@ std::string outer_link(const DesiredEndpoint& endpoint) {
 }
 
 bool is_encrypted(const DesiredOverlay& overlay) {
-  const Link* const vxlan = overlay.space.find(kVxlanName);
-  return vxlan == nullptr || (vxlan->vxlan && vxlan->vxlan->port == kEspPort);
+  return std::ranges::none_of(overlay.space.links, [](const Link& link) {
+    return link.vxlan && link.vxlan->port != kEspPort;
+  });
+}
+
+std::string vxlan_device(const NamespaceState& overlay, bool esp) {
+  const Link* const second = overlay.find(kSecondVxlanName);
+  const bool fits = second != nullptr && second->vxlan && (second->vxlan->port == kEspPort) == esp;
+  return std::string(fits ? kSecondVxlanName : kVxlanName);
 }
 
 bool carries_mark(const Link& link) {

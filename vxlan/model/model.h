@@ -20,6 +20,9 @@
 // what is behind a port with `neigh_suppress`. Or the kernel's ESP seals it: then it is as one in
 // clear, but for the port of its VXLAN device, kEspPort.
 //
+// While an overlay changes its transport, br0 has two uplinks. The standby one only receives, and
+// both are isolated ports, so that no frame passes from one to the other.
+//
 // A network of this host alone (model/host.h) has its bridge in the host's namespace; its endpoints
 // are the same veth pairs, with their ports there. Or it has a parent there, an interface of the
 // host, and its endpoints are links upon that: without a port, each in its own namespace only.
@@ -41,6 +44,8 @@ namespace shoal::vxlan {
 
 inline constexpr std::string_view kBridgeName = "br0";
 inline constexpr std::string_view kVxlanName = "vxlan0";
+// The new transport's device, while an overlay changes between clear VXLAN and ESP.
+inline constexpr std::string_view kSecondVxlanName = "vxlan1";
 inline constexpr std::string_view kTunnelName = "tunnel0";
 // VXLAN to this port leaves and comes by ESP alone (crypt/esp.h).
 inline constexpr uint16_t kEspPort = 7948;
@@ -300,12 +305,19 @@ struct DesiredOverlay {
   NetworkId network;
   NamespaceState space;
   std::vector<DesiredEndpoint> endpoints;
+  std::string standby{};  // the name of the uplink that only receives, if there is one
 
   friend bool operator==(const DesiredOverlay&, const DesiredOverlay&) = default;
 };
 
-// Whether what leads to other hosts is a tunnel, or VXLAN that the kernel's ESP seals.
+// Whether all that leads to other hosts is a tunnel, or VXLAN that the kernel's ESP seals.
 bool is_encrypted(const DesiredOverlay& overlay);
+
+inline bool is_vxlan_name(std::string_view name) {
+  return name == kVxlanName || name == kSecondVxlanName;
+}
+// Returns the name of the device in an overlay's namespace that carries ESP, or clear VXLAN.
+std::string vxlan_device(const NamespaceState& overlay, bool esp);
 
 // Whether its interface is one end of a veth pair that Shoal makes, with the other at a bridge.
 bool has_port(const DesiredEndpoint& endpoint);

@@ -174,6 +174,7 @@ class KernelModel {
     ASSERT_NE(link, nullptr);
     EXPECT_TRUE(op.fdb.vtep || link->port) << "not a port";
     std::erase_if(overlay.fdb, [&](const Fdb& fdb) {
+      if (fdb.vtep && fdb.link != op.fdb.link) return false;  // Each device has its own table.
       if (is_replicated(fdb)) return fdb.mac == op.fdb.mac && fdb.vtep == op.fdb.vtep;
       // A bridge knows a MAC at one port.
       return fdb.mac == op.fdb.mac && fdb.vtep.has_value() == op.fdb.vtep.has_value();

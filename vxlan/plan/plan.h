@@ -17,7 +17,9 @@ namespace shoal::vxlan {
 enum class Prune : bool { kNo, kYes };
 
 // br0, vxlan0 or tunnel0, remote FDB entries and neighbours; with kYes also ports of endpoints that
-// are not desired. An encrypted overlay loses every VXLAN device in clear first, whoever made it.
+// are not desired. An uplink that is not desired goes first, even with kNo, and an encrypted
+// overlay loses every VXLAN device in clear, whoever made it. When the two uplinks swap their
+// roles, the new sender has its entries before the old one loses any.
 Plan plan_overlay(const DesiredOverlay& desired, const NamespaceState& observed, Prune prune);
 
 // The veth pair, its port and the interface inside; or the link upon its parent, which is looked

@@ -27,11 +27,12 @@ class OverlayPlanner {
       : desired_(desired), observed_(observed), prune_(prune == Prune::kYes) {}
 
   Plan run() {
-    if (is_encrypted(desired_)) remove_clear();
+    remove_uplinks();
     if (prune_) remove_links();
     for (const Link& link : desired_.space.links) make_link(link);
     plan_fdb();
     plan_neighs();
+    append(flooding_);
     append(raise_);
     append(forget_);
     return std::move(plan_);
@@ -48,15 +49,18 @@ class OverlayPlanner {
   }
   void append(Plan& more) { std::move(more.begin(), more.end(), std::back_inserter(plan_)); }
 
-  void remove_clear() {
-    const Link* const sealed = desired_.space.find(kVxlanName);
-    for (Op& op : plan_remove_clear(observed_)) {
-      const std::string& name = std::get<DeleteLink>(op.action).name;
-      if (sealed != nullptr && name == kVxlanName && can_become(*observed_.find(name), *sealed)) {
-        continue;
-      }
-      emptied_.insert(name);
-      plan_.push_back(std::move(op));
+  void remove_uplinks() {
+    const bool encrypted = is_encrypted(desired_);
+    for (const Link& link : observed_.links) {
+      const bool is_vxlan = link.kind == LinkKind::kVxlan;
+      if (!is_vxlan && link.kind != LinkKind::kTun) continue;
+      const Link* const wanted = desired_.space.find(link.name);
+      if (wanted != nullptr && can_become(link, *wanted)) continue;
+      // An interrupted plan may have left the second device without its alias.
+      const bool ours = carries_mark(link) || link.name == kSecondVxlanName;
+      if (!ours && !(is_vxlan && encrypted)) continue;
+      add(DeleteLink{link.name, link.index});
+      emptied_.insert(link.name);
     }
   }
 
@@ -84,8 +88,7 @@ class OverlayPlanner {
       SetLink change = link_change(desired, *found);
       // With its MAC a link loses its neighbours.
       if (change.mac) strange_.insert(desired.name);
-      if (desired.vxlan && change.port && found->port &&
-          found->port->bridge == change.port->bridge) {
+      if (change.port && found->port && found->port->bridge == change.port->bridge) {
         SetLink flags{.name = change.name, .index = change.index};
         flags.port = std::exchange(change.port, std::nullopt);
         flooding_.push_back(overlay_op(std::move(flags)));
@@ -119,7 +122,7 @@ class OverlayPlanner {
 
   // The port of vxlan0 must not flood unicast while the device has a default destination, and
   // cannot stop before the bridge knows the remote MACs. Hence the order: other new entries, old
-  // default destinations, the port's flags, new default destinations.
+  // default destinations, the ports' flags, new default destinations.
   void plan_fdb() {
     std::map<FdbKey, const Fdb*> seen;
     for (const Fdb& fdb : observed_.fdb) {
@@ -136,8 +139,12 @@ class OverlayPlanner {
       }
       (is_default_destination(fdb) ? flooding_ : plan_).push_back(overlay_op(PutFdb{fdb}));
     }
-    if (prune_) prune_fdb(wanted);
-    append(flooding_);
+    if (prune_) return prune_fdb(wanted);
+    // These entries would keep sending by the old transport.
+    for (const auto& [key, fdb] : seen) {
+      if (!fdb->vtep && fdb->link == desired_.standby)
+        forget_.push_back(overlay_op(DeleteFdb{*fdb}));
+    }
   }
 
   void prune_fdb(std::set<FdbKey>& wanted) {

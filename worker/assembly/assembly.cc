@@ -12,6 +12,7 @@
 #include "worker/assembly/holdings.h"
 #include "worker/assembly/manager_search.h"
 #include "worker/assembly/path_monitor.h"
+#include "worker/assembly/update_ports.h"
 #include "worker/assembly/withdrawal_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/policy/policy_resolver.h"
@@ -88,6 +89,8 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
     paths_ = std::make_unique<PathMonitor>(config.self, std::move(ports_->path_probes), *worker_,
                                            strand_, clock_, rng_);
   }
+  updates_ = std::make_unique<UpdateReporter>(
+      config.self, update_ports(*worker_, paths_.get(), *session_, strand_), clock_);
   if (ports_->floating_ips != nullptr) start_floating_ips(config);
   start_beacons(config);
   start_search(config);
@@ -108,6 +111,7 @@ void Assembly::stop() {
   if (floating_ips_) floating_ips_->review();
   floating_ips_.reset();
   ports_->stop_watches();
+  updates_.reset();
   paths_.reset();
   logs_.reset();
   shutdown_.reset();
@@ -280,6 +284,9 @@ void Assembly::subscribe_to_assignments() {
   AssignmentFeed& feed = worker_->assignments();
   feed.subscribe(Stage::kCache, "offer", [this](const Change& change) {
     if (!change.from_gossip) offered_->follow(change.update, change);
+  });
+  feed.subscribe(Stage::kKernel, "network-updates", [this](const Change& change) {
+    if (updates_) updates_->follow(worker_->catalogue(), change.update);
   });
   feed.subscribe(Stage::kLocalPolicies, "local-policies", [this](const Change& change) {
     if (!change.services.empty() || change.nodes) follow_policies();

@@ -25,6 +25,7 @@ class OfferedParts;
 class PathMonitor;
 class TaskLogs;
 class TaskRunner;
+class UpdateReporter;
 class WithdrawalExchange;
 namespace dataplane {
 class FloatingIpClient;
@@ -108,6 +109,7 @@ class Assembly final : private SessionObserver {
   std::unique_ptr<OfferedParts> offered_;
   std::unique_ptr<WithdrawalExchange> withdrawals_;
   std::unique_ptr<PathMonitor> paths_;
+  std::unique_ptr<UpdateReporter> updates_;
   std::unique_ptr<dataplane::FloatingIpClient> floating_ips_;
   std::unique_ptr<dataplane::BeaconExchange> beacons_;
   std::unique_ptr<ManagerSearch> search_;

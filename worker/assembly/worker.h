@@ -56,6 +56,7 @@ class Worker final {
   PolicyResolver& policies() const { return *resolver_; }
   PolicySubscriber& policy_subscriber() { return policies_; }
   KernelSync& kernel() { return kernel_; }
+  AssignmentCache& cache() { return cache_; }
   GossipMembership& membership() { return membership_; }
   const GossipMembership& membership() const { return membership_; }
   PeerTracker& peers() { return tracker_; }

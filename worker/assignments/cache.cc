@@ -175,6 +175,11 @@ void AssignmentCache::retry_if_failed() {
   if (failed_) save_soon();
 }
 
+void AssignmentCache::when_saved(std::function<void(bool)> done) {
+  awaiting_.emplace_back([this, done = std::move(done)] { done(!failed_); });
+  if (writes_in_flight_ == 0) write();
+}
+
 void AssignmentCache::mark_unsaved(const NetworkId& network) {
   unsaved_networks_.insert(network);
   log({.networks = {*context_.network(network)}});

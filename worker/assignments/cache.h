@@ -41,6 +41,8 @@ class AssignmentCache {
   // Starts a delayed write now.
   void flush();
   void retry_if_failed();
+  // Writes every change so far. It may call `done` before it returns.
+  void when_saved(std::function<void(bool saved)> done);
 
   // Records that the catalogue has a version of the network that is not on disk.
   void mark_unsaved(const NetworkId& network);

@@ -43,6 +43,11 @@ NatSites::NatSites(WorkerContext& context, const Ip& advertised, const Ip& local
       local_(local) {
   const auto on_change = [this](const AssignmentChange& change) {
     if (change.nodes) update();
+    const auto was_updated = [this](const manager::Network& network) {
+      return network.update.id != 0 &&
+             !context_.ports.sandboxes.table().on_network(network.id).empty();
+    };
+    if (site_.nat_address && std::ranges::any_of(change.update.networks, was_updated)) on_moved_();
   };
   context.assignments.subscribe(AssignmentStage::kSites, "nat-sites", on_change);
   peers.watch_vteps([this](const NodeId& owner, const Ip& vtep) {
@@ -90,8 +95,7 @@ bool NatSites::set_data_path(const Ip& advertised, const Ip& local) {
 Ip NatSites::vtep_on(const NetworkId& id) const {
   if (!site_.nat_address) return advertised_;
   const manager::Network* const known = context_.network(id);
-  const bool tunnel =
-      known == nullptr || (manager::is_encrypted(known->spec) && !manager::is_by_esp(known->spec));
+  const bool tunnel = known == nullptr || uses_virtual_vtep(overlay_of(*known));
   return tunnel ? *site_.virtual_address : advertised_;
 }
 

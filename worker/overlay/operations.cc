@@ -72,6 +72,14 @@ OverlayNetwork overlay_of(const manager::Network& network) {
   out.ingress = network.spec.ingress;
   out.encrypted = manager::is_encrypted(network.spec);
   out.esp = manager::is_by_esp(network.spec);
+  using Stage = manager::NetworkUpdate::Stage;
+  const manager::NetworkUpdate& update = network.update;
+  if (update.from != update.to &&
+      (update.stage == Stage::kCheck || update.stage == Stage::kSwitch)) {
+    out.checking = update.stage == Stage::kCheck;
+    out.standby = path_transport(out.checking ? update.to : update.from);
+    out.update_version = network.version;
+  }
   const auto option = network.spec.options.find(kMtuOption);
   if (option != network.spec.options.end()) {
     // The managers checked it; what cannot be read leaves the path's own MTU.

@@ -16,6 +16,12 @@ namespace {
 // A Linux bridge has 1,023 ports, and one of them leads to the other hosts.
 constexpr size_t kMaxLocalEndpoints = 1022;
 
+bool may_add_subnet(const AssignmentChange& change) {
+  return std::ranges::any_of(change.update.networks, [](const manager::Network& network) {
+    return network.update.id != 0 && network.subnets.size() > 1;
+  });
+}
+
 }  // namespace
 
 OverlayDriver::OverlayDriver(WorkerContext& context, const Parts& parts)
@@ -37,7 +43,7 @@ OverlayDriver::OverlayDriver(WorkerContext& context, const Parts& parts)
                                   for (const manager::Endpoint& each : change.update.endpoints) {
                                     reconciler_.release_if_orphan(each);
                                   }
-                                  if (!networks_known_) sync_sandboxes();
+                                  if (!networks_known_ || may_add_subnet(change)) sync_sandboxes();
                                 });
   context.assignments.subscribe(AssignmentStage::kEndpoints, "endpoints",
                                 std::bind_front(&OverlayDriver::reconcile_endpoints, this));

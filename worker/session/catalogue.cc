@@ -79,6 +79,12 @@ ServiceDelta Catalogue::apply(const Assignments& assignments) {
     networks_.erase(id);
   }
   for (const manager::Network& network : assignments.networks) {
+    // A lease may have overtaken the session. Only a new session can bring a restored state.
+    const auto held = networks_.find(network.id);
+    if (!assignments.complete && held != networks_.end() &&
+        held->second->version > network.version) {
+      continue;
+    }
     index_network(network.id, false);
     networks_.insert_or_assign(network.id, std::make_shared<const manager::Network>(network));
     index_network(network.id, true);

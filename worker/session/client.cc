@@ -5,6 +5,7 @@
 #include "model/relay_limits.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
+#include "model/wire/service_messages.h"
 #include "worker/session/client_impl.h"
 #include "worker/session/offer.h"
 #include "worker/session/relayed_call.h"
@@ -205,6 +206,11 @@ void SessionClient::Impl::report_tunnel(const std::vector<TunnelPath>& paths) {
   tunnel_sent_ = summary;
   tunnel_sent_at_ = clock_.now();
   stream_->send_tunnel(std::move(summary));
+}
+
+void SessionClient::Impl::report_network(const manager::NetworkProgress& progress) {
+  if (stream_ && session_.active())
+    stream_->send_network_progress(manager::wire::to_wire(progress));
 }
 
 void SessionClient::Impl::run_call(const dispatch::RelayedCall& call) {
@@ -431,6 +437,9 @@ void SessionClient::set_health_source(std::function<std::vector<HealthWarning>()
 }
 void SessionClient::report_tunnel(const std::vector<TunnelPath>& paths) {
   impl_->report_tunnel(paths);
+}
+void SessionClient::report_network(const manager::NetworkProgress& progress) {
+  impl_->report_network(progress);
 }
 void SessionClient::serve_calls(rpc::Handler& backend) { impl_->serve_calls(backend); }
 const IdentityGuard& SessionClient::identity_guard() const { return impl_->guard(); }

@@ -125,6 +125,8 @@ class SessionClient final : public ManagerCalls {
   void set_health_source(std::function<std::vector<HealthWarning>()> source);
   // Reports the tunnel's paths to the leader, if they have changed noticeably.
   void report_tunnel(const std::vector<TunnelPath>& paths);
+  // The report is lost with the session.
+  void report_network(const manager::NetworkProgress& progress);
   // Runs the calls that the leader relays through `backend`, which must outlive this client.
   void serve_calls(rpc::Handler& backend);
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each

@@ -66,6 +66,12 @@ void Stream::send_identities_round(uint64_t round) {
   write_due();
 }
 
+void Stream::send_network_progress(dispatch::NetworkProgress progress) {
+  dispatch::NetworkProgress& due = networks_due_[progress.network_id()];
+  due = std::move(progress);
+  write_due();
+}
+
 void Stream::send_holdings(dispatch::Holdings holdings) {
   holdings_due_ = std::move(holdings);
   write_due();
@@ -106,7 +112,7 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
 void Stream::write_due() {
   const bool due = heartbeat_due_ || description_due_ || health_due_ || tunnel_due_ ||
                    reports_due_.reports_size() > 0 || round_due_ != 0 || identities_due_ != 0 ||
-                   holdings_due_ || unknown_due_ || !answers_due_.empty();
+                   holdings_due_ || unknown_due_ || !networks_due_.empty() || !answers_due_.empty();
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
   out_.Clear();
@@ -122,6 +128,8 @@ void Stream::write_due() {
     *out_.mutable_unknown_tasks() = *std::exchange(unknown_due_, std::nullopt);
   } else if (round_due_ != 0) {
     out_.mutable_services()->set_round(std::exchange(round_due_, 0));
+  } else if (!networks_due_.empty()) {
+    *out_.mutable_network() = std::move(networks_due_.extract(networks_due_.begin()).mapped());
   } else if (health_due_) {
     *out_.mutable_health() = *std::exchange(health_due_, std::nullopt);
   } else if (heartbeat_due_) {

@@ -9,6 +9,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -50,6 +51,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void send_reports(dispatch::TaskReports reports);
   void send_services_round(uint64_t round);
   void send_identities_round(uint64_t round);
+  void send_network_progress(dispatch::NetworkProgress progress);
   void send_holdings(dispatch::Holdings holdings);
   void send_unknown_tasks(dispatch::UnknownTasks tasks);
   // Answers are sent in chunks, and only while no other message waits.
@@ -101,6 +103,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   std::optional<common::TunnelSummary> tunnel_due_;
   std::optional<dispatch::Holdings> holdings_due_;
   std::optional<dispatch::UnknownTasks> unknown_due_;
+  std::map<std::string, dispatch::NetworkProgress> networks_due_;  // by network ID
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
   uint64_t identities_due_ = 0;

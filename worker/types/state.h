@@ -21,6 +21,8 @@
 
 namespace shoal::worker {
 
+enum class PathTransport : uint8_t;  // worker/types/path_status.h
+
 // The smallest MTU an IPv6 interface may have (RFC 8200, section 5), and IPv4's (RFC 791).
 inline constexpr uint32_t kMinMtuV6 = 1280;
 inline constexpr uint32_t kMinMtuV4 = 576;
@@ -58,6 +60,10 @@ struct OverlayNetwork {
   manager::LanOptions lan;
   std::vector<Ip> floating;  // the reserved addresses, which any endpoint may claim
   SharedList<Ip> vips;       // of the services that this node knows
+  // While its transport changes (model/network_update.h), it also accepts frames by this one.
+  std::optional<PathTransport> standby{};
+  bool checking = false;        // The standby is the new transport, and carries the path probes.
+  uint64_t update_version = 0;  // the network's version while it has a standby
 
   friend bool operator==(const OverlayNetwork&, const OverlayNetwork&) = default;
 };

@@ -123,7 +123,8 @@ class OverlayWalk {
 
   // The bridge floods unknown MACs to the VXLAN device, so it needs no entry of its own.
   void follow_vxlan(const Mac& mac) {
-    if (!leave_by(std::string(vxlan::kVxlanName), mac, false)) return;
+    const std::string device = vxlan::vxlan_device(overlay_, from_.encryption == "esp");
+    if (!leave_by(device, mac, false)) return;
     const vxlan::Fdb* entry = fdb_entry(overlay_, mac, true);
     if (entry == nullptr || !entry->vtep) {
       return fail("fdb", "has no FDB entry for", "the VXLAN device has no entry for " + mac.str());
@@ -134,7 +135,7 @@ class OverlayWalk {
                       " instead of " + node_text(*owner_->vtep));
     }
     out_.vtep = entry->vtep;
-    out_.vxlan = overlay_.find(vxlan::kVxlanName)->vxlan;
+    out_.vxlan = overlay_.find(device)->vxlan;
     const uint32_t vni = out_.vxlan ? out_.vxlan->vni.value : 0;
     out_.hops.push_back(diagnose::passed_hop(
         "fdb",

@@ -208,7 +208,8 @@ EspStatus EspStates::status(bool test_rules) {
     status.problems.push_back(
         unavailable("no ESP packets arrive from the node at " + host.address.str() +
                     ", although the key exchange succeeded: allow IP protocol 50 in the firewalls "
-                    "between the nodes, or create networks with -o encryption=tunnel"));
+                    "between the nodes, or run `shoal network update --opt "
+                    "encryption=tunnel NETWORK`"));
   }
   return status;
 }

@@ -11,6 +11,7 @@
 #include "vxlan/filter/barrier.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/overlay/reconcile/reconcile.h"
 
 namespace shoal::worker {
 namespace {
@@ -23,7 +24,7 @@ struct Wanted {
 Wanted wanted_of(const WorkerState& state) {
   Wanted wanted;
   for (const OverlayNetwork& network : state.networks) {
-    (network.encrypted ? wanted.encrypted : wanted.clear).insert(network.vni);
+    (accepts(network, PathTransport::kVxlan) ? wanted.clear : wanted.encrypted).insert(network.vni);
   }
   return wanted;
 }
@@ -139,7 +140,13 @@ Status Barrier::change(const std::set<Vni>& before, const std::set<Vni>& wanted)
 Result<size_t> Barrier::ensure(const WorkerState& state, bool complete, bool look) {
   const auto [encrypted, clear] = wanted_of(state);
   if (encrypted.empty() && complete) return take_away();
-  if (encrypted.empty() && !rules_) return 0;
+  if (encrypted.empty() && !rules_) {
+    if (gone_ || clear.empty()) return 0;
+    // An earlier process may have left the VNI of a network that is no longer encrypted.
+    const auto left = list();
+    gone_ = !left.ok() || !left->has_value();
+    if (gone_) return 0;
+  }
   gone_ = false;
   SHOAL_TRY(watch());
   const uint16_t port = state.data_path_port;

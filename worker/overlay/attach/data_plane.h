@@ -48,6 +48,8 @@ struct PassResult {
   std::set<EndpointId> departed;                // nothing of these is left
   // The workloads of these have exited. Their errors fail an attach, but are no fault of the host.
   std::set<EndpointId> gone;
+  // The devices of these overlays are not as the state describes them.
+  std::map<NetworkId, Error> network_errors{};
 
   bool failed() const;  // worth trying again soon
   std::set<std::string> failures() const;

@@ -95,8 +95,13 @@ PassResult Engine::pass(Look look, bool repairing) {
   forget_endpoints(result);
   forget_overlays(result, everywhere);
   if (look != Look::kBelieve) stir_endpoints(everywhere);
+  // The cleartext drop rules take a VNI over before the source filter releases it.
+  const Prepared prepared = prepare_encrypted(everywhere, result);
   filter_sources(everywhere, result);
-  pass_overlays(look, prepare_encrypted(everywhere, result), result);
+  for (Look depth = look; pass_overlays(depth, prepared, result); depth = Look::kBelieve) {
+    models_.update(read_link_mtu(false, result));
+  }
+  remove_unused_esp(result);
   tell_attaching(result);
   probe_ports_.follow(models_, underlay_.mtu().value_or(0), everywhere);
   probe_ports_.ensure(state().self, overlays_,
@@ -107,7 +112,7 @@ PassResult Engine::pass(Look look, bool repairing) {
   floating_.ensure(models_, overlays_, std::exchange(touched_, {}), result);
   if (complete_ && !result.interrupted) guards_.prune();
   keep_untracked(everywhere, result);
-  fast_path_.ensure(state(), overlays_, result.problems);
+  fast_path_.ensure(state(), overlays_, result);
   watch_port(everywhere, result);
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();
@@ -176,20 +181,27 @@ Status Engine::sync_tunnel() {
 }
 
 Status Engine::prepare_esp(bool everywhere, PassResult& result) {
-  const bool needed = !models_.wanted().esp.networks.empty();
-  if (!needed && !complete_) return ok_status();
-  const auto changes =
-      needed ? esp_end_.stand(state(), complete_, everywhere) : esp_end_.take_away();
-  if (!changes && !needed) {
-    result.problems.push_back(
-        changes.error().wrap("cannot remove the IPsec state of encrypted networks"));
-    return ok_status();
-  }
+  if (models_.wanted().esp.networks.empty()) return ok_status();
+  const auto changes = esp_end_.stand(state(), complete_, everywhere);
   if (!changes) return changes.error().wrap("networks encrypted with ESP do not work on this host");
   result.ops += *changes;
-  if (*changes > 0)
-    log_.add("host", needed ? "install the ESP policies" : "remove the ESP policies");
+  if (*changes > 0) log_.add("host", "install the ESP policies");
   return ok_status();
+}
+
+// The devices go first, because one that outlived the policies would send cleartext.
+void Engine::remove_unused_esp(PassResult& result) {
+  if (!complete_ || !models_.wanted().esp.networks.empty()) return;
+  const auto is_pending = [](const auto& overlay) { return !overlay.second.applied; };
+  if (std::ranges::any_of(overlays_, is_pending)) return;
+  const auto changes = esp_end_.take_away();
+  if (!changes) {
+    result.problems.push_back(
+        changes.error().wrap("cannot remove the IPsec state of encrypted networks"));
+    return;
+  }
+  result.ops += *changes;
+  if (*changes > 0) log_.add("host", "remove the ESP policies");
 }
 
 Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) {

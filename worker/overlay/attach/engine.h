@@ -101,16 +101,23 @@ class Engine {
   struct Prepared {
     Status tunnel = ok_status();
     Status esp = ok_status();
+
+    Status of(PathTransport transport) const {
+      if (transport == PathTransport::kVxlan) return ok_status();
+      return transport == PathTransport::kEsp ? esp : tunnel;
+    }
   };
   Prepared prepare_encrypted(bool everywhere, PassResult& result);
   Status sync_tunnel();
   void wake() const;  // Any thread may ask for a pass.
   Status prepare_esp(bool everywhere, PassResult& result);
+  void remove_unused_esp(PassResult& result);
   void tell_drops();
   void filter_sources(bool everywhere, PassResult& result);
   void keep_untracked(bool everywhere, PassResult& result);
 
-  void pass_overlays(Look look, const Prepared& encrypted, PassResult& result);
+  // Returns true if it has dropped a standby uplink, whose overlay then needs another call.
+  bool pass_overlays(Look look, const Prepared& encrypted, PassResult& result);
   // Moves the model's changes of endpoints and guards into `work`, and returns all changes.
   OverlayModel::Changes take_changes(OverlayModel& model, OverlayWork& work);
   // Leaves an overlay as it is, but for what would carry it in clear.

@@ -110,7 +110,8 @@ void Engine::tell_attaching(PassResult& result) const {
   }
 }
 
-void Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& result) {
+bool Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& result) {
+  bool dropped = false;
   for (auto& [network, model] : models_.all()) {
     if (!model.used()) {
       model.take_changes();
@@ -126,12 +127,16 @@ void Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& res
     }
     const OverlayModel::Changes changes = take_changes(model, work);
     if (held != overlays_.end()) keep_policies(model, work, held->second, look, result);
-    const PathTransport transport = transport_of(model.settings().network);
-    const Status able = transport == PathTransport::kTunnel ? encrypted.tunnel
-                        : transport == PathTransport::kEsp  ? encrypted.esp
-                                                            : ok_status();
-    const Status done = able.ok() ? pass_overlay(model, work, changes, look, result)
-                                  : refuse_overlay(network, able.error(), result);
+    const OverlayNetwork& spec = model.settings().network;
+    const std::string& obstacle = model.settings().obstacle;
+    if (!obstacle.empty()) result.network_errors.emplace(network, unavailable(obstacle));
+    const Status able = encrypted.of(transport_of(spec));
+    Status done = spec.standby ? encrypted.of(*spec.standby) : ok_status();
+    if (!able.ok()) {
+      done = refuse_overlay(network, able.error(), result);
+    } else if (done.ok()) {
+      done = pass_overlay(model, work, changes, look, result);
+    }
     if (done.ok()) continue;
     // The next attempt dumps the namespace, and so needs neither the changes nor the notifications.
     if (const auto failed = overlays_.find(network); failed != overlays_.end()) {
@@ -141,9 +146,17 @@ void Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& res
     work.links.clear();
     work.leaving.clear();
     work.due.merge(std::exchange(work.stirred, {}));
-    result.problems.push_back(done.error());
+    // A transport that only stands by must not take the overlay down.
+    if (able.ok() && spec.standby) {
+      models_.drop_standby(spec, done.error());
+      dropped = true;
+      continue;
+    }
+    const bool is_new = result.network_errors.insert_or_assign(network, done.error()).second;
+    if (is_new || !obstacle.empty()) result.problems.push_back(done.error());
     for (const auto& [id, local] : model.locals()) result.endpoint_errors.emplace(id, done.error());
   }
+  return dropped;
 }
 
 OverlayModel::Changes Engine::take_changes(OverlayModel& model, OverlayWork& work) {
@@ -250,7 +263,7 @@ Status Engine::check_policy(const Visit& visit, const EndpointId& id) {
 Status Engine::pass_devices(const Visit& visit, const OverlayModel::Changes& changes) {
   const OverlayModel& model = visit.model;
   OverlayHandle& overlay = visit.overlay;
-  const bool tunnel = transport_of(model.settings().network) == PathTransport::kTunnel;
+  const bool tunnel = accepts(model.settings().network, PathTransport::kTunnel);
   // Until the state is complete, the kernel has entries that the model lacks. Only a dump shows
   // whether one of them has the address of a new endpoint.
   bool scan = overlay.applied != model.devices() || (!complete_ && !changes.endpoints.empty());

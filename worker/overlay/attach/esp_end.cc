@@ -37,7 +37,8 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
   if (state.behind_nat) {
     nat_warning_.raise({Code::kEspBehindNat,
                         "this node is behind NAT, which networks encrypted with ESP cannot cross",
-                        "create these networks with -o encryption=tunnel instead"});
+                        "run `shoal network update --opt encryption=tunnel NETWORK` "
+                        "for each of them"});
   } else {
     nat_warning_.clear();
   }

@@ -21,7 +21,7 @@ constexpr size_t kMinPeriodsBetweenScans = 16;
 constexpr size_t kMaxPeriodsBetweenScans = 128;
 
 bool is_uplink_name(std::string_view name) {
-  return name == vxlan::kVxlanName || name == vxlan::kTunnelName;
+  return vxlan::is_vxlan_name(name) || name == vxlan::kTunnelName;
 }
 
 // These two read a notification as vxlan::dump_overlay() reads the entry.
@@ -71,13 +71,13 @@ void OverlayWork::note(const vxlan::Notifications& notifications, const OverlayM
       const bool self = (each.flags & NTF_SELF) != 0;
       // The bridge's own entries are those of the path probes.
       if (name == vxlan::kBridgeName && each.removed) links.insert(name);
-      if (self && name != vxlan::kVxlanName) continue;
+      if (self && !vxlan::is_vxlan_name(name)) continue;
       if (!self && !each.removed) bridged[*each.mac] = name;
       const auto vtep = self ? std::optional(each.ip.value_or(Ip())) : std::nullopt;
       const bool is_static = (each.state & (NUD_PERMANENT | NUD_NOARP)) != 0;
       fdb[{name, *each.mac, vtep}] = shows_fdb(each) ? std::optional(is_static) : std::nullopt;
     } else if (each.kind == Kind::kNeighbor && each.ip &&
-               (name == vxlan::kVxlanName || name == vxlan::kBridgeName)) {
+               (vxlan::is_vxlan_name(name) || name == vxlan::kBridgeName)) {
       neighs[{name, *each.ip}] = shown_neigh(each, name, *each.ip);
     }
   }

@@ -38,8 +38,10 @@ Result<int> ensure_probe_link(vxlan::NetlinkSocket& socket, int bridge, const Ma
   return found->index;
 }
 
-std::string uplink_of(PathTransport transport) {
-  return std::string(transport == PathTransport::kTunnel ? vxlan::kTunnelName : vxlan::kVxlanName);
+std::string uplink_of(const OverlayHandle& overlay, PathTransport transport) {
+  if (transport == PathTransport::kTunnel) return std::string(vxlan::kTunnelName);
+  if (!overlay.applied) return std::string(vxlan::kVxlanName);
+  return vxlan::vxlan_device(overlay.applied->space, transport == PathTransport::kEsp);
 }
 
 Result<uint64_t> read_sent_packets(vxlan::NetlinkSocket& socket, const std::string& link) {
@@ -74,7 +76,8 @@ void ProbePorts::complete(ProbeTarget& target) const {
 
 Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const {
   ProbeSockets::Links links;
-  links.send = SHOAL_TRY(vxlan::get_link(overlay.socket, uplink_of(target.transport))).index;
+  links.send =
+      SHOAL_TRY(vxlan::get_link(overlay.socket, uplink_of(overlay, target.transport))).index;
   links.receive = SHOAL_TRY(vxlan::get_link(overlay.socket, std::string(vxlan::kBridgeName))).index;
   SHOAL_TRY(vxlan::put_own_mac(overlay.socket, links.receive, mac));
   if (target.ingress) {
@@ -99,7 +102,7 @@ void ProbePorts::ensure(const NodeId& self, std::map<NetworkId, OverlayHandle>& 
       [&](const NetworkId& network, PathTransport transport) -> Result<uint64_t> {
         const auto overlay = overlays.find(network);
         if (overlay == overlays.end()) return not_found("the overlay does not exist yet");
-        return read_sent_packets(overlay->second.socket, uplink_of(transport));
+        return read_sent_packets(overlay->second.socket, uplink_of(overlay->second, transport));
       });
   const Mac mac = probe_mac(self);
   std::set<NetworkId> used;

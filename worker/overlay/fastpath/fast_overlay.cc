@@ -68,6 +68,12 @@ Status delete_transit(vxlan::NetlinkSocket& socket, const vxlan::Link& link) {
                       {.overlay = &socket});
 }
 
+Status remove_fast_overlay(vxlan::NetlinkSocket& overlay) {
+  const vxlan::Link inner = SHOAL_TRY(link_or_none(overlay, std::string(kTransitInnerName)));
+  SHOAL_TRY(vxlan::remove_tc_filters(overlay));
+  return delete_transit(overlay, inner);
+}
+
 FastOverlay::FastOverlay(const OverlayNetwork& network, const vxlan::NamespaceFd& space,
                          vxlan::NetlinkMonitor monitor)
     : network_(network.id),
@@ -176,9 +182,13 @@ void FastOverlay::forget_port(const FastShared& shared, int index) {
   });
 }
 
-Status FastOverlay::release(FastShared& shared) {
+void FastOverlay::forget_ports(const FastShared& shared) {
   for (const auto& [mac, index] : ports_) vxlan::erase_fast_port(shared.ports, key_of(mac));
   ports_.clear();
+}
+
+Status FastOverlay::release(FastShared& shared) {
+  forget_ports(shared);
   return delete_transit(shared.socket, transit_);
 }
 

@@ -34,6 +34,8 @@ bool read_changed_links(vxlan::NetlinkMonitor& monitor, std::set<int>& links);
 // Returns true for the host's end of a transit pair.
 bool is_transit(const vxlan::Link& link);
 Status delete_transit(vxlan::NetlinkSocket& socket, const vxlan::Link& link);
+// Removes the filters and the transit pair from an overlay's namespace.
+Status remove_fast_overlay(vxlan::NetlinkSocket& overlay);
 
 class FastOverlay {
  public:
@@ -51,6 +53,8 @@ class FastOverlay {
   Status ensure(FastShared& shared, OverlayHandle& overlay, const WorkerState& state);
   // Call this when the overlay's namespace is removed, which takes the other filters with it.
   Status release(FastShared& shared);
+  // Received packets take the normal path after this call.
+  void forget_ports(const FastShared& shared);
 
  private:
   FastOverlay(const OverlayNetwork& network, const vxlan::NamespaceFd& space,

@@ -65,13 +65,20 @@ FastPath::FastPath(const DataPlaneOptions& options, const vxlan::NamespaceFd& ho
 FastPath::~FastPath() = default;
 
 void FastPath::ensure(const WorkerState& state, std::map<NetworkId, OverlayHandle>& overlays,
-                      std::vector<Error>& problems) {
+                      PassResult& result) {
   std::vector<const OverlayNetwork*> wanted;
   if (options_.fast_path) {
     for (const OverlayNetwork& network : state.networks) {
-      if (network.encrypted || network.ingress || !overlays.contains(network.id)) continue;
-      wanted.push_back(&network);
+      if (network.ingress || !overlays.contains(network.id)) continue;
+      if (!network.encrypted && !network.standby) {
+        withdrawn_.erase(network.id);
+        wanted.push_back(&network);
+      } else if (const Status done = withdraw(network.id, overlays.at(network.id)); !done.ok()) {
+        result.problems.push_back(done.error().wrap("cannot remove the fast path"));
+        result.network_errors.emplace(network.id, result.problems.back());
+      }
     }
+    std::erase_if(withdrawn_, [&](const NetworkId& id) { return !overlays.contains(id); });
     // An earlier process's overlays may still appear in the state.
     if (wanted.empty() && !state.complete && !installed_) return;
   }
@@ -95,7 +102,7 @@ void FastPath::ensure(const WorkerState& state, std::map<NetworkId, OverlayHandl
   if (removed_) return;
   const Status removed = remove_all();
   removed_ = removed.ok();
-  if (!removed_) problems.push_back(removed.error().wrap("cannot remove the fast path"));
+  if (!removed_) result.problems.push_back(removed.error().wrap("cannot remove the fast path"));
 }
 
 // The new maps start empty, so the flows of an earlier process return to the normal path once.
@@ -173,6 +180,18 @@ Status FastPath::follow_overlays(const WorkerState& state,
     if (!done.ok() && done.error().code != ErrorClass::kNotFound) return done;
     if (is_new) log::info(kFastPathLog, "fast path enabled network={}", network->name);
   }
+  return ok_status();
+}
+
+// Its packets would pass the cleartext drop rules. An earlier process may have installed it.
+Status FastPath::withdraw(const NetworkId& network, OverlayHandle& overlay) {
+  if (withdrawn_.contains(network)) return ok_status();
+  if (installed_) {
+    auto own = installed_->overlays.extract(network);
+    if (!own.empty()) own.mapped().forget_ports(installed_->shared);
+  }
+  SHOAL_TRY(remove_fast_overlay(overlay.socket));
+  withdrawn_.insert(network);
   return ok_status();
 }
 

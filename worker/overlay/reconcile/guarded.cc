@@ -1,6 +1,7 @@
 #include "worker/overlay/reconcile/guarded.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/types/list_changes.h"
 #include "worker/overlay/paths/probe_target.h"
@@ -40,9 +41,12 @@ vxlan::GuardRules guard_rules(const manager::LanOptions& lan,
   // With this floor, a change of the path's MTU rarely changes the rules.
   constexpr uint32_t kEthernetMtu = 1500;
   const vxlan::Link* const bridge = overlay.space.find(vxlan::kBridgeName);
-  const bool tunnel = overlay.space.find(vxlan::kTunnelName) != nullptr;
+  std::string uplink;
+  for (const vxlan::Link& link : overlay.space.links) {
+    if (link.port && link.name != overlay.standby) uplink = link.name;
+  }
   return {.spoof_check = lan.spoof_check,
-          .uplink = std::string(tunnel ? vxlan::kTunnelName : vxlan::kVxlanName),
+          .uplink = std::move(uplink),
           .multicast_rate = lan.multicast ? lan.multicast_rate : 0,
           .mtu = std::max(kEthernetMtu, bridge == nullptr ? 0 : bridge->mtu)};
 }

@@ -87,7 +87,7 @@ void OverlayModel::configure(std::optional<OverlaySettings> settings) {
 void OverlayModel::rekey(const NodeId& node, const Ip& vtep) {
   if (!vteps_.contains(vtep)) return;
   nodes_.touch(node);
-  if (!settings_.network.encrypted) return;
+  if (!needs_keys(settings_.network)) return;
   for (const auto& [remote, placed] : remotes_) {
     if (remote.vtep == vtep) touched_.insert(remote.mac);
   }
@@ -245,25 +245,20 @@ void OverlayModel::follow_guarded(Extras& extras) {
 
 void OverlayModel::plan_groups(const TunnelKeys& keys) {
   const OverlayNetwork& network = settings_.network;
-  const bool tunnel = transport_of(network) == PathTransport::kTunnel;
   std::vector<const RemoteGroups*> reports;
   reports.reserve(groups_.size());
   for (const RemoteGroups& report : groups_) reports.push_back(&report);
   vxlan::NamespaceState space{.links = overlay_devices(settings_)};
-  PeerRules rules{flooded_groups(network, reports), tunnel};
+  PeerRules rules{.flooded = flooded_groups(network, reports),
+                  .tunnel = accepts(network, PathTransport::kTunnel),
+                  .sending = uplink_name(network, transport_of(network)),
+                  .probing = uplink_name(network, probed_transport(network))};
   tunnel_.vni = network.vni;
   tunnel_.mtu = settings_.mtu;
   tunnel_.groups.clear();
   tunnel_.unlisted.clear();
-  if (tunnel) {
-    const Replication replication = plan_replication(network, nodes(), reports);
-    const auto key_of = [&](const NodeId& node) { return keys.at({node, nodes().at(node)}); };
-    for (const auto& [mac, listeners] : replication.groups) {
-      std::set<TunnelKey>& receivers = tunnel_.groups[mac];
-      for (const NodeId& node : listeners) receivers.insert(key_of(node));
-    }
-    for (const NodeId& node : replication.unlisted) tunnel_.unlisted.insert(key_of(node));
-  } else {
+  if (rules.tunnel) plan_tunnel_groups(keys, reports);
+  if (rules.sending != vxlan::kTunnelName) {
     // The other nodes get only the flooded groups.
     std::map<NodeId, Ip> listening;
     for (const RemoteGroups& report : groups_) {
@@ -271,12 +266,27 @@ void OverlayModel::plan_groups(const TunnelKeys& keys) {
         listening.insert(*node);
     }
     const Replication replication = plan_replication(network, listening, reports);
-    add_vxlan_replication(replication, listening, space);
+    add_vxlan_replication(replication, listening, rules.sending, space);
     rules.bridge_knows_remotes = !replication.unlisted.empty();
   }
   devices_.space.links = std::move(space.links);
+  devices_.standby = network.standby ? uplink_name(network, *network.standby) : "";
   replace(group_entries_, {.fdb = std::move(space.fdb)});
   if (rules != peer_rules_) set_peer_rules(std::move(rules));
+}
+
+void OverlayModel::plan_tunnel_groups(const TunnelKeys& keys,
+                                      const std::vector<const RemoteGroups*>& reports) {
+  // A node without a key is known only while VXLAN sends.
+  std::map<NodeId, Ip> keyed = nodes();
+  std::erase_if(keyed, [&](const auto& node) { return !keys.contains(node); });
+  const Replication replication = plan_replication(settings_.network, keyed, reports);
+  const auto key_of = [&](const NodeId& node) { return keys.at({node, keyed.at(node)}); };
+  for (const auto& [mac, listeners] : replication.groups) {
+    std::set<TunnelKey>& receivers = tunnel_.groups[mac];
+    for (const NodeId& node : listeners) receivers.insert(key_of(node));
+  }
+  for (const NodeId& node : replication.unlisted) tunnel_.unlisted.insert(key_of(node));
 }
 
 void OverlayModel::set_peer_rules(PeerRules rules) {
@@ -297,7 +307,8 @@ void OverlayModel::plan_peers(const TunnelKeys& keys) {
     const auto vtep = nodes().find(node);
     if (vtep == nodes().end()) continue;
     Peer& peer = peers_[node] = {node, vtep->second, probed_.contains(node)};
-    if (settings_.network.encrypted) peer.key = keys.at(*vtep);
+    const auto key = keys.find(*vtep);
+    if (needs_keys(settings_.network) && key != keys.end()) peer.key = key->second;
     count(peer, 1);
   }
   floating_outdated_ = true;
@@ -313,15 +324,20 @@ void OverlayModel::plan_peers(const TunnelKeys& keys) {
 void OverlayModel::count(const Peer& peer, int references) {
   const Mac mac = probe_mac(peer.node);
   if (peer.key) peer_keys_.count(*peer.key, references);
-  if (peer_rules_.tunnel) {
-    if (peer.probed && peer.key) tunnel_hosts_.count({mac, *peer.key}, references);
+  const PeerRules& rules = peer_rules_;
+  if (rules.sending != vxlan::kTunnelName) {
+    for (const Mac& group : rules.flooded)
+      fdb_.count({rules.sending, group, peer.vtep}, references);
+  }
+  if (!peer.probed) return;
+  if (rules.probing == vxlan::kTunnelName) {
+    if (peer.key) tunnel_hosts_.count({mac, *peer.key}, references);
     return;
   }
-  const std::string device(vxlan::kVxlanName);
-  for (const Mac& group : peer_rules_.flooded) fdb_.count({device, group, peer.vtep}, references);
-  if (!peer.probed) return;
-  fdb_.count({device, mac, peer.vtep}, references);
-  if (peer_rules_.bridge_knows_remotes) fdb_.count({device, mac, {}}, references);
+  fdb_.count({rules.probing, mac, peer.vtep}, references);
+  if (rules.bridge_knows_remotes && rules.probing == rules.sending) {
+    fdb_.count({rules.sending, mac, {}}, references);
+  }
 }
 
 void OverlayModel::plan_floating() {
@@ -345,9 +361,9 @@ void OverlayModel::add_holder(const FloatingAddress& holder, OverlayEntries& out
     entries.push_back({vxlan::port_name(holder.endpoint), holder.endpoint_mac, {}});
   }
   if (entries.empty()) return;
-  const bool tunnel = transport_of(settings_.network) == PathTransport::kTunnel;
   if (!holder.local) {
-    const std::string answering(tunnel ? vxlan::kBridgeName : vxlan::kVxlanName);
+    const std::string_view uplink = peer_rules_.sending;
+    const std::string answering(uplink == vxlan::kTunnelName ? vxlan::kBridgeName : uplink);
     if (neigh(answering, holder.address) == nullptr) {
       out.neighs.push_back({answering, holder.address, holder.mac});
     }
@@ -367,7 +383,7 @@ void OverlayModel::add_holder(const FloatingAddress& holder, OverlayEntries& out
 }
 
 std::vector<vxlan::Fdb> OverlayModel::uplink_entries(const Mac& mac) const {
-  const std::string& uplink = devices_.space.links.back().name;
+  const std::string& uplink = peer_rules_.sending;
   std::vector<vxlan::Fdb> entries;
   for (auto entry = fdb_.all().lower_bound({uplink, mac, {}});
        entry != fdb_.all().end() && entry->first.link == uplink && entry->first.mac == mac;

@@ -117,12 +117,14 @@ class OverlayModel {
     NodeId node;
     Ip vtep;
     bool probed = false;
-    std::optional<TunnelKey> key{};  // set on an encrypted overlay
+    std::optional<TunnelKey> key{};  // set if the overlay needs keys, and the node has one
   };
   struct PeerRules {
     std::set<Mac> flooded;
-    bool tunnel = false;
+    bool tunnel = false;                // The overlay has one, which may be its standby.
     bool bridge_knows_remotes = false;  // See add_vxlan_replication().
+    std::string sending{};              // the name of the uplink that sends
+    std::string probing{};              // the name of the uplink that carries the probes
 
     friend bool operator==(const PeerRules&, const PeerRules&) = default;
   };
@@ -138,6 +140,7 @@ class OverlayModel {
   void count_bridged(const OverlayPlacement& placement, int references);
   void replace(OverlayEntries& held, OverlayEntries next);
   void plan_groups(const TunnelKeys& keys);
+  void plan_tunnel_groups(const TunnelKeys& keys, const std::vector<const RemoteGroups*>& reports);
   void set_peer_rules(PeerRules rules);
   void plan_peers(const TunnelKeys& keys);
   void count(const Peer& peer, int references);

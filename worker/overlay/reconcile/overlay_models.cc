@@ -149,7 +149,7 @@ OverlayModels::PathWidth OverlayModels::width_of(const Ip& vtep, bool tunnel) co
 }
 
 NarrowestPath OverlayModels::narrowest_path(const OverlayNetwork& network) {
-  const bool tunnel = transport_of(network) == PathTransport::kTunnel;
+  const bool tunnel = accepts(network, PathTransport::kTunnel);
   const auto [entry, added] = widths_.try_emplace(network.id);
   std::set<PathWidth>& widths = entry->second.paths;
   if (added || entry->second.tunnel != tunnel) {
@@ -160,6 +160,25 @@ NarrowestPath OverlayModels::narrowest_path(const OverlayNetwork& network) {
   }
   if (widths.empty()) return {};
   return {widths.begin()->first, real_address(widths.begin()->second)};
+}
+
+void OverlayModels::drop_standby(const OverlayNetwork& network, const Error& why) {
+  dropped_standbys_[network.id] = {network.update_version, why.message};
+}
+
+OverlaySettings OverlayModels::settings_of(const OverlayNetwork& network, uint32_t link_mtu) {
+  const auto dropped = dropped_standbys_.find(network.id);
+  if (dropped == dropped_standbys_.end() || dropped->second.first != network.update_version) {
+    dropped_standbys_.erase(network.id);
+    return overlay_settings(state_, network, link_mtu, narrowest_path(network), path_problems_);
+  }
+  OverlayNetwork alone = network;
+  alone.standby.reset();
+  OverlaySettings out =
+      overlay_settings(state_, alone, link_mtu, narrowest_path(alone), path_problems_);
+  // After the switch, nothing depends on the old transport for long.
+  if (network.checking) out.obstacle = dropped->second.second;
+  return out;
 }
 
 void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus,
@@ -177,9 +196,7 @@ void OverlayModels::update(uint32_t link_mtu) {
   std::map<NetworkId, OverlayModel::Extras> extras;  // of the known networks
   for (const OverlayNetwork& network : state_.networks) {
     if (network.driver != kOverlayDriver) continue;
-    const NarrowestPath narrowest = narrowest_path(network);
-    model_of(network.id)
-        .configure(overlay_settings(state_, network, link_mtu, narrowest, path_problems_));
+    model_of(network.id).configure(settings_of(network, link_mtu));
     OverlayModel::Extras& own = extras[network.id];
     if (!network.lan.spoof_check) continue;
     own.vips = network.vips;
@@ -207,6 +224,7 @@ void OverlayModels::update(uint32_t link_mtu) {
   std::erase_if(models_, [&](const auto& item) {
     if (!item.second.empty() || extras.contains(item.first)) return false;
     widths_.erase(item.first);
+    dropped_standbys_.erase(item.first);
     return true;
   });
   follow_nodes(std::move(changed));
@@ -235,14 +253,16 @@ bool OverlayModels::order_carriers() {
   for (const auto& [id, model] : models_) {
     // ESP behind NAT has its own warning.
     const bool works =
-        !state_.behind_nat || transport_of(model.settings().network) != PathTransport::kEsp;
+        !state_.behind_nat || probed_transport(model.settings().network) != PathTransport::kEsp;
     if (works && model.used() && !state_.self.empty() && !model.has_mac(probe_mac(state_.self))) {
       ordered.push_back(&model);
     }
   }
   std::ranges::sort(ordered, {}, probe_order);
-  const std::vector<NetworkId> before = std::exchange(carriers_, {});
-  for (const OverlayModel* const model : ordered) carriers_.push_back(model->devices().network);
+  const auto before = std::exchange(carriers_, {});
+  for (const OverlayModel* const model : ordered) {
+    carriers_.emplace_back(model->devices().network, probed_transport(model->settings().network));
+  }
   return carriers_ != before;
 }
 
@@ -253,16 +273,21 @@ void OverlayModels::choose_probes(const NodeId& node) {
   for (auto& [id, model] : models_) model.set_probed(node, false);
   std::set<PathTransport> unchecked = {PathTransport::kVxlan, PathTransport::kTunnel,
                                        PathTransport::kEsp};
-  for (const NetworkId& id : carriers_) {
+  for (const auto& [id, transport] : carriers_) {
     OverlayModel& model = models_.at(id);
     const OverlayNetwork& network = model.settings().network;
-    const PathTransport transport = transport_of(network);
     // A network that cannot cross the NAT has its own warning.
     if (transport != PathTransport::kTunnel && nat_separates(state_.site, site)) continue;
     if (!unchecked.contains(transport) || !model.can_probe(node)) continue;
+    const Ip& vtep = model.nodes().at(node);
+    const auto key = keys_.find({node, vtep});
+    const bool clear = transport == PathTransport::kVxlan;
+    // The standby transport may not reach a node that the sending one does.
+    if (!clear && key == keys_.end()) continue;
+    if (network.standby && transport != PathTransport::kTunnel && manager::is_virtual(vtep))
+      continue;
     unchecked.erase(transport);
     model.set_probed(node, true);
-    const Ip& vtep = model.nodes().at(node);
     ProbeTarget target{.peer = node,
                        .transport = transport,
                        .network = id,
@@ -271,7 +296,7 @@ void OverlayModels::choose_probes(const NodeId& node) {
                        .fixed_mtu = network.underlay_mtu != 0,
                        .address = vtep,
                        .port = state_.data_path_port,
-                       .key = network.encrypted ? keys_.at({node, vtep}) : TunnelKey{},
+                       .key = clear ? TunnelKey{} : key->second,
                        .mtu = model.settings().mtu};
     target.behind_nat =
         transport == PathTransport::kTunnel && (state_.site.nat_address || site.nat_address);
@@ -287,9 +312,9 @@ bool OverlayModels::find_encrypted() {
   const std::set<NetworkId> before = std::exchange(wanted_.esp.networks, {});
   for (const auto& [id, model] : models_) {
     if (!model.used()) continue;
-    const PathTransport transport = transport_of(model.settings().network);
-    if (transport == PathTransport::kTunnel) wanted_.tunnels.insert(id);
-    if (transport == PathTransport::kEsp) wanted_.esp.networks.insert(id);
+    const OverlayNetwork& network = model.settings().network;
+    if (accepts(network, PathTransport::kTunnel)) wanted_.tunnels.insert(id);
+    if (accepts(network, PathTransport::kEsp)) wanted_.esp.networks.insert(id);
   }
   return wanted_.esp.networks != before;
 }
@@ -298,7 +323,7 @@ void OverlayModels::find_esp_key(const NodeId& node) {
   if (const auto before = esp_keys_.extract(node)) esp_hosts_.count(before.mapped(), -1);
   for (const NetworkId& network : wanted_.esp.networks) {
     const std::map<NodeId, Ip>& nodes = models_.at(network).nodes();
-    if (const auto host = nodes.find(node); host != nodes.end()) {
+    if (const auto host = nodes.find(node); host != nodes.end() && keys_.contains(*host)) {
       return esp_hosts_.count(esp_keys_[node] = keys_.at(*host), 1);
     }
   }

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -19,6 +20,9 @@ class OverlayModels {
   std::set<EndpointId> set_state(WorkerState state);
   // Leaves out an endpoint whose namespace is gone, until a state gives it another namespace.
   void exclude(const EndpointId& id);
+  // Leaves out the network's standby uplink, which does not work on this host, until the next
+  // stage of its update. Call update() next.
+  void drop_standby(const OverlayNetwork& network, const Error& why);
   // `link_mtu` is that of the link with the data-path address, and `path_mtus` are by VTEP.
   // `tunnel_mtus` are by VTEP, and apply only to the networks that use the tunnel.
   void update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus,
@@ -61,7 +65,8 @@ class OverlayModels {
   Ip real_address(const Ip& vtep) const;
   PathWidth width_of(const Ip& vtep, bool tunnel) const;
   NarrowestPath narrowest_path(const OverlayNetwork& network);
-  // Returns true if the overlays that can carry probes, or their order, have changed.
+  OverlaySettings settings_of(const OverlayNetwork& network, uint32_t link_mtu);
+  // Returns true if the overlays that carry probes, their order or their transports changed.
   bool order_carriers();
   // Returns true if the overlays that use ESP have changed.
   bool find_encrypted();
@@ -86,7 +91,10 @@ class OverlayModels {
   std::map<NetworkId, Widths> widths_;  // a cache
   std::vector<Error> path_problems_;
   Reconciled wanted_;
-  std::vector<NetworkId> carriers_;  // These can carry probes, and the first is preferred.
+  // These can carry probes, and the first is preferred.
+  std::vector<std::pair<NetworkId, PathTransport>> carriers_;
+  // The update_version and the error of each dropped standby.
+  std::map<NetworkId, std::pair<uint64_t, std::string>> dropped_standbys_;
   std::map<NodeId, TunnelKey> esp_keys_;
   TrackedSet<TunnelKey> esp_hosts_;  // Each node of esp_keys_ holds one reference.
   bool wanted_outdated_ = false;     // for all nodes

@@ -106,10 +106,13 @@ OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& sett
   out.keyless = network.encrypted && key == keys.end();
   if (out.keyless) return out;
   out.accepted = true;
-  std::string answering(vxlan::kVxlanName);
-  if (transport_of(network) == PathTransport::kTunnel) {
+  // A standby tunnel has its table before the bridge sends it the first frame.
+  if (accepts(network, PathTransport::kTunnel) && key != keys.end()) {
     entries.tunnel_hosts.emplace_back(remote.mac, key->second);
-    entries.fdb.push_back({std::string(vxlan::kTunnelName), remote.mac, {}});
+  }
+  std::string answering = uplink_name(network, transport_of(network));
+  if (transport_of(network) == PathTransport::kTunnel) {
+    entries.fdb.push_back({answering, remote.mac, {}});
     answering = vxlan::kBridgeName;
   } else {
     entries.fdb.push_back({answering, remote.mac, remote.vtep});
@@ -144,7 +147,7 @@ vxlan::DesiredEndpoint desired_endpoint(const LocalEndpoint& endpoint,
   desired.ifname = endpoint.ifname;
   desired.mac = endpoint.mac;
   desired.mtu = settings.mtu;
-  if (transport_of(settings.network) == PathTransport::kTunnel) {
+  if (accepts(settings.network, PathTransport::kTunnel)) {
     desired.gso_max_size = tunnel_gso_size(settings.mtu);
   }
   desired.addresses = endpoint.addresses;

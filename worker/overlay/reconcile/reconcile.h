@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/types/error.h"
+#include "model/network_update.h"
 #include "vxlan/model/model.h"
 #include "vxlan/model/peer_changes.h"
 #include "worker/overlay/paths/probe_target.h"
@@ -64,6 +65,8 @@ struct OverlaySettings {
   uint32_t mtu = 0;        // of the overlay's interfaces
   std::string no_ipv6;     // why it cannot carry IPv6 on this host; empty: it can
   Ip vtep{};  // that this node's endpoint records name: `local`, or the virtual address
+  // Why this host cannot use the transport that it should check. `network` has no standby then.
+  std::string obstacle{};
 
   friend bool operator==(const OverlaySettings&, const OverlaySettings&) = default;
 };
@@ -76,15 +79,32 @@ struct NarrowestPath {
 
 // Where neither the state nor the network gives an MTU, the overlay follows the smaller of
 // `link_mtu` (of the link that holds the data-path address) and `narrowest`. It never goes below
-// what its addresses need, and adds that case to `problems`.
+// what its addresses need, and adds that case to `problems`. Its MTU suits both of its transports.
 OverlaySettings overlay_settings(const WorkerState& state, const OverlayNetwork& network,
                                  uint32_t link_mtu, const NarrowestPath& narrowest,
                                  std::vector<Error>& problems);
 
-// Returns br0, and vxlan0 or tunnel0.
+// Returns br0, the uplink that sends, and the standby uplink if there is one.
 std::vector<vxlan::Link> overlay_devices(const OverlaySettings& settings);
 
+PathTransport path_transport(manager::OverlayTransport transport);
+// Returns the transport that the network sends by.
 PathTransport transport_of(const OverlayNetwork& network);
+inline bool accepts(const OverlayNetwork& network, PathTransport transport) {
+  return transport_of(network) == transport || network.standby == transport;
+}
+inline PathTransport probed_transport(const OverlayNetwork& network) {
+  return network.checking && network.standby ? *network.standby : transport_of(network);
+}
+// Of two transports, at least one is encrypted.
+inline bool needs_keys(const OverlayNetwork& network) {
+  return network.encrypted || network.standby.has_value();
+}
+// Returns the name of the device of a transport that the network accepts.
+std::string uplink_name(const OverlayNetwork& network, PathTransport transport);
+// Whether the endpoint records of a node behind NAT name its virtual address, which only the tunnel
+// reaches. They keep the real one while another node may still send VXLAN.
+bool uses_virtual_vtep(const OverlayNetwork& network);
 
 // The MTU of an overlay's interfaces, given the underlay's; 0 when that is too small for any.
 uint32_t overlay_mtu(uint32_t underlay_mtu, const Ip& data_path_address, bool encrypted);

@@ -71,8 +71,7 @@ Replication plan_replication(const OverlayNetwork& network, const std::map<NodeI
 }
 
 void add_vxlan_replication(const Replication& replication, const std::map<NodeId, Ip>& nodes,
-                           vxlan::NamespaceState& space) {
-  const std::string device(vxlan::kVxlanName);
+                           const std::string& device, vxlan::NamespaceState& space) {
   if (!replication.unlisted.empty()) {
     for (vxlan::Link& link : space.links) {
       if (link.name == device && link.port) link.port->unicast_flood = false;

@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "vxlan/model/model.h"
@@ -48,13 +49,13 @@ std::set<Mac> flooded_groups(const OverlayNetwork& network,
 Replication plan_replication(const OverlayNetwork& network, const std::map<NodeId, Ip>& nodes,
                              const std::vector<const RemoteGroups*>& reports);
 
-// Adds the entries of vxlan0 to `space`.
+// Adds the entries of `device`, the VXLAN device that sends, to `space`.
 //
 // Only a default destination can serve `unlisted`, and it would attract unknown unicast too. So in
-// that case the bridge stops flooding unicast to vxlan0, and the caller must give the bridge an
+// that case the bridge stops flooding unicast to it, and the caller must give the bridge an
 // entry for each remote MAC.
 void add_vxlan_replication(const Replication& replication, const std::map<NodeId, Ip>& nodes,
-                           vxlan::NamespaceState& space);
+                           const std::string& device, vxlan::NamespaceState& space);
 
 // The link-local address that Linux derives from a MAC by default (RFC 4291, appendix A).
 Ip link_local_of(const Mac& mac);

@@ -29,15 +29,9 @@ HealthWarning cut_network_warning(const OverlayNetwork& network, bool behind_nat
                             (network.esp ? " uses ESP" : " is not encrypted") +
                             ", so it cannot reach " + named_nodes(peers) + " across " +
                             (behind_nat ? "this node's NAT" : "NAT");
-  if (network.ingress) {
-    return {Code::kNatCutsNetwork, cause,
-            "while no service publishes a port, run `shoal network rm " + network.name +
-                "` and `shoal network create --ingress --ipv6 --opt encrypted " + network.name +
-                "`"};
-  }
   return {Code::kNatCutsNetwork, cause,
-          "move its services and containers to a network that was created with `shoal network "
-          "create -d overlay --attachable --opt encrypted NAME`"};
+          std::string("run `shoal network update --opt ") +
+              (network.esp ? "encryption=tunnel " : "encrypted ") + network.name + "`"};
 }
 
 }  // namespace
