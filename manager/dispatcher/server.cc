@@ -424,19 +424,6 @@ void DispatcherServer::stop() {
   push_timer_->cancel();
 }
 
-void DispatcherServer::check_tunnel_port(Instant now) {
-  const std::optional<uint64_t> check = core_.take_tunnel_port_check(now);
-  if (!check) return;
-  std::vector<NodeId> nodes;
-  for (const Node* node : replica_.store().nodes()) nodes.push_back(node->id);
-  check_reach(ReachTransport::kTunnel, nodes,
-              [this, alive = lifetime_.watch(), number = *check](const Reach& reach) {
-                if (alive.ended()) return;
-                core_.tunnel_port_checked(number, reach, clock_.now());
-                push();
-              });
-}
-
 void DispatcherServer::pump() {
   if (pumping_) return;  // a refused proposal calls back from inside
   pumping_ = true;
