@@ -16,6 +16,7 @@ from workload import finish
 class ManagerFirst(ReleasedLab, SitesTest):
     HOSTS = 4
     SITES = (("h2", "h3"), ("h4", "--random-ports"))
+    INIT_FLAGS = ("--encrypt-by-default",)  # 0.6.0 encrypts only on request.
     ORDER = ("h1", "h2", "h4", "h3")
 
     def test_no_connection_ends_and_the_tcp_path_works_afterwards(self):
