@@ -33,6 +33,27 @@ TEST(ClusterEvents, OldEntriesAreSilentButGiveTheOldValues) {
   EXPECT_EQ(records[1]->action, "remove");
 }
 
+TEST(ClusterEvents, TheStagesOfANetworksUpdateAreOneEvent) {
+  ClusterEvents cluster;
+  cluster.started(0);
+  Network network;
+  const auto action = [&]() -> std::string {
+    const uint64_t first = events::process_log().read(0, 0).end;
+    ++network.version;
+    cluster.applied(network.version, {{network, false}});
+    const auto records = events::process_log().read(first, SIZE_MAX).records;
+    return records.empty() ? std::string() : std::string(records.front()->action);
+  };
+  EXPECT_EQ(action(), "create");
+  EXPECT_EQ(action(), "");
+  network.updated_at = WallTime{1};
+  EXPECT_EQ(action(), "update");
+  EXPECT_EQ(action(), "");
+  network.removed_name = "shop";
+  EXPECT_EQ(action(), "remove");
+  EXPECT_EQ(action(), "");
+}
+
 TEST(ClusterEvents, AChangeOfOnlyAHostsRoutesIsNoUpdateOfItsNode) {
   ClusterEvents cluster;
   cluster.started(0);

@@ -34,5 +34,19 @@ TEST(MaintenanceParse, RebalanceTakesAnyNumberOfServices) {
   EXPECT_TRUE(std::get<Invocation>(parse({"service", "rebalance", "--json"})).output.json);
 }
 
+TEST(MaintenanceParse, NetworkUpdateChangesOnlyWhatItNames) {
+  const auto update = maintenance_command<NetworkUpdateCommand>(
+      {"network", "update", "--opt", "encrypted", "--subnet-add", "10.1.0.0/24", "shop"});
+  EXPECT_EQ(update.network, "shop");
+  EXPECT_THAT(update.options, testing::ElementsAre(testing::Pair("encrypted", "")));
+  EXPECT_THAT(update.subnet_add, testing::ElementsAre("10.1.0.0/24"));
+  EXPECT_FALSE(update.attachable.has_value() || update.force);
+  const auto attachable = [](const std::string& flag) {
+    return maintenance_command<NetworkUpdateCommand>({"network", "update", flag, "a"}).attachable;
+  };
+  EXPECT_EQ(attachable("--attachable"), std::optional(true));
+  EXPECT_EQ(attachable("--attachable=false"), std::optional(false));
+}
+
 }  // namespace
 }  // namespace shoal::cli

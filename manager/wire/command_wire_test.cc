@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "manager/wire/store_wire.h"
+#include "model/wire/common_wire.h"
 
 namespace shoal::manager {
 namespace {
@@ -39,6 +40,35 @@ TEST(WireTest, ReadyAndAdoptedTasksSurviveTheWire) {
     EXPECT_EQ(back.adopt, change.adopt);
     EXPECT_EQ(back.update, change.update);
   }
+}
+
+TEST(WireTest, ANetworksUpdateSurvivesTheWire) {
+  NetworkUpdate update;
+  update.stage = NetworkUpdate::Stage::kSwitch;
+  update.from = OverlayTransport::kEsp;
+  update.to = OverlayTransport::kTunnel;
+  update.id = 7;
+  update.edit = {false, "tunnel", false, {*Prefix::parse("10.1.0.0/24")}, {{"a", "1"}}, {"b"}};
+  update.force = true;
+  update.refusal = "why";
+  update.unconfirmed = {NodeId(kId)};
+  update.problem = "what";
+  const UpdateNetwork op{NetworkId(kId), 9, update};
+  const auto command = wire::decode_command(wire::encode_command({{1}, 2, op}));
+  ASSERT_TRUE(command.ok()) << command.error().message;
+  EXPECT_EQ(std::get<UpdateNetwork>(command->operation).expected_version, 9U);
+  EXPECT_TRUE(std::get<UpdateNetwork>(command->operation).update == update);
+
+  Network stored;
+  stored.id = NetworkId(kId);
+  EXPECT_FALSE(wire::to_wire(stored).has_update()) << "the bytes of other networks stay the same";
+  stored.update = update;
+  EXPECT_TRUE(wire::decode_object(wire::encode_object(stored)).value() == Object(stored));
+  // The numbers are stored.
+  const common::NetworkUpdate message = wire::to_wire(update);
+  EXPECT_EQ(message.stage(), common::NetworkUpdate::SWITCH);
+  EXPECT_EQ(message.from_transport(), common::NetworkUpdate::ESP);
+  EXPECT_EQ(message.to_transport(), common::NetworkUpdate::TUNNEL);
 }
 
 }  // namespace
