@@ -296,6 +296,8 @@ void translate_security_option(Draft& draft, const std::string& option) {
     const Result<bool> set = value.empty() ? true : parse_bool(name, value);
     if (!set) return draft.refuse("security_opt", set.error().message);
     draft.set_in_container("Privileges.NoNewPrivileges", *set);
+    // Privileges cannot express the override of a node's default.
+    if (!*set) draft.append(format("{}.SecurityOpt", kContainerPath), option);
   } else if (name == "apparmor" && value == "unconfined") {
     draft.set_in_container("Privileges.AppArmor.Mode", "disabled");
   } else if (name == "seccomp" && value == "unconfined") {
