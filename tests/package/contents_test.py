@@ -19,6 +19,7 @@ from built import (BIN, BUILD, CNI_PLUGIN, CXX_RUNTIME, PRIVATE_LIBRARY, PROGRAM
 COMMON_FILES = [
     *(f"bin/{name}" for name in PROGRAMS), "lib/systemd/system/shoald.service",
     "lib/systemd/system/shoal-containers.service",
+    "lib/shoal/check-config",
     "lib/sysusers.d/shoal.conf", "share/bash-completion/completions/shoal",
     "share/fish/vendor_completions.d/shoal.fish", "share/shoal/monitoring/alerts.yml",
     "share/shoal/monitoring/dashboard.json", "share/shoal/monitoring/prometheus.yml",
@@ -160,6 +161,18 @@ class Package(Case):
         file.write_text(text)
         self.assertEqual(run(BIN / "shoald", "--check-config", "--config-file", file),
                          f"{file}: configuration OK\n")
+
+    def test_an_upgrade_checks_the_file_that_the_unit_names(self):
+        file, systemctl = self.scratch / "my daemon.json", self.scratch / "systemctl"
+        systemctl.write_text("#!/bin/sh\necho '{ path=/usr/bin/shoald ; argv[]=/usr/bin/shoald "
+                             f"--config-file {file} --log-level info ; ignore_errors=no }}'\n")
+        systemctl.chmod(0o755)
+        for text, code in (('{"init": true}', 0), ('{"userns-remap": "default"}', 1)):
+            file.write_text(text)
+            done = attempt(self.root / "usr/lib/shoal/check-config", self.root / "usr/bin/shoald",
+                           env={"PATH": f"{self.scratch}:{os.environ['PATH']}"})
+            self.assertEqual(done.returncode, code, done.stdout)
+        self.assertIn("userns-remap", done.stdout)
 
     def test_the_default_configuration_sets_nothing(self):
         self.assertEqual(tomllib.loads(self.configuration), {})

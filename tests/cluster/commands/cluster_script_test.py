@@ -171,6 +171,14 @@ class ClusterScript(ContainerdTest):
             self.assertIn(message, self.cluster("upgrade h5", fails=True))
         self.assertFalse((self.mocks / "builds").exists())
 
+    def test_4_a_refused_configuration_stops_an_upgrade_before_any_change(self):
+        self.lab.on("h5", "sh", "-c", f"echo {OLD} >/run/version")
+        (self.apt.root / "deb/usr/bin").mkdir(parents=True)
+        write_script(self.apt.root / "deb/usr/bin/shoald", "echo 'userns-remap: no' >&2; exit 1")
+        self.assertRegex(self.cluster(f"upgrade h5 --package {self.package(NEW)}", fails=True),
+                         "(?s)h5 is not ready.*userns-remap: no.*No host was changed")
+        self.assertFalse((self.mocks / "installed").exists())
+
     def test_5_debug_symbols_are_upgraded_with_the_programs(self):
         self.apt.set_installed(("shoal", OLD), ("shoal-dbgsym", OLD, f"shoal (= {OLD})"))
         symbols = self.mocks / f"shoal-dbgsym_{NEW}_{self.arch}.deb"

@@ -135,9 +135,9 @@ class Input(ContainerdTest):
         self.assertEqual(self.shoal(*RUN, "box", "echo", HOSTILE).stdout, HOSTILE + "\n",
                          "the output of a container is not changed")
 
-    def test_status_warns_about_protections_that_daemon_json_asks_for(self):
+    def test_status_warns_about_settings_that_dockerd_would_apply(self):
         path = self.files / "daemon\x1b.json"
-        path.write_text('{"userns-remap": "default", "storage-driver": "overlay2"}')
+        path.write_text('{"init": true, "storage-driver": "overlay2"}')
         self.lab("stop", "h2")
         self.addCleanup(self.lab, "start", "h2")
         daemon = self.lab.start("h2", "shoald", "--config-file", path)
@@ -153,7 +153,7 @@ class Input(ContainerdTest):
         finally:
             daemon.terminate()
             daemon.communicate()
-        self.assertRegex(status, 'WARNING: .*"userns-remap" is ignored: containers lack')
+        self.assertRegex(status, 'WARNING: .*"init" is ignored')
         self.assertNotIn("storage-driver", status)
         self.assertRegex(log, 'warning .*"storage-driver" is ignored')
         self.assertRegex(log, r"reloaded the configuration file=.*daemon\\x1b\.json")

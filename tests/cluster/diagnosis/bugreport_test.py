@@ -284,7 +284,7 @@ class Bugreport(DockerTest):
             self.assertEqual(self.call_node("h2", "h3", method, request)["code"], code, method)
 
     def test_each_manager_has_events_for_the_warnings_of_a_worker(self):
-        for action, settings in (("warning_raised", {"userns-remap": "default"}),
+        for action, settings in (("warning_raised", {"init": True}),
                                  ("warning_cleared", {})):
             self.config.write_text(json.dumps({**self.settings, **settings}))
             self.lab("restart", "h3")

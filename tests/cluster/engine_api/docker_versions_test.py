@@ -123,7 +123,7 @@ class Versions(DockerTest):
         (self.files / "daemon.json").write_text(json.dumps({
             "proxies": {"http-proxy": proxy, "https-proxy": proxy, "no-proxy": f"{address}:5001"},
             "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 2345, "Hard": 2345}},
-            "default-stop-timeout": 30, "key-of-a-later-docker": True}))
+            "default-stop-timeout": 30, "no-new-privileges": True, "key-of-a-later-docker": True}))
         self.lab.environment["SHOAL_LAB_CONFIG"] = str(self.files / "daemon.json")
         try:
             self.lab("restart", "h1")
@@ -139,6 +139,12 @@ class Versions(DockerTest):
         for flags, limit in (([], "2345\n"), (["--ulimit", "nofile=500"], "500\n")):
             self.assertEqual(self.docker("run", "--rm", "--network", "none", *flags, "busybox",
                                          "sh", "-c", "ulimit -n").stdout, limit)
+        show = ("grep", "NoNewPrivs", "/proc/self/status")
+        for flags, bit in (([], "1"), (["--security-opt", "no-new-privileges=false"], "0")):
+            self.container(f"bit{bit}", "--network", "none", "--stop-timeout", "0", *flags,
+                           "busybox", "sleep", "999")
+            for command in (show, (*show[:2], "/proc/1/status")):
+                self.assertEqual(self.docker("exec", f"bit{bit}", *command).stdout.split()[1], bit)
         for config, timeout in (({}, 30), ({"StopTimeout": 0}, 0)):
             made = self.create(49, {}, **config).json()["Id"]
             self.assertEqual(self.api("GET", f"/containers/{made}/json")["Config"]["StopTimeout"],

@@ -162,7 +162,7 @@ class OneHost(ContainerdTest):
 
 
 class InternalService(ContainerdTest):
-    def test_a_published_port_warns_and_the_label_closes_the_way_out(self):
+    def test_a_published_port_gives_no_way_out_unless_a_label_does(self):
         def create(name, *flags):
             self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
             return self.lab.shoal("h1", "service", "create", "--name", name, "--network", "vault",
@@ -176,16 +176,20 @@ class InternalService(ContainerdTest):
         root_file_system(self.files / "root.tar")
         self.lab.shoal("h1", "import", self.files / "root.tar", "box")
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--internal", "vault")
-        self.assertNotIn("WARNING", create("closed"))
-        label = re.search(r"WARNING: .* only internal networks.* label (\S+)",
-                          create("shop", "-p", "8080:80"))[1]
-        self.assertTrue(reaches("h1") and reaches("h2"))
-        self.assertNotIn("WARNING", self.lab.shoal("h1", "service", "update", "--label-add", label,
-                                                   "shop").stderr)
-        wait_until(lambda: not reaches("h1") and not reaches("h2"), "the way out is closed")
+        self.assertNotIn("WARNING", create("shop", "-p", "8080:80"))
+        self.assertFalse(reaches("h1") or reaches("h2"))
         self.lab.on("h2", "socat", "-u", "/dev/null", f"TCP:{self.lab.env('h1')['ADDRESS']}:8080")
-        self.assertIn("only internal networks", self.lab.shoal(
-            "h1", "service", "update", "--label-rm", label.partition("=")[0], "shop").stderr)
+        other = self.lab.env("h2")["ADDRESS"]
+        task = self.lab.shoal("h1", "ps", "--format", "{{.Names}}").stdout.strip()
+        self.assertIn("only on internal networks",
+                      self.lab.shoal("h1", "why", task, f"{other}:7946", check=False).stdout)
+
+        self.lab.shoal("h1", "service", "update", "--label-add", f"shoal.allow.out={other}", "shop")
+        wait_until(lambda: reaches("h2"), "the label opens the way")
+        self.assertFalse(reaches("h1"))
+        self.lab.shoal("h1", "service", "update", "--label-rm", "shoal.allow.out", "--label-add",
+                       "shoal.policy=audit", "shop")
+        wait_until(lambda: not reaches("h2"), "an audit opens nothing")
 
 
 class Needrestart(unittest.TestCase):

@@ -232,6 +232,16 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
             said = self.lab.on("h1", "python3", "-B", TRAFFIC, "probe", to, 8080, 5).stdout
             self.assertIn("open" if to == "127.0.0.1" else "refused", said, to)
 
+    def test_ip_covers_other_bridges_unless_they_name_an_address(self):
+        self.start('ip = "127.0.0.1"\n')
+        self.bridge("plain")
+        self.bridge("open", "-o", "com.docker.network.bridge.host_binding_ipv4=0.0.0.0")
+        for network, port, addresses in (("plain", 8080, ["127.0.0.1"]),
+                                         ("open", 8081, ["0.0.0.0", "[::1]"])):
+            Workload(self, "h1", f"on-{network}").attach(network, "-p", f"{port}:80")
+            [shown] = self.lab.json("h1", "endpoint", "inspect", f"on-{network}")
+            self.assertEqual(shown["Ports"], [f"{address}:{port}:80/tcp" for address in addresses])
+
     def test_the_default_bridge_can_be_turned_off(self):
         self.start('bridge = "none"\n')
         names = self.lab.shoal("h1", "network", "ls", "--format", "{{.Name}}").stdout.split()

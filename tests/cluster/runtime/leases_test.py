@@ -171,6 +171,8 @@ class Rejoin(LeaseTest):
     def test_a_container_is_reconnected_unless_a_name_has_another_owner(self):
         self.serve("h2", "ledger", "--network", "net", "--network-alias", "shared")
         self.serve("h2", "old", "--network", "net", "--network-alias", "primary")
+        self.serve("h2", "vpn", "--network", "net", "--cap-add", "NET_ADMIN")
+        self.docker("exec", "vpn", "ip", "route", "del", "default", host="h2")
         self.serve("h1", "client", "--network", "net", "--network-alias", "shared")
         before = self.leases("h2", "ledger")["net"]
         self.docker("node", "rm", "--force", "h2")
@@ -183,6 +185,12 @@ class Rejoin(LeaseTest):
 
         self.await_answer("h1", "client", "ledger", "ledger")
         self.assertEqual(self.leases("h2", "ledger")["net"], before)
+        self.await_answer("h1", "client", "vpn", "vpn")
+        wait_until(lambda: "net" in self.listed("h2", "vpn") and
+                   "net" in self.listed("h2", "ledger"), "both are connected")
+        for name, has_route in (("ledger", True), ("vpn", False)):
+            routes = self.docker("exec", name, "ip", "route", host="h2").stdout
+            self.assertEqual("default" in routes, has_route, routes)
         wait_until(lambda: '"primary" now belongs to "new"' in self.warning("h2")["Cause"],
                    "the warning names the other owner")
         self.assertNotIn("net", self.listed("h2", "old"))

@@ -4,7 +4,7 @@ import json
 
 import search_path  # noqa: F401
 from containers import main, saved_image
-from docker_api import DockerTest
+from docker_api import DOCKER, DockerTest
 from lab import slow, wait_until
 
 # Each task serves the name of its node.
@@ -69,6 +69,24 @@ class ServiceLabels(DockerTest):
 
         self.assertIn("does not publish", self.deploy({"shoal.publish.80.ip": "127.0.0.1"}).stderr)
         self.assertIn("deploy.labels", self.deploy({}, labels={"shoal.allow.in": "none"}).stderr)
+
+    def test_shoal_stack_refuses_an_address_without_its_label(self):
+        def deploy(port, labels):
+            file = self.files / "local.json"
+            file.write_text(json.dumps({"version": "3.8", "services": {"db": {
+                "image": "busybox", "ports": [port],
+                "deploy": {"replicas": 0, "labels": labels}}}}))
+            command = 'PATH=$1:$PATH; shoal stack deploy --resolve-image=never -c - local <"$2"'
+            return self.lab.on("h1", "sh", "-c", command, "sh", DOCKER.parent, file, check=False)
+
+        refused = deploy("127.0.0.1:8093:80", {})
+        self.assertEqual(refused.returncode, 2, refused.stderr)
+        self.assertIn("add shoal.publish.8093.ip=127.0.0.1", refused.stderr)
+        self.assertNotIn("local_db", self.lab.shoal("h1", "service", "ls").stdout)
+        self.addCleanup(self.docker, "stack", "rm", "local")
+        accepted = deploy("8093:80", {"shoal.publish.8093.ip": "127.0.0.1"})
+        self.assertEqual(accepted.returncode, 0, accepted.stderr)
+        self.assertIn("127.0.0.1:8093->80", self.lab.shoal("h1", "service", "ls").stdout)
 
     @slow
     def test_the_address_of_a_host_mode_port(self):
