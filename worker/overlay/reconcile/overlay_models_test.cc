@@ -57,6 +57,9 @@ class RandomChanges {
       overlay.lan.spoof_check = below(4) != 0;
       overlay.driver = below(8) == 0 ? "bridge" : "overlay";
       overlay.vips = {v4(below(20))};
+      overlay.standby = static_cast<PathTransport>(below(3));
+      if (overlay.standby == transport_of(overlay)) overlay.standby.reset();
+      overlay.checking = below(2) == 0;
     } else if (kind == 8) {
       state.tunnel_hosts.clear();
       for (unsigned i = 1; i < 4; ++i) {
@@ -169,11 +172,16 @@ void check_probes(const OverlayModels& models) {
   std::set<TunnelKey> esp_hosts;
   for (const auto& [id, model] : models.all()) {
     if (!model.used()) continue;
-    const PathTransport transport = transport_of(model.settings().network);
+    const OverlayNetwork& overlay = model.settings().network;
+    const PathTransport transport = probed_transport(overlay);
     const std::set<TunnelKey>& keys = model.tunnel().peers;
-    if (transport == PathTransport::kEsp) esp_hosts.insert(keys.begin(), keys.end());
+    if (accepts(overlay, PathTransport::kEsp)) esp_hosts.insert(keys.begin(), keys.end());
     if (model.has_mac(probe_mac(node(0)))) continue;
     for (const auto& [peer, address] : model.nodes()) {
+      const bool has_key = std::ranges::any_of(
+          models.state().tunnel_hosts,
+          [&](const TunnelHost& host) { return host.node == peer && host.vtep == address; });
+      if (!has_key && transport != PathTransport::kVxlan) continue;
       if (!model.has_mac(probe_mac(peer))) expected.try_emplace({peer, transport}, id);
     }
   }
