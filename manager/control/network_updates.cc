@@ -83,6 +83,31 @@ Status check_added_subnet_routes(const Store& store, const Network& network,
   return ok_status();
 }
 
+// A task tells the nodes that forward to it apart by the last 16 bits of their addresses
+// (vxlan/filter/ingress_return.cc).
+Status check_added_ingress_subnets(const Network& network, const NetworkEdit& edit) {
+  const auto low_bits = [](const Prefix& subnet) {
+    constexpr unsigned kMask = 0xffff;
+    return Prefix{Ip::from_number(Family::kV4, subnet.first().number() & kMask),
+                  std::max<uint8_t>(subnet.length, 16)};
+  };
+  std::vector<Prefix> present;
+  present.reserve(network.subnets.size());
+  for (const Subnet& subnet : network.subnets) present.push_back(subnet.prefix);
+  for (const Prefix& subnet : edit.added_subnets) {
+    if (!subnet.ip.is_v4() || std::ranges::contains(present, subnet)) continue;
+    for (const Prefix& other : present) {
+      if (!other.ip.is_v4() || !low_bits(other).overlaps(low_bits(subnet))) continue;
+      return conflict(
+          format("the addresses of the ingress network must differ in their last two bytes, and "
+                 "those of {} and {} do not: choose another subnet, such as an adjacent one",
+                 subnet.str(), other.str()));
+    }
+    present.push_back(subnet);
+  }
+  return ok_status();
+}
+
 Status check_updated_nodes(const Store& store, const Network& network, const NetworkUpdate& update,
                            const std::function<bool(const Node&)>& is_down) {
   const NetworkSpec spec = edited_spec(network.spec, update.edit);
@@ -148,6 +173,7 @@ Result<std::optional<UpdateNetwork>> begin_network_update(
   update.force = request.force;
   SHOAL_TRY(store.check({WallTime(), 0, op}));
   SHOAL_TRY(check_added_subnet_routes(store, network, update.edit));
+  if (network.spec.ingress) SHOAL_TRY(check_added_ingress_subnets(network, update.edit));
   if (update.edit.needs_nodes()) SHOAL_TRY(check_updated_nodes(store, network, update, is_down));
   return std::optional(std::move(op));
 }

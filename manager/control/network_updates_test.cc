@@ -357,10 +357,14 @@ TEST_F(NetworkUpdateTest, RefusesWhatCannotChange) {
   CreateNetwork ingress = network_op("ingress");
   ingress.spec.attachable = false;
   ingress.spec.ingress = true;
+  ingress.spec.subnets.emplace_back().subnet = prefix("10.255.192.0/18");
   ASSERT_EQ(refusal(ingress), "");
   EXPECT_THAT(begin({.network = "ingress", .edit = {.attachable = true}}),
               HasSubstr("cannot be attachable"));
-  EXPECT_EQ(begin({.network = "ingress", .options = {{"encrypted", ""}}}), "");
+  EXPECT_THAT(begin({.network = "ingress", .edit = {.added_subnets = {prefix("10.3.200.0/24")}}}),
+              HasSubstr("last two bytes"));
+  EXPECT_EQ(begin({.network = "ingress", .edit = {.added_subnets = {prefix("10.255.128.0/18")}}}),
+            "");
   EXPECT_NE(store_.ingress(), nullptr);
 
   CreateNetwork lan = network_op("lan");
