@@ -19,29 +19,20 @@ class Ingress(ShopTest):
         """A service is asked by way of every node, before and after."""
         clear = self.frames_in_clear()
         self.assertGreater(clear, 0, "the capture would see them")
-        wait_until(lambda: self.lab.shoal("h1", "network", "rm", "ingress", check=False)
-                   .returncode == 0, "nobody uses the network")
-        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "--opt", "encrypted",
-                       "ingress")
+        self.lab.shoal("h1", "network", "update", "--opt", "encrypted", "ingress")
         self.assertEqual(self.frames_in_clear(), 0)
 
     @slow
     def test_the_remedy_for_a_full_network(self):
-        def remove():
-            wait_until(lambda: "in use" not in self.lab.shoal("h1", "network", "rm", "ingress",
-                                                              check=False).stderr, "it is unused")
-
-        remove()
+        wait_until(lambda: "in use" not in self.lab.shoal("h1", "network", "rm", "ingress",
+                                                          check=False).stderr, "it is unused")
         self.lab.shoal("h1", "network", "create", "--ingress", "--subnet=10.77.0.0/29", "ingress")
         self.who("web", "-d", "-p", "8080:80", "--mode", "global", "--stop-grace-period", "1s")
-        wait_until(lambda: "shoal network create --ingress --ipv6 ingress" in " ".join(
+        wait_until(lambda: "shoal network update --subnet-add SUBNET ingress" in " ".join(
             self.lab.shoal("h1", "doctor", check=False).stdout.split()), "doctor gives the remedy")
-        self.update("web", "--publish-rm", "80")
-        remove()
-        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "ingress")
-        self.update("web", "--publish-add", "8080:80")
+        self.lab.shoal("h1", "network", "update", "--subnet-add", "10.77.1.0/24", "ingress")
+        wait_until(lambda: self.running("web") == list(self.hosts), "every task has an address")
         self.answers_at(*self.hosts)
-        self.assertEqual(self.running("web"), list(self.hosts))
 
     @slow
     def test_nodes_and_tasks_work_across_its_subnets(self):
