@@ -22,6 +22,16 @@ TEST(Worker, AttachesAndDetaches) {
   host.expect_clean();
 }
 
+TEST(Worker, ALeaseOvertakesASessionThatMissedAnUpdate) {
+  Host host;
+  manager::Network& updated = host.managers.networks.at("front");
+  updated.spec.options["encrypted"] = "";
+  ++updated.version;
+  ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
+  ASSERT_EQ(host.kernel.state.networks.size(), 1U);
+  EXPECT_TRUE(host.kernel.state.networks[0].encrypted);
+}
+
 // The host's own namespace has its own names and ways, and nobody else is let in.
 TEST(Worker, AGateIsInTheHostsOwnNamespace) {
   Host host;

@@ -46,6 +46,10 @@ Assignments AssignmentCache::entry_of(const AssignmentChange& change) const {
                     .reset_identities = update.reset_identities,
                     .removed_identities = update.removed_identities,
                     .identities = update.identities};
+  // A lease may have brought a newer version than the update has.
+  for (manager::Network& network : entry.networks) {
+    if (const manager::Network* const held = context_.network(network.id)) network = *held;
+  }
   for (const ServiceId& id : change.services) {
     if (const ServiceView* const view = catalogue.service(id)) {
       entry.services.push_back(manager::without_backends(*view));

@@ -211,7 +211,9 @@ void OverlayDriver::allocate(AllocateRequest request, Done<manager::Endpoint> do
     std::vector<Ip> ips;
     for (const Prefix& address : lease->endpoint.addresses) ips.push_back(address.ip);
     parts_.peers.drop_taken(lease->network.id, lease->endpoint.id.str(), ips, lease->endpoint.mac);
-    if (network(lease->network.id) == nullptr) {
+    // The session may lag behind, and an update may have encrypted the network since.
+    const manager::Network* const known = network(lease->network.id);
+    if (known == nullptr || known->version < lease->network.version) {
       Assignments update;
       update.networks.push_back(lease->network);
       context_.assignments.preload(update);
