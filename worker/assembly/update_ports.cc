@@ -1,5 +1,6 @@
 #include "worker/assembly/update_ports.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "worker/assembly/path_monitor.h"
@@ -54,9 +55,15 @@ UpdateReporter::Ports update_ports(Worker& worker, PathMonitor* paths, SessionCl
     });
   };
   out.apply = [&worker](const NetworkId& network, const std::function<void(Status)>& done) {
-    worker.kernel().refresh([network, done](const PassResult& pass) {
+    worker.kernel().refresh([&worker, network, done](const PassResult& pass) {
       const auto failed = pass.network_errors.find(network);
-      done(failed == pass.network_errors.end() ? ok_status() : Status(failed->second));
+      if (failed != pass.network_errors.end()) return done(failed->second);
+      // The state no longer names a network whose last interface could not be removed.
+      const auto stays = [&network](const auto& removal) {
+        return removal.second.in_kernel && removal.second.record.endpoint.network_id == network;
+      };
+      const bool left = std::ranges::any_of(worker.sandboxes().removals(Scope::kOverlay), stays);
+      done(left && !pass.problems.empty() ? Status(pass.problems.front()) : ok_status());
     });
   };
   out.peers = [&worker, paths](const NetworkId& network) -> std::optional<Nodes> {
