@@ -13,6 +13,7 @@
 #include "tests/sim/cluster/judge/status_is_true.h"
 #include "tests/sim/cluster/judge/stops_have_reasons.h"
 #include "tests/sim/cluster/judge/traffic_finds_life.h"
+#include "tests/sim/cluster/judge/updates_hold.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -28,6 +29,7 @@ struct Checker::Parts {
   void refresh() {
     truth.refresh();
     containers.refresh();
+    updates.check();
     if (!watches_outcomes || ++refreshes % kRefreshesPerRound != 0) return;
     traffic.check();
     const std::vector<judge::Outage> found = outages.find();
@@ -47,6 +49,7 @@ struct Checker::Parts {
       history.recover(store);
       owners.recovered();
       leases.recovered();
+      updates.recovered();
     } else if (generation < history.generation()) {
       history.apply_astray(changes);
       names.applied(changes);
@@ -54,6 +57,7 @@ struct Checker::Parts {
       owners.applied(changes);
       stops.applied(changes);
       leases.applied(changes);
+      updates.applied(changes);
       names.applied(changes);
     }
   }
@@ -75,6 +79,7 @@ struct Checker::Parts {
   judge::LeasesLast leases{truth, containers, verdicts};
   judge::NamesAreTrue names{truth, containers, verdicts};
   judge::MembersReturn members{truth, verdicts};
+  judge::UpdatesHold updates{truth, ledger, verdicts};
   bool watches_outcomes = false;
   uint64_t refreshes = 0;
 };
@@ -83,7 +88,9 @@ Checker::Checker(Cluster& cluster, Ledger& ledger)
     : parts_(std::make_unique<Parts>(cluster, ledger)) {
   Parts& parts = *parts_;
   cluster.watch_store(std::bind_front(&Parts::applied, &parts));
+  ledger.on_network_answer = std::bind_front(&judge::UpdatesHold::answered, &parts.updates);
   for (HostIndex host = 0; host < cluster.size(); ++host) {
+    cluster.machine(host).kernel.on_pass = [&parts, host] { parts.updates.programmed(host); };
     Containerd::Observer& observer = cluster.machine(host).containerd.observer;
     observer.starting = [&parts, host](const Container& container) {
       if (container.is_standalone()) {

@@ -38,10 +38,13 @@ class Checker {
                                              "a client resolves a container's name",
                                              "two leases have one address",
                                              "a cluster is recovered",
-                                             "a lease is newer than the backup"};
+                                             "a lease is newer than the backup",
+                                             "two hosts send by different transports",
+                                             "an update of a network is refused",
+                                             "an update of a network leaves a node behind"};
 
   // It must be created before the first daemon starts. From then on, it checks that addresses and
-  // slots have one owner, and that no task is stopped without a reason.
+  // slots have one owner, that no task is stopped without a reason, and the updates of networks.
   Checker(Cluster& cluster, Ledger& ledger);
   ~Checker();
   Checker(const Checker&) = delete;

@@ -40,9 +40,13 @@ std::string describe(Way way) {
 }
 
 std::string describe(Delivery delivery) {
-  constexpr std::array kTexts = {"the task answers",        "the port or name leads nowhere",
-                                 "there is no route",       "the tunnel lacks a key",
-                                 "the host is unreachable", "no task of the service listens",
+  constexpr std::array kTexts = {"the task answers",
+                                 "the port or name leads nowhere",
+                                 "there is no route",
+                                 "the tunnel lacks a key",
+                                 "one host drops the other's transport",
+                                 "the host is unreachable",
+                                 "no task of the service listens",
                                  "the reply has no route"};
   return kTexts.at(static_cast<size_t>(delivery));
 }
@@ -106,13 +110,18 @@ Delivery deliver(Cluster& cluster, const Client& client, const Ip& address) {
   const std::optional<NodeId> node = own.kernel.node_of(client.network, address);
   const std::optional<HostIndex> target = node ? network.host_of(*node) : std::nullopt;
   if (!target) return Delivery::kNoRoute;
-  const bool encrypted = own.kernel.is_encrypted(client.network);
-  const uint16_t port = encrypted ? kTunnelPort : kDataPort;
-  if (!network.passes(client.host, *target, port) || !network.passes(*target, client.host, port))
+  const Machine& peer = cluster.machine(*target);
+  // During an update of the network, the reply may travel by another transport than the request.
+  const bool there = own.kernel.is_encrypted(client.network);
+  const bool back = peer.kernel.overlays.contains(client.network)
+                        ? peer.kernel.is_encrypted(client.network)
+                        : there;
+  if (!network.passes(client.host, *target, there ? kTunnelPort : kDataPort) ||
+      !network.passes(*target, client.host, back ? kTunnelPort : kDataPort))
     return Delivery::kUnreachable;
   if (!serves(cluster, *target, address)) return Delivery::kRefused;
-  const Machine& peer = cluster.machine(*target);
-  if (encrypted && (!has_key(own, peer) || !has_key(peer, own))) return Delivery::kNoKey;
+  if (own.kernel.disagrees_with(peer.kernel, client.network)) return Delivery::kWrongTransport;
+  if ((there || back) && (!has_key(own, peer) || !has_key(peer, own))) return Delivery::kNoKey;
   if (!has_route(cluster, client.host, *target, client.network, address)) return Delivery::kNoRoute;
   return has_route(cluster, *target, client.host, client.network, *client.address)
              ? Delivery::kAnswered

@@ -32,6 +32,7 @@ enum class Delivery : uint8_t {
   kNoAddress,
   kNoRoute,
   kNoKey,
+  kWrongTransport,
   kUnreachable,
   kRefused,
   kNoReturnRoute

@@ -23,6 +23,7 @@ struct ClusterShape {
   size_t spare_hosts = 0;          // The last of `hosts` wait for Operator::join().
   uint64_t snapshot_interval = 0;  // in Raft entries; 0: the default
   bool encrypted = false;          // It applies to the network "net".
+  bool encrypted_ingress = false;  // This is also the cluster's default.
   ClusterPorts ports{};
   bool autolock = false;
   uint32_t init_fails_at = 0;  // The power fails before this part of a first init; 0: never

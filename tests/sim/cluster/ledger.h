@@ -1,8 +1,9 @@
-// The ledger lists what users have asked of standalone containers. The judge reads it, as it reads
-// the services' specs from the store. It holds nothing that a daemon has decided.
+// The ledger lists what users have asked of standalone containers and of networks, and the answers.
+// The judge reads it, as it reads the services' specs from the store.
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -10,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/id.h"
 #include "base/types/ip.h"
 #include "base/types/result.h"
 #include "tests/sim/cluster/engine/process.h"
@@ -47,6 +49,23 @@ struct ForcedDisconnect {
   std::shared_ptr<std::optional<Status>> outcome;
 };
 
+// One run of `network update`.
+struct NetworkRequest {
+  std::string network;
+  bool encrypts = true;
+  bool force = false;
+  std::optional<Prefix> subnet{};
+
+  Instant asked{};
+  Instant ended = Instant::max();
+  Status status = ok_status();
+  uint64_t update = 0;       // the ID of the update that it follows; 0: none yet
+  std::set<NodeId> named{};  // A successful answer names these nodes as unconfirmed.
+  bool uncertain = false;    // A call got no answer, and may take effect at any time.
+
+  bool is_open() const { return ended == Instant::max(); }
+};
+
 struct Ledger {
   // Ends the requests whose daemons have exited.
   void end_abandoned(Instant now) {
@@ -63,6 +82,9 @@ struct Ledger {
   std::map<std::string, Standalone> containers;  // by ID, also after their removal
   std::vector<ForcedDisconnect> forced;
   std::multiset<HostIndex> leaving;  // A `leave` is under way on these hosts.
+  std::deque<NetworkRequest> network_requests;
+  // The judge looks at the hosts in the moment in which the command returns.
+  std::function<void(const NetworkRequest&)> on_network_answer;
 };
 
 }  // namespace shoal::cluster_sim

@@ -7,6 +7,7 @@
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/containers.pb.h"
+#include "tests/sim/cluster/api_call.h"
 #include "tests/sim/cluster/manager_calls.h"
 
 namespace shoal::cluster_sim {
@@ -22,23 +23,13 @@ using manager::Store;
 constexpr Duration kRetryInterval = 200ms;
 constexpr size_t kMaxHostsOfDefaultSubnet = 60;
 
-// Returns an attempt that arrives as if another manager had forwarded it. The leader then neither
-// forwards nor repeats the call, both of which would take real time.
+// Returns an attempt at a call of control.Cluster.
 template <typename In, typename Out>
 auto api_call(const rpc::Method<In, Out>& method, const In& message) {
-  return
-      [id = method.id, message](Assembly& leader, const Request& request, const StatusDone& done) {
-        const auto messages = std::make_shared<std::pair<In, Out>>(message, Out());
-        auto call = std::make_shared<rpc::Call>();
-        call->method = id;
-        call->request = &messages->first;
-        call->response = &messages->second;
-        call->request_id = request.id;
-        call->retried_since = request.since;
-        call->forwarded = true;
-        call->done = [messages, done](const Status& status) { done(status); };
-        leader.api().handle(std::move(call));
-      };
+  return [method, message](Assembly& leader, const Request& request, const StatusDone& done) {
+    call_api(leader, method, message, request,
+             [done](const Status& status, const Out& /*response*/) { done(status); });
+  };
 }
 
 // Returns an attempt at a change that control.Cluster does not offer.
@@ -164,6 +155,7 @@ void Operator::init() {
   World& world = cluster_.world();
   manager::Cluster cluster{.root_certificate = "unused", .root_key = "unused"};
   cluster.data_path_port = shape.ports.data;
+  cluster.encrypt_by_default = shape.encrypted_ingress;
   cluster.unlock_key = cluster_.unlock_key();
   if (shape.snapshot_interval != 0) {
     cluster.settings.snapshot_interval = shape.snapshot_interval;
@@ -320,7 +312,9 @@ Operator::Outcome Operator::create_network(const std::string& name, std::optiona
                                            bool encrypted) {
   manager::NetworkSpec spec{.name = name, .attachable = true};
   if (subnet) spec.subnets = {{.subnet = subnet}};
-  if (encrypted) spec.options[manager::kEncryptedOption] = "";
+  if (encrypted != cluster_.shape().encrypted_ingress) {
+    spec.options[manager::kEncryptedOption] = encrypted ? "" : "false";
+  }
   control::CreateNetworkRequest message;
   *message.mutable_spec() = manager::wire::to_wire(spec);
   return ask_leader("create the network " + name, api_call(rpc::kCreateNetwork, message));

@@ -10,6 +10,7 @@
 #include "tests/sim/cluster/container_workload.h"
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/membership_workload.h"
+#include "tests/sim/cluster/network_workload.h"
 #include "tests/sim/cluster/workload.h"
 
 namespace shoal::cluster_sim {
@@ -27,6 +28,7 @@ ClusterShape shape_of(const RunPlan& plan) {
           .spare_hosts = plan.spare_hosts,
           .snapshot_interval = plan.frequent_snapshots ? kEntriesPerFrequentSnapshot : 0,
           .encrypted = plan.encrypted,
+          .encrypted_ingress = plan.encrypted_ingress,
           .ports = plan.other_ports ? kOtherPorts : ClusterPorts(),
           .autolock = plan.autolock,
           .init_fails_at = plan.init_fails_at};
@@ -40,7 +42,8 @@ class PlannedRun {
         faults_(run_.cluster),
         workload_(run_, plan),
         containers_(run_, plan),
-        membership_(run_, faults_) {
+        membership_(run_, faults_),
+        networks_(run_, faults_) {
     for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
       run_.cluster.machine(host).loses_unsynced_files = plan.loses_unsynced_files;
     }
@@ -58,9 +61,13 @@ class PlannedRun {
     run_.world.after(RunPlan::kCalmTime - 1ms, [this] { check_calm(); });
     run_.world.run_for(end + 1s);
     if (heals) {
+      networks_.wait();
       membership_.wind_up();
       workload_.restore();
-      if (run_.checker.expect_rest(kRestTimeout)) containers_.wind_up();
+      if (run_.checker.expect_rest(kRestTimeout)) {
+        networks_.wind_up();
+        containers_.wind_up();
+      }
     }
     Report report = run_.checker.report();
     for (const Step& step : plan_.steps) {
@@ -93,6 +100,10 @@ class PlannedRun {
     run_.world.trace("step",
                      describe(step) + " host=" + host_name(host) + " peer=" + host_name(peer));
     if (is_lasting(step.action)) return faults_.begin(step, host, peer);
+    if (concerns_network(step.action)) {
+      events_.emplace_back(&step, networks_.perform(step, host));
+      return;
+    }
     if (concerns_membership(step.action)) {
       events_.emplace_back(&step, membership_.perform(step, host));
       return;
@@ -121,6 +132,7 @@ class PlannedRun {
   Workload workload_;
   ContainerWorkload containers_;
   MembershipWorkload membership_;
+  NetworkWorkload networks_;
   std::map<Target, HostIndex> hosts_;
   std::vector<std::pair<const Step*, Operator::Outcome>> events_;
 };

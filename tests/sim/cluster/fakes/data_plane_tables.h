@@ -21,7 +21,7 @@ struct DataPlaneTables {
 
   worker::dns::NameTable names;
   std::map<std::string, worker::dns::View> views;  // by worker::space_key()
-  // The tunnel talks only to these. It has none while the host has no encrypted overlay.
+  // The tunnel talks only to these. It has none while no overlay of the host accepts its frames.
   std::map<NodeId, worker::TunnelHost> tunnel_peers;
   bool lost = false;  // No daemon has worked since the tables were lost.
 

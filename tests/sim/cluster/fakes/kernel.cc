@@ -47,11 +47,15 @@ worker::PassResult FakeKernel::pass() {
     for (const worker::LocalEndpoint& local : state_.local) {
       result.endpoint_errors.emplace(local.id, usable.error());
     }
+    for (const worker::OverlayNetwork& each : state_.networks) {
+      result.network_errors.emplace(each.id, usable.error());
+    }
   }
   apply_tunnel();
   for (const worker::DepartedEndpoint& departed : state_.departed) {
     if (!tables_.local.contains(departed.id)) result.departed.insert(departed.id);
   }
+  if (tables_.on_pass) tables_.on_pass();
   return result;
 }
 
@@ -121,8 +125,8 @@ void FakeKernel::apply_tunnel() {
   // The nodes are not known yet, and an adopted tunnel keeps its keys.
   if (!complete_ && state_.tunnel_hosts.empty()) return;
   data_plane_.tunnel_peers.clear();
-  const auto is_encrypted = [](const auto& each) { return each.second.encrypted; };
-  if (std::ranges::none_of(tables_.overlays, is_encrypted)) return;
+  const auto needs_tunnel = [this](const auto& each) { return tables_.accepts(each.first, true); };
+  if (std::ranges::none_of(tables_.overlays, needs_tunnel)) return;
   for (const worker::TunnelHost& host : state_.tunnel_hosts) {
     data_plane_.tunnel_peers.emplace(host.node, host);
   }

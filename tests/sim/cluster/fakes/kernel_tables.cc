@@ -4,6 +4,8 @@
 #include <iterator>
 #include <tuple>
 
+#include "worker/types/path_status.h"
+
 namespace shoal::cluster_sim {
 
 worker::NamespaceRef KernelTables::add_namespace(const std::string& name) {
@@ -23,7 +25,37 @@ void KernelTables::remove_namespace(const worker::NamespaceRef& space) {
 }
 
 void KernelTables::reboot() {
-  *this = {.calls_fail = calls_fail, .taken_ports = taken_ports, .last_inode = last_inode};
+  *this = {.calls_fail = calls_fail,
+           .taken_ports = taken_ports,
+           .last_inode = last_inode,
+           .on_pass = on_pass};
+}
+
+bool KernelTables::has_interface(const NetworkId& network) const {
+  return std::ranges::any_of(
+      local, [&network](const auto& each) { return each.second.network == network; });
+}
+
+bool KernelTables::encrypts_probes(const NetworkId& network) const {
+  const auto found = overlays.find(network);
+  if (found == overlays.end()) return false;
+  const worker::OverlayNetwork& overlay = found->second;
+  if (!overlay.checking || !overlay.standby) return overlay.encrypted;
+  return *overlay.standby != worker::PathTransport::kVxlan;
+}
+
+bool KernelTables::accepts(const NetworkId& network, bool encrypted) const {
+  const auto found = overlays.find(network);
+  if (found == overlays.end()) return false;
+  const worker::OverlayNetwork& overlay = found->second;
+  return overlay.encrypted == encrypted ||
+         (overlay.standby && (*overlay.standby != worker::PathTransport::kVxlan) == encrypted);
+}
+
+bool KernelTables::disagrees_with(const KernelTables& other, const NetworkId& network) const {
+  if (!overlays.contains(network) || !other.overlays.contains(network)) return false;
+  return !other.accepts(network, is_encrypted(network)) ||
+         !accepts(network, other.is_encrypted(network));
 }
 
 void KernelTables::clear_overlays() {

@@ -42,10 +42,21 @@ struct KernelTables {
   std::vector<Ip> backends(uint16_t port) const;
   // Returns null if the address is no virtual IP in that namespace.
   const std::vector<Ip>* backends(const worker::NamespaceRef& space, const Ip& vip) const;
+  bool has_interface(const NetworkId& network) const;
+  // These three return false without the overlay. The first tells how the host sends. No simulated
+  // host has ESP, so encrypted frames travel by the tunnel.
   bool is_encrypted(const NetworkId& network) const {
     const auto found = overlays.find(network);
     return found != overlays.end() && found->second.encrypted;
   }
+  bool encrypts_probes(const NetworkId& network) const;
+  bool accepts(const NetworkId& network, bool encrypted) const;
+  // Whether the host has no interface on the network, or sends and accepts only such frames.
+  bool uses_only(const NetworkId& network, bool encrypted) const {
+    return !accepts(network, !encrypted) || !has_interface(network);
+  }
+  // Whether both hosts have the overlay, and one drops what the other sends.
+  bool disagrees_with(const KernelTables& other, const NetworkId& network) const;
 
   // These two are faults.
   bool calls_fail = false;  // The kernel refuses every change, and keeps forwarding.
@@ -55,6 +66,7 @@ struct KernelTables {
   std::map<uint64_t, Namespace> namespaces;  // by inode
   uint64_t last_inode = 0;
   std::function<void()> on_namespace_gone;  // The daemon that runs now sets it.
+  std::function<void()> on_pass;            // The judge sets it, and it outlives a reboot.
 
   HostPort vtep;  // The overlays send from here.
   std::map<NetworkId, worker::OverlayNetwork> overlays;

@@ -33,25 +33,27 @@ void FakeProbeTransport::send(const NetworkId& network, ByteView frame, bool /*t
   Process::charge(Work::kPacket);
   const worker::ProbeFrame probe = worker::decode_probe(frame, true).value_or(worker::ProbeFrame());
   const std::optional<HostIndex> host = network_.host_probed_at(probe.to);
-  if (!host || !carries(network, *host)) return;
+  const bool encrypted = kernel_.encrypts_probes(network);
+  if (!host || !carries(network, encrypted, *host)) return;
   const HostIndex from = process_.host();
-  const uint16_t port = kernel_.is_encrypted(network) ? kTunnelPort : kDataPort;
+  const uint16_t port = encrypted ? kTunnelPort : kDataPort;
   const auto delay = network_.transit(from, *host, port, frame.size());
   if (!delay) return;
-  process_.world().after(*delay, [&sockets = network_.host(*host), from, network, probe] {
-    if (sockets.probes != nullptr) sockets.probes->arrive(from, network, probe);
+  Network::Sockets& sockets = network_.host(*host);
+  process_.world().after(*delay, [&sockets, from, network, encrypted, probe] {
+    if (sockets.probes != nullptr) sockets.probes->arrive(from, network, encrypted, probe);
   });
 }
 
-bool FakeProbeTransport::carries(const NetworkId& network, HostIndex peer) const {
-  if (!kernel_.is_encrypted(network)) return kernel_.overlays.contains(network);
-  return data_plane_.tunnel_peers.contains(network_.host(peer).certificate.node);
+bool FakeProbeTransport::carries(const NetworkId& network, bool encrypted, HostIndex peer) const {
+  if (!kernel_.accepts(network, encrypted)) return false;
+  return !encrypted || data_plane_.tunnel_peers.contains(network_.host(peer).certificate.node);
 }
 
-void FakeProbeTransport::arrive(HostIndex from, const NetworkId& network,
+void FakeProbeTransport::arrive(HostIndex from, const NetworkId& network, bool encrypted,
                                 const worker::ProbeFrame& frame) {
   constexpr size_t kSocketFrames = 512;
-  if (!carries(network, from)) return;
+  if (!carries(network, encrypted, from)) return;
   if (queued_.empty() && readable_) process_.post(readable_);
   if (queued_.size() < kSocketFrames) queued_.emplace_back(network, frame);
 }

@@ -31,8 +31,9 @@ class FakeProbeTransport final : public worker::ProbeTransport {
   std::set<NetworkId> busy_overlays() const override;
 
  private:
-  bool carries(const NetworkId& network, HostIndex peer) const;
-  void arrive(HostIndex from, const NetworkId& network, const worker::ProbeFrame& frame);
+  bool carries(const NetworkId& network, bool encrypted, HostIndex peer) const;
+  void arrive(HostIndex from, const NetworkId& network, bool encrypted,
+              const worker::ProbeFrame& frame);
 
   Network& network_;
   Process& process_;

@@ -30,6 +30,7 @@ enum class Exception : uint8_t {
   kSplitCluster,
   kNoKnownAddress,
   kPossibleClone,
+  kLaggingNode,
 };
 
 struct ExceptionRow {
@@ -50,7 +51,8 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "A task runs, but a route or key for it is missing, and its host cannot change its tables.",
      "Only a working daemon can announce an endpoint, or add the return path to a new client."},
     {"unchecked-path",
-     "The overlay to a live host is broken, and path checks are off or it cannot answer them.",
+     "The overlay to a live host is broken, and path checks are off or it cannot answer them. Or "
+     "an update of a network has moved the checks to another transport.",
      "Silence is no evidence of a broken path, or each restart of a daemon would drop its tasks."},
     {"list-of-all-tasks", "tasks.SERVICE names a task on a live host behind a broken path.",
      "Programs find their peers by this name, so it must be the same on all nodes."},
@@ -107,6 +109,10 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"possible-clone",
      "A host has booted with another address than it registered, and has had no session since.",
      "Only a leader can tell it from a clone, whose word must not affect the original."},
+    {"lagging-node",
+     "A node uses another transport than its peers, because it did not answer during an update of "
+     "the network, or a recovery undid the update. It has not had an undisturbed session since.",
+     "An update must end without that node, and the others must not accept its cleartext."},
 });
 
 }  // namespace shoal::cluster_sim

@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/judge/history.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <variant>
 
@@ -197,9 +198,18 @@ void History::note(const manager::Endpoint& endpoint, bool removed) {
   }
 }
 
-void History::note(const manager::Network& network, bool /*removed*/) {
-  names_[network.id] = network.spec.name;
-  if (network.spec.options.contains("encrypted")) encrypted_.insert(network.id);
+void History::note(const manager::Network& network, bool removed) {
+  constexpr std::array kStages = {" has no update", " checks the paths", " switches", " finishes"};
+  NetworkFacts& facts = networks_[network.id];
+  const manager::Network before = std::exchange(facts.stored, network);
+  facts.removed = removed;
+  if (before.spec.options != network.spec.options || before.subnets != network.subnets) {
+    facts.edited = world_.now();
+  }
+  if (before.update.id == network.update.id && before.update.stage == network.update.stage) return;
+  facts.stepped = world_.now();
+  world_.trace("store", network.spec.name + kStages.at(static_cast<size_t>(network.update.stage)) +
+                            " " + network.update.refusal);
 }
 
 void History::note(const manager::Cluster& cluster, bool /*removed*/) {

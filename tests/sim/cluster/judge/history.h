@@ -75,6 +75,16 @@ struct NodeFacts {
   bool removed() const { return member.began != kLongAgo && !member.holds(); }
 };
 
+struct NetworkFacts {
+  manager::Network stored;
+  Instant edited = kLongAgo;   // its encryption or its subnets
+  Instant stepped = kLongAgo;  // An update last began, ended or reached another stage then.
+  bool removed = false;
+
+  bool is_encrypted() const { return stored.spec.options.contains("encrypted"); }
+  bool was_updated() const { return stepped != kLongAgo; }
+};
+
 class History {
  public:
   History(World& world, Verdicts& verdicts) : world_(world), verdicts_(verdicts) {}
@@ -104,8 +114,10 @@ class History {
   // several replicas, and no lasting storage.
   bool moves_back(const TaskFacts& task) const;
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
-  bool is_encrypted(const NetworkId& network) const { return encrypted_.contains(network); }
-  const std::string& network_name(const NetworkId& network) const { return names_.at(network); }
+  const std::map<NetworkId, NetworkFacts>& networks() const { return networks_; }
+  const std::string& network_name(const NetworkId& network) const {
+    return networks_.at(network).stored.spec.name;
+  }
   Instant last_removal() const { return last_removal_; }  // of a node, or of gossip keys
   Duration eviction_hold() const { return eviction_hold_; }
 
@@ -133,8 +145,7 @@ class History {
   std::map<manager::ServiceId, ServiceFacts> services_;
   std::map<NodeId, NodeFacts> nodes_;
   std::map<EndpointId, manager::Endpoint> endpoints_;  // only those that exist
-  std::set<NetworkId> encrypted_;
-  std::map<NetworkId, std::string> names_;
+  std::map<NetworkId, NetworkFacts> networks_;
   Instant last_removal_ = kLongAgo;
   Duration eviction_hold_{};
 };

@@ -19,8 +19,11 @@ const char* OverlaysHold::lack_of(const Client& client, HostIndex host,
   if (host != client.host) {
     if (own.kernel.node_of(endpoint.network, address) != cluster.machine(host).node.id)
       return "address";
-    if (truth_.history().is_encrypted(endpoint.network) &&
-        (!own.kernel.is_encrypted(endpoint.network) || !has_key(own, cluster.machine(host))))
+    // UpdatesHold judges the transport of a network that has had an update.
+    const NetworkFacts& network = truth_.history().networks().at(endpoint.network);
+    if (own.kernel.is_encrypted(endpoint.network)
+            ? !has_key(own, cluster.machine(host))
+            : network.is_encrypted() && !network.was_updated())
       return "key";
   }
   std::string name = endpoint.name;

@@ -121,6 +121,22 @@ Unrest unrest_of_leases(const Truth& truth, HostIndex host) {
   return std::nullopt;
 }
 
+Unrest unrest_of_network(const Truth& truth, const NetworkFacts& network) {
+  if (network.removed || !network.was_updated()) return std::nullopt;
+  const std::string& name = network.stored.spec.name;
+  if (network.stored.update.is_running()) {
+    return Violation{"network-update-goes-on", "the update of " + name + " has not ended"};
+  }
+  for (HostIndex host = 0; host < truth.hosts().size(); ++host) {
+    if (!truth.host(host).node->member.holds() ||
+        truth.cluster().machine(host).kernel.uses_only(network.stored.id, network.is_encrypted())) {
+      continue;
+    }
+    return Violation{"wrong-transport", host_name(host) + " uses another transport for " + name};
+  }
+  return std::nullopt;
+}
+
 Unrest unrest_of_host(const Truth& truth, HostIndex host, const ManagerDaemon& leader,
                       uint64_t committed) {
   const NodeFacts& node = *truth.host(host).node;
@@ -151,6 +167,9 @@ Unrest find_unrest(const Truth& truth, uint64_t committed) {
   if (leader == nullptr) return Violation{"no-leader", "there is no leader"};
   for (HostIndex host = 0; host < truth.hosts().size(); ++host) {
     if (Unrest unrest = unrest_of_host(truth, host, *leader, committed)) return unrest;
+  }
+  for (const auto& [id, network] : truth.history().networks()) {
+    if (Unrest unrest = unrest_of_network(truth, network)) return unrest;
   }
   bool may_change = false;
   for (const auto& [id, service] : truth.history().services()) {

@@ -17,6 +17,18 @@ bool has_ingress_lease(const Truth& truth, HostIndex host) {
   });
 }
 
+// Whether the two hosts do not both probe the transport that each overlay of theirs sends by.
+bool probe_other_paths(const KernelTables& own, const KernelTables& peer) {
+  const auto probes_standby = [](const auto& each) { return each.second.checking; };
+  const auto differs = [&peer](const auto& each) {
+    return peer.overlays.contains(each.first) &&
+           peer.is_encrypted(each.first) != each.second.encrypted;
+  };
+  return std::ranges::any_of(own.overlays, probes_standby) ||
+         std::ranges::any_of(peer.overlays, probes_standby) ||
+         std::ranges::any_of(own.overlays, differs);
+}
+
 }  // namespace
 
 void TrafficFindsLife::note_known_ends(HostIndex host) {
@@ -68,11 +80,17 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
     return helpless ? std::optional(Exception::kNoLease) : std::nullopt;
   }
   if (!host.powered) return std::nullopt;
+  const KernelTables& here = truth_.cluster().machine(own).kernel;
+  const KernelTables& there = truth_.cluster().machine(target.host).kernel;
+  if (target.serves && here.disagrees_with(there, attempt.client.network) &&
+      !(truth_.is_informed(own) && truth_.is_informed(target.host))) {
+    return Exception::kLaggingNode;
+  }
   if (!truth_.reaches(own, target.host)) {
     if (!truth_.hears_of(own, target.host)) return std::nullopt;
     if (attempt.way == Way::kTaskList && target.serves) return Exception::kListOfAllTasks;
     const bool checked = truth_.cluster().machine(own).checks_paths && host.programs;
-    if (!checked) return Exception::kUncheckedPath;
+    if (!checked || probe_other_paths(here, there)) return Exception::kUncheckedPath;
   }
   if (truth_.ended_unobserved(target) && !knows_end_of(own, target)) {
     return Exception::kUnobservedExit;
@@ -97,6 +115,7 @@ std::string TrafficFindsLife::circumstance(const Attempt& attempt, const Life& t
   // After a pause of its daemon, a host's ended tasks come back into use with its live ones.
   const bool paused = truth_.host(target.host).paused.ended >= truth_.now() - kTrafficLimit;
   if ((target.serves || paused) && !truth_.reaches(own, target.host)) return "broken-path";
+  if (delivery == Delivery::kWrongTransport) return "wrong-transport";
   if (target.serves)
     return (delivery == Delivery::kNoKey ? "no-key/" : "no-route/") +
            truth_.trouble_between(own, target.host);

@@ -19,6 +19,8 @@ constexpr double kMaxLightLoss = 0.1001;
 constexpr size_t kRepeatedElections = 3;
 constexpr Duration kElectionWindow = 90s;
 constexpr Duration kLongElection = 30s;
+// A broken session ends well within this time, and TCP's backoff after a shorter fault does too.
+constexpr Duration kTimeToBeInformed = 45s;
 
 std::string_view daemon_ailment(const Machine& machine, bool runs, bool paused) {
   if (!runs) return "daemon-down";
@@ -73,6 +75,21 @@ HostIndex Truth::host_of(const TaskFacts& task) const {
 std::optional<Exception> Truth::disorder() const {
   if (heavy_loss_.holds()) return Exception::kHeavyLoss;
   return split_.holds() ? std::optional(Exception::kSplitCluster) : std::nullopt;
+}
+
+bool Truth::is_informed(HostIndex index) const {
+  const HostTruth& own = host(index);
+  if (!own.healthy() || !own.session.holds() || !own.managed.holds() ||
+      own.contact != Contact::kLeader || !trouble_of_managers().empty()) {
+    return false;
+  }
+  Instant last = std::max({own.changed, own.rerouted, own.session.began, own.managed.began,
+                           heavy_loss_.ended, split_.ended, leaderless_.ended});
+  if (!elections_.empty()) last = std::max(last, elections_.back());
+  for (const HostTruth& each : hosts_) {
+    if (each.node->stored.spec.role == manager::Role::kManager) last = std::max(last, each.changed);
+  }
+  return last <= now() - kTimeToBeInformed;
 }
 
 void Truth::allocated(const manager::Endpoint& endpoint) {
@@ -264,6 +281,7 @@ void Truth::locate(HostIndex index, HostIndex hub) {
   // An election changes only which of the managers is the leader.
   if (std::max(contact, Contact::kFollowers) != std::max(own.contact, Contact::kFollowers))
     own.changed = now();
+  if (contact != own.contact) own.rerouted = now();
   own.contact = contact;
   const bool sends = own.daemon_works ? can_gossip(own, cluster_.machine(index))
                                       : cluster_.data_plane(index).runs();

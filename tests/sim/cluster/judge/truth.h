@@ -40,7 +40,8 @@ struct HostTruth {
   bool containerd_works = false;
   bool programs = false;  // Its daemon works, gossips, and can change the kernel's tables.
   uint64_t boots = 0;
-  Instant changed = kLongAgo;  // A fault of the host or its links last began or ended then.
+  Instant changed = kLongAgo;   // A fault of the host or its links last began or ended then.
+  Instant rerouted = kLongAgo;  // Its contact last changed then.
   Period paused;
   Period port_taken;
   Period session;  // with the latest generation
@@ -107,6 +108,9 @@ class Truth {
   const Period& split() const { return split_; }
   // Returns the exception for either of these two, while it lasts.
   std::optional<Exception> disorder() const;
+  // Whether nothing has disturbed the host, its session or the managers for long enough that it
+  // must have learned, stored and applied all that the managers have committed.
+  bool is_informed(HostIndex index) const;
   // Call it when the managers allocate an address.
   void allocated(const manager::Endpoint& endpoint);
   // Returns why a recovery may have given this address a second owner.

@@ -72,6 +72,8 @@ constexpr auto kActions = std::to_array<ActionInfo>({
     {Action::kSettleSplit, "choose a side", "of a split cluster"},
     {Action::kRemoveLostNodes, "remove the nodes", "that no host is"},
     {Action::kReleaseSlots, "release the slots", "that wait"},
+    {Action::kEncrypt, "encrypt", "NETWORK"},
+    {Action::kDecrypt, "decrypt", "NETWORK"},
 });
 
 std::string seconds_text(Duration time) {
@@ -118,6 +120,18 @@ std::string container_text(const PlannedContainer& container) {
   return text;
 }
 
+std::string update_text(const PlannedUpdate& update) {
+  constexpr std::array kMoments = {"", "at the check", "at the switch", "at the finish",
+                                   "on its return"};
+  std::string text = overlay_name(update.network);
+  if (update.adds_subnet) text += " and add a subnet";
+  if (update.force) text += ", by force";
+  if (update.fault_at == PlannedUpdate::Moment::kNever) return text;
+  const ActionInfo& fault = info_of(update.fault);
+  return text + "; " + kMoments.at(static_cast<size_t>(update.fault_at)) + ": " + fault.name + " " +
+         fault.details;
+}
+
 void fill_in(std::string& text, std::string_view field, const std::string& value) {
   const size_t position = text.find(field);
   if (position != std::string::npos) text.replace(position, field.size(), value);
@@ -127,10 +141,16 @@ void fill_in(std::string& text, std::string_view field, const std::string& value
 
 std::span<const ActionInfo> all_actions() { return kActions; }
 
+std::string overlay_name(PlannedUpdate::Overlay network) {
+  constexpr std::array kNames = {"net", "ingress", "small"};
+  return kNames.at(static_cast<size_t>(network));
+}
+
 std::string describe(const Step& step) {
   const ActionInfo& info = info_of(step.action);
   std::string text = std::to_string(step.number) + ". at " + seconds_text(step.at) + ": " +
                      info.name + " " + info.details;
+  fill_in(text, "NETWORK", update_text(step.update));
   fill_in(text, "HOST", target_text(step.host));
   fill_in(text, "PEER", target_text(step.peer));
   fill_in(text, "SERVICE", service_name(step.service));
@@ -147,6 +167,7 @@ std::string describe(const RunPlan& plan) {
       "hosts: " + std::to_string(plan.hosts) + ", managers: " + std::to_string(plan.managers);
   if (plan.path_checks) text += ", path checks";
   if (plan.encrypted) text += ", encrypted";
+  if (plan.encrypted_ingress) text += ", encrypted ingress";
   if (plan.loses_unsynced_files) text += ", loses unsynced files";
   if (plan.frequent_snapshots) text += ", frequent snapshots";
   if (plan.other_ports) text += ", other ports";

@@ -81,13 +81,16 @@ enum class Action : uint8_t {
   kSettleSplit,
   kRemoveLostNodes,
   kReleaseSlots,
+  // These run `network update`.
+  kEncrypt,
+  kDecrypt,
 };
 
 struct ActionInfo {
   Action action;
   const char* name;
-  // It follows the name in a description. HOST, PEER, SERVICE, CONTAINER and AMOUNT stand for a
-  // step's fields.
+  // It follows the name in a description. HOST, PEER, SERVICE, CONTAINER, NETWORK and AMOUNT stand
+  // for a step's fields.
   const char* details;
   uint32_t weight = 1;  // The generator prefers common events.
   uint32_t min_amount = 0;
@@ -100,9 +103,12 @@ inline const ActionInfo& info_of(Action action) {
   return all_actions()[static_cast<size_t>(action)];
 }
 inline bool is_lasting(Action action) { return action < Action::kTaskExit; }
-inline bool concerns_membership(Action action) { return action >= Action::kLeave; }
+inline bool concerns_network(Action action) { return action >= Action::kEncrypt; }
+inline bool concerns_membership(Action action) {
+  return action >= Action::kLeave && !concerns_network(action);
+}
 inline bool concerns_container(Action action) {
-  return action >= Action::kRunContainer && !concerns_membership(action);
+  return action >= Action::kRunContainer && action < Action::kLeave;
 }
 
 // A target names a host. The run looks it up when a step first uses it, and later steps with the
@@ -118,6 +124,22 @@ struct Target {
   friend auto operator<=>(const Target&, const Target&) = default;  // NOLINT(modernize-use-nullptr)
 };
 
+// The details of a `network update`.
+struct PlannedUpdate {
+  enum class Overlay : uint8_t { kMain, kIngress, kSmall };
+  enum class Moment : uint8_t { kNever, kCheck, kSwitch, kFinish, kReturn };
+
+  Overlay network = Overlay::kMain;
+  bool force = false;
+  bool adds_subnet = false;
+  // A stage may take only milliseconds, so no timed fault would hit it. This one begins on the
+  // step's host when the leader has stored that stage, and has the step's duration and amount.
+  Moment fault_at = Moment::kNever;
+  Action fault = Action::kDaemonCrash;
+
+  friend bool operator==(const PlannedUpdate&, const PlannedUpdate&) = default;
+};
+
 struct Step {
   uint32_t number = 0;  // its position in the seed's whole plan, from 1
   Action action = Action::kDeploy;
@@ -131,6 +153,7 @@ struct Step {
   uint32_t amount = 0;
   uint64_t variant = 0;   // It decides the remaining details, such as the sides of a partition.
   uint32_t fails_at = 0;  // The power fails before this part of the command; 0: never
+  PlannedUpdate update{};
 
   friend bool operator==(const Step&, const Step&) = default;
 };
@@ -180,7 +203,8 @@ struct RunPlan {
   uint32_t spare_hosts = 0;  // These may join later.
   uint32_t managers = 1;
   bool path_checks = false;
-  bool encrypted = false;
+  bool encrypted = false;  // all overlays but the ingress network
+  bool encrypted_ingress = false;
   bool loses_unsynced_files = false;
   bool frequent_snapshots = false;
   bool other_ports = false;
@@ -194,6 +218,7 @@ struct RunPlan {
 inline std::string service_name(uint32_t service) { return "s" + std::to_string(service); }
 inline std::string container_name(uint32_t container) { return "box-" + std::to_string(container); }
 inline uint16_t service_port(uint32_t service) { return static_cast<uint16_t>(8080 + service); }
+std::string overlay_name(PlannedUpdate::Overlay network);
 
 std::string describe(const Step& step);
 // Returns one line for the cluster, and one for each step.

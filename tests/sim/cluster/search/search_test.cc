@@ -50,6 +50,8 @@ TEST(GeneratorTest, PlansRepeatAndStayWithinTheirCluster) {
       ASSERT_LT(std::max(step.host.host, step.peer.host), plan.hosts + plan.spare_hosts);
       ASSERT_LT(step.service, plan.services.size());
       ASSERT_TRUE(!concerns_container(step.action) || step.container < plan.containers.size());
+      ASSERT_TRUE(step.update.network != PlannedUpdate::Overlay::kSmall ||
+                  !plan.containers.empty());
     }
   }
 }

@@ -1,0 +1,14 @@
+// Decides whether a plan's ingress network is encrypted, and adds runs of `network update` to a
+// quarter of the plans. It has dice of its own, so the plans' other steps stay as they are.
+#pragma once
+
+#include <cstdint>
+
+#include "tests/sim/cluster/search/plan.h"
+
+namespace shoal::cluster_sim {
+
+// Call it last, because it aims the updates at the other steps.
+void add_network_updates(uint64_t seed, RunPlan& plan);
+
+}  // namespace shoal::cluster_sim
