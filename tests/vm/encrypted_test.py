@@ -98,6 +98,30 @@ class Encrypted(MachineTest):
             self.lab.on("h2", "nft", "delete table inet admin")
         wait_until(lambda: not causes(), "the warning clears", COMMAND_SECONDS)
 
+    def test_an_overlay_in_use_changes_to_esp_and_back(self):
+        self.network("live", "--opt", "encrypted=false")
+        for end in (self.client, self.web):
+            end.attach("live")
+        self.web.serve("echo", 7)
+        self.client.wait_to_reach(self.web.ip4(), deadline=COMMAND_SECONDS)
+        stream = self.client.stream(self.web.ip4(), 7, 512)
+        self.assertEqual(stream.stdout.readline(), "ready\n")
+        esp = (("encrypted", "encryption=esp"), "ESP(spi=")
+        tunnel = (("encrypted", "encryption=tunnel"), ".7947: UDP")
+        clear = (("encrypted=false",), ".4789: ")
+        for options, sign in (esp, tunnel, esp, clear):
+            flags = [f"--opt={each}" for each in options]
+            self.lab.shoal("h1", "network", "update", *flags, "live")
+            with self.lab.frames("greater 1000 and (esp or udp) and not port 7946") as frames:
+                before = self.client.link_bytes()
+                wait_until(lambda before=before: self.client.link_bytes() > before + 100_000,
+                           "the connection goes on", COMMAND_SECONDS)
+                self.assertEqual(self.client.ping(self.web.ip4(), 1400), "ok")
+            self.assertTrue(any(sign in line for line in frames), options)
+            self.assertEqual(any(".4789: " in line for line in frames), sign == clear[1], options)
+        stream.terminate()
+        self.assertGreater(finish(stream)["lines"], 0)
+
     def test_both_follow_a_new_address_without_a_manager(self):
         def move(old, new):
             self.lab.on("h2", "sh", "-ec", f"ip address del {old}/24 dev eth0; "

@@ -5,6 +5,7 @@ import socket
 import struct
 
 import search_path  # noqa: F401
+from encryption_test import Capture
 from fast_path import PORT, FastPathTest
 from inject import checksum, ethernet
 from lab import main, wait_until
@@ -82,6 +83,18 @@ class FastPath(FastPathTest):
         self.wait_for_fast()
         self.assertIn(f"packets {COUNT} ", self.lab.on("h2", "nft", "list table ip decoy").stdout)
         self.assert_stream_survived()
+
+    def test_encrypting_the_network_ends_it(self):
+        self.connect()
+        self.network("blue")
+        Workload(self, "h1", "other").attach("blue")  # The fast path stays installed on h1.
+        self.wait_for_fast()
+        self.lab.shoal("h1", "network", "update", "--opt", "encrypted", "red")
+        capture = Capture(self)
+        received = self.client.link_bytes()
+        wait_until(lambda: self.client.link_bytes() > received + 4000, "the connection goes on")
+        self.assert_stream_survived()
+        self.assertEqual(capture.read()["lines"], 0)
 
     def test_it_outlives_the_daemon_and_goes_when_it_is_turned_off(self):
         self.connect()

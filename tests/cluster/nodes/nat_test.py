@@ -47,11 +47,8 @@ class OneSite(NatTest):
         self.network("clear")
         ends = [Workload(self, host, f"on-{host}").attach("clear") for host in self.hosts]
         self.remedy("h1", "nat-cuts-network")
-        create, = self.remedy("h2", "nat-cuts-network")
-        self.lab.on("h1", *create)
-        for end in ends:
-            end.detach("clear")
-            end.attach(create[-1])
+        update, = self.remedy("h2", "nat-cuts-network")
+        self.lab.on("h1", *update)
         ends[0].wait_to_reach(ends[1].ip4())
         self.wait_until_healthy()
 
@@ -59,23 +56,16 @@ class OneSite(NatTest):
         root_file_system(self.files / "busybox.tar")
         self.lab.shoal("h2", "import", self.files / "busybox.tar", "busybox")
 
-        def publish():
-            self.lab.shoal("h1", "service", "create", "--no-resolve-image", "--name", "web", "-p",
-                           "8080:80", "--constraint", "node.hostname==h2", "--stop-signal", "KILL",
-                           "busybox", "httpd", "-f")
-
         def remove():
             self.lab.shoal("h1", "service", "rm", "web")
             wait_until(lambda: not self.lab.shoal("h2", "ps", "-aq").stdout, "no task is left")
 
-        publish()
-        delete, create = self.remedy("h2", "nat-cuts-network")
-        remove()
-        wait_until(lambda: self.lab.on("h1", *delete, check=False).returncode == 0,
-                   "the nodes have left the ingress network")
-        self.lab.on("h1", *create)
-        publish()
+        self.lab.shoal("h1", "service", "create", "--no-resolve-image", "--name", "web", "-p",
+                       "8080:80", "--constraint", "node.hostname==h2", "--stop-signal", "KILL",
+                       "busybox", "httpd", "-f")
         self.addCleanup(remove)
+        update, = self.remedy("h2", "nat-cuts-network")
+        self.lab.on("h1", *update)
         connect = f"import socket; socket.create_connection(('{self.manager}', 8080), 1)"
         wait_until(lambda: self.lab.on("h1", "python3", "-c", connect, check=False).returncode == 0,
                    "the manager reaches the task behind NAT")

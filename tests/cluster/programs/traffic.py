@@ -5,9 +5,11 @@
   sink PORT                   TCP: takes 8 bytes of length, that much data, answers its SHA-256
   send ADDRESS PORT BYTES     that much data to a sink: {"sent": hex, "received": hex, "seconds": s}
   say ADDRESS PORT tcp|udp    one round trip with an echo: {"result": "ok"|"lost", "peer": address}
-  stream ADDRESS PORT         lines to an echo over one TCP connection until SIGTERM; prints "ready"
-                              after the first, and at the end
+  stream ADDRESS PORT [N]     lines to an echo over one TCP connection until SIGTERM, N at a time;
+                              prints "ready" after the first, and at the end
                               {"lines": n, "longest_gap": seconds, "longest_outage": seconds}
+  pings ADDRESS [PORT]        100 IPv4 pings a second until SIGTERM, or datagrams to an echo;
+                              prints "ready" first, and at the end {"sent": n, "lost": n}
   probe ADDRESS PORT SECONDS  a TCP connection: {"result": "open"|"refused"|"lost"}
   ping ADDRESS SIZE           ICMP echo, an IP packet of SIZE bytes, not to be fragmented
   names SECONDS NAME=[ADDRESS|?]...  asks 127.0.0.11 until every name has that IPv4 address, any
@@ -147,7 +149,7 @@ def wait_for_echo(connection):
     raise TimeoutError("no echo arrived")
 
 
-def stream(address, port):
+def stream(address, port, copies=1):
     stopping = []
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
     count, longest, outage = 0, 0.0, 0.0
@@ -156,7 +158,7 @@ def stream(address, port):
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         while not stopping:
             begun = time.monotonic()
-            line = f"{count:015d}\n".encode()
+            line = f"{count:015d}\n".encode() * copies
             connection.sendall(line)
             outage = max(outage, wait_for_echo(connection))
             if read_exactly(connection, len(line)) != line:
@@ -218,6 +220,32 @@ def ping(address, size):
             if message[0] == echo_reply and peer[0] == address and message[8:] == payload:
                 return {"result": "ok"}
     return {"result": "lost"}
+
+
+def pings(address, port=0):
+    stopping = []
+    signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
+    kind = (socket.SOCK_DGRAM, 0) if port else (socket.SOCK_RAW, socket.IPPROTO_ICMP)
+    token, sent, waiting = os.urandom(8), 0, set()
+    with socket.socket(socket.AF_INET, *kind) as peer:
+        peer.connect((address, port))
+
+        def listen(seconds, to_the_end):
+            end = time.monotonic() + seconds
+            while (to_the_end or waiting) and \
+                    select.select([peer], [], [], max(end - time.monotonic(), 0))[0]:
+                waiting.discard(peer.recv(2048)[-12:])
+
+        print("ready", flush=True)
+        while not stopping:
+            sent += 1
+            payload = token + struct.pack("!I", sent)
+            waiting.add(payload)
+            peer.send(b"\x08\0" + struct.pack("!H", checksum(b"\x08\0" + payload)) + bytes(4) +
+                      payload)
+            listen(0.01, True)
+        listen(2, False)
+    return {"sent": sent, "lost": len(waiting)}
 
 
 def ask(resolver, name):
@@ -283,7 +311,9 @@ def main():
     elif kind == "say":
         print(json.dumps(say(arguments[0], int(arguments[1]), arguments[2])))
     elif kind == "stream":
-        print(json.dumps(stream(arguments[0], int(arguments[1]))))
+        print(json.dumps(stream(arguments[0], *map(int, arguments[1:]))))
+    elif kind == "pings":
+        print(json.dumps(pings(arguments[0], *map(int, arguments[1:]))))
     elif kind == "probe":
         print(json.dumps(probe(arguments[0], int(arguments[1]), float(arguments[2]))))
     elif kind == "ping":
