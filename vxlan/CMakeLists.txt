@@ -12,7 +12,8 @@ shoal_library(vxlan_plan PURE
           filter/host_table.cc filter/ingress_return.cc filter/ingress_table.cc filter/nft_rule.cc
           filter/nft_table.cc filter/ports_table.cc filter/reply_routing.cc filter/source_table.cc
           filter/edge_elements.cc filter/edge_table.cc filter/policy_table.cc filter/untracked.cc
-          filter/dnat_record.cc filter/policy_peers.cc
+          filter/dnat_record.cc filter/policy_peers.cc filter/firewall_table.cc
+          filter/input_verdict.cc
   FOLDERS plan
   DEPS vxlan_records)
 shoal_library(vxlan_kernel SHELL FOLDERS filter netlink ALONE filter/foreign_legacy.cc

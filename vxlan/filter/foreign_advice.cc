@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/format.h"
 #include "base/types/strings.h"
 
 namespace shoal::vxlan {
@@ -112,8 +113,7 @@ class Remedy {
   }
 
   std::string general_text() const {
-    std::string out = "run `" + join(commands_, " && ") +
-                      (reloads_firewalld_ ? " && firewall-cmd --reload`" : "`");
+    std::string out = "run `" + join(commands_, " && ") + join(reloads_, "") + "`";
     if (!saving_.empty()) out += ", and keep the rules after a reboot: " + join(saving_, "; ");
     for (const std::string& note : notes_) out.append(". ").append(note);
     return out;
@@ -162,7 +162,7 @@ class Remedy {
   void run(const Sentences& words) { add_once(commands_, join(words, " ")); }
 
   void add_firewalld(const ForeignDrop& drop) {
-    reloads_firewalld_ = true;
+    add_once(reloads_, " && firewall-cmd --reload");
     Sentences words = {"firewall-cmd --permanent"};
     if (drop.input) {
       for (const std::string& source : sources_) {
@@ -194,9 +194,23 @@ class Remedy {
       return;
     }
     note_patterns();
+    // No command of ufw can tell a published port from any other port of a container.
+    const std::string file = drop.family == "ip6" ? "after6.rules" : "after.rules";
+    const std::string chain = drop.family == "ip6" ? "ufw6-after-forward" : "ufw-after-forward";
+    Sentences words = {"sed -i"};
+    const auto accept = [&](const std::string& conditions) {
+      words.push_back(format("-e '/^:{0} /a -A {0} -o {1} -j ACCEPT'", chain, conditions));
+    };
     for (const std::string& name : patterns('+')) {
-      for (const char* way : {"in", "out"}) run({"ufw route allow", way, "on", name});
+      run({"ufw route allow in on", name});
+      accept(name + " -m conntrack --ctstate DNAT");
     }
+    for (const ForwardedLink& link : needs_.links) {
+      if (link.kind == LinkRole::kRoutedBridge) accept(shell_safe(link.name));
+    }
+    words.push_back("/etc/ufw/" + file);
+    run(words);
+    add_once(reloads_, " && ufw reload");
   }
 
   void note_patterns() {
@@ -308,7 +322,7 @@ class Remedy {
   Sentences saving_;
   Sentences exact_;
   Sentences notes_;
-  bool reloads_firewalld_ = false;
+  Sentences reloads_;
 };
 
 std::string first_names(const std::set<std::string>& links) {
@@ -327,31 +341,6 @@ std::string iptables_command(const ForeignDrop& base, bool legacy_is_default) {
   std::string program = base.family == "ip6" ? "ip6tables" : "iptables";
   if (base.legacy || legacy_is_default) program += base.legacy ? "-legacy" : "-nft";
   return base.table == "filter" ? program : program + " -t " + base.table;
-}
-
-// Returns the conditions that select the packet's flow, in the syntax of iptables or nft.
-std::string flow_conditions(const SamplePacket& packet, bool iptables) {
-  const std::string ip = packet.family == Family::kV4 ? "ip" : "ip6";
-  const bool has_ports = packet.protocol == kSampleTcp || packet.protocol == kSampleUdp;
-  const std::string protocol = !has_ports                      ? std::to_string(packet.protocol)
-                               : packet.protocol == kSampleTcp ? "tcp"
-                                                               : "udp";
-  Sentences out;
-  if (packet.source && *packet.source != outside_sample(packet.family)) {
-    out.push_back((iptables ? "-s " : ip + " saddr ") + packet.source->str());
-  }
-  if (packet.destination) {
-    out.push_back((iptables ? "-d " : ip + " daddr ") + packet.destination->str());
-  }
-  const std::optional<uint16_t> port = packet.port ? packet.port : packet.source_port;
-  if (iptables) out.push_back("-p " + protocol);
-  if (has_ports && port) {
-    out.push_back((iptables ? "--" : protocol + " ") + (packet.port ? "dport " : "sport ") +
-                  std::to_string(*port));
-  } else if (!iptables) {
-    out.push_back("meta l4proto " + protocol);
-  }
-  return join(out, " ");
 }
 
 std::string admitting_command(const ForeignDrop& base, const RulePlace& rule,
@@ -443,6 +432,25 @@ std::string advise_on_packet(const ForeignDrop& base, const RulePlace& rule,
   return "check the rules with `" + show + "`, and " +
          (rule.chain.empty() ? "" : "delete the rule or ") + "admit this traffic with `" +
          query.command_prefix + admitting_command(base, rule, query, iptables) + "`";
+}
+
+std::string advise_on_ports(const ForeignDrop& base, const RulePlace& rule, uint8_t protocol,
+                            bool legacy_is_default) {
+  const std::string_view name = protocol_name(protocol);
+  if (base.input && base.table == "firewalld") {
+    return format("firewall-cmd --permanent --add-port=%-/{} && firewall-cmd --reload", name);
+  }
+  const bool by_ufw =
+      rule.chain.empty() || (rule.chain.starts_with("ufw") && !rule.chain.contains("before"));
+  if (base.input && base.has_ufw && by_ufw && protocol != kSampleSctp) {
+    if (!rule.chain.contains("user")) return format("ufw allow %:/{}", name);
+    // The first command precedes a wider rule. The second replaces a rule for just these ports.
+    return format("ufw prepend allow %:/{0} && ufw allow %:/{0}", name);
+  }
+  const std::string iptables = iptables_command(base, legacy_is_default);
+  if (iptables.empty())
+    return format("nft {} {} dport %- accept", nftables_place(base, rule), name);
+  return format("{} {} -p {} --dport %: -j ACCEPT", iptables, iptables_place(base, rule), name);
 }
 
 std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const FirewallNeeds& needs,

@@ -10,12 +10,16 @@
 #include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/types/health_warning.h"
 #include "base/types/ip.h"
 
 namespace shoal::vxlan {
+namespace foreign {
+class Probe;
+}  // namespace foreign
 
 // An interface of Shoal whose packets the host forwards.
 struct ForwardedLink {
@@ -63,6 +67,10 @@ inline constexpr uint8_t kSampleUdp = 17;
 inline constexpr uint16_t kSampleTunnelPort = 7947;
 // The kernel passes each packet that ESP has decrypted to the input chain again, for this port.
 inline constexpr uint16_t kSampleEspPort = 7948;
+inline constexpr uint8_t kSampleSctp = 132;
+inline constexpr uint8_t kPublishedProtocols[] = {kSampleTcp, kSampleUdp, kSampleSctp};
+// `protocol` is one of those three.
+std::string_view protocol_name(uint8_t protocol);
 
 // A packet that a firewall must accept. It is only imagined, never sent.
 struct SamplePacket {
@@ -80,6 +88,7 @@ struct SamplePacket {
   std::optional<uint16_t> source_port;
   std::optional<uint8_t> tcp_flags;
   std::optional<uint8_t> icmp_type;
+  foreign::Probe* probe = nullptr;  // set while foreign_probe.h sends the packet
 };
 
 // Returns a documentation address (RFC 5737, RFC 3849), which stands for any outside host.
@@ -90,6 +99,8 @@ std::vector<SamplePacket> forwarded_samples(const ForwardedLink& link, Family fa
 // `link` holds the node's address.
 std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const std::string& link);
 bool carries(const ForwardedLink& link, Family family);
+// Returns the conditions that select the packet's flow, in the syntax of iptables or nft.
+std::string flow_conditions(const SamplePacket& packet, bool iptables);
 
 // The rule that drops a packet. An empty `chain` stands for the policy of the base chain.
 struct RulePlace {
@@ -169,5 +180,8 @@ std::string describe_rule(const ForeignDrop& base, const RulePlace& rule);
 // Returns the commands that admit the packet, and that show the rule.
 std::string advise_on_packet(const ForeignDrop& base, const RulePlace& rule,
                              const FirewallQuery& query, bool legacy_is_default);
+// Returns the command that opens ports of the host to everyone, in the form of ClosingCause.
+std::string advise_on_ports(const ForeignDrop& base, const RulePlace& rule, uint8_t protocol,
+                            bool legacy_is_default);
 
 }  // namespace shoal::vxlan

@@ -37,7 +37,10 @@ TEST(FirewallAdvice, UsesTheCommandsOfTheFirewallThatDrops) {
   EXPECT_THAT(advice_for({drop}, true).remedy,
               AllOf(HasSubstr("ip6tables-nft -A FORWARD"), Not(HasSubstr("netfilter-persistent"))));
   drop.has_ufw = true;
-  EXPECT_THAT(advice_for({drop}).remedy, HasSubstr("ufw route allow in on front0"));
+  EXPECT_THAT(advice_for({drop}).remedy,
+              AllOf(HasSubstr("ufw route allow in on front0"), Not(HasSubstr("route allow out")),
+                    HasSubstr("-o front0 -m conntrack --ctstate DNAT -j ACCEPT"),
+                    HasSubstr(" && ufw reload`")));
 }
 
 TEST(FirewallAdvice, DockersBridgesStayClosed) {
@@ -172,8 +175,12 @@ TEST(FirewallWalk, APacketIsDroppedOnlyIfEveryBranchDropsIt) {
       {"unsure", {{kMaybe, kReturn}, {kYes, kDrop}}}, {"loop", {{kYes, kJump, "loop"}}}};
   const auto fate = [&](std::vector<foreign::Effect> base, bool policy_drops) {
     chains["base"] = std::move(base);
-    return foreign::walk([&](const std::string& name) { return chains[name]; }, "base",
-                         policy_drops);
+    const auto effects = [&](const std::string& name, const foreign::VisitEffect& visit) {
+      for (const foreign::Effect& effect : chains[name]) {
+        if (!visit(effect)) return;
+      }
+    };
+    return foreign::walk(effects, "base", policy_drops);
   };
   EXPECT_EQ(fate({{kNo, kAccept}}, true), kDroppedByPolicy);
   EXPECT_EQ(fate({{kMaybe, kAccept}}, true), kMayPass);

@@ -17,6 +17,7 @@
 #include "base/types/strings.h"
 #include "vxlan/filter/foreign_legacy.h"
 #include "vxlan/filter/foreign_nftables.h"
+#include "vxlan/filter/foreign_probe.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/errno_error.h"
 
@@ -36,10 +37,10 @@ constexpr const char* kLegacyTables[] = {"raw", "mangle", "filter"};
 constexpr int32_t kDnatPriority = -100;
 constexpr int32_t kSnatPriority = 100;
 constexpr size_t kSysctlSize = 64;
+constexpr size_t kMaxInlets = 256;
 
-// Returns the interface of the route to the outside. Without such a route, the first interface that
-// is not Shoal's stands in for it.
-std::string find_uplink(NetlinkSocket& routes, Family family, const FirewallNeeds& needs) {
+// Returns the interface of the route to the outside, or an empty string.
+std::string routed_link(NetlinkSocket& routes, Family family) {
   const bool v4 = family == Family::kV4;
   rtmsg header{};
   header.rtm_family = v4 ? AF_INET : AF_INET6;
@@ -51,7 +52,12 @@ std::string find_uplink(NetlinkSocket& routes, Family family, const FirewallNeed
     index = Attributes::of<rtmsg>(message).number<uint32_t>(RTA_OIF).value_or(0);
   });
   std::array<char, IF_NAMESIZE> name{};
-  if (routed && if_indextoname(index, name.data()) != nullptr) return name.data();
+  return routed && if_indextoname(index, name.data()) != nullptr ? name.data() : "";
+}
+
+// Without a route to the outside, the first interface that is not Shoal's stands in for the uplink.
+std::string find_uplink(NetlinkSocket& routes, Family family, const FirewallNeeds& needs) {
+  if (std::string link = routed_link(routes, family); !link.empty()) return link;
   if (const Result<Link> link = find_link_with_address(routes, needs.cluster.local)) {
     return link->name;
   }
@@ -282,10 +288,8 @@ std::optional<FirewallDrop> drop_of(const std::vector<BaseChain>& chains,
   return out;
 }
 
-// Returns four fields for each query, each ended by a zero byte.
-Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
-  Result<NetlinkSocket> socket = NetlinkSocket::open_here(NETLINK_NETFILTER);
-  std::vector<BaseChain> chains = chains_of(socket);
+// Adds the chains of iptables-legacy, and sorts all as a packet meets them.
+Result<std::vector<BaseChain>> with_legacy_chains(std::vector<BaseChain> chains) {
   for (const Family family : {Family::kV4, Family::kV6}) {
     for (const char* table : kLegacyTables) {
       const std::vector<BaseChain> legacy = SHOAL_TRY(foreign::legacy_chains(family, table));
@@ -296,6 +300,13 @@ Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
   std::ranges::stable_sort(chains, {}, [](const BaseChain& chain) {
     return std::tuple(chain.hook != ChainHook::kIngress, chain.hook, chain.priority);
   });
+  return chains;
+}
+
+// Returns four fields for each query, each ended by a zero byte.
+Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
+  Result<NetlinkSocket> socket = NetlinkSocket::open_here(NETLINK_NETFILTER);
+  const std::vector<BaseChain> chains = SHOAL_TRY(with_legacy_chains(chains_of(socket)));
   std::string out;
   for (const FirewallQuery& query : queries) {
     const FirewallDrop drop = drop_of(chains, query).value_or(FirewallDrop{});
@@ -307,6 +318,13 @@ Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
   return out;
 }
 
+bool has_any_legacy_table() {
+  return std::ranges::any_of(kLegacyTables, [](const char* table) {
+    return foreign::has_legacy_table(Family::kV4, table) ||
+           foreign::has_legacy_table(Family::kV6, table);
+  });
+}
+
 // Only names are read here, so that a namespace without a firewall costs no child process.
 bool has_chains_for(std::span<const FirewallQuery> queries) {
   Result<NetlinkSocket> socket = NetlinkSocket::open_here(NETLINK_NETFILTER);
@@ -315,10 +333,22 @@ bool has_chains_for(std::span<const FirewallQuery> queries) {
       if (packet_at(chain, query)) return true;
     }
   }
-  return std::ranges::any_of(kLegacyTables, [](const char* table) {
-    return foreign::has_legacy_table(Family::kV4, table) ||
-           foreign::has_legacy_table(Family::kV6, table);
-  });
+  return has_any_legacy_table();
+}
+
+bool filters_input(const BaseChain& chain) {
+  return (!is_shoals(chain) || chain.about.table == "shoal-user") &&
+         chain.about.family != "bridge" &&
+         (chain.hook == ChainHook::kIngress || chain.hook == ChainHook::kPrerouting ||
+          chain.hook == ChainHook::kInput);
+}
+
+Result<std::string> sweep_input_rules(const std::vector<HostInlet>& inlets) {
+  NetlinkSocket socket = SHOAL_TRY(NetlinkSocket::open_here(NETLINK_NETFILTER));
+  std::vector<BaseChain> chains = SHOAL_TRY(foreign::nftables_chains(socket));
+  chains = SHOAL_TRY(with_legacy_chains(std::move(chains)));
+  std::erase_if(chains, [](const BaseChain& chain) { return !filters_input(chain); });
+  return SHOAL_TRY(foreign::sweep_input_chains(chains, inlets, legacy_is_default())).str();
 }
 
 // The child has only this thread, so it must not log or take any other lock of the daemon. The C
@@ -405,6 +435,39 @@ Result<std::vector<std::optional<FirewallDrop>>> find_firewall_drops(
     if (!drop.rule.empty()) answer = std::move(drop);
   }
   return out;
+}
+
+Result<std::vector<HostInlet>> find_inlets(std::span<const std::string> own) {
+  NetlinkSocket routes = SHOAL_TRY(NetlinkSocket::open_here());
+  const auto addresses = SHOAL_TRY(dump_addresses(routes));
+  std::vector<HostInlet> out;
+  for (const auto& [index, prefix] : addresses) {
+    std::array<char, IF_NAMESIZE> name{};
+    if (prefix.ip.is_loopback() || prefix.ip.is_link_local()) continue;
+    if (if_indextoname(static_cast<unsigned>(index), name.data()) == nullptr) continue;
+    const std::string link = name.data();
+    // nft could not reload a saved ruleset that contains such a name.
+    if (link.find_first_of("\"\\*") != link.npos) continue;
+    if (link == "lo" || link.starts_with("shoal") || std::ranges::contains(own, link)) continue;
+    out.push_back({link, prefix.ip});
+  }
+  const std::string v4 = routed_link(routes, Family::kV4);
+  const std::string v6 = routed_link(routes, Family::kV6);
+  std::ranges::stable_partition(
+      out, [&](const HostInlet& each) { return each.link == (each.address.is_v4() ? v4 : v6); });
+  if (out.size() > kMaxInlets) out.resize(kMaxInlets);
+  return out;
+}
+
+Result<InputVerdict> read_input_verdict(const std::vector<HostInlet>& inlets) {
+  NetlinkSocket socket = SHOAL_TRY(NetlinkSocket::open_here(NETLINK_NETFILTER));
+  const std::vector<BaseChain> chains = SHOAL_TRY(foreign::nftables_chains(socket));
+  if (std::ranges::none_of(chains, filters_input) && !has_any_legacy_table()) return InputVerdict();
+  const ChildWork work = [&] { return sweep_input_rules(inlets); };
+  const std::string text = SHOAL_TRY(ask_child(work, kChildSeconds));
+  std::optional<InputVerdict> verdict = InputVerdict::parse(text);
+  if (!verdict) return internal_error("the process that reads the rules gave a damaged answer");
+  return *std::move(verdict);
 }
 
 }  // namespace shoal::vxlan

@@ -9,6 +9,7 @@
 
 #include "base/types/result.h"
 #include "vxlan/filter/foreign_advice.h"
+#include "vxlan/filter/input_verdict.h"
 
 namespace shoal::vxlan {
 
@@ -23,5 +24,11 @@ bool has_legacy_firewall();
 // reads only "shoal" and "shoal-user". It blocks for some milliseconds, and for at most 2 seconds.
 Result<std::vector<std::optional<FirewallDrop>>> find_firewall_drops(
     std::span<const FirewallQuery> queries);
+
+// These work in the calling thread's network namespace too. The first lists the addresses at which
+// outside clients can arrive, without those on the interfaces `own`.
+Result<std::vector<HostInlet>> find_inlets(std::span<const std::string> own);
+// It blocks for some milliseconds, and for at most ten seconds.
+Result<InputVerdict> read_input_verdict(const std::vector<HostInlet>& inlets);
 
 }  // namespace shoal::vxlan

@@ -15,6 +15,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/number.h"
+#include "vxlan/filter/foreign_probe.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan::foreign {
@@ -67,6 +68,15 @@ Match match_masked(const std::optional<Bytes>& value, const Field& field, const 
   return Match::kYes;
 }
 
+// Returns false if a probe cannot take the comparison for a range.
+template <typename Address>
+bool cut_masked(Probe& probe, Probe::Axis axis, const Address& address, const Address& mask) {
+  const ByteView wanted(reinterpret_cast<const uint8_t*>(&address), sizeof address);
+  const ByteView bits(reinterpret_cast<const uint8_t*>(&mask), sizeof mask);
+  if (std::ranges::all_of(bits, [](uint8_t each) { return each == 0; })) return true;
+  return probe.cut(axis, wanted, wanted, bits);
+}
+
 // IPv4 and IPv6 use the same bits for these inversions.
 template <typename Header>
 Match match_header(const Header& header, const SamplePacket& packet) {
@@ -83,10 +93,19 @@ Match match_header(const Header& header, const SamplePacket& packet) {
       {XT_INV_PROTO, match_if(header.proto == 0 || header.proto == packet.protocol)}};
   Match out = Match::kYes;
   for (const auto& [bit, match] : parts) {
-    out = both(out, negated_if((header.invflags & bit) != 0, match));
+    const bool inverted = (header.invflags & bit) != 0;
+    bool is_range = true;
+    if (packet.probe != nullptr && bit == IPT_INV_DSTIP) {
+      is_range = cut_masked(*packet.probe, Probe::kDestination, header.dst, header.dmsk);
+    } else if (packet.probe != nullptr && bit == IPT_INV_SRCIP) {
+      is_range = cut_masked(*packet.probe, Probe::kSource, header.src, header.smsk);
+      if (!inverted) packet.probe->name_clients();
+    }
+    out = both(out, settled(packet, is_range ? negated_if(inverted, match) : Match::kMaybe));
   }
   const bool fragments = packet.family == Family::kV4 && (header.flags & IPT_F_FRAG) != 0;
-  return fragments ? both(out, Match::kMaybe) : out;
+  const bool unfragmented = (header.invflags & IPT_INV_FRAG) != 0 && packet.probe != nullptr;
+  return fragments && !unfragmented ? both(out, settled(packet, Match::kMaybe)) : out;
 }
 
 // `rule` is one whole entry. A chain's name is the offset of its first entry.
@@ -98,7 +117,8 @@ Effect effect_of(ByteView rule, size_t next, const SamplePacket& packet) {
     const auto match = read_at<Extension>(rule, at);
     if (match.size < sizeof match || at + match.size > rule.size()) break;
     const ByteView info = rule.subspan(at + sizeof match, match.size - sizeof match);
-    out.match = both(out.match, match_extension(match.text(), match.revision, info, packet));
+    const Match matched = match_extension(match.text(), match.revision, info, packet);
+    out.match = both(out.match, settled(packet, matched));
     at += match.size;
   }
   const auto target = read_at<Extension>(rule, entry.target_offset);
@@ -106,6 +126,11 @@ Effect effect_of(ByteView rule, size_t next, const SamplePacket& packet) {
   if (!target.text().empty()) {
     out.verdict = target_verdict(target.text());
     out.rejects = out.verdict == Verdict::kDrop;
+    if (packet.probe != nullptr) {
+      const ByteView info =
+          rule.subspan(std::min(rule.size(), entry.target_offset + sizeof target));
+      probe_target(target.text(), target.revision, info, *packet.probe);
+    }
   } else if (code == XT_RETURN) {
     out.verdict = Verdict::kReturn;
   } else if (code < 0) {
@@ -124,21 +149,22 @@ size_t offset_of_chain(const std::string& chain) { return parse_number<size_t>(c
 template <typename V>
 Fate fate_in(ByteView entries, size_t first, size_t policy, const SamplePacket& packet,
              Culprit* culprit) {
-  const ChainEffects effects = [&](const std::string& chain) {
-    std::vector<Effect> out;
+  const ChainEffects effects = [&](const std::string& chain, const VisitEffect& visit) {
     for (size_t at = offset_of_chain(chain); at != policy;) {
       const size_t size = read_at<typename V::Entry>(entries, at).next_offset;
       if (size == 0 || at + size > entries.size()) break;
-      out.push_back(effect_of<V>(entries.subspan(at, size), at + size, packet));
-      // Every other chain ends with an unconditional RETURN.
-      if (out.back().match == Match::kYes && out.back().verdict == Verdict::kReturn) break;
+      const auto evaluate = [&] {
+        return effect_of<V>(entries.subspan(at, size), at + size, packet);
+      };
+      // Every other chain ends with an unconditional RETURN, at which `visit` stops.
+      if (!visit_rule(packet, &entries[at], evaluate, visit)) break;
       at += size;
     }
-    return out;
   };
   const size_t target = policy + read_at<typename V::Entry>(entries, policy).target_offset;
   return walk(effects, std::to_string(first),
-              read_at<int>(entries, target + sizeof(Extension)) == -NF_DROP - 1, culprit);
+              read_at<int>(entries, target + sizeof(Extension)) == -NF_DROP - 1, culprit,
+              packet.probe != nullptr);
 }
 
 // The entry before a user's chain ends with the chain's name.

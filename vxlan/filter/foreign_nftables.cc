@@ -6,140 +6,36 @@
 //
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_tables_compat.h>
+#include <linux/rtnetlink.h>
 
+#include <algorithm>
 #include <array>
+#include <bit>
 #include <memory>
 
-#include "vxlan/filter/netfilter_writer.h"
+#include "vxlan/filter/foreign_probe.h"
+#include "vxlan/filter/foreign_table.h"
 
 namespace shoal::vxlan::foreign {
 namespace {
 
 using Verdict = Effect::Verdict;
 
-// Netlink attributes by type. An attribute that is missing or has the wrong size reads as empty.
-class Nest {
- public:
-  explicit Nest(ByteView bytes) : bytes_(bytes) {}
-
-  ByteView bytes(int type) const {
-    ByteView out;
-    for_each_attribute(bytes_, [&](int each, ByteView value) { out = each == type ? value : out; });
-    return out;
-  }
-  bool has(int type) const { return !bytes(type).empty(); }
-  Nest nest(int type) const { return Nest(bytes(type)); }
-  ByteView value(int type) const { return nest(type).bytes(NFTA_DATA_VALUE); }
-  uint32_t number(int type) const { return __builtin_bswap32(read_at<uint32_t>(bytes(type))); }
-  std::string text(int type) const {
-    const ByteView found = bytes(type);
-    return {found.begin(), std::find(found.begin(), found.end(), 0)};
-  }
-
- private:
-  ByteView bytes_;
-};
-
-ByteView payload_of(const nlmsghdr* message) {
-  constexpr size_t kHeaders = sizeof(nlmsghdr) + sizeof(nfgenmsg);
-  const ByteView whole(reinterpret_cast<const uint8_t*>(message), message->nlmsg_len);
-  return whole.subspan(std::min(kHeaders, whole.size()));
-}
-
-Message nftables_request(uint16_t type, uint8_t family) {
-  return {netfilter_table_type(type), 0, nfgenmsg{family, NFNETLINK_V0, 0}};
-}
-
-struct Listed {
-  uint8_t family = 0;
-  Bytes attributes;
-};
-
-Result<std::vector<Listed>> dump_all(NetlinkSocket& socket, Message request) {
-  std::vector<Listed> out;
-  SHOAL_TRY(socket.dump(
-      request, "list the host's firewall",
-      [&](const nlmsghdr* message) {
-        const ByteView payload = payload_of(message);
-        if (payload.empty()) return;
-        const uint8_t family = static_cast<const nfgenmsg*>(nlmsg_data(message))->nfgen_family;
-        out.push_back({family, {payload.begin(), payload.end()}});
-      },
-      [&] { out.clear(); }));
-  return out;
-}
-
-// One table, whose rules are read when a packet first reaches them. The kernel itself looks up the
-// elements of sets, so neither the size nor the type of a set matters.
-class Table {
- public:
-  Table(NetlinkSocket& socket, uint8_t family, std::string name)
-      : socket_(socket), family_(family), name_(std::move(name)) {}
-
-  // Returns null if the chain cannot be read.
-  const std::vector<Listed>* rules(const std::string& chain) {
-    if (const auto known = rules_.find(chain); known != rules_.end()) return &known->second;
-    Message request = nftables_request(NFT_MSG_GETRULE, family_);
-    request.put_string(NFTA_RULE_TABLE, name_);
-    request.put_string(NFTA_RULE_CHAIN, chain);
-    Result<std::vector<Listed>> listed = dump_all(socket_, std::move(request));
-    return listed ? &(rules_[chain] = std::move(*listed)) : nullptr;
-  }
-
-  // Returns 0 if the set cannot be read.
-  uint32_t key_size(const std::string& set) {
-    if (const auto known = key_sizes_.find(set); known != key_sizes_.end()) return known->second;
-    Message request = nftables_request(NFT_MSG_GETSET, family_);
-    request.put_string(NFTA_SET_TABLE, name_);
-    request.put_string(NFTA_SET_NAME, set);
-    const Result<Bytes> answer = get(request);
-    return key_sizes_[set] = answer ? Nest(*answer).number(NFTA_SET_KEY_LEN) : 0;
-  }
-
-  // Returns the element's attributes, or kNotFound.
-  Result<Bytes> element(const std::string& set, const Bytes& key) {
-    Message request = nftables_request(NFT_MSG_GETSETELEM, family_);
-    request.put_string(NFTA_SET_ELEM_LIST_TABLE, name_);
-    request.put_string(NFTA_SET_ELEM_LIST_SET, set);
-    request.nest(NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
-      request.nest(NFTA_LIST_ELEM, [&] {
-        request.nest(NFTA_SET_ELEM_KEY,
-                     [&] { request.put(NFTA_DATA_VALUE, key.data(), key.size()); });
-      });
-    });
-    const Bytes answer = SHOAL_TRY(get(request));
-    const ByteView found = Nest(answer).nest(NFTA_SET_ELEM_LIST_ELEMENTS).bytes(NFTA_LIST_ELEM);
-    return Bytes(found.begin(), found.end());
-  }
-
- private:
-  Result<Bytes> get(Message& request) {
-    Bytes out;
-    SHOAL_TRY(
-        socket_.get(request, "read a set of the host's firewall", [&](const nlmsghdr* message) {
-          const ByteView payload = payload_of(message);
-          out.assign(payload.begin(), payload.end());
-        }));
-    return out;
-  }
-
-  NetlinkSocket& socket_;
-  const uint8_t family_;
-  const std::string name_;
-  std::map<std::string, std::vector<Listed>> rules_;
-  std::map<std::string, uint32_t> key_sizes_;
-};
+// A probe takes its client to be outside any larger set of addresses, such as a country's.
+constexpr size_t kMaxClientElements = 512;
 
 // Evaluates the expressions of one rule as the kernel does, on registers whose bytes may be
 // unknown.
 class RuleRun {
  public:
-  RuleRun(Table& table, const SamplePacket& packet) : table_(table), packet_(packet) {}
+  RuleRun(Table& table, const SamplePacket& packet)
+      : table_(table), packet_(packet), probe_(packet.probe) {}
 
   Effect run(ByteView expressions) {
     for_each_attribute(expressions, [&](int, ByteView each) {
-      if (effect_.match == Match::kNo || effect_.verdict != Verdict::kContinue) return;
-      step(Nest(each).text(NFTA_EXPR_NAME), Nest(each).nest(NFTA_EXPR_DATA));
+      // A later condition may rule out a larger region for a probe.
+      const bool failed = probe_ != nullptr ? probe_->is_ruled_out() : effect_.match == Match::kNo;
+      if (!failed && effect_.verdict == Verdict::kContinue) step(Nest(each));
     });
     return effect_;
   }
@@ -147,6 +43,14 @@ class RuleRun {
  private:
   using Known = std::optional<Bytes>;
   static constexpr size_t kWord = NFT_REG32_SIZE;
+  static constexpr size_t kRegisterBytes = (size_t{NFT_REG_MAX} + 1) * NFT_REG_SIZE;
+
+  // Says which byte of a probe's addresses or port a byte of the registers holds.
+  struct Origin {
+    Probe::Axis axis = Probe::kAxes;
+    size_t index = 0;
+    uint8_t mask = 0xff;
+  };
 
   // The kernel has two numberings for the same memory, in units of 16 and of 4 bytes.
   static size_t offset_of(uint32_t reg) {
@@ -172,6 +76,7 @@ class RuleRun {
     const size_t first = offset_of(reg);
     for (size_t i = 0; first + i < registers_.size() && (!value || i < value->size()); ++i) {
       registers_[first + i] = value ? std::optional((*value)[i]) : std::nullopt;
+      origins_[first + i] = {};
     }
   }
 
@@ -185,7 +90,36 @@ class RuleRun {
     return out;
   }
 
-  void require(Match match) { effect_.match = both(effect_.match, match); }
+  void require(Match match) { effect_.match = both(effect_.match, settled(packet_, match)); }
+
+  std::span<Origin> origins(uint32_t reg, size_t size) {
+    const std::span<Origin> rest =
+        std::span(origins_).subspan(std::min(offset_of(reg), kRegisterBytes));
+    return rest.first(std::min(size, rest.size()));
+  }
+
+  // Tells the probe that the register is compared with this range. Returns false if the comparison
+  // does not select ranges of its addresses and port.
+  bool cut(uint32_t reg, ByteView first, ByteView last) {
+    const std::span<Origin> from = origins(reg, std::min(first.size(), last.size()));
+    for (size_t at = 0; at < from.size();) {
+      const size_t start = at;
+      if (from[start].axis == Probe::kAxes) {
+        ++at;
+        continue;
+      }
+      Bytes mask;
+      while (at < from.size() && from[at].axis == from[start].axis &&
+             from[at].index == at - start) {
+        mask.push_back(from[at++].mask);
+      }
+      if (mask.empty() ||
+          !probe_->cut(from[start].axis, first.subspan(start), last.subspan(start), mask)) {
+        return false;
+      }
+    }
+    return true;
+  }
 
   Bytes ether_type() const {
     return packet_.family == Family::kV4 ? Bytes{0x08, 0x00} : Bytes{0x86, 0xdd};
@@ -200,13 +134,16 @@ class RuleRun {
     if (key == NFT_META_NFPROTO) return bytes_of<uint8_t>(v4 ? NFPROTO_IPV4 : NFPROTO_IPV6);
     if (key == NFT_META_L4PROTO) return bytes_of(packet_.protocol);
     if (key == NFT_META_PROTOCOL) return ether_type();
-    if (key == NFT_META_MARK) return bytes_of<uint32_t>(0);
+    if (key == NFT_META_MARK) return bytes_of<uint32_t>(probe_ ? probe_->marks().packet : 0);
+    if (key == NFT_META_PKTTYPE && probe_ != nullptr) return bytes_of<uint8_t>(0);
     return std::nullopt;
   }
 
   Known conntrack(uint32_t key) const {
     using State = SamplePacket::State;
     if (key == NFT_CT_STATUS) return bytes_of<uint32_t>(packet_.dnat ? uint32_t{IPS_DST_NAT} : 0);
+    if (key == NFT_CT_MARK && probe_ != nullptr) return bytes_of(probe_->marks().connection);
+    if (key == NFT_CT_DIRECTION && probe_ != nullptr) return bytes_of<uint8_t>(0);
     if (key != NFT_CT_STATE) return std::nullopt;
     if (packet_.state == State::kUntracked) return bytes_of<uint32_t>(NF_CT_STATE_UNTRACKED_BIT);
     return bytes_of<uint32_t>(packet_.state == State::kNew ? NF_CT_STATE_BIT(IP_CT_NEW)
@@ -237,13 +174,47 @@ class RuleRun {
     return Bytes(part.begin(), part.end());
   }
 
-  Known masked(const Nest& data) const {
+  // A probe has whole headers, because nft merges the loads of adjacent fields.
+  void load_header(uint32_t reg, uint32_t base, size_t offset, size_t size) {
+    const uint8_t protocol = packet_.protocol;
+    const bool network = base == NFT_PAYLOAD_NETWORK_HEADER;
+    Bytes header = {0x60, 0, 0, 0, 0, 40, protocol, 64};
+    if (packet_.family == Family::kV4) header = {0x45, 0, 0, 60, 0, 1, 0x40, 0, 64, protocol, 0, 0};
+    if (!network) header = bytes_of(byte_swapped(packet_.source_port.value_or(0)));
+    std::vector<Origin> from(header.size());
+    const auto append = [&](Probe::Axis axis, ByteView field) {
+      header.insert(header.end(), field.begin(), field.end());
+      for (size_t i = 0; i < field.size(); ++i) from.push_back({axis, i});
+    };
+    if (network) {
+      append(Probe::kSource, packet_.source.value_or(Ip()).bytes());
+      append(Probe::kDestination, packet_.destination.value_or(Ip()).bytes());
+    } else {
+      append(Probe::kPort, bytes_of(byte_swapped(packet_.port.value_or(0))));
+      if (protocol == kSampleTcp) append(Probe::kAxes, Bytes{0, 0, 0, 1, 0, 0, 0, 0, 0xa0, 0x02});
+    }
+    if (offset + size > header.size()) return store(reg, std::nullopt);
+    const ByteView part = ByteView(header).subspan(offset, size);
+    store(reg, Bytes(part.begin(), part.end()));
+    for (Origin& each : origins(reg, size)) each = from[offset++];
+  }
+
+  void apply_mask(const Nest& data) {
     const ByteView mask = data.value(NFTA_BITWISE_MASK);
     const ByteView flip = data.value(NFTA_BITWISE_XOR);
+    const uint32_t target = data.number(NFTA_BITWISE_DREG);
     Known value = load(data.number(NFTA_BITWISE_SREG), mask.size());
-    if (!value || mask.empty() || flip.size() != mask.size()) return std::nullopt;
-    for (size_t i = 0; i < mask.size(); ++i) (*value)[i] = ((*value)[i] & mask[i]) ^ flip[i];
-    return value;
+    if (!value || mask.empty() || flip.size() != mask.size()) return store(target, std::nullopt);
+    const std::span<Origin> source = origins(data.number(NFTA_BITWISE_SREG), mask.size());
+    std::vector<Origin> from(source.begin(), source.end());
+    for (size_t i = 0; i < mask.size(); ++i) {
+      if (from[i].axis != Probe::kAxes && flip[i] != 0) return store(target, std::nullopt);
+      (*value)[i] = ((*value)[i] & mask[i]) ^ flip[i];
+      from[i].mask &= mask[i];
+    }
+    store(target, std::move(value));
+    const std::span<Origin> to = origins(target, from.size());
+    std::copy_n(from.begin(), to.size(), to.begin());
   }
 
   Match compare(uint32_t reg, uint32_t op, ByteView constant) const {
@@ -253,6 +224,28 @@ class RuleRun {
     if (order == 0) return match_if(op == NFT_CMP_EQ || op == NFT_CMP_LTE || op == NFT_CMP_GTE);
     if (order < 0) return match_if(op == NFT_CMP_NEQ || op == NFT_CMP_LT || op == NFT_CMP_LTE);
     return match_if(op == NFT_CMP_NEQ || op == NFT_CMP_GT || op == NFT_CMP_GTE);
+  }
+
+  // A probe differs from every constant in a value that is unknown, such as its MAC address.
+  void require_comparison(uint32_t reg, uint32_t op, ByteView constant) {
+    Match match = compare(reg, op, constant);
+    if (probe_ == nullptr) return require(match);
+    if (!cut(reg, constant, constant) || match == Match::kMaybe) {
+      match = match_if(op == NFT_CMP_NEQ);
+    }
+    if (op == NFT_CMP_EQ) probe_->name_clients();
+    require(match);
+  }
+
+  void require_range(const Nest& data) {
+    const uint32_t reg = data.number(NFTA_RANGE_SREG);
+    const ByteView first = data.value(NFTA_RANGE_FROM_DATA);
+    const ByteView last = data.value(NFTA_RANGE_TO_DATA);
+    const bool inverted = data.number(NFTA_RANGE_OP) == NFT_RANGE_NEQ;
+    if (probe_ != nullptr && !cut(reg, first, last)) return require(Match::kMaybe);
+    if (probe_ != nullptr && !inverted) probe_->name_clients();
+    require(negated_if(inverted,
+                       both(compare(reg, NFT_CMP_GTE, first), compare(reg, NFT_CMP_LTE, last))));
   }
 
   void decide(const Nest& data) {
@@ -267,25 +260,114 @@ class RuleRun {
     if (code == NFT_GOTO) effect_.verdict = Verdict::kGoto;
   }
 
+  // Returns false if the probe counts as absent from the set. `fallback` receives its element "*".
+  bool cut_by_set(const std::string& set, uint32_t reg, Bytes& fallback) {
+    const Table::SetInfo info = table_.info(set);
+    const bool by_client =
+        std::ranges::contains(origins(reg, info.key_size), Probe::kSource, &Origin::axis);
+    // Such elements come and go without a notification.
+    if (by_client && (info.flags & (NFT_SET_TIMEOUT | NFT_SET_EVAL)) != 0) return false;
+    const std::vector<Bytes>* elements = table_.elements(set);
+    if (elements == nullptr || info.key_size == 0) probe_->fail();
+    if (elements == nullptr || (by_client && elements->size() > kMaxClientElements)) return false;
+    return std::ranges::all_of(*elements, [&](const Bytes& each) {
+      const ByteView first = Nest(each).value(NFTA_SET_ELEM_KEY);
+      const ByteView last = Nest(each).value(NFTA_SET_ELEM_KEY_END);
+      if ((Nest(each).number(NFTA_SET_ELEM_FLAGS) & NFT_SET_ELEM_CATCHALL) != 0) fallback = each;
+      return cut(reg, first, last.empty() ? first : last);
+    });
+  }
+
   void look_up(const Nest& data) {
     const std::string set = data.text(NFTA_LOOKUP_SET);
-    const Known key = load(data.number(NFTA_LOOKUP_SREG), table_.key_size(set));
+    const uint32_t reg = data.number(NFTA_LOOKUP_SREG);
+    const bool inverted = (data.number(NFTA_LOOKUP_FLAGS) & NFT_LOOKUP_F_INV) != 0;
+    const Known key = load(reg, table_.info(set).key_size);
     Match found = Match::kMaybe;
     Bytes element;
-    if (key && !key->empty()) {
+    if ((probe_ == nullptr || cut_by_set(set, reg, element)) && key && !key->empty()) {
       Result<Bytes> answer = table_.element(set, *key);
       if (answer || answer.error().code == ErrorClass::kNotFound) found = match_if(answer.ok());
       if (answer) element = std::move(*answer);
+      if (probe_ != nullptr && found == Match::kMaybe) probe_->fail();
     }
-    require(negated_if((data.number(NFTA_LOOKUP_FLAGS) & NFT_LOOKUP_F_INV) != 0, found));
+    if (probe_ != nullptr) {
+      found = match_if(!element.empty());
+      // The bounds of an interval are separate elements, and look like single addresses.
+      if ((table_.info(set).flags & NFT_SET_INTERVAL) != 0) probe_->note_subnets();
+      if (!inverted && !data.has(NFTA_LOOKUP_DREG)) probe_->name_clients();
+    }
+    require(negated_if(inverted, found));
     if (!data.has(NFTA_LOOKUP_DREG)) return;
     const uint32_t target = data.number(NFTA_LOOKUP_DREG);
     // Without an element, decide() assumes that the map accepts the packet.
     if (target == NFT_REG_VERDICT) return decide(Nest(element).nest(NFTA_SET_ELEM_DATA));
-    store(target, std::nullopt);
+    const ByteView value = Nest(element).value(NFTA_SET_ELEM_DATA);
+    store(target, value.empty() ? Known() : Bytes(value.begin(), value.end()));
   }
 
-  void step(const std::string& name, const Nest& data) {
+  void set_mark(uint32_t Probe::Marks::* mark, uint32_t reg) {
+    Probe::Marks marks = probe_->marks();
+    marks.*mark = read_at<uint32_t>(load(reg, sizeof(uint32_t)).value_or(Bytes()));
+    probe_->set_marks(marks);
+  }
+
+  // Returns false for the expressions that a probe treats as any other packet does.
+  bool probe_step(const std::string& name, const Nest& data) {
+    const auto within_limit = [&](int flags) { require(match_if((data.number(flags) & 1U) == 0)); };
+    if (name == "payload" && data.has(NFTA_PAYLOAD_DREG)) {
+      const uint32_t base = data.number(NFTA_PAYLOAD_BASE);
+      if (base != NFT_PAYLOAD_NETWORK_HEADER && base != NFT_PAYLOAD_TRANSPORT_HEADER) return false;
+      load_header(data.number(NFTA_PAYLOAD_DREG), base, data.number(NFTA_PAYLOAD_OFFSET),
+                  data.number(NFTA_PAYLOAD_LEN));
+    } else if (name == "meta" && data.has(NFTA_META_SREG)) {
+      if (data.number(NFTA_META_KEY) != NFT_META_MARK) return true;
+      set_mark(&Probe::Marks::packet, data.number(NFTA_META_SREG));
+    } else if (name == "ct" && data.has(NFTA_CT_SREG)) {
+      if (data.number(NFTA_CT_KEY) != NFT_CT_MARK) return true;
+      set_mark(&Probe::Marks::connection, data.number(NFTA_CT_SREG));
+    } else if (name == "immediate" && data.number(NFTA_IMMEDIATE_DREG) != NFT_REG_VERDICT) {
+      const ByteView value = data.value(NFTA_IMMEDIATE_DATA);
+      store(data.number(NFTA_IMMEDIATE_DREG), Bytes(value.begin(), value.end()));
+    } else if (name == "byteorder") {
+      Known value = load(data.number(NFTA_BYTEORDER_SREG), data.number(NFTA_BYTEORDER_LEN));
+      if (value && std::endian::native == std::endian::little) std::ranges::reverse(*value);
+      store(data.number(NFTA_BYTEORDER_DREG), std::move(value));
+    } else if (name == "fib") {
+      // The route back to the client leaves by the interface at which it arrived.
+      const bool to_host = (data.number(NFTA_FIB_FLAGS) & NFTA_FIB_F_DADDR) != 0;
+      const uint32_t result = data.number(NFTA_FIB_RESULT);
+      Known value = bytes_of<uint32_t>(to_host ? RTN_LOCAL : RTN_UNICAST);
+      if (result == NFT_FIB_RESULT_OIFNAME) value = name_bytes(packet_.in);
+      if (result == NFT_FIB_RESULT_OIF)
+        value = bytes_of(std::max(1U, if_nametoindex(packet_.in.c_str())));
+      if ((data.number(NFTA_FIB_FLAGS) & NFTA_FIB_F_PRESENT) != 0) value = bytes_of<uint8_t>(1);
+      store(data.number(NFTA_FIB_DREG), std::move(value));
+    } else if (name == "limit") {
+      within_limit(NFTA_LIMIT_FLAGS);
+    } else if (name == "connlimit") {
+      within_limit(NFTA_CONNLIMIT_FLAGS);
+    } else if (name == "quota") {
+      within_limit(NFTA_QUOTA_FLAGS);
+    } else if (name == "dynset") {
+      if (data.has(NFTA_DYNSET_EXPR)) step(data.nest(NFTA_DYNSET_EXPR));
+      for_each_attribute(data.bytes(NFTA_DYNSET_EXPRESSIONS),
+                         [&](int, ByteView each) { step(Nest(each)); });
+    } else {
+      if (name == "target") {
+        probe_target(data.text(NFTA_TARGET_NAME), data.number(NFTA_TARGET_REV),
+                     data.bytes(NFTA_TARGET_INFO), *probe_);
+      }
+      const uint32_t object = name == "objref" ? data.number(NFTA_OBJREF_IMM_TYPE) : 0;
+      return object == NFT_OBJECT_COUNTER || object == NFT_OBJECT_CT_HELPER;
+    }
+    return true;
+  }
+
+  void step(const Nest& expression) {
+    const std::string name = expression.text(NFTA_EXPR_NAME);
+    const Nest data = expression.nest(NFTA_EXPR_DATA);
+    if (probe_ != nullptr && probe_step(name, data)) return;
     if (name == "meta") {
       if (!data.has(NFTA_META_DREG)) return;
       store(data.number(NFTA_META_DREG), meta(data.number(NFTA_META_KEY)));
@@ -298,15 +380,12 @@ class RuleRun {
             payload(data.number(NFTA_PAYLOAD_BASE), data.number(NFTA_PAYLOAD_OFFSET),
                     data.number(NFTA_PAYLOAD_LEN)));
     } else if (name == "bitwise") {
-      store(data.number(NFTA_BITWISE_DREG), masked(data));
+      apply_mask(data);
     } else if (name == "cmp") {
-      require(
-          compare(data.number(NFTA_CMP_SREG), data.number(NFTA_CMP_OP), data.value(NFTA_CMP_DATA)));
+      require_comparison(data.number(NFTA_CMP_SREG), data.number(NFTA_CMP_OP),
+                         data.value(NFTA_CMP_DATA));
     } else if (name == "range") {
-      const uint32_t reg = data.number(NFTA_RANGE_SREG);
-      require(negated_if(data.number(NFTA_RANGE_OP) == NFT_RANGE_NEQ,
-                         both(compare(reg, NFT_CMP_GTE, data.value(NFTA_RANGE_FROM_DATA)),
-                              compare(reg, NFT_CMP_LTE, data.value(NFTA_RANGE_TO_DATA)))));
+      require_range(data);
     } else if (name == "lookup") {
       look_up(data);
     } else if (name == "immediate" && data.number(NFTA_IMMEDIATE_DREG) == NFT_REG_VERDICT) {
@@ -331,39 +410,32 @@ class RuleRun {
 
   Table& table_;
   const SamplePacket& packet_;
-  std::array<std::optional<uint8_t>, (size_t{NFT_REG_MAX} + 1) * NFT_REG_SIZE> registers_{};
+  Probe* const probe_;  // null for a plain sample packet
+  std::array<std::optional<uint8_t>, kRegisterBytes> registers_{};
+  std::array<Origin, kRegisterBytes> origins_{};
   Effect effect_;
 };
 
 Fate fate_in(Table& table, const std::string& base, bool drops, const SamplePacket& packet,
              Culprit* culprit) {
-  const ChainEffects effects = [&](const std::string& chain) {
-    std::vector<Effect> out;
+  const ChainEffects effects = [&](const std::string& chain, const VisitEffect& visit) {
     const std::vector<Listed>* rules = table.rules(chain);
-    if (rules == nullptr) return std::vector<Effect>{{Match::kMaybe, Verdict::kAccept, {}}};
-    for (const Listed& rule : *rules) {
-      const Nest attributes(rule.attributes);
-      out.push_back(RuleRun(table, packet).run(attributes.bytes(NFTA_RULE_EXPRESSIONS)));
-      out.back().handle = __builtin_bswap64(read_at<uint64_t>(attributes.bytes(NFTA_RULE_HANDLE)));
+    if (rules == nullptr) {
+      if (packet.probe != nullptr) packet.probe->fail();
+      visit({Match::kMaybe, Verdict::kAccept, {}});
+      return;
     }
-    return out;
+    for (const Listed& rule : *rules) {
+      const auto evaluate = [&] {
+        const Nest attributes(rule.attributes);
+        Effect out = RuleRun(table, packet).run(attributes.bytes(NFTA_RULE_EXPRESSIONS));
+        out.handle = __builtin_bswap64(read_at<uint64_t>(attributes.bytes(NFTA_RULE_HANDLE)));
+        return out;
+      };
+      if (!visit_rule(packet, &rule, evaluate, visit)) return;
+    }
   };
-  return walk(effects, base, drops, culprit);
-}
-
-ChainHook hook_of(uint8_t family, uint32_t number) {
-  // The inet family's ingress hook has the number of kIngress.
-  if (family != NFPROTO_NETDEV) return static_cast<ChainHook>(number);
-  return number == NF_NETDEV_INGRESS ? ChainHook::kIngress : ChainHook::kEgress;
-}
-
-std::vector<std::string> devices_of(const Nest& hook) {
-  std::vector<std::string> out;
-  if (hook.has(NFTA_HOOK_DEV)) out.push_back(hook.text(NFTA_HOOK_DEV));
-  for_each_attribute(hook.bytes(NFTA_HOOK_DEVS), [&](int, ByteView name) {
-    out.emplace_back(name.begin(), std::find(name.begin(), name.end(), 0));
-  });
-  return out;
+  return walk(effects, base, drops, culprit, packet.probe != nullptr);
 }
 
 void add_chains_of(NetlinkSocket& socket, uint8_t family, ForeignDrop about,

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/strings.h"
 #include "vxlan/filter/foreign_advice.h"
 
 namespace shoal::vxlan {
@@ -23,9 +24,38 @@ SamplePacket reply_to(SamplePacket packet) {
 
 }  // namespace
 
+std::string_view protocol_name(uint8_t protocol) {
+  if (protocol == kSampleSctp) return "sctp";
+  return protocol == kSampleTcp ? "tcp" : "udp";
+}
+
 Ip outside_sample(Family family) {
   if (family == Family::kV4) return Ip::v4(std::array<uint8_t, 4>{198, 51, 100, 83});
   return Ip::v6({0x20, 0x01, 0x0d, 0xb8, 0, 0x53, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1});
+}
+
+std::string flow_conditions(const SamplePacket& packet, bool iptables) {
+  const std::string ip = packet.family == Family::kV4 ? "ip" : "ip6";
+  const bool has_ports = packet.protocol == kSampleTcp || packet.protocol == kSampleUdp;
+  const std::string protocol = !has_ports                      ? std::to_string(packet.protocol)
+                               : packet.protocol == kSampleTcp ? "tcp"
+                                                               : "udp";
+  std::vector<std::string> out;
+  if (packet.source && *packet.source != outside_sample(packet.family)) {
+    out.push_back((iptables ? "-s " : ip + " saddr ") + packet.source->str());
+  }
+  if (packet.destination) {
+    out.push_back((iptables ? "-d " : ip + " daddr ") + packet.destination->str());
+  }
+  const std::optional<uint16_t> port = packet.port ? packet.port : packet.source_port;
+  if (iptables) out.push_back("-p " + protocol);
+  if (has_ports && port) {
+    out.push_back((iptables ? "--" : protocol + " ") + (packet.port ? "dport " : "sport ") +
+                  std::to_string(*port));
+  } else if (!iptables) {
+    out.push_back("meta l4proto " + protocol);
+  }
+  return join(out, " ");
 }
 
 bool carries(const ForwardedLink& link, Family family) {

@@ -14,6 +14,8 @@
 
 #include <array>
 
+#include "vxlan/filter/foreign_probe.h"
+
 namespace shoal::vxlan::foreign {
 namespace {
 
@@ -24,10 +26,11 @@ constexpr int kMaxJumpDepth = 64;
 
 class Walk {
  public:
-  explicit Walk(const ChainEffects& effects) : effects_(effects) {}
+  Walk(const ChainEffects& effects, bool has_marks) : effects_(effects), has_marks_(has_marks) {}
 
   unsigned outcomes(const std::string& chain, int depth) {
     if (depth > kMaxJumpDepth) return kMayAccept;
+    if (has_marks_) return follow(chain, depth);
     const auto [known, is_new] = known_.emplace(chain, kMayAccept);
     if (is_new) known->second = follow(chain, depth);
     return known->second;
@@ -41,10 +44,11 @@ class Walk {
     using enum Effect::Verdict;
     unsigned out = 0;
     size_t position = 0;
-    for (const Effect& effect : effects_(chain)) {
+    bool goes_on = true;
+    effects_(chain, [&](const Effect& effect) {
       ++position;
-      if (effect.match == Match::kNo || effect.verdict == kContinue) continue;
-      bool goes_on = effect.match == Match::kMaybe;
+      if (effect.match == Match::kNo || effect.verdict == kContinue) return true;
+      goes_on = effect.match == Match::kMaybe;
       if (effect.verdict == kAccept) out |= kMayAccept;
       if (effect.verdict == kDrop) {
         out |= kMayDrop;
@@ -59,12 +63,13 @@ class Walk {
         out |= inner & ~kMayReturn;
         goes_on = goes_on || (inner & kMayReturn) != 0;
       }
-      if (!goes_on) return out;
-    }
-    return out | kMayReturn;
+      return goes_on;
+    });
+    return goes_on ? out | kMayReturn : out;
   }
 
   const ChainEffects& effects_;
+  const bool has_marks_;
   std::map<std::string, unsigned> known_;
   Culprit last_drop_;
   std::string entry_;  // the target of the base chain's current rule
@@ -130,8 +135,8 @@ Match match_multiport(const xt_multiport_v1& info, const SamplePacket& packet) {
 }  // namespace
 
 Fate walk(const ChainEffects& effects, const std::string& base_chain, bool policy_drops,
-          Culprit* culprit) {
-  Walk run(effects);
+          Culprit* culprit, bool has_marks) {
+  Walk run(effects, has_marks);
   const unsigned outcomes = run.outcomes(base_chain, 0);
   if (culprit != nullptr) {
     *culprit = policy_drops && (outcomes & kMayReturn) != 0 ? RulePlace{} : run.last_drop();
@@ -144,6 +149,9 @@ Fate walk(const ChainEffects& effects, const std::string& base_chain, bool polic
 Match match_extension(std::string_view name, uint32_t revision, ByteView info,
                       const SamplePacket& packet) {
   if (name == "comment") return Match::kYes;
+  if (packet.probe != nullptr) {
+    if (const auto decided = probe_extension(name, revision, info, packet)) return *decided;
+  }
   // Revision 3 only appends fields to revision 2.
   if (name == "conntrack" && (revision == 2 || revision == 3)) {
     return match_conntrack(read_at<xt_conntrack_mtinfo2>(info), packet);

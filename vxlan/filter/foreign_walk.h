@@ -39,12 +39,15 @@ struct Effect {
 
 enum class Fate : uint8_t { kMayPass, kDroppedByPolicy, kDroppedByRule };
 
-// Returns the effects of a chain's rules on the packet, in order.
-using ChainEffects = std::function<std::vector<Effect>(const std::string& chain)>;
+// Passes the effects of a chain's rules on the packet to `visit`, in order, while it returns true.
+using VisitEffect = std::function<bool(const Effect&)>;
+using ChainEffects = std::function<void(const std::string& chain, const VisitEffect& visit)>;
 // `culprit` receives what drops the packet. If the packet may pass, it receives what may drop it.
 using Culprit = std::optional<RulePlace>;
+// `has_marks` says that the rules change the packet, so that a chain's outcome may differ each
+// time.
 Fate walk(const ChainEffects& effects, const std::string& base_chain, bool policy_drops,
-          Culprit* culprit = nullptr);
+          Culprit* culprit = nullptr, bool has_marks = false);
 
 // These interpret the extensions of iptables, which iptables-nft stores inside nftables rules.
 Match match_extension(std::string_view name, uint32_t revision, ByteView info,
