@@ -76,6 +76,9 @@ std::string data_plane_program() {
 Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Config& config,
                                                   Strand& strand, Clock& clock, Rng& rng,
                                                   CatalogueView catalogue) {
+  std::error_code error;
+  const bool has_state = std::filesystem::exists(paths.state_dir + "/local_endpoints", error);
+  auto port_filter = SHOAL_TRY(worker::PortFilter::start(paths.state_dir, has_state));
   SHOAL_TRY(worker::LocalDirectory::prepare(paths.state_dir));
   const worker::LocalDirectory::Loaded loaded =
       SHOAL_TRY(worker::LocalDirectory::load(paths.state_dir));
@@ -85,6 +88,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
       SHOAL_TRY(vxlan::dump_destinations(socket, worker::kDefaultBridgeInterface));
   std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
+  part->port_filter_ = std::move(port_filter);
   part->beside_swarm_ = diagnose::has_hosted_swarm(paths.state_dir, 0);
   const auto before_replacing = [&] {
     part->interim_beacons_ = InterimBeacons::start(paths.state_dir, hold_of(config), clock);

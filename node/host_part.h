@@ -17,6 +17,7 @@
 #include "worker/host/local/adapters.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/plugin_shell.h"
+#include "worker/kernel/port_filter.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::node {
@@ -91,6 +92,7 @@ class HostPart final : public diagnose::ObservedHost {
   std::unique_ptr<worker::ResolversAdapter> resolvers_;
   std::unique_ptr<worker::Sandboxes> sandboxes_;
   std::unique_ptr<worker::LocalDirectory> disk_;
+  std::shared_ptr<worker::PortFilter> port_filter_;
   std::unique_ptr<worker::HostKernelAdapter> kernel_;
   std::unique_ptr<worker::HostPortsAdapter> host_ports_;
   std::unique_ptr<worker::PluginShell> plugins_;

@@ -32,6 +32,7 @@
 #include "diagnose/observe/live_swarm.h"
 #include "node/config/load.h"
 #include "node/host/cleanup.h"
+#include "node/host/kept_ports.h"
 #include "node/host/limit_watch.h"
 #include "node/host/stop_containers.h"
 #include "node/node.h"
@@ -244,6 +245,7 @@ Status run(const Options& options) {
   raise_descriptor_limit();
   if (geteuid() != 0) return permission_denied("shoald must be started as root");
   if (options.cleanup) return clean_up(options.paths);
+  if (options.close_kept_ports) return close_kept_ports(options.paths);
   if (options.stop_containers) return stop_containers_for_shutdown(options.paths);
   if (options.resume_containers) return resume_containers(options.paths);
   const sigset_t signals = block_signals();

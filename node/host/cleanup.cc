@@ -20,6 +20,7 @@
 #include "node/process/daemon_locks.h"
 #include "vxlan/filter/dns_table.h"
 #include "vxlan/filter/filter.h"
+#include "vxlan/filter/firewall_table.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/dataplane/client/floating_ip_client.h"
@@ -141,6 +142,12 @@ Status leave_forwarding_to_others(const Paths& paths, ErrorList& errors) {
   return left ? remove_local_networks(paths, errors) : ok_status();
 }
 
+// It must outlast the DNAT rules.
+Status remove_port_filter() {
+  const vxlan::NamespaceFd host = SHOAL_TRY(vxlan::NamespaceFd::open_own());
+  return vxlan::remove_table(host, vxlan::kFirewallTable);
+}
+
 // Each attached namespace has a directory RUN_DIR/names/DEVICE-INODE; see NameFileStore.
 std::vector<worker::NamespaceRef> attached_namespaces(const Paths& paths) {
   std::vector<worker::NamespaceRef> found;
@@ -239,6 +246,7 @@ Status clean_up(const Paths& paths) {
   collect(remove_local_networks(paths, errors), "cannot remove local networks", errors);
   if (errors.errors().size() == earlier_errors) {
     collect(leave_forwarding_to_others(paths, errors), "cannot release IP forwarding", errors);
+    collect(remove_port_filter(), "cannot remove the table shoal-firewall", errors);
   }
   collect(worker::apply_docker_forward(paths.run_dir, {}), "cannot remove the chain SHOAL-FORWARD",
           errors);

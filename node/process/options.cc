@@ -114,6 +114,9 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
                             "until the next boot");
   auto* resume = app.add_flag("--resume-containers", options.resume_containers,
                               "Let containers start again after --stop-containers, and exit");
+  auto* close_kept = app.add_flag("--close-kept-ports", options.close_kept_ports,
+                                  "Close the published ports that an upgrade kept open against the "
+                                  "host's firewall, and exit");
   auto* log_level = app.add_option("--log-level", level, "Logging level")
                         ->check(CLI::IsMember({"debug", "info", "warn", "error"}))
                         ->capture_default_str();
@@ -142,8 +145,8 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
     if (check && options.cleanup) {
       throw CLI::ValidationError("--cleanup", "cannot be combined with --check-config");
     }
-    for (const CLI::Option* action : {stop, resume}) {
-      for (const CLI::Option* other : {check_flag, cleanup, stop}) {
+    for (const CLI::Option* action : {stop, resume, close_kept}) {
+      for (const CLI::Option* other : {check_flag, cleanup, stop, close_kept}) {
         if (other == action || action->count() == 0 || other->count() == 0) continue;
         throw CLI::ValidationError(action->get_name(),
                                    "cannot be combined with " + other->get_name());

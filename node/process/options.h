@@ -28,6 +28,7 @@ struct Options {
   Duration shortest_cert_expiry;
   std::optional<std::string> group;  // from the flag or the file; see ClientGroup::find()
   bool cleanup = false;
+  bool close_kept_ports = false;
   bool stop_containers = false;
   bool resume_containers = false;
 };

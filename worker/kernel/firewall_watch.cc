@@ -17,6 +17,7 @@
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/kernel/docker_forward.h"
+#include "worker/kernel/port_filter.h"
 
 namespace shoal::worker {
 namespace {
@@ -37,14 +38,34 @@ HealthWarning check_failed(const Error& error) {
           "guide"};
 }
 
+struct FirewallChanges {
+  bool foreign = false;
+  bool port_filter = false;  // Another process has changed the PortFilter's table.
+};
+
 // Every attach changes Shoal's own tables, which the check ignores.
-bool foreign_rules_changed(vxlan::NetlinkMonitor& rules) {
-  bool changed = false;
+FirewallChanges read_rule_changes(vxlan::NetlinkMonitor& rules, const PortFilter* filter) {
+  FirewallChanges out;
   const bool whole = rules.read_each([&](const nlmsghdr* message) {
     const std::string table = vxlan::notified_table(message);
-    changed = changed || !(table.empty() || table == "shoal" || table.starts_with("shoal-"));
+    const bool own =
+        table == "shoal" || (table.starts_with("shoal-") && table != vxlan::kUserTable);
+    out.foreign = out.foreign || !(table.empty() || own);
+    out.port_filter =
+        out.port_filter || (filter != nullptr && table == vxlan::kFirewallTable.name &&
+                            message->nlmsg_pid != filter->port_id());
   });
-  return changed || !whole;
+  return whole ? out : FirewallChanges{true, true};
+}
+
+// Returns whether another firewall has changed. `tick` counts from 0.
+bool follow_input_rules(Result<vxlan::NetlinkMonitor>& rules, int tick) {
+  const std::shared_ptr<PortFilter> filter = PortFilter::current();
+  const FirewallChanges changes =
+      rules ? read_rule_changes(*rules, filter.get()) : FirewallChanges();
+  const bool due = tick == 0 || (tick % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
+  if (filter != nullptr) filter->tick(changes.foreign || due, changes.port_filter);
+  return changes.foreign;
 }
 
 // The warning about a firewall must come before a service is stopped in Swarm to move here.
@@ -160,8 +181,16 @@ void FirewallWatch::watch_flows(Flows flows) {
 }
 
 std::set<PublishedFlow> FirewallWatch::dropped_flows() {
-  const std::lock_guard lock(mutex_);
-  return dropped_flows_;
+  std::unique_lock lock(mutex_);
+  std::set<PublishedFlow> out = dropped_flows_;
+  const Flows flows = flows_;
+  lock.unlock();
+  const std::shared_ptr<PortFilter> filter = PortFilter::current();
+  for (const auto& [flow, link] : flows) {
+    const vxlan::PortSpan port{flow.protocol, flow.address, flow.published, flow.published};
+    if (filter != nullptr && filter->refuses_everyone(link, port)) out.insert(flow);
+  }
+  return out;
 }
 
 void FirewallWatch::run(UniqueFd fd) {
@@ -173,14 +202,17 @@ void FirewallWatch::run(UniqueFd fd) {
   }
   Result<vxlan::NetlinkMonitor> rules = vxlan::NetlinkMonitor::open_rules_here();
   int ticks = 0;
+  int input_ticks = 0;
   int failures = 0;
   std::string exempt_error;
   Duration pause{};  // after a failure
   std::unique_lock lock(mutex_);
   while (!stop_.wait_for(lock, kFirewallTick, [this] { return stopping_; })) {
+    lock.unlock();
+    const bool moved = follow_input_rules(rules, input_ticks++ % kFullCheckTicks);
+    lock.lock();
     ++ticks;
     if (failures > 0 && ticks * kFirewallTick < pause) continue;
-    const bool moved = rules && foreign_rules_changed(*rules);
     const bool due = failures > 0 || ticks >= kFullCheckTicks ||
                      (ticks % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
     if (!std::exchange(changed_, false) && !moved && !due) continue;

@@ -110,6 +110,7 @@ void HostEngine::set_state(HostState state) {
       ports.bridge.clear();
     }
     port_rules_.want(id, std::move(ports));
+    filter_ports(id, endpoint);
     open_ports_.erase(id);
     if (endpoint != nullptr && !endpoint->open.empty()) open_ports_.emplace(id, endpoint->open);
   }
@@ -350,7 +351,8 @@ Status HostEngine::ensure_table(HostPass& result) {
 }
 
 void HostEngine::pass_ports(bool bridges_too, HostPass& result) {
-  const Result<size_t> applied = port_rules_.apply(host_, ports_due_, bridges_too);
+  const Result<size_t> applied =
+      filtered_.around([&] { return port_rules_.apply(host_, ports_due_, bridges_too); });
   if (applied.ok()) {
     result.ops += *applied;
     ports_due_ = false;

@@ -28,6 +28,7 @@
 #include "worker/kernel/endpoint_set.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/kernel/look.h"
+#include "worker/kernel/port_filter.h"
 #include "worker/kernel/removals.h"
 
 namespace shoal::worker {
@@ -104,6 +105,7 @@ class HostEngine {
   void extend_spoof_check(Look how, HostPass& result);
   void extend_policy(Look how, HostPass& result);
   void watch_firewalls(Look how);
+  void filter_ports(const EndpointId& id, const HostEndpoint* endpoint);
   void pass_endpoints(Look how, const HostSight* seen, HostPass& result);
   void pass_ports(bool bridges_too, HostPass& result);
   // The dump that a look needs, with the networks made right and what is left over removed.
@@ -158,6 +160,7 @@ class HostEngine {
   std::map<EndpointId, std::vector<vxlan::OpenPorts>> open_ports_;  // none is empty
   std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
   GuardWatch guard_watch_;
+  FilteredPorts filtered_{PortFilter::kEndpoints};
   PortRules port_rules_;
   BridgeGuard bridge_guard_;
   EdgePolicy policy_;

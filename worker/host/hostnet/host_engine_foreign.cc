@@ -2,6 +2,7 @@
 // of ours.
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/model/host_bridge.h"
+#include "worker/host/hostnet/host_bridges.h"
 #include "worker/host/hostnet/host_engine.h"
 
 namespace shoal::worker {
@@ -46,6 +47,17 @@ void HostEngine::check_generation() {
   if (!rules_ || generation_.moved(*rules_)) table_due_ = ports_due_ = policy_due_ = true;
 }
 
+void HostEngine::filter_ports(const EndpointId& id, const HostEndpoint* endpoint) {
+  if (endpoint == nullptr) return filtered_.want(id.str(), {}, false);
+  vxlan::PortSpans ports;
+  for (const vxlan::PortForward& each : endpoint->ports) {
+    ports.push_back({each.protocol, each.host, each.first, each.last});
+  }
+  const manager::PolicyText& text = endpoint->policy.text;
+  filtered_.want(id.str(), std::move(ports),
+                 text.published && !text.audit && !endpoint->desired.port.bridge.empty());
+}
+
 void HostEngine::watch_firewalls(Look how) {
   std::vector<vxlan::ForwardedLink> links;
   for (const auto& network : *state_->networks) {
@@ -53,6 +65,9 @@ void HostEngine::watch_firewalls(Look how) {
     if (!rules.bridge.empty() && !vxlan::is_host_bridge(network))
       links.push_back({rules.bridge, forwarded_kind(rules), rules.subnets});
   }
+  vxlan::OwnWorkloads own{{}, guest_addresses(*state_)};
+  for (const vxlan::ForwardedLink& link : links) own.bridges.push_back(link.name);
+  filtered_.set_workloads(std::move(own));
   if (leads_ingress()) {
     links.push_back({std::string(vxlan::kIngressLink), vxlan::ForwardedLink::Kind::kIngress, {}});
   }

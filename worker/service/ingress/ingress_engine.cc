@@ -76,6 +76,24 @@ bool IngressEngine::handle_event(uint64_t token) {
   return true;
 }
 
+void IngressEngine::filter_ports(const PublishedServices& services) {
+  const auto [before, after] =
+      PublishedServices::between(state_ ? state_->services : PublishedServices(), services);
+  for (const auto& service : before) {
+    if (services.find(service->id) == nullptr) filtered_.want(service->id, {}, false);
+  }
+  for (const auto& service : after) {
+    vxlan::PortSpans ports;
+    for (const IngressPort& port : service->ports) {
+      for (const Family family : {Family::kV4, Family::kV6}) {
+        const Ip address = port.address.value_or(Ip::from_number(family, 0));
+        ports.push_back({port.protocol, address, port.published, port.published});
+      }
+    }
+    filtered_.want(service->id, std::move(ports), service->allowed && !service->audit);
+  }
+}
+
 IngressPass IngressEngine::pass(Look look, bool) {
   const Instant start = SystemClock().now();
   IngressPass result;
@@ -126,7 +144,7 @@ void IngressEngine::pass_ports(bool look, IngressPass& result) {
     return done.ok();
   };
   if (state_->network.empty()) {
-    take(ports_.remove(host_, look));
+    take(filtered_.around([&] { return ports_.remove(host_, look); }));
     take(passage_.remove(host_, look));
     return;
   }
@@ -136,7 +154,8 @@ void IngressEngine::pass_ports(bool look, IngressPass& result) {
     open = take(passage_.ensure(
         host_, {state_->network, state_->subnets, *state_->own_gate, state_->neighbours}, look));
   }
-  take(ports_.apply(host_, open, std::exchange(port_freed_, false) || look));
+  look = std::exchange(port_freed_, false) || look;
+  take(filtered_.around([&] { return ports_.apply(host_, open, look); }));
   result.problems = ports_.conflicts();
 }
 

@@ -12,6 +12,7 @@
 #include "vxlan/netlink/namespace.h"
 #include "worker/kernel/handles.h"
 #include "worker/kernel/look.h"
+#include "worker/kernel/port_filter.h"
 #include "worker/service/ingress/ingress_plane.h"
 #include "worker/service/ingress/ipv4_fallback.h"
 #include "worker/service/ingress/mesh_policy.h"
@@ -54,8 +55,10 @@ class IngressEngine {
   void want(IngressState state) {
     returns_.want(state.services);
     policy_.want(state.services, state.confirmed);
+    filter_ports(state.services);
     state_ = std::move(state);
   }
+  void filter_ports(const PublishedServices& services);
   // Notifications that contain `text` cause a pass.
   Status watch(const std::vector<int>& groups, std::string text);
   void time_port_probes();
@@ -81,6 +84,7 @@ class IngressEngine {
   Ipv4Fallback fallback_;
   Passage passage_;
   MeshPolicy policy_;
+  FilteredPorts filtered_{PortFilter::kMesh};
   PortLeads ports_;
   ReturnPaths returns_;
 };
