@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "api/backend/audit.h"
+#include "api/backend/closed_ports.h"
 #include "api/backend/cluster_router.h"
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
@@ -53,6 +54,7 @@ void Backend::stop_diagnostics() {
 
 void Backend::handle(std::shared_ptr<rpc::Call> call) {
   audit_call(*call, audit_names_);
+  report_closed_ports(call, *this);
   if (const auto& serve = routes_[call->method].unary) return serve(call);
   cluster_.handle(std::move(call));
 }

@@ -70,7 +70,10 @@ class EntryWalk {
     add_hop(out_, at_node(forwards ? forwarding_hop() : publication_hop(), node_));
     const bool proven = connects(remote_) && (client_.empty() || client_ == witness_address());
     for (Hop hop : rules_.hops()) {
-      if (proven && hop.has_finding()) overrule(hop);
+      // A firewall may admit the nodes, and no other client.
+      const bool witnessed =
+          !client_.empty() || hop.finding().code() != Code::kPortClosedByFirewall;
+      if (proven && witnessed && hop.has_finding()) overrule(hop);
       if (hop.result() == Hop::SKIPPED) hop.clear_finding();
       add_hop(out_, std::move(hop));
     }

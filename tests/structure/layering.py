@@ -6,7 +6,8 @@ from tree import Violation
 GATHERERS = r"diagnose/(doctor/|why/|flows/|overview/|routes\.h)"
 # The headers that diagnose/verdict may include. They hold values and functions without I/O.
 VERDICT_INPUTS = (r"base/(types|codec)/|model/|diagnose/verdict/|proto/(findings|\w+\.pb)\.h"
-                  r"|vxlan/(model/|plan/|filter/foreign_advice\.h)|worker/dns/codec/"
+                  r"|vxlan/(model/|plan/|filter/(foreign_advice|input_verdict)\.h)"
+                  r"|worker/dns/codec/"
                   r"|api/view/flow_view\.h"
                   r"|worker/overlay/paths/path_(checker|warnings)\.h|worker/types/path_status\.h")
 

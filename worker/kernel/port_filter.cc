@@ -26,7 +26,7 @@ using InletChoice = vxlan::InputVerdict::Inlets;
 // After an upgrade with a reboot, the workloads have this long to publish their ports again.
 constexpr std::chrono::minutes kUpgradeTime{5};
 // A firewall admits more while it is being reloaded, which takes less time than this.
-constexpr std::chrono::seconds kAdmittedTime{3};
+constexpr std::chrono::seconds kAdmittedTime{5};
 constexpr int kMaxReadPauseTicks = 60;
 // This bounds the length of the warning.
 constexpr size_t kMaxNamedKeptPorts = 8;

@@ -10,6 +10,7 @@
 #include "vxlan/filter/foreign_check.h"
 #include "worker/host/local/book.h"
 #include "worker/host/local/predefined.h"
+#include "worker/kernel/port_filter.h"
 
 namespace shoal::diagnose::host_check {
 namespace {
@@ -20,6 +21,7 @@ using vxlan::SamplePacket;
 // These bound the time of a check. The health warning samples more peers.
 constexpr size_t kMaxFirewallPeers = 32;
 constexpr size_t kMaxFirewallLinks = 8;
+constexpr size_t kMaxClosedPortNotes = 16;
 
 // The way on which packets of other nodes reach this host.
 struct Inlet {
@@ -198,6 +200,12 @@ Outcome check_firewall(const NodeView& view, const std::vector<Ip>& managers) {
     }
   }
   if (out.findings.empty()) out.detail = "no rule drops Shoal's traffic";
+  const std::shared_ptr<worker::PortFilter> filter = worker::PortFilter::current();
+  if (filter == nullptr) return out;
+  for (const vxlan::ClosedPort& port : filter->closed_ports()) {
+    if (out.findings.size() >= kMaxClosedPortNotes) break;
+    out.findings.push_back(judge_closed_port(view.host, port));
+  }
   return out;
 }
 

@@ -14,12 +14,14 @@
 #include "base/runtime/files.h"
 #include "diagnose/observe/kernel_lookups.h"
 #include "diagnose/observe/trace/probes.h"
+#include "diagnose/verdict/host/firewall_verdict.h"
 #include "diagnose/verdict/trace/firewall_verdict.h"
 #include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/foreign_check.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/dump.h"
+#include "worker/kernel/port_filter.h"
 
 namespace shoal::diagnose {
 namespace {
@@ -178,7 +180,20 @@ std::array<FirewallQuery, 2> inbound_queries(const InboundFlow& flow, const std:
   return {first, reply};
 }
 
-// Returns 0 or an errno value.
+// `in` has the flow's address. A known client arrives where the route to it leaves.
+std::optional<Hop> input_rules_hop(vxlan::NetlinkSocket& routes, const InboundFlow& flow,
+                                   const std::string& in, const std::string& hostname) {
+  const std::shared_ptr<worker::PortFilter> filter = worker::PortFilter::current();
+  if (filter == nullptr) return std::nullopt;
+  const std::string link =
+      flow.client ? interface_name(interface_towards(routes, *flow.client)) : "";
+  const auto closed = filter->closed_to(
+      flow.client.value_or(vxlan::outside_sample(flow.to.ip.family())), link.empty() ? in : link,
+      {static_cast<uint8_t>(flow.protocol), flow.to.ip, flow.to.port, flow.to.port});
+  if (!closed) return std::nullopt;
+  return host_check::closed_port_hop(hostname, *closed);
+}
+
 }  // namespace
 
 Status trace_port_rules(InboundFlow flow, const std::string& hostname,
@@ -223,8 +238,12 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
   for (const HostPort& backend : backends) {
     if (queries.size() < 2 * kMaxFirewallBackends) ask(backend);
   }
-  *out.add_hops() = inbound_firewall_hop(queries, vxlan::find_firewall_drops(queries), flow.client,
+  const Hop rules = inbound_firewall_hop(queries, vxlan::find_firewall_drops(queries), flow.client,
                                          flow.to, hostname);
+  std::optional<Hop> closed;
+  if (!backends.empty()) closed = input_rules_hop(routes, flow, in, hostname);
+  if (!closed || rules.result() == Hop::FAILED) *out.add_hops() = rules;
+  if (closed) *out.add_hops() = *closed;
   for (Hop& hop : *out.mutable_hops()) hop.set_node(hostname);
   return ok_status();
 }

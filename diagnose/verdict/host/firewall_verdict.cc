@@ -42,4 +42,19 @@ diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned
                  : diagnose::error_finding(Code::kFirewallDropsTraffic, std::move(text));
 }
 
+diagnose::Finding judge_closed_port(const std::string& host, const vxlan::ClosedPort& port) {
+  return diagnose::make_finding(
+      Code::kPortClosedByFirewall,
+      {.summary = as_sentence(escape_line(port.cause(host))),
+       .remedy = as_sentence("On " + host + ", " + escape_line(port.remedy())),
+       .evidence = {"A published port is no more open than a server of the host on that port."},
+       .nodes = {host}});
+}
+
+diagnose::Hop closed_port_hop(const std::string& host, const vxlan::ClosedPort& port) {
+  diagnose::Finding finding = judge_closed_port(host, port);
+  finding.set_severity(diagnose::Finding::ERROR);
+  return diagnose::failed_hop("host firewall", std::move(finding));
+}
+
 }  // namespace shoal::diagnose::host_check

@@ -6,6 +6,7 @@
 
 #include "diagnose/verdict/host/verdicts.h"
 #include "vxlan/filter/foreign_advice.h"
+#include "vxlan/filter/input_verdict.h"
 
 namespace shoal::diagnose::host_check {
 
@@ -22,5 +23,9 @@ diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
 // `planned` says that the host has no network yet.
 diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned,
                                            const HealthWarning& warning);
+// The result is a note, because an operator may want the port closed.
+diagnose::Finding judge_closed_port(const std::string& host, const vxlan::ClosedPort& port);
+// For `why`, the same finding is an error.
+diagnose::Hop closed_port_hop(const std::string& host, const vxlan::ClosedPort& port);
 
 }  // namespace shoal::diagnose::host_check
