@@ -132,7 +132,9 @@ TEST(Config, DockersOtherNetworkKeysAreIgnoredWithAWarning) {
   ASSERT_TRUE(config) << config.error().message;
   EXPECT_EQ(config->notes.size(), 6U);
   EXPECT_FALSE(config->bridge || config->bip) << "an empty string gives nothing";
-  EXPECT_THAT(json(R"({"iptables": false})")->health_warnings, ElementsAre(HasSubstr("rules")));
+  // An administrator sets this so that the host's firewall decides about published ports.
+  EXPECT_TRUE(json(R"({"iptables": false})")->health_warnings.empty());
+  EXPECT_THAT(json(R"({"iptables": false})")->notes, ElementsAre(HasSubstr("input rules")));
   EXPECT_THAT(refusal(json(R"({"iptable": ""})")), HasSubstr("unknown key"));
   EXPECT_THAT(refusal(toml("iptables = true")), HasSubstr("unknown key"));
 }

@@ -44,8 +44,8 @@ struct KeyReason {
 constexpr KeyReason kUnnecessaryKeys[] = {
     {"firewall-backend", "Shoal always uses nftables"},
     {"ip-forward-no-drop", "Shoal never changes the policy of another firewall table"},
-    {"ip6tables", "Shoal always installs its own nftables rules, which also publish ports"},
-    {"iptables", "Shoal always installs its own nftables rules, which also publish ports"},
+    {"ip6tables", "Shoal uses nftables, and published ports follow the host's input rules"},
+    {"iptables", "Shoal uses nftables, and published ports follow the host's input rules"},
     {"network-control-plane-mtu", "gossip discovers the path MTU"},
     {"userland-proxy", "the kernel forwards published ports without a proxy"},
     {"userland-proxy-path", "the kernel forwards published ports without a proxy"},
@@ -84,10 +84,7 @@ std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
                       .refused = true};
   }
   for (const auto& [name, reason] : kUnnecessaryKeys) {
-    if (name != key) continue;
-    // An administrator who turns Docker's rules off may not expect ports to be reachable.
-    const bool rules_off = key.ends_with("tables") && !asks_for_more(key, value);
-    return IgnoredKey{ignored + ": " + std::string(reason), rules_off};
+    if (name == key) return IgnoredKey{ignored + ": " + std::string(reason), false};
   }
   if (std::ranges::count(ignored_docker_keys(), key) == 0) return std::nullopt;
   return IgnoredKey{

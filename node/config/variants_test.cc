@@ -169,14 +169,10 @@ TEST(DaemonJson, NoNewPrivilegesIsRead) {
   EXPECT_THAT(fixed_differences(Config(), config), ElementsAre("no-new-privileges"));
 }
 
-TEST(DaemonJson, AnUnknownRuntimeAndDisabledRulesAreStatusWarnings) {
-  const std::pair<std::string, std::string> cases[] = {{"default-runtime", "\"runsc\""},
-                                                       {"iptables", "false"}};
-  for (const auto& [key, value] : cases) {
-    const Config config = accepted(std::string("{\"").append(key).append("\": ") + value + "}");
-    EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr(key)));
-    EXPECT_THAT(config.notes, Contains(HasSubstr(key)));
-  }
+TEST(DaemonJson, AnUnknownRuntimeIsAStatusWarning) {
+  const Config config = accepted(R"({"default-runtime": "runsc"})");
+  EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr("default-runtime")));
+  EXPECT_THAT(config.notes, Contains(HasSubstr("default-runtime")));
 }
 
 TEST(DaemonJson, ASettingThatDockerdWouldApplyIsAStatusWarning) {
