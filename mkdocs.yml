@@ -143,4 +143,5 @@ nav:
           - adr/0032-a-worker-follows-edits.md
           - adr/0033-the-leader-plans-only-what-changed.md
           - adr/0034-one-cluster-version.md
+          - adr/0035-published-ports-follow-the-input-rules.md
           - adr/0036-a-network-changes-in-stages.md
