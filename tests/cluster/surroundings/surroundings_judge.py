@@ -5,11 +5,15 @@ from dataclasses import replace
 
 from lab import wait_until
 from search import Violation
+from surroundings_firewall import twin_of
+from surroundings_lab import ROUTER
+from surroundings_peer import INTERNET
 from surroundings_plan import HOSTS
-from surroundings_probes import Lookup, failures, probes_of_host
+from surroundings_probes import Connection, Lookup, failures, probes_of_host
 
 PATIENCE_SECONDS = 4  # After this time, the operator asks Shoal about a failure.
 LOSS_SECONDS = 15  # A host may need this time for a router advertisement on a busy machine.
+FOLLOW_SECONDS = 15  # A published port follows a change of the firewall within this time.
 REPAIR_SECONDS = 45  # The time starts again after each remedy.
 # The first of these that is lost names the violation.
 GRAVITY = ("manager", "name server", "node", "gateway", "default route", "routed subnet", "VPN",
@@ -21,6 +25,8 @@ class Judge:
         self.machines, self.operator = machines, operator
         self.passed = set()  # the hosts' probes of the last check
         self.promised = []  # those of them whose addresses Shoal can know
+        self.admitted = {}  # whether the firewall lets a published port's client reach its twin
+        self.refused = []  # the probes of the last check that must fail
 
     def host_probes(self):
         return [probe for plan in self.machines.plans.values()
@@ -66,10 +72,40 @@ class Judge:
         self.passed = set(probes)
         try:
             self.expect_members()
-            self.expect_or_repair(lambda: self.workload_probes(probes))
+            self.expect_or_repair(lambda: self.sort_by_twins(self.workload_probes(probes)))
+            self.expect_refused(self.refused)
         except Violation:
             self.expect_promised()
             raise
+
+    def sort_by_twins(self, probes):
+        """Returns the probes that must pass. The firewall refuses the others for a plain server."""
+        twins = {each: twin(each) for each in probes if each not in self.admitted
+                 and each.subject == "published port" and each.host in self.machines.firewalls}
+        failed = failures(self.machines, list(twins.values()))
+        self.admitted.update({each: plain not in failed for each, plain in twins.items()})
+        self.refused = [each for each in probes if not self.admitted.get(each, True)]
+        return [each for each in probes if each not in self.refused]
+
+    def expect_refused(self, probes):
+        """A twin that answers now was only slow before."""
+        deadline = time.monotonic() + FOLLOW_SECONDS
+        while probes:
+            failed = failures(self.machines, [*probes, *map(twin, probes)])
+            self.admitted.update({each: twin(each) not in failed for each in probes})
+            probes = [each for each in probes if each not in failed and not self.admitted[each]]
+            if probes and time.monotonic() > deadline:
+                raise Violation("open port", describe(dict.fromkeys(
+                    probes, "it answers, but the firewall refuses a plain server's clients")))
+
+    def expect_opened(self, host, workload):
+        self.admitted.clear()
+        probe = twin(Connection("", host, ROUTER, INTERNET, self.machines.plans[host].address,
+                                workload.name, workload.port))
+        try:
+            wait_until(lambda: not failures(self.machines, [probe]), "the twin is open")
+        except AssertionError as error:
+            raise Violation("failing remedy", f"{probe} is still refused") from error
 
     def expect_promised(self):
         """No remedy excuses the loss of an address that Shoal could know."""
@@ -126,6 +162,10 @@ class Judge:
                 wait_until(lambda: ready() == self.operator.members, "all nodes are ready")
         except AssertionError as error:
             raise Violation("node not ready", str(error)) from error
+
+
+def twin(probe):
+    return replace(probe, subject="plain server", server=probe.host, port=twin_of(probe.port))
 
 
 def endpoint(address, port):

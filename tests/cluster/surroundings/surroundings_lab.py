@@ -10,7 +10,8 @@ from pathlib import Path
 import surroundings_peer
 from containers import root_file_system
 from lab import Refused, run
-from surroundings_peer import INTERNET, PORT, STUB, STUB_UPSTREAMS
+from surroundings_firewall import Firewall
+from surroundings_peer import INTERNET, STUB, STUB_UPSTREAMS
 from surroundings_plan import HOSTS, beside, subnet_of, without_length
 
 ROUTER = "router"
@@ -20,23 +21,6 @@ CONFIG = "/run/shoald.toml"  # Each host has its own /run.
 COMMAND_SECONDS = 120  # Several labs share the machine.
 PEER = (sys.executable, "-IS", surroundings_peer.__file__)
 GUEST_GATEWAY = 254
-# Both firewalls admit what the host did before Shoal came, and nothing else.
-FIREWALLS = {
-    "iptables": f"""for program in iptables ip6tables; do
-        for chain in INPUT FORWARD; do
-          $program -P $chain DROP
-          $program -A $chain -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
-        done
-        $program -A INPUT -i lo -j ACCEPT; $program -A INPUT -p tcp --dport {PORT} -j ACCEPT
-        $program -A FORWARD -i vm0 -j ACCEPT
-      done; ip6tables -A INPUT -p ipv6-icmp -j ACCEPT""",
-    "nftables": f"""nft 'table inet filter {{
-        chain input {{ type filter hook input priority 0; policy drop;
-          ct state established,related accept; iif lo accept; meta l4proto ipv6-icmp accept
-          tcp dport {PORT} accept; }}
-        chain forward {{ type filter hook forward priority 0; policy drop;
-          ct state established,related accept; iifname vm0 accept; }}; }}'""",
-}
 
 
 def address6(plan):
@@ -51,7 +35,7 @@ def tunnel_address(plan, end=2):
 class Machines:
     def __init__(self, lab, transcript, plans):
         self.lab, self.transcript, self.plans = lab, transcript, plans
-        self.vpns_up = set()
+        self.vpns_up, self.firewalls = set(), {}
         self.added_routes = {host: [] for host in HOSTS}
         # The daemons start again with no state, once the surroundings have been recorded.
         lab.up(len(HOSTS), join=False)
@@ -75,7 +59,8 @@ class Machines:
 
     def type(self, host, command, check=False):
         """Runs an operator's command, and records it in the transcript."""
-        done = self.lab.on(host, "sh", "-c", command, check=False, timeout=COMMAND_SECONDS)
+        script = self.firewalls[host].wrap(command) if host in self.firewalls else command
+        done = self.lab.on(host, "sh", "-c", script, check=False, timeout=COMMAND_SECONDS)
         self.transcript.append(
             f"{host}$ {command}" + (f"  # exit code {done.returncode}" if done.returncode else ""))
         self.transcript.extend("    " + line for line in (done.stdout + done.stderr).splitlines())
@@ -134,7 +119,8 @@ class Machines:
         self.write_name_servers(plan)
         self.serve(host, *["stub"] * (plan.resolver == "stub"))
         if plan.firewall:
-            self.shell(host, FIREWALLS[plan.firewall])
+            self.firewalls[host] = Firewall(self, plan)
+            self.shell(host, self.firewalls[host].script_to_start())
         if plan.guest:
             guest, gateway = f"{host}-guest", beside(plan.guest, GUEST_GATEWAY)
             self.add_namespace(guest)

@@ -7,13 +7,15 @@ from dataclasses import dataclass
 
 from lab import wait_until
 from search import Violation
+from surroundings_firewall import twin_of
 from surroundings_lab import CONFIG, IMAGE
 
 MAX_REMEDIES = 8  # for one step
 START_SECONDS = 60
 OVERLAYS = ("overlay", "encrypted")
 # The operator skips the commands that only show something.
-PROGRAMS = r"ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|sysctl -w|shoal restart "
+PROGRAMS = r"ip route (?!get)|ip6?tables (?!-L)|nft (?!-a list)|ufw |sysctl -w|shoal restart "
+CLOSED = "port-closed-by-firewall"
 COMMAND = rf"`((?:{PROGRAMS})[^`]+)`"
 
 
@@ -132,6 +134,8 @@ class Operator:
 
     def read(self, host, finding, is_known):
         """Returns the first thing in the remedy that the operator can do, or None."""
+        if finding["Code"] == CLOSED:  # The judge asks only about ports whose twins are open.
+            return None
         if finding["Remedy"].startswith("If the host is meant to be a router"):
             return None
         named = re.search(r'network "?([\w-]+)', finding["Summary"])
@@ -166,8 +170,22 @@ class Operator:
                 self.paste(plan.name, {
                     "iptables": f"iptables -I INPUT -s {source} -p {protocol} --dport {port} "
                                 "-j ACCEPT",
+                    "ufw": f"ufw allow from {source} to any port {port} proto {protocol}",
                     "nftables": f"nft insert rule inet filter input ip saddr {source} {protocol} "
                                 f"dport {port} accept"}[plan.firewall])
+
+    def open_port(self, host, workload):
+        """Runs doctor's command for a closed port and for its twin. Returns whether it has one."""
+        done = self.machines.lab.shoal(host, "doctor", "--json", check=False)
+        for finding in json.loads(done.stdout)["Findings"] or ():
+            if finding["Code"] != CLOSED or host not in finding["Nodes"]:
+                continue
+            command = re.search("`(.*?)`", finding["Remedy"])[1]
+            if f" {workload.port}" in command:
+                self.paste(host, command)
+                self.paste(host, command.replace(f" {workload.port}", f" {twin_of(workload.port)}"))
+                return True
+        return False
 
     def unused_subnet(self):
         return f"198.19.{next(self.numbers)}"

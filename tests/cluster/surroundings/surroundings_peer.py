@@ -1,6 +1,7 @@
 """The servers and the probe of the surroundings search. Each runs in a namespace of the lab.
 
     surroundings_peer.py serve NAME [dns,ADDRESS,DELAY,ZONE... | stub | advertise,LINK,PREFIX]...
+    surroundings_peer.py serve NAME PORT
     surroundings_peer.py probe [SOURCE,DESTINATION,PORT]...
 
 A server answers HTTP with its name, so a probe notices when another machine has taken an address.
@@ -79,7 +80,8 @@ def advertise(link, prefix):
 
 def serve(name, *roles):
     """Returns once the sockets are bound. A child process serves them."""
-    listener = socket.create_server(("::", PORT), family=socket.AF_INET6, dualstack_ipv6=True)
+    port, roles = (int(roles[0]), ()) if roles and roles[0].isdigit() else (PORT, roles)
+    listener = socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
     threads = []
     for role, *arguments in (each.split(",") for each in roles):
         if role == "advertise":

@@ -6,6 +6,8 @@ HOSTS = ("h1", "h2")
 # Most addresses come from the subnets that Docker and Shoal allocate first.
 RANGES = {"172.17.0.0/16": 5, "172.18.0.0/16": 5, "172.19.0.0/16": 3, "172.20.0.0/16": 1,
           "10.0.0.0/22": 5, "10.255.192.0/18": 1, "192.168.0.0/20": 1, "198.18.0.0/16": 5}
+FIREWALL_KINDS = ("iptables", "nftables", "ufw", "ufw")
+RULES = ("open", "closed", "closed", "subnet", "except", "ban", "link", "limit", "mark")
 HOST_NUMBERS = (1, 2, 3, 10, 53, 53, 100, 200)  # The low ones collide with gateways and containers.
 
 
@@ -23,7 +25,8 @@ class Plan:
     vpn: str = ""  # a name server's address, with the length of the VPN's route
     guest: str = ""  # a virtual machine on the bridge vm0, for which the host routes
     ipv6: str = ""  # With "ra", the host has its address and route from router advertisements.
-    firewall: str = ""  # "iptables" or "nftables"
+    firewall: str = ""  # "iptables", "nftables" or "ufw"
+    rules: str = "open"  # The firewall has these for the published ports, in turn.
 
     @property
     def number(self):
@@ -99,5 +102,8 @@ def generate_setup(rng):
         plan.firewall = sometimes(0.25, lambda: rng.choice(("iptables", "nftables")))
     if rng.random() < 0.2:
         plans[1].address, plans[1].gateway = beside(plans[0].address, 11), plans[0].gateway
+    for plan in plans:
+        plan.firewall = plan.firewall or sometimes(0.3, lambda: rng.choice(FIREWALL_KINDS))
+        plan.rules = ",".join(rng.choices(RULES, k=3)) if plan.firewall else ""
     return " ".join(value if key == "name" else f"{key}={value}" for plan in plans
                     for key, value in vars(plan).items() if value not in ("", "plain"))

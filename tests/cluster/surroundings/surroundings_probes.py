@@ -90,8 +90,9 @@ def connect(machines, connections):
     connections = [each for each in connections
                    for _ in range(1 if each.port == PORT else CONNECTIONS)]
     targets = [f"{each.source},{each.destination},{each.port}" for each in connections]
-    answers = run(*machines.command(connections[0].place, *PEER, "probe", *targets),
-                  env=machines.lab.environment).stdout.splitlines()
+    # Sockets need only the network namespace, and `deploy/lab exec` would cost more.
+    netns = machines.namespaces[connections[0].place]
+    answers = run("nsenter", f"--net={netns}", *PEER, "probe", *targets).stdout.splitlines()
     return {each: answer for each, answer in zip(connections, answers, strict=True)
             if answer != each.server}
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches for surroundings and steps in which Shoal takes something from its host."""
+"""Searches for surroundings and steps in which Shoal takes something from its host, or opens it."""
 import os
 import random
 import sys
@@ -10,7 +10,7 @@ import search_path  # noqa: F401
 import containers
 from lab import SKIPPED
 from search import option_parser, search
-from surroundings_plan import generate_setup
+from surroundings_plan import RULES, generate_setup
 from surroundings_world import World
 
 # Each step has a weight. The generator picks one of the words between bars.
@@ -25,6 +25,8 @@ STEPS = {
     "restart h1|h2": 2,
     "uplink h1|h2": 2,
     "vpn h1|h2": 4,
+    f"rule h1|h2 {'|'.join(RULES)}": 5,
+    "admit h1|h2": 2,
 }
 
 

@@ -6,7 +6,7 @@ import search_path  # noqa: F401
 from containers import main
 from lab import slow
 from search import play
-from surroundings_search import generate, shared_containerd
+from surroundings_search import shared_containerd
 from surroundings_world import World
 
 HARMLESS = ("h1 address=198.18.1.10 gateway=198.18.1.1 dns=198.18.3.53 client=198.18.4.9 "
@@ -35,7 +35,11 @@ class Search(unittest.TestCase):
         self.assertFalse(outcome.kind, "\n".join([*outcome.transcript, outcome.detail]))
 
     def test_a_seed_in_which_0_5_0_loses_its_manager(self):
-        self.assert_passes(World, generate(seed=3, steps=12)[:6])
+        self.assert_passes(World, [
+            "h1 address=172.19.9.3 gateway=172.19.9.1 dns=10.255.197.2,172.17.3.1 resolver=slow "
+            "vpn=172.18.3.200/24 ipv6=ra h2 address=172.17.0.100 gateway=172.17.0.1 uplink=bridge "
+            "dns=192.168.9.53,10.0.1.1 resolver=slow route=10.0.3.200/24 vpn=198.18.1.10/16 "
+            "ipv6=ra", "join", "service overlay", "restart h2", "network h1 bridge", "uplink h2"])
 
     @slow
     def test_why_names_the_name_servers_that_a_container_has_from_before_a_vpn(self):

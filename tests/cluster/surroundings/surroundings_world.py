@@ -1,4 +1,5 @@
 """The steps of the surroundings search. Each do_NAME method is one thing that happens to a host."""
+from surroundings_firewall import twin_of
 from surroundings_lab import GUEST_GATEWAY, Machines
 from surroundings_judge import Judge
 from surroundings_operator import OVERLAYS, Network, Operator, Workload
@@ -95,7 +96,30 @@ class World:
         if kind != "default" and not self.latest(host, kind):
             self.take("network", host, kind)
         number = next(self.operator.numbers)
-        self.operator.start(Workload(f"web{number}", host, self.latest(host, kind), 8000 + number))
+        port = 8000 + number
+        for name, firewall in self.machines.firewalls.items():
+            if host in ("", name):
+                self.machines.serve(name, str(twin_of(port)))
+                firewall.set_rules(port)
+        self.operator.start(Workload(f"web{number}", host, self.latest(host, kind), port))
+
+    def behind_firewall(self, host):
+        """Returns the latest workload of the host, if that has a firewall."""
+        return next((each for each in reversed(self.operator.workloads)
+                     if host in self.machines.firewalls and host in self.operator.hosts_of(each)),
+                    None)
+
+    def do_rule(self, host, kind):
+        if not (workload := self.behind_firewall(host)):
+            return False
+        self.machines.firewalls[host].set_rules(workload.port, kind)
+        self.judge.admitted.clear()
+
+    def do_admit(self, host):
+        workload = self.behind_firewall(host)
+        if not workload or not self.operator.open_port(host, workload):
+            return False
+        self.judge.expect_opened(host, workload)
 
     def do_run(self, host, kind):
         if kind in OVERLAYS and host == "h2":
