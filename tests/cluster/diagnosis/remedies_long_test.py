@@ -6,17 +6,12 @@ from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
-from debian_images import PACKAGES
-from firewall_test import DROPS, FirewallTest, warning
+from firewall_test import DROPS, FirewallTest, commands_of, warning
+from firewalls import unpack_ufw, with_ufw
 from lab import wait_until
 from workload import Workload
 
 ROOT = Path(__file__).resolve().parents[3]
-# The unpacked ufw keeps its files in the test's directory.
-UFW = """#!/bin/sh
-PYTHONPATH={root}/usr/lib/python3/dist-packages \\
-  exec /usr/bin/python3 -B {root}/usr/sbin/ufw --rootdir={root} --datadir={root} "$@"
-"""
 CLOSED_TO_VXLAN = """nft 'table inet filter { chain input { type filter hook input priority 0;
   policy drop; ct state established accept; meta l4proto != udp accept; udp dport 7946 accept
 }; }'"""
@@ -24,7 +19,7 @@ CLOSED_TO_VXLAN = """nft 'table inet filter { chain input { type filter hook inp
 
 class Firewalls(FirewallTest):
     def shell(self, script):
-        super().shell(f"PATH={self.files}:$PATH\n{script}")
+        super().shell(with_ufw(self.files / self._testMethodName, script))
 
     def follow_manual(self, page, program, example="192.0.2.0/24"):
         subnet = self.outside["ADDRESS"].rpartition(".")[0] + ".0/24"
@@ -33,23 +28,20 @@ class Firewalls(FirewallTest):
         self.shell("\n".join(commands).replace(example, subnet))
 
     def enable_ufw(self, ipv6="yes"):
-        root = self.files / self._testMethodName
-        shutil.copytree(PACKAGES / "ufw", root, symlinks=True)
-        for source in (*(root / "usr/share/ufw/iptables").iterdir(),
-                       root / "usr/share/ufw/ufw.conf"):
-            shutil.copy(source, root / "etc/ufw")
-        shutil.copy(ROOT / "deploy/packaging/ufw.ini", root / "etc/ufw/applications.d/shoal")
-        defaults = root / "etc/default/ufw"
-        defaults.write_text(re.sub(r"(?m)^IPT_(SYSCTL|MODULES)=.*", r'IPT_\1=""',
-                                   defaults.read_text()).replace("IPV6=yes", f"IPV6={ipv6}"))
-        (self.files / "ufw").write_text(UFW.format(root=root))
-        (self.files / "ufw").chmod(0o755)
-        self.shell("ufw logging off; ufw --force enable")
+        unpack_ufw(self.files / self._testMethodName, ipv6)
+        shutil.copy(ROOT / "deploy/packaging/ufw.ini",
+                    self.files / self._testMethodName / "etc/ufw/applications.d/shoal")
+        self.shell("ufw allow 8080,8081/tcp; ufw --force enable")
 
     def test_the_advice_for_ufw(self):
         self.enable_ufw()
         found = self.follow_advice("true", ["ip filter", "ip6 filter"])
-        self.assertIn("ufw route allow", found["Remedy"])
+        self.assertNotIn("ufw route allow out", found["Remedy"])
+        self.shell("ufw prepend deny 8080; ufw delete allow 8080,8081/tcp; ufw deny 8081/tcp")
+        self.wait_for_ports()
+        wait_until(lambda: len(self.doctors_remedies()) == 2, "doctor names both ports")
+        self.shell("\n".join(self.doctors_remedies()))
+        self.wait_for_ports(8080, 8081)
 
     def test_the_advice_for_ufw_without_ipv6(self):
         self.enable_ufw(ipv6="no")
@@ -81,6 +73,10 @@ class Firewalls(FirewallTest):
         self.enable_ufw()
         wait_until(lambda: warning(self.lab, "h1", DROPS), "a warning")
         self.follow_manual("docs/install.md", "ufw")
+        found = wait_until(lambda: (each := warning(self.lab, "h1", DROPS))
+                           and "ufw allow from" not in each["Remedy"]
+                           and "after6" in each["Remedy"] and each, "only forwarding is left")
+        self.shell(commands_of(found))
         wait_until(lambda: not self.broken() and not warning(self.lab, "h1", DROPS), "all works")
 
     def test_the_manuals_rules_for_nftables(self):

@@ -36,6 +36,7 @@ CASES = [
     ("attachments", truncate, ""), ("attachments", flip, ""), ("attachments", os.unlink, ""),
     ("overlay_endpoints/*", truncate, ""), ("overlay_endpoints/*", flip, ""),
     ("cluster.cache", truncate, ""), ("cluster.cache", flip, ""), ("cluster.cache", os.unlink, ""),
+    ("firewall", truncate, ""), ("firewall", os.unlink, ""),
     ("node.crt", truncate, ""), ("node.key", flip, ""), ("root.crt", os.unlink, ""),
     ("tunnel.key", truncate, ""), ("tunnel.key", flip, ""), ("tunnel.key", os.unlink, ""),
     ("manager/raft_member", flip, "is damaged"), ("manager/raft_member", os.unlink, "is missing"),
@@ -169,8 +170,9 @@ class Damage(ClusterTest):
         self.assertIn(words, done.stderr)
         self.assertIn("inactive", self.lab.shoal("h2", "status").stdout)
         left = self.lab.on("h2", "find", "/var/lib/shoal", "-type", "f").stdout.split()
-        # The host's own networks are there before any cluster.
-        own = {"/var/lib/shoal/local_networks", "/var/lib/shoal/local_networks.copy"}
+        # The host's own networks and its firewall's verdict are there before any cluster.
+        own = {f"/var/lib/shoal/{name}" for name in ("local_networks", "local_networks.copy",
+                                                     "firewall", "firewall.new")}
         self.assertEqual(set(left) - own, {"/var/lib/shoal/lock"})
 
     def test_a_disk_that_fills_up_at_any_moment_of_an_init(self):

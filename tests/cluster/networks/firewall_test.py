@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Shoal beside another firewall, and on a host that an administrator makes a router."""
+import json
 import re
 
 import search_path  # noqa: F401
@@ -9,6 +10,7 @@ from workload import Workload
 
 DROPS, RESTRICTED = "firewall-drops-traffic", "forwarding-restricted"
 BYPASS = "firewall-bypasses-docker"
+CLOSED, KEPT = "port-closed-by-firewall", "port-kept-open"
 
 # These are the rules of Docker 28 for a bridge with one published port.
 DOCKER = """
@@ -57,7 +59,7 @@ table inet filter {
   chain input { type filter hook input priority 0; policy drop;
     ct state vmap { established : accept, related : accept, invalid : drop }
     iif lo accept; meta l4proto ipv6-icmp accept
-    tcp dport { 22, 2377 } accept; th dport 7946 accept
+    tcp dport { 22, 2377, 8080, 8081 } accept; th dport 7946 accept
   }
   chain forward { type filter hook forward priority 0; policy drop; iifname @inside accept; }
 }
@@ -84,6 +86,10 @@ table inet asleep { flags dormant;
   chain forward { type filter hook forward priority 0; policy drop; }
 }
 END
+"""
+# It refuses TCP to the published ports, and nothing that the cluster needs.
+WALL = """nft 'table inet filter { chain input { type filter hook input priority 0;
+  ct state established,related accept; iif lo accept; tcp dport 8000-8999 drop; }; }'
 """
 NO_FIREWALL = """
 for table in 'ip filter' 'ip6 filter' 'inet filter' 'inet names' 'ip subnets' 'inet unusual' \\
@@ -153,6 +159,14 @@ class FirewallTest(ContainerdTest):
                  "overlay egress": self.leaves(self.over), "bridge egress": self.leaves(self.near),
                  "IPv6 egress": self.leaves(self.near, "ADDRESS6")}
         return [name for name, good in works.items() if not good]
+
+    def wait_for_ports(self, *ports):
+        """Waits until these are the published ports that the outside reaches."""
+        wait_until(lambda: tuple(filter(self.opens, (8080, 8081))) == ports, f"{ports} are open")
+
+    def doctors_remedies(self):
+        report = json.loads(self.lab.shoal("h1", "doctor", "--json", check=False).stdout)
+        return [commands_of(each) for each in report["Findings"] if each["Code"] == CLOSED]
 
     def follow_advice(self, firewall, tables):
         self.shell(firewall)
@@ -245,6 +259,73 @@ class OtherFirewalls(FirewallTest):
         self.shell(commands_of(wait_until(lambda: warning(self.lab, "h1", DROPS), "a warning")))
         self.lab.on("h1", *connect)
         wait_until(lambda: not warning(self.lab, "h1", DROPS), "the warning clears")
+
+    def test_published_ports_follow_the_input_rules(self):
+        self.shell(WALL)
+        self.wait_for_ports()
+        own = self.lab.env("h1")["ADDRESS"]
+        for port in (8080, 8081):
+            self.shell(f"socat -u /dev/null TCP:{own}:{port},connect-timeout=5")
+            self.assertEqual(self.over.probe(own, port, 5), "open")
+        why = self.lab.shoal("h1", "why", "198.51.100.7", f"{own}:8080", "--json", check=False)
+        cause = json.loads(why.stdout)["Cause"]
+        self.assertEqual(cause["Code"], CLOSED)
+        self.shell(commands_of(cause))
+        self.wait_for_ports(8080)
+        (command,) = self.doctors_remedies()
+        self.shell(command)
+        self.wait_for_ports(8080, 8081)
+        self.assertEqual(self.doctors_remedies(), [])
+
+    def test_a_new_port_is_closed_at_once_and_its_command_says_so(self):
+        self.shell(WALL)
+        wait_until(lambda: not self.opens(8081), "the rules apply")
+        late = Workload(self, "h1", "late")
+        late.serve("echo", 7)
+        done = self.lab.shoal("h1", "attach", "near", "--netns", late.netns, "--name", "late",
+                              "-p", "8082:7")
+        self.addCleanup(self.lab.shoal, "h1", "detach", "near", "late")
+        self.assertFalse(self.opens(8082))
+        self.shell(commands_of({"Remedy": done.stderr}))
+        wait_until(lambda: self.opens(8082), "the printed rule opens the port")
+        created = self.lab.shoal("h1", "service", "create", "--detach", "--name", "idle",
+                                 "--replicas", "0", "--no-resolve-image", "-p", "8083:80", "box")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "idle")
+        self.assertIn("tcp dport 8083 accept", created.stderr)
+
+    @slow
+    def test_the_label_and_rules_for_some_addresses_decide(self):
+        self.shell(WALL + "nft insert rule inet filter input ip saddr 10.0.0.0/8 accept")
+        self.wait_for_ports()
+        client = self.outside["ADDRESS"].rpartition(".")[0] + ".99"
+        self.lab.shoal("h1", "service", "update", "--label-add",
+                       f"shoal.allow.published={client}", "web")
+        try:
+            self.wait_for_ports(8080)
+        finally:
+            self.lab.shoal("h1", "service", "update", "--label-rm", "shoal.allow.published", "web")
+        self.wait_for_ports()
+        self.shell(f"nft insert rule inet filter input ip saddr {client} tcp dport 8081 accept")
+        self.wait_for_ports(8081)
+        self.lab("restart", "h1")
+        self.assertFalse(self.opens(8080))
+        self.shell("nft delete table inet shoal-firewall")
+        self.wait_for_ports(8081)
+
+    def test_an_upgrade_keeps_open_ports_until_the_operator_decides(self):
+        self.lab("stop", "h1")
+        self.shell(WALL + "rm /var/lib/shoal/firewall")  # Release 0.6.0 has no such file.
+        self.lab("start", "h1")
+        self.lab("restart", "h1")
+        remedy = wait_until(lambda: warning(self.lab, "h1", KEPT), "a warning")["Remedy"]
+        self.assertTrue(self.opens(8080) and self.opens(8081))
+        admit, _, close = re.findall("`(.*?)`", remedy)
+        self.shell(admit)
+        wait_until(lambda: "8080" not in warning(self.lab, "h1", KEPT)["Cause"], "one is left")
+        self.assertTrue(self.opens(8081))
+        self.shell(close)
+        self.assertEqual((self.opens(8080), self.opens(8081)), (True, False))
+        wait_until(lambda: not warning(self.lab, "h1", KEPT), "the warning clears")
 
     @slow
     def test_firewalls_that_admit_shoal_are_not_blamed(self):

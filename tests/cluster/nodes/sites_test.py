@@ -8,7 +8,7 @@ from transcripts import TranscriptTest
 # The manager admits only the ports that the guide names.
 FIREWALL = """table inet edge { chain in { type filter hook input priority 0;
     iifname != eth0 accept; ct state established,related accept;
-    tcp dport 2377 accept; udp dport { 7946, 7947 } accept; drop; }; }"""
+    tcp dport { 2377, 8080 } accept; udp dport { 7946, 7947 } accept; drop; }; }"""
 
 
 class Guide(ContainerdTest, TranscriptTest):
