@@ -227,6 +227,8 @@ void Tables::use_keys(const crypto::StoreKeys& keys) {
 
 Status Tables::purge() {
   if (failed_) SHOAL_TRY(reopen());
+  // A compaction keeps the rows that a Reader can still see.
+  if (db_.use_count() > 1) return unavailable("a raft snapshot is reading the tables");
   const rocksdb::Status status = raft::purge_old_records(*db_);
   return status.ok() ? ok_status() : Status(disk_error(path_, status));
 }

@@ -74,6 +74,11 @@ TEST_F(TablesTest, ResealedTablesNeedOnlyTheNewKey) {
   crypto::StoreKeys keys(crypto::Key{42});
   keys.former = crypto::SecretKey(kKey);
   auto machine = StateMachine::open(Tables::open(path, keys).value()).value();
+  auto reading = machine->snapshot(machine->applied_index());
+  machine->drain();
+  EXPECT_FALSE(machine->reseal(keys).get().ok()) << "the former rows stay for the snapshot";
+  EXPECT_TRUE(reading->next(1).ok());
+  reading.reset();
   ASSERT_TRUE(machine->reseal(keys).get().ok());
   fill(*machine, 10);
   const auto objects = machine->store().objects();
