@@ -44,8 +44,16 @@ class Joiner {
     ca::JoinRaftRequest request;
     ca::JoinRaftResponse response;
     std::unique_ptr<ca::Membership::Stub> stub;
+    std::shared_ptr<grpc::Channel> channel;
   };
+  std::shared_ptr<Attempt> begin_attempt(std::shared_ptr<grpc::Channel> channel);
   void ask(Instant now);
+  void retry(const Attempt& attempt, const grpc::Status& status);
+  template <typename Request, typename Response>
+  void read(const std::shared_ptr<grpc::Channel>& channel, const char* method,
+            std::function<void(const Response&)> then);
+  void ask_for_unlock_key(const std::shared_ptr<grpc::Channel>& channel,
+                          const RaftMemberFile& member);
   void answered(const std::shared_ptr<Attempt>& attempt, const grpc::Status& status);
   void finish(Result<Admitted> result);
 
