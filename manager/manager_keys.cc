@@ -12,6 +12,7 @@
 
 #include "base/runtime/log.h"
 #include "manager/manager_impl.h"
+#include "manager/recovery/superseded_keys.h"
 #include "manager/state_layout.h"
 
 namespace shoal::manager {
@@ -37,7 +38,8 @@ void ManagerImpl::follow_unlock_key() {
 }
 
 Status ManagerImpl::store_data_key(const std::string& unlock_key, uint64_t version) {
-  const bool was_locked = !data_key_.unlock_key().empty();
+  const std::string previous = data_key_.unlock_key();
+  const bool was_locked = !previous.empty();
   const bool was_replacing = data_key_.is_replacing();
   SHOAL_TRY(data_key_.follow(unlock_key, version));
   if (data_key_.is_replacing() && !was_replacing) {
@@ -46,6 +48,9 @@ Status ManagerImpl::store_data_key(const std::string& unlock_key, uint64_t versi
                            lifetime_.guard([this] { finish_key_replacement(); }));
   }
   const bool locked = !data_key_.unlock_key().empty();
+  if (locked && was_locked && data_key_.unlock_key() != previous) {
+    relock_superseded(config_.state_dir, previous, data_key_.unlock_key());
+  }
   if (locked == was_locked) return ok_status();
   log::info("manager", "autolock changed autolock={}", locked ? "on" : "off");
   if (config_.on_lock_change) config_.on_lock_change();
@@ -90,7 +95,7 @@ void ManagerImpl::finish_key_replacement() {
     return;
   }
   resealing_.clear();
-  // A snapshot from the leader interrupts the tables, which is no fault.
+  // A snapshot that is received or taken interrupts the tables, which is no fault.
   const bool interrupted = status.error().code == ErrorClass::kUnavailable;
   if (!interrupted) {
     log::error("manager", "cannot replace the data key, retrying error={}", status.error().message);

@@ -7,15 +7,18 @@
 #include <array>
 #include <ctime>
 #include <filesystem>
+#include <mutex>
 #include <string_view>
 #include <vector>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
+#include "manager/recovery/superseded_keys.h"
 #include "manager/security/data_key.h"
 #include "manager/state_layout.h"
 #include "manager/tables/state_machine.h"
+#include "raft/storage/inspect.h"
 #include "raft/storage/store.h"
 
 namespace shoal::manager {
@@ -97,13 +100,42 @@ Status copy_manager_files(const std::filesystem::path& from, const std::filesyst
   return sync_directory_of(to.parent_path().string());
 }
 
-Status reseal_copy(const std::string& copy, DataKey& key) {
+// The node's thread locks the copies, and the manager's strand rotates their unlock key.
+std::mutex& copy_keys_mutex() {
+  static std::mutex mutex;
+  return mutex;
+}
+
+// Returns nothing if the key is missing, damaged, or under another unlock key than `from`.
+Result<std::optional<DataKey>> seal_copy_key(const std::string& copy, const std::string& from,
+                                             const std::string& to) {
+  const std::lock_guard lock(copy_keys_mutex());
+  Result<DataKey> key = DataKey::load(key_path(copy), from);
+  if (!key) return std::optional<DataKey>();
+  SHOAL_TRY(key->follow(to, UINT64_MAX));
+  return std::optional<DataKey>(std::move(*key));
+}
+
+// Opening a damaged database for writing discards files that a repair may need.
+Status check_copy(const std::string& copy, const DataKey& key) {
+  const auto report = raft::inspect_log(raft_path(copy), key.for_store(kRaftKey),
+                                        [](const raft::Entry& /*entry*/) {});
+  if (!report) return report.error();
+  if (!report->problems.empty()) return data_loss(report->problems.front());
+  const auto tables =
+      SHOAL_TRY(Tables::open_read_only(tables_path(copy), key.for_store(kTablesKey)));
+  const Result<uint64_t> loaded = tables->load([](const Object& /*object*/) {});
+  return loaded ? ok_status() : Status(loaded.error());
+}
+
+Status reseal_copy(const std::string& copy, const DataKey& key) {
   // After a crash in Manager::set_aside(), the copy shares this file with the running manager.
   std::error_code absent;
   const std::string witness = raft_path(copy) + "/" + std::string(raft::kWitnessFile);
   if (std::filesystem::hard_link_count(witness, absent) != 1) {
     return conflict("the file " + witness + " is missing, or has another link");
   }
+  SHOAL_TRY(check_copy(copy, key));
   Strand unused;  // Only saves post to it.
   const crypto::StoreKeys raft_keys = key.for_store(kRaftKey);
   const auto raft_log = SHOAL_TRY(raft::RocksLogStore::open(raft_path(copy), raft_keys, unused));
@@ -112,7 +144,10 @@ Status reseal_copy(const std::string& copy, DataKey& key) {
   auto tables = SHOAL_TRY(Tables::open(tables_path(copy), table_keys));
   const auto machine = SHOAL_TRY(StateMachine::open(std::move(tables)));
   SHOAL_TRY(machine->reseal(table_keys).get());
-  return key.finish_replacement();
+  // If the unlock key was rotated meanwhile, the next start finishes the replacement.
+  const std::lock_guard lock(copy_keys_mutex());
+  DataKey stored = SHOAL_TRY(DataKey::load(key_path(copy), key.unlock_key()));
+  return stored.finish_replacement();
 }
 
 }  // namespace
@@ -163,12 +198,10 @@ Status lock_superseded(const std::string& manager_dir, const std::string& unlock
   for (const auto& entry : std::filesystem::directory_iterator(copies_of(manager_dir), absent)) {
     if (entry.is_symlink(absent)) continue;
     const std::string copy = entry.path().string();
-    // A key that is missing, damaged or under an earlier unlock key does not load.
-    Result<DataKey> key = DataKey::load(key_path(copy), unlock_key);
-    if (!key) continue;
-    const Status locked = key->follow(unlock_key, UINT64_MAX);
-    if (!locked && first) first = locked;
-    if (!locked || !key->is_replacing()) continue;
+    const Result<std::optional<DataKey>> locked = seal_copy_key(copy, unlock_key, unlock_key);
+    if (!locked && first) first = locked.error();
+    const std::optional<DataKey> key = locked ? *locked : std::nullopt;
+    if (!key || !key->is_replacing()) continue;
     log::info("manager", "locked the superseded manager state with the current unlock key path={}",
               copy);
     if (const Status resealed = reseal_copy(copy, *key); !resealed) {
@@ -177,6 +210,18 @@ Status lock_superseded(const std::string& manager_dir, const std::string& unlock
     }
   }
   return first;
+}
+
+void relock_superseded(const std::string& manager_dir, const std::string& from,
+                       const std::string& to) {
+  std::error_code absent;
+  for (const auto& entry : std::filesystem::directory_iterator(copies_of(manager_dir), absent)) {
+    if (entry.is_symlink(absent)) continue;
+    if (const auto locked = seal_copy_key(entry.path().string(), from, to); !locked) {
+      log::warn("manager", "superseded manager state keeps its former unlock key path={} error={}",
+                entry.path().string(), locked.error().message);
+    }
+  }
 }
 
 }  // namespace shoal::manager

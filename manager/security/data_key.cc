@@ -190,7 +190,9 @@ crypto::StoreKeys DataKey::for_store(std::string_view name) const {
 Status DataKey::follow(const std::string& unlock_key, uint64_t version) {
   DataKey next = *this;
   const bool waits = unlock_key.empty() && is_replacing();
-  if (!stored_ || (unlock_key != unlock_key_ && version > since_ && !waits)) {
+  // A superseded copy follows no cluster object, and always gives the highest version.
+  const bool is_later = version > since_ || version == UINT64_MAX;
+  if (!stored_ || (unlock_key != unlock_key_ && is_later && !waits)) {
     next.unlock_key_ = unlock_key;
     next.since_ = version;
   } else if (!exposed_ || unlock_key_.empty()) {
