@@ -86,10 +86,11 @@ struct Host {
     ASSERT_TRUE(write_file_atomic(files.root_certificate, root).ok());
   }
 
-  void open() {
+  void open(const std::string& unlock_key = "") {
     strand = std::make_unique<Strand>();
     strand->start("manager");
     ManagerConfig config{dir + "/manager", id, cluster, port.address(), files};
+    config.unlock_key = unlock_key;
     auto opened = Manager::open(config, *strand, clock, rng);
     ASSERT_TRUE(opened.ok()) << opened.error().message;
     manager = std::move(*opened);

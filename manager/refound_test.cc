@@ -4,7 +4,11 @@
 #include "manager/backup/backup.h"
 #include "manager/manager_test_fixture.h"
 #include "manager/recovery/salvage.h"
+#include "manager/security/data_key.h"
+#include "manager/state_layout.h"
+#include "manager/tables/state_machine.h"
 #include "manager/wire/store_wire.h"
+#include "raft/storage/store.h"
 
 namespace shoal::manager {
 namespace {
@@ -73,6 +77,97 @@ TEST_F(RefoundTest, ASurvivorGoesOnAloneAndTheOthersAreTold) {
     ASSERT_TRUE(resumed.ok()) << resumed.error().message;
   }
   EXPECT_TRUE(eventually([&] { return told == 2; }));
+}
+
+TEST_F(RefoundTest, AKeyReplacementResumesAfterEachStep) {
+  Host& a = *hosts_[0];
+  const std::string state = a.dir + "/manager";
+  const std::string unlock_key(kUnlockKeySize, 'k');
+  const auto stored_key = [&] { return DataKey::load(key_path(state), unlock_key); };
+  const auto resume = [&] {
+    a.open(unlock_key);
+    return a.strand->call([&] { return a.manager->resume(); }).ok() &&
+           eventually([&] { return a.status().is_leader; });
+  };
+  Strand unused;
+  const auto open_log = [&](const crypto::StoreKeys& keys) {
+    return raft::RocksLogStore::open(raft_path(state), keys, unused).value();
+  };
+  const auto open_tables = [&](const crypto::StoreKeys& keys) {
+    return StateMachine::open(Tables::open(tables_path(state), keys).value());
+  };
+  uint64_t version = 1'000'000;  // The cluster object is older, so it does not unseal the key.
+  for (const std::string rewritten : {"nothing", "log", "tables", "log-and-tables"}) {
+    SCOPED_TRACE(rewritten);
+    ASSERT_TRUE(create_network(a, rewritten).ok());
+    a.stop();
+    DataKey key = stored_key().value();
+    ASSERT_TRUE(key.follow("", ++version).ok());
+    ASSERT_TRUE(key.follow(unlock_key, ++version).ok());
+    const crypto::StoreKeys log_keys = key.for_store(kRaftKey);
+    const crypto::StoreKeys table_keys = key.for_store(kTablesKey);
+    if (rewritten.contains("log")) {
+      ASSERT_TRUE(open_log(log_keys)->reseal(log_keys).get().ok());
+    }
+    if (rewritten.contains("tables")) {
+      ASSERT_TRUE(open_tables(table_keys).value()->reseal(table_keys).get().ok());
+    }
+    EXPECT_TRUE(salvage_backup(state, unlock_key, rng_).ok());
+
+    ASSERT_TRUE(resume());
+    ASSERT_TRUE(create_network(a, rewritten + "-later").ok());
+    ASSERT_TRUE(eventually([&] {
+      const Result<DataKey> now = stored_key();
+      return now.ok() && !now->is_replacing();
+    }));
+    a.stop();
+    EXPECT_TRUE(open_log(log_keys.current)->load().ok());
+    EXPECT_TRUE(open_tables(table_keys.current).ok());
+    ASSERT_TRUE(resume());
+    for (const std::string& name : {rewritten, rewritten + "-later"}) {
+      EXPECT_EQ(create_network(a, name).error_code(), grpc::StatusCode::ALREADY_EXISTS);
+    }
+  }
+}
+
+TEST_F(RefoundTest, SupersededCopiesFollowTheUnlockKey) {
+  Host& a = *hosts_[0];
+  const std::string state = a.dir + "/manager";
+  ASSERT_TRUE(create_network(a, "web").ok());
+  a.stop();
+  const std::string whole = keep_superseded(state, Superseded::kForced, clock_.wall()).value();
+  const std::string damaged = keep_superseded(state, Superseded::kForced, clock_.wall()).value();
+  std::filesystem::remove(raft_path(damaged) + "/CURRENT");
+  a.open();
+  ASSERT_TRUE(a.strand->call([&] { return a.manager->resume(); }).ok());
+  ASSERT_TRUE(eventually([&] { return a.status().is_leader; }));
+  const auto unlock_key = [&] { return a.strand->call([&] { return a.manager->unlock_key(); }); };
+
+  grpc::ClientContext locking;
+  test::set_deadline(locking);
+  shoal::control::UpdateClusterRequest update;
+  update.add_fields("autolock");
+  update.set_autolock(true);
+  shoal::control::UpdateClusterResponse updated;
+  ASSERT_TRUE(a.stub->UpdateCluster(&locking, update, &updated).ok());
+  const std::string first = unlock_key();
+  ASSERT_TRUE(lock_superseded(state, first).ok());
+  EXPECT_FALSE(DataKey::load(key_path(whole), first).value().is_replacing());
+  EXPECT_TRUE(DataKey::load(key_path(damaged), first).value().is_replacing());
+  EXPECT_FALSE(std::filesystem::exists(raft_path(damaged) + "/CURRENT")) << "it stays as it was";
+
+  grpc::ClientContext rotating;
+  test::set_deadline(rotating);
+  shoal::control::GetUnlockKeyRequest rotate;
+  rotate.set_rotate(true);
+  shoal::control::GetUnlockKeyResponse rotated;
+  ASSERT_TRUE(a.stub->GetUnlockKey(&rotating, rotate, &rotated).ok());
+  const std::string second = unlock_key();
+  for (const std::string& copy : {whole, damaged}) {
+    EXPECT_FALSE(DataKey::load(key_path(copy), first).ok());
+    EXPECT_TRUE(DataKey::load(key_path(copy), second).ok());
+  }
+  EXPECT_TRUE(salvage_backup(whole, second, rng_).ok());
 }
 
 // The damage is that of a disk that loses the end of each file.

@@ -2,7 +2,9 @@
 """Managers whose state is locked at a restart: nothing of it lies open, and traffic goes on."""
 import os
 import re
+import signal
 import stat
+import time
 from pathlib import Path
 
 import search_path  # noqa: F401
@@ -13,6 +15,8 @@ KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/]{43}")
 LOCKED = "Run `shoal unlock` on this node"
 SEALED = 2   # the kind of a data key file, its sixth byte
 ONE_SEALED_KEY = 90   # the size of that file when no former key is left
+TWO_SEALED_KEYS = 122
+ONE_OPEN_KEY = 50
 
 
 class Locked(ClusterTest):
@@ -274,6 +278,52 @@ class LockedRecovery(Locked):
         self.lab.shoal(host, "leave", "--force")
         # On standard input it is as good.
         self.assertEqual(self.given(host, key, *restore).returncode, 0)
+
+
+@slow
+class KilledDuringTheReplacement(Locked):
+    HOSTS = 3
+    MANAGERS = 3
+
+    def kill_after_sealing(self, host, delay):
+        """Turns autolock on, and kills the host `delay` seconds after it has sealed its key."""
+        file = self.state(host) / "manager/data_key"
+        pid = int(self.lab.env(host)["PID"])
+        with self.lab.start("h1", "shoal", "update", "--autolock=true") as update:
+            end = time.monotonic() + 30
+            while file.stat().st_size == ONE_OPEN_KEY:  # wait_until() would miss the moment.
+                self.assertLess(time.monotonic(), end, f"{host} seals its key")
+                time.sleep(0.001)
+            time.sleep(delay)
+            os.kill(pid, signal.SIGSTOP)
+            self.lab("kill", host)
+            update.communicate(timeout=60)
+        return file.stat().st_size == TWO_SEALED_KEYS
+
+    def test_the_next_unlock_finishes_it(self):
+        file = self.state("h2") / "manager/data_key"
+        interrupted = []
+        for number, delay in enumerate((0, 0.005, 0.015, 0.04)):
+            self.lab.shoal("h1", "network", "create", "-d", "overlay", f"kept{number}")
+            in_the_clear = file.read_bytes()
+            interrupted.append(self.kill_after_sealing("h2", delay))
+            key = wait_until(lambda: self.lab.shoal("h1", "unlock-key", "-q").stdout.strip(),
+                             "the others have a leader")
+            check = self.lab.on("h2", "sh", "-c", 'echo "$0" | shoal-state check "$1"', key,
+                                str(self.state("h2")), check=False)
+            self.assertEqual(check.returncode, 0, check.stdout + check.stderr)
+            self.lab("start", "h2")
+            self.assertEqual(self.unlock("h2", key).returncode, 0)
+            self.wait_sealed("h2")
+            self.assertFalse(self.opens_with("h2", in_the_clear))
+            self.assertEqual(self.unlock("h2", key).returncode, 0)
+            wait_until(lambda n=number: self.lab.shoal("h2", "network", "inspect", f"kept{n}"),
+                       "h2 is a manager again")
+            self.lab.shoal("h1", "update", "--autolock=false")
+            wait_until(lambda: file.stat().st_size == ONE_OPEN_KEY, "h2 is open again")
+        self.assertTrue(any(interrupted), "no kill came during the replacement")
+        self.assertNotIn("rebuilding the state tables",
+                         Path(self.lab.env("h2")["LOG"]).read_text())
 
 
 class InitAutolock(Locked):

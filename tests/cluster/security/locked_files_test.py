@@ -47,8 +47,12 @@ class LockedFiles(Pki):
         self.assertEqual(self.role(self.certificate(host)), "worker")
 
     def files_with(self, host, text):
-        return [path.name for path in self.state(host).rglob("*")
-                if path.is_file() and text in path.read_bytes()]
+        def has_text(path):
+            try:
+                return path.is_file() and text in path.read_bytes()
+            except FileNotFoundError:  # Replacing a data key rewrites the databases.
+                return False
+        return [path.name for path in self.state(host).rglob("*") if has_text(path)]
 
     def reset(self, host):
         self.lab("stop", host)
