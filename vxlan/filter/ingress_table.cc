@@ -133,9 +133,18 @@ void add_draw_chains(std::vector<Chain>& out) {
   out.push_back({"draw", {}, rules});
 }
 
+// Linux applies no ICMP error to the uncached route of an IPv4 connection to one of the host's own
+// addresses, except 127.0.0.1. Such a connection would stall when the network's MTU falls, so its
+// segments must fit every transport from the start. These do on an underlay of 1280 bytes.
+Rule clamp_own_connections() {
+  using namespace nft;
+  constexpr uint16_t kSafeMss = 1100;
+  return Rule().is(kIifname, kIngressLink).is_not(kIpDaddr, Ip::v4(0x7f000001)).clamp_mss(kSafeMss);
+}
+
 Chain refusing_chain() {
   using namespace nft;
-  std::vector<Rule> rules = {Rule().is_not(kCtState, kNew).accept()};
+  std::vector<Rule> rules = {clamp_own_connections(), Rule().is_not(kCtState, kNew).accept()};
   accept_elsewhere(rules);
   // [::1] is relayed (worker/host/hostnet/loopback_relay.h).
   rules.push_back(Rule().is(kIp6Daddr, Ip::from_number(Family::kV6, 1)).protocol(kTcp).accept());

@@ -80,6 +80,12 @@ TEST(IngressTable, ABackendIsOneElementAndRulesAreAsManyForAThousand) {
   EXPECT_EQ(encoded_rules(table), encoded_rules(render_ingress_table({}).added.at(0)));
 }
 
+TEST(IngressTable, TheHostsOwnConnectionsGetSegmentsThatFitEveryTransport) {
+  nft::Rule rule;
+  rule.is(nft::kIifname, kIngressLink).is_not(nft::kIpDaddr, Ip::v4(0x7f000001)).clamp_mss(1100);
+  EXPECT_TRUE(nft::has_rule(render_ingress_table({}).added.at(0), rule));
+}
+
 TEST(IngressReturn, AGateIsNumberedByItsAddress) {
   const IngressGate gate{Ip::v4(0x0a010203), Mac({2, 0, 0, 0, 0, 7})};
   const Fields mac = Fields().mac(gate.mac);

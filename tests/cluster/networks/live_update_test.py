@@ -138,15 +138,16 @@ class LiveUpdate(ContainerdTest):
                 each, *RUN_TRAFFIC, "say", self.address[each], PUBLISHED, "tcp").stdout,
                 f"{host} forwards the port")
 
-        def own_stream():
+        def own_stream(address="127.0.0.1"):
             """Only the overlay carries this one between hosts."""
-            return self.started(self.lab.start("h1", *RUN_TRAFFIC, "stream", "127.0.0.1", PUBLISHED,
+            return self.started(self.lab.start("h1", *RUN_TRAFFIC, "stream", address, PUBLISHED,
                                                COPIES))
 
         for encrypted in (True, False):
             option = f"encrypted={str(encrypted).lower()}"
             streams = [self.start(*self.outside, *RUN_TRAFFIC, "stream", address, PUBLISHED, COPIES)
                        for address in self.address.values()]
+            streams += [own_stream(), own_stream(self.address["h1"])]
             # The mesh forwards no ICMP, so these pings are UDP.
             pings = [self.start(*self.outside, *RUN_TRAFFIC, "pings", address, PUBLISHED)
                      for address in self.address.values()]
