@@ -7,6 +7,20 @@
 #include "worker/overlay/paths/probe_transport.h"
 
 namespace shoal::worker {
+namespace {
+
+// While an update checks an overlay's new transport, the one in use may get no probes.
+std::set<PathTransport> paused_transports(const std::map<NetworkId, PathTransport>& overlays,
+                                          const Catalogue& catalogue) {
+  std::set<PathTransport> out;
+  for (const auto& [id, transport] : overlays) {
+    const manager::NetworkUpdate& update = catalogue.networks().at(id)->update;
+    if (update.stage == manager::NetworkUpdate::Stage::kCheck) out.insert(transport);
+  }
+  return out;
+}
+
+}  // namespace
 
 ReachTracker::ReachTracker(const NodeId& self, Worker& worker, ProbeTransport& transport,
                            Clock& clock, std::unique_ptr<Timer> timer, OnAttention on_attention)
@@ -36,6 +50,8 @@ void ReachTracker::on_change(const AssignmentChange& change) {
 
 void ReachTracker::review() {
   const auto overlays = overlays_among(worker_.sandboxes().table().networks(), worker_.catalogue());
+  detector_.set_paused(paused_transports(overlays, worker_.catalogue()), clock_.now());
+  wake_by(detector_.next_deadline());
   if (overlays == paths_.overlays) return;
   if (std::ranges::includes(paths_.overlays, overlays)) return scan_by(next_scan_);
   // The backends on an overlay that PeerReach does not know would be used without proof.

@@ -39,15 +39,29 @@ void OutlierDetector::add_needed(const PathKey& key, Instant now) {
 }
 
 void OutlierDetector::on_evidence(const PathKey& key, PathEvidence evidence, Instant now) {
-  edit(key, [evidence, now](Path& path) {
+  edit(key, [this, &key, evidence, now](Path& path) {
     path.checked = evidence != PathEvidence::kNone;
     if (evidence == PathEvidence::kFails) return eject(path, now);
     if (path.checked && path.state == Reachability::kUnproven) return admit(path, now);
     if (path.state != Reachability::kUnreachable) return;
     if (evidence == PathEvidence::kPasses) return recover(path, now);
-    // No probe can show the repair of a path that is not checked any more.
-    if (!path.checked) path.admit_at = now + kProbation;
+    if (!path.checked) path.admit_at = unchecked_admission(key, now);
   });
+}
+
+// No probe can show the repair of a path that is not checked any more.
+Instant OutlierDetector::unchecked_admission(const PathKey& key, Instant now) const {
+  return paused_.contains(key.second) ? Instant::max() : now + kProbation;
+}
+
+void OutlierDetector::set_paused(std::set<PathTransport> transports, Instant now) {
+  if (transports == paused_) return;
+  paused_ = std::move(transports);
+  for (const auto& [key, known] : paths_) {
+    if (known.state != Reachability::kUnreachable || known.checked) continue;
+    const Instant when = unchecked_admission(key, now);
+    edit(key, [when](Path& path) { path.admit_at = when; });
+  }
 }
 
 void OutlierDetector::admit(Path& path, Instant now) {

@@ -34,6 +34,8 @@ class OutlierDetector {
   void set_needed(const std::set<PathKey>& needed, Instant now);
   void add_needed(const PathKey& key, Instant now);
   void on_evidence(const PathKey& key, PathEvidence evidence, Instant now);
+  // An update has borrowed the probes of these transports. Their ejections last until it ends.
+  void set_paused(std::set<PathTransport> transports, Instant now);
   void tick(Instant now);
   Instant next_deadline() const;
 
@@ -57,10 +59,12 @@ class OutlierDetector {
   static void admit(Path& path, Instant now);
   static void eject(Path& path, Instant now);
   static void recover(Path& path, Instant now);
+  Instant unchecked_admission(const PathKey& key, Instant now) const;
 
   std::map<PathKey, Path> paths_;  // Each one is needed or checked.
   std::set<std::pair<Instant, PathKey>> admissions_;
   std::set<PathKey> changed_;
+  std::set<PathTransport> paused_;
 };
 
 }  // namespace shoal::worker

@@ -87,6 +87,23 @@ TEST_F(OutlierDetectorTest, AFlappingPathStaysOut) {
   }
 }
 
+TEST_F(OutlierDetectorTest, AnEjectionOutlastsTheCheckOfAnotherTransport) {
+  for (const bool paused_first : {true, false}) {
+    detector_ = {};
+    detector_.adopt({path_}, now_);
+    report(PathEvidence::kFails);
+    if (paused_first) detector_.set_paused({PathTransport::kVxlan}, now_);
+    report(PathEvidence::kNone);
+    detector_.set_paused({PathTransport::kVxlan}, now_);
+    wait(1min);
+    detector_.set_paused({}, now_);
+    wait(OutlierDetector::kProbation - 1s);
+    EXPECT_EQ(state(), Reachability::kUnreachable);
+    wait(1s);
+    EXPECT_EQ(state(), Reachability::kReachable);
+  }
+}
+
 TEST_F(OutlierDetectorTest, AnEjectionEndsWhenThePathCannotBeCheckedAnyMore) {
   detector_.adopt({path_}, now_);
   report(PathEvidence::kFails);

@@ -51,8 +51,7 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
      "A task runs, but a route or key for it is missing, and its host cannot change its tables.",
      "Only a working daemon can announce an endpoint, or add the return path to a new client."},
     {"unchecked-path",
-     "The overlay to a live host is broken, and path checks are off or it cannot answer them. Or "
-     "an update of a network has moved the checks to another transport.",
+     "The overlay to a live host is broken, and path checks are off or it cannot answer them.",
      "Silence is no evidence of a broken path, or each restart of a daemon would drop its tasks."},
     {"list-of-all-tasks", "tasks.SERVICE names a task on a live host behind a broken path.",
      "Programs find their peers by this name, so it must be the same on all nodes."},

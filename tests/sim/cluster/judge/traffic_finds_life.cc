@@ -17,18 +17,6 @@ bool has_ingress_lease(const Truth& truth, HostIndex host) {
   });
 }
 
-// Whether the two hosts do not both probe the transport that each overlay of theirs sends by.
-bool probe_other_paths(const KernelTables& own, const KernelTables& peer) {
-  const auto probes_standby = [](const auto& each) { return each.second.checking; };
-  const auto differs = [&peer](const auto& each) {
-    return peer.overlays.contains(each.first) &&
-           peer.is_encrypted(each.first) != each.second.encrypted;
-  };
-  return std::ranges::any_of(own.overlays, probes_standby) ||
-         std::ranges::any_of(peer.overlays, probes_standby) ||
-         std::ranges::any_of(own.overlays, differs);
-}
-
 }  // namespace
 
 void TrafficFindsLife::note_known_ends(HostIndex host) {
@@ -90,7 +78,7 @@ std::optional<Exception> TrafficFindsLife::exception_for(const Attempt& attempt,
     if (!truth_.hears_of(own, target.host)) return std::nullopt;
     if (attempt.way == Way::kTaskList && target.serves) return Exception::kListOfAllTasks;
     const bool checked = truth_.cluster().machine(own).checks_paths && host.programs;
-    if (!checked || probe_other_paths(here, there)) return Exception::kUncheckedPath;
+    if (!checked) return Exception::kUncheckedPath;
   }
   if (truth_.ended_unobserved(target) && !knows_end_of(own, target)) {
     return Exception::kUnobservedExit;
