@@ -48,6 +48,10 @@ UpdateReporter::Ports update_ports(Worker& worker, PathMonitor* paths, SessionCl
                                    Strand& strand) {
   using Nodes = UpdateReporter::Nodes;
   UpdateReporter::Ports out;
+  // An overlay that an earlier process left without a record goes only with the complete state.
+  out.can_apply = [&worker](const NetworkId& network) {
+    return worker.peers().knows_peers() || !worker.sandboxes().table().on_network(network).empty();
+  };
   out.persist = [&worker](const std::function<void(Status)>& done) {
     worker.cache().when_saved([done](bool saved) {
       if (saved) return done(ok_status());

@@ -38,6 +38,7 @@ void UpdateReporter::begin(const NetworkPtr& network) {
 }
 
 void UpdateReporter::attempt(Entry& entry) {
+  if (!ports_.can_apply(entry.network->id)) return retry(entry, &UpdateReporter::attempt);
   const auto on_applied = [this, &entry](const Status& applied) {
     if (applied.ok()) return check(entry);
     report(entry, applied, {});

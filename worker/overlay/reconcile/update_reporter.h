@@ -32,6 +32,8 @@ class UpdateReporter {
 
   // A port may call back before it returns.
   struct Ports {
+    // Returns false while the kernel may hold an overlay of the network that `apply` leaves alone.
+    std::function<bool(const NetworkId&)> can_apply;
     // These two cover everything that the catalogue has at the time of the call.
     std::function<void(std::function<void(Status)>)> persist;
     std::function<void(const NetworkId&, std::function<void(Status)>)> apply;

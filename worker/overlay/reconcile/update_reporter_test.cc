@@ -19,6 +19,7 @@ class UpdateReports : public testing::Test {
  protected:
   UpdateReporter::Ports make_ports() {
     UpdateReporter::Ports out;
+    out.can_apply = [this](const NetworkId&) { return can_apply_; };
     out.persist = [this](std::function<void(Status)> done) { writes_.push_back(std::move(done)); };
     out.apply = [this](const NetworkId&, const std::function<void(Status)>& done) {
       done(applied_);
@@ -62,6 +63,7 @@ class UpdateReports : public testing::Test {
   fakes::FakeLoop loop_;
   Catalogue catalogue_;
   std::vector<std::function<void(Status)>> writes_;
+  bool can_apply_ = true;
   Status applied_ = ok_status();
   std::optional<Nodes> peers_ = Nodes();
   Nodes silent_;
@@ -84,6 +86,17 @@ TEST_F(UpdateReports, AVersionIsConfirmedOnlyOnceItIsOnDiskAndInTheKernel) {
   EXPECT_EQ(sent_[1].problem, "no device");
   EXPECT_EQ(sent_[2].problem, "");
   EXPECT_EQ(sent_[2].version, 5U);
+}
+
+TEST_F(UpdateReports, ARestartedNodeConfirmsOnlyOnceItsLeftoversCanGo) {
+  can_apply_ = false;
+  publish(UpdateStage::kFinish, 5);
+  retry();
+  EXPECT_TRUE(sent_.empty());
+  can_apply_ = true;
+  retry();
+  ASSERT_EQ(sent_.size(), 1U);
+  EXPECT_EQ(sent_[0].problem, "");
 }
 
 TEST_F(UpdateReports, AnEarlierWriteDoesNotConfirmALaterVersion) {
