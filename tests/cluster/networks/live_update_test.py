@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """`shoal network update` changes an overlay while connections run across it."""
+import json
 import subprocess
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
 from customers import join_fabric
 from encryption_test import ECHO, VXLAN_PORT, Capture
-from inject import ethernet, udp, vxlan_for
+from inject import ethernet, udp, vxlan_for, vxlan_to
 from lab import SOURCE, slow, wait_until
 from workload import RUN_TRAFFIC, Workload, finish
 
@@ -14,8 +15,6 @@ INJECT = SOURCE / "tests/cluster/programs/inject.py"
 PUBLISHED = 8080
 COPIES = 512  # of a line in one write, which fills five segments
 CLEAR_MTU, TUNNEL_MTU = 1450, 1430
-# The target is none. An outage of a quarter of a second fails the test.
-MAX_LOST_PINGS = 25
 
 
 class LiveUpdate(ContainerdTest):
@@ -61,7 +60,8 @@ class LiveUpdate(ContainerdTest):
         return ends
 
     def echo_service(self, *flags):
-        """Runs a service whose only task is on h2, and has an echo server."""
+        """Runs a service whose only task is on h2, and has an echo server. Returns the
+        prefix of a command that runs in the task's network namespace."""
         def containers():
             return self.lab.shoal("h2", "ps", "-aq").stdout.split()
 
@@ -71,7 +71,9 @@ class LiveUpdate(ContainerdTest):
         self.addCleanup(wait_until, lambda: not containers(), "no task is left")
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", "echo")
         pid = self.lab.json("h2", "inspect", containers()[0])[0]["State"]["Pid"]
-        self.start("nsenter", "-t", pid, "-n", *RUN_TRAFFIC, "echo", ECHO)
+        inside = ("nsenter", "-t", str(pid), "-n")
+        self.start(*inside, *RUN_TRAFFIC, "echo", ECHO)
+        return inside
 
     def assert_survived(self, what, streams, pings):
         """A stream ends only after the echo of its last write, so a stalled one fails."""
@@ -82,7 +84,7 @@ class LiveUpdate(ContainerdTest):
         lost, sent = (sum(each[key] for each in counts) for key in ("lost", "sent"))
         print(f"{what}: {lost} of {sent} pings were lost; the longest pause of a stream was "
               f"{gap:.2f} s")
-        self.assertLessEqual(max(each["lost"] for each in counts), MAX_LOST_PINGS)
+        self.assertEqual(lost, 0, counts)
 
     def capture(self, network, start_stream):
         """Returns the readable frames of a new stream, and the network's cleartext packets."""
@@ -95,17 +97,29 @@ class LiveUpdate(ContainerdTest):
         return seen["lines"], seen["vnis"].get(self.vni(network), 0)
 
     def accepts_cleartext(self, end, network):
-        """Sends a frame from another node's address, which the source filter admits."""
-        macs = [self.lab.on(host, "ip", "-br", "link", "show", "eth0").stdout.split()[2]
-                for host in (end.host, "h3")]
-        frame = ethernet(*macs, udp(self.address["h3"], self.address[end.host],
-                                    (VXLAN_PORT, VXLAN_PORT), vxlan_for(end, network)))
-        # The segments that close earlier connections would count too.
-        wait_until(lambda: not self.hears(end, ""), "the endpoint is quiet")
-        return self.hears(end, frame.hex() + "\n")
+        return self.delivers(end.host, vxlan_for(end, network), lambda: self.start_in(
+            end, "python3", "-B", INJECT, "hear", end.ifname()))
 
-    def hears(self, end, frames):
-        ear = self.start_in(end, "python3", "-B", INJECT, "hear", end.ifname())
+    def task_accepts_cleartext(self, inside, mtu):
+        """Only the task's interface on the ingress network has this MTU."""
+        links = json.loads(subprocess.check_output([*inside, "ip", "-j", "address"], timeout=60))
+        link, = [each for each in links if each["mtu"] == mtu]
+        address = next(each["local"] for each in link["addr_info"] if each["family"] == "inet")
+        packet = vxlan_to(int(self.vni("ingress")), link["address"], address, ECHO)
+        return self.delivers("h2", packet, lambda: self.start(
+            *inside, "python3", "-B", INJECT, "hear", link["ifname"]))
+
+    def delivers(self, host, packet, listen):
+        """Sends VXLAN from another node's address, which the source filter admits."""
+        macs = [self.lab.on(each, "ip", "-br", "link", "show", "eth0").stdout.split()[2]
+                for each in (host, "h3")]
+        frame = ethernet(*macs, udp(self.address["h3"], self.address[host],
+                                    (VXLAN_PORT, VXLAN_PORT), packet))
+        # The segments that close earlier connections would count too.
+        wait_until(lambda: not self.hears(listen(), ""), "the endpoint is quiet")
+        return self.hears(listen(), frame.hex() + "\n")
+
+    def hears(self, ear, frames):
         subprocess.run(self.lab.in_fabric(INJECT, "send"), input=frames, text=True, check=True,
                        capture_output=True, timeout=60)
         ear.terminate()
@@ -132,7 +146,7 @@ class LiveUpdate(ContainerdTest):
             ends[0].assert_mtu(mtu, ends[2])
 
     def test_the_ingress_network_is_encrypted_and_decrypted(self):
-        self.echo_service("-p", f"{PUBLISHED}:{ECHO}", "-p", f"{PUBLISHED}:{ECHO}/udp")
+        task = self.echo_service("-p", f"{PUBLISHED}:{ECHO}", "-p", f"{PUBLISHED}:{ECHO}/udp")
         for host in self.hosts:
             wait_until(lambda each=host: '"ok"' in self.lab.on(
                 each, *RUN_TRAFFIC, "say", self.address[each], PUBLISHED, "tcp").stdout,
@@ -143,7 +157,7 @@ class LiveUpdate(ContainerdTest):
             return self.started(self.lab.start("h1", *RUN_TRAFFIC, "stream", address, PUBLISHED,
                                                COPIES))
 
-        for encrypted in (True, False):
+        for encrypted, mtu in ((True, TUNNEL_MTU), (False, CLEAR_MTU)):
             option = f"encrypted={str(encrypted).lower()}"
             streams = [self.start(*self.outside, *RUN_TRAFFIC, "stream", address, PUBLISHED, COPIES)
                        for address in self.address.values()]
@@ -155,6 +169,7 @@ class LiveUpdate(ContainerdTest):
             self.assert_survived(f"ingress, {option}", streams, pings)
             seen = self.capture("ingress", own_stream)
             self.assertEqual([count == 0 for count in seen], [encrypted] * 2, seen)
+            self.assertEqual(self.task_accepts_cleartext(task, mtu), not encrypted)
 
     def test_running_endpoints_reach_an_added_subnet(self):
         ends = self.ends("small", "--subnet", "10.44.0.0/29")

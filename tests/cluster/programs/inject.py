@@ -53,12 +53,15 @@ def ethernet(destination, source, packet):
     return bytes.fromhex((destination + source).replace(":", "")) + b"\x08\x00" + packet
 
 
+def vxlan_to(vni, mac, address, port=9):
+    inner = ethernet(mac, "02:00:00:00:00:99", udp("10.9.9.9", address, (9, port), b"in clear"))
+    return struct.pack("!II", 0x08000000, vni << 8) + inner
+
+
 def vxlan_for(workload, network):
     """A frame for that endpoint, in clear."""
     vni = workload.lab.json("h1", "network", "inspect", network)[0]["VNI"]
-    inner = ethernet(workload.link(network)["address"], "02:00:00:00:00:99",
-                     udp("10.9.9.9", workload.ip4(network), (9, 9), b"in clear"))
-    return struct.pack("!II", 0x08000000, vni << 8) + inner
+    return vxlan_to(vni, workload.link(network)["address"], workload.ip4(network))
 
 
 def frames(ifname=None):
