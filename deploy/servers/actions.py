@@ -14,6 +14,8 @@ JOIN = ("curl -sS --noproxy '*' --unix-socket /run/shoal/docker.sock -w '%{http_
         "-H 'Content-Type: application/json' --data-binary @- http://shoal/swarm/join")
 CURL_LOST_THE_DAEMON = (7, 52, 55, 56)
 TIMED_OUT_OR_UNAVAILABLE = ("500", "503")
+# These do not say that a node's upgrade has broken something.
+HARMLESS_WARNINGS = {"other-nodes", "port-kept-open"}
 
 
 def check_health(host: Host, manager: Host, known: set[str] | None = None) -> None:
@@ -115,8 +117,9 @@ def upgrade(hosts: list[Host], supply: Supply, options: argparse.Namespace) -> N
             say(f"{host.name}: already has {host.version}")
             continue
         check_managers(first)
-        known = {"other-nodes", *(each["Code"] for node in hosts for each in node.status["Health"]
-                                  if node is host or node.status["Role"] == "manager")}
+        known = HARMLESS_WARNINGS | {
+            each["Code"] for node in hosts for each in node.status["Health"]
+            if node is host or node.status["Role"] == "manager"}
         packages[host].install(host)
         try:
             retry(lambda: check_health(host, first, known), options.timeout)
