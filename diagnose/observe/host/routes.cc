@@ -14,6 +14,7 @@
 #include "diagnose/observe/host/name_check.h"
 #include "diagnose/observe/host/task_images.h"
 #include "diagnose/observe/live_swarm.h"
+#include "diagnose/observe/overlay_ports.h"
 #include "model/ipam/node_addresses.h"
 #include "model/security/x509.h"
 #include "proto/agent_host.pb.h"
@@ -97,7 +98,6 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
   out.has_tasks = !catalogue.tasks().empty();
   for (const auto& [id, network] : catalogue.networks()) {
     if (network->is_removed() || network->spec.driver != "overlay") continue;
-    view.encrypts = view.encrypts || manager::is_encrypted(network->spec);
     if (manager::is_by_esp(network->spec)) out.esp_networks.push_back(network->spec.name);
     for (const manager::Subnet& subnet : network->subnets) {
       view.subnets.push_back({network->spec.name, subnet.prefix, true});
@@ -116,7 +116,9 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
     }
   }
   view.uses_esp = !out.esp_networks.empty();
-  view.uses_vxlan = catalogue.has_clear_overlay();
+  const OverlayPorts ports = needed_overlay_ports(part.worker());
+  view.uses_vxlan = ports.vxlan;
+  view.encrypts = ports.tunnel;
   view.holds_vxlan = !part.worker().sandboxes().table().all(worker::Scope::kOverlay).empty() &&
                      std::ranges::count(out.warnings, WarningCode(Code::kOverlayNetwork),
                                         &HealthWarning::code) == 0;

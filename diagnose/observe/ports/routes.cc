@@ -5,6 +5,7 @@
 
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/overlay_ports.h"
 #include "diagnose/observe/ports/arp.h"
 #include "diagnose/observe/ports/listeners.h"
 #include "diagnose/observe/ports/sender.h"
@@ -259,7 +260,7 @@ agent::ListenForProbesResponse describe_listeners(const AgentContext& node) {
         parts.worker->worker().snapshot().counters.contains("gossip_packets_sent_total"));
     response.set_behind_nat(is_own_host_behind_nat(parts));
     response.set_vxlan_unused(parts.worker != nullptr &&
-                              !parts.worker->worker().catalogue().has_clear_overlay());
+                              !needed_overlay_ports(parts.worker->worker()).vxlan);
     response.set_unix_us(node.clock.wall().nanoseconds / 1000);
     return response;
   });
