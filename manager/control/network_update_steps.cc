@@ -66,7 +66,14 @@ NetworkUpdateSteps::Survey NetworkUpdateSteps::survey(const Network& network, co
   const NetworkUpdate::Stage stage = network.update.stage;
   Survey found;
   std::set<NodeId> answered;
-  for (const Node* node : nodes_on_network(store_, network.id)) {
+  std::vector<const Node*> nodes = nodes_on_network(store_, network.id);
+  // A node may have lost its last endpoint in the store, and have failed to remove the interface.
+  for (const auto& [id, report] : watch.reports) {
+    if (stage != NetworkUpdate::Stage::kFinish || report.problem.empty()) continue;
+    const Node* const node = store_.node(id);
+    if (node != nullptr && !std::ranges::contains(nodes, node)) nodes.push_back(node);
+  }
+  for (const Node* node : nodes) {
     const auto report = watch.reports.find(node->id);
     // A confirmation is persisted, so it holds when its node goes away. A path does not.
     const bool confirmed = stage != NetworkUpdate::Stage::kCheck && report != watch.reports.end() &&

@@ -186,6 +186,24 @@ TEST_F(NetworkUpdateTest, OnlyForceLeavesOutANodeThatIsDown) {
   EXPECT_EQ(result(), "");
 }
 
+TEST_F(NetworkUpdateTest, AProblemOfANodeWithoutAnEndpointIsNoConfirmation) {
+  ASSERT_EQ(encrypt(), "");
+  report("h3", "", "cannot remove an interface");
+  ASSERT_EQ(confirm({"h1", "h2"}), Stage::kSwitch);
+  ASSERT_EQ(confirm({"h1", "h2"}), Stage::kFinish);
+  report("h3", "", "cannot remove an interface");
+  EXPECT_EQ(confirm({"h1", "h2"}), Stage::kFinish);
+  EXPECT_EQ(step_after(kUpdateStageTimeout), Stage::kNone);
+  EXPECT_THAT(shop().update.unconfirmed, ElementsAre(id_of<NodeId>("h3")));
+  EXPECT_THAT(result(), HasSubstr("(node h3: cannot remove an interface)"));
+
+  ASSERT_EQ(encrypt(), "");
+  report("h3", "", "cannot remove an interface");
+  EXPECT_EQ(confirm({"h1", "h2"}), Stage::kFinish);
+  EXPECT_EQ(confirm({"h3"}), Stage::kNone);
+  EXPECT_EQ(result(), "");
+}
+
 TEST_F(NetworkUpdateTest, AfterTheSwitchNoNodeHoldsTheUpdateBack) {
   ASSERT_EQ(encrypt(true), "");
   ASSERT_EQ(confirm(), Stage::kSwitch);
