@@ -44,6 +44,11 @@ std::string uplink_of(const OverlayHandle& overlay, PathTransport transport) {
   return vxlan::vxlan_device(overlay.applied->space, transport == PathTransport::kEsp);
 }
 
+PathTransport transport_of_uplink(const vxlan::Link& uplink) {
+  if (!uplink.vxlan) return PathTransport::kTunnel;
+  return uplink.vxlan->port == vxlan::kEspPort ? PathTransport::kEsp : PathTransport::kVxlan;
+}
+
 Result<uint64_t> read_sent_packets(vxlan::NetlinkSocket& socket, const std::string& link) {
   vxlan::Message message(RTM_GETLINK, 0, ifinfomsg{});
   message.put_string(IFLA_IFNAME, link);
@@ -76,8 +81,18 @@ void ProbePorts::complete(ProbeTarget& target) const {
 
 Status ProbePorts::open(const Mac& mac, const ProbeTarget& target, OverlayHandle& overlay) const {
   ProbeSockets::Links links;
-  links.send =
-      SHOAL_TRY(vxlan::get_link(overlay.socket, uplink_of(overlay, target.transport))).index;
+  if (!overlay.applied) return not_found("the overlay does not exist yet");
+  const vxlan::DesiredOverlay& devices = *overlay.applied;
+  for (const vxlan::Link& link : devices.space.links) {
+    if (!link.port) continue;
+    const int index = SHOAL_TRY(vxlan::get_link(overlay.socket, link.name)).index;
+    if (link.name == devices.standby) {
+      links.standby = index;
+      links.standby_transport = transport_of_uplink(link);
+    } else {
+      links.send = index;
+    }
+  }
   links.receive = SHOAL_TRY(vxlan::get_link(overlay.socket, std::string(vxlan::kBridgeName))).index;
   SHOAL_TRY(vxlan::put_own_mac(overlay.socket, links.receive, mac));
   if (target.ingress) {

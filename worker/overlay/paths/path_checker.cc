@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/list_changes.h"
+#include "worker/overlay/paths/probe_number.h"
 
 namespace shoal::worker {
 namespace {
@@ -54,7 +55,7 @@ void PathChecker::set_targets(const ProbeTargets& targets, Instant now) {
     if (is_new) {
       path.verdict.detail = "the path has not been checked yet";
       path.since = now;
-      path.newest = static_cast<uint32_t>(rng_.next());
+      path.newest = first_probe_number(target.transport, rng_.next());
       added.push_back(&path);
     }
     if (before.network != target.network || before.address != target.address ||
@@ -77,12 +78,17 @@ void PathChecker::set_targets(const ProbeTargets& targets, Instant now) {
   hurry_introductions(now);
 }
 
-// Another path may have taken the entry over.
+// Another path may have taken the entry over, or may still need it.
 void PathChecker::forget_sender(const ProbeTarget& target) {
   const auto sender = senders_.find({target.network, probe_mac(target.peer)});
-  if (sender != senders_.end() && sender->second == Key(target.peer, target.transport)) {
-    senders_.erase(sender);
+  if (sender == senders_.end() || sender->second != target.path()) return;
+  for (auto other = paths_.lower_bound({target.peer, PathTransport::kVxlan});
+       other != paths_.end() && other->first.first == target.peer; ++other) {
+    if (other->first == target.path() || other->second.target.network != target.network) continue;
+    sender->second = other->first;
+    return;
   }
+  senders_.erase(sender);
 }
 
 void PathChecker::reconfigure(Path& path, Instant now) {
@@ -153,7 +159,9 @@ void PathChecker::note_reply(Path& path, const ProbeFrame& frame, Instant now) {
 void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& frame, Instant now) {
   const auto sender = senders_.find({network, frame.from});
   if (frame.token != token_ || sender == senders_.end()) return;
-  Path& path = paths_.at(sender->second);
+  const auto named = paths_.find({sender->second.first, transport_of_probe(frame.number)});
+  const bool fits = named != paths_.end() && named->second.target.network == network;
+  Path& path = fits ? named->second : paths_.at(sender->second);
   path.peer_paths = frame.paths;
   Routine& routine = path.routine.of(frame.kind);
   if (frame.role == ProbeFrame::Role::kProbe) {

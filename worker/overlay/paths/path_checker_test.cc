@@ -1,6 +1,7 @@
 #include <memory>
 
 #include "worker/overlay/paths/path_checker_fixture.h"
+#include "worker/overlay/paths/probe_number.h"
 
 namespace shoal::worker {
 namespace {
@@ -248,6 +249,29 @@ TEST_F(PathCheckerTest, ANodeWithManyPathsWaitsLongerForKeys) {
   remove_keys(true);
   run(15s);
   EXPECT_EQ(seen(0, 1).first, PathState::kBroken);
+}
+
+TEST_F(PathCheckerTest, TwoTransportsOnOneOverlayHaveTheirOwnVerdicts) {
+  for (const PathTransport broken : {PathTransport::kVxlan, PathTransport::kTunnel}) {
+    hosts_.clear();
+    in_flight_.clear();
+    mesh(2);
+    link(0, 1, PathTransport::kTunnel);
+    apply_links();
+    drops_ = [broken](size_t, size_t, const ProbeFrame& frame) {
+      return transport_of_probe(frame.number) == broken;
+    };
+    run(20s);
+    ASSERT_EQ(hosts_[0].core->paths().size(), 2U);
+    for (const PathStatus& path : hosts_[0].core->paths()) {
+      EXPECT_EQ(path.state, path.transport == broken ? PathState::kBroken : PathState::kHealthy);
+    }
+    drops_ = nullptr;
+    for (Host& host : hosts_) host.targets.pop_back();
+    apply_links();
+    run(20s);
+    EXPECT_EQ(check(0), kWorks) << "the remaining path still gets its frames";
+  }
 }
 
 TEST_F(PathCheckerTest, AFrameWithoutTheTokenIsIgnored) {

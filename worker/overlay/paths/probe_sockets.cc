@@ -19,6 +19,7 @@
 #include "vxlan/crypt/headers.h"
 #include "vxlan/filter/source_table.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/overlay/paths/probe_number.h"
 
 namespace shoal::worker {
 namespace {
@@ -61,6 +62,12 @@ Result<UniqueFd> open_probe_socket_here(int link, uint64_t token) {
     return vxlan::errno_error(errno, "configure a packet socket");
   }
   return fd;
+}
+
+bool leaves_by_standby(ByteView frame, const ProbeSockets::Links& links) {
+  if (links.standby == 0) return false;
+  const std::optional<ProbeFrame> probe = decode_probe(frame, true);
+  return probe && transport_of_probe(probe->number) == links.standby_transport;
 }
 
 class ProbeListener {
@@ -146,7 +153,9 @@ void ProbeSockets::send(const NetworkId& network, ByteView frame, bool tcp) {
   const std::lock_guard lock(mutex_);
   const auto found = sockets_.find(network);
   if (found == sockets_.end()) return;
-  sockaddr_ll address = link_address(found->second.links.send);
+  const Links& links = found->second.links;
+  const bool by_standby = leaves_by_standby(frame, links);
+  sockaddr_ll address = link_address(by_standby ? links.standby : links.send);
   // The kernel only reads the frame.
   iovec parts[] = {{&header, sizeof header}, {const_cast<uint8_t*>(frame.data()), frame.size()}};
   msghdr message{};
@@ -155,7 +164,7 @@ void ProbeSockets::send(const NetworkId& network, ByteView frame, bool tcp) {
   message.msg_iov = parts;
   message.msg_iovlen = std::size(parts);
   (void)sendmsg(found->second.fd.get(), &message, 0);
-  traffic_.count_probe(network);
+  if (!by_standby) traffic_.count_probe(network);
 }
 
 std::vector<std::pair<NetworkId, ProbeFrame>> ProbeSockets::receive() {

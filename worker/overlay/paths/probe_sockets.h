@@ -30,6 +30,8 @@ class ProbeSockets final : public ProbeTransport {
   struct Links {
     int receive = 0;
     int send = 0;
+    int standby = 0;  // If it is not 0, it sends the frames whose numbers name its transport.
+    PathTransport standby_transport = PathTransport::kVxlan;
 
     friend bool operator==(const Links&, const Links&) = default;
   };

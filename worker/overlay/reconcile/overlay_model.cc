@@ -330,14 +330,16 @@ void OverlayModel::count(const Peer& peer, int references) {
       fdb_.count({rules.sending, group, peer.vtep}, references);
   }
   if (!peer.probed) return;
-  if (rules.probing == vxlan::kTunnelName) {
-    if (peer.key) tunnel_hosts_.count({mac, *peer.key}, references);
-    return;
-  }
-  fdb_.count({rules.probing, mac, peer.vtep}, references);
-  if (rules.bridge_knows_remotes && rules.probing == rules.sending) {
-    fdb_.count({rules.sending, mac, {}}, references);
-  }
+  const auto reach_by = [&](const std::string& uplink) {
+    if (uplink != vxlan::kTunnelName) {
+      fdb_.count({uplink, mac, peer.vtep}, references);
+    } else if (peer.key) {
+      tunnel_hosts_.count({mac, *peer.key}, references);
+    }
+  };
+  reach_by(rules.sending);
+  if (rules.probing != rules.sending) reach_by(rules.probing);
+  if (rules.bridge_knows_remotes) fdb_.count({rules.sending, mac, {}}, references);
 }
 
 void OverlayModel::plan_floating() {

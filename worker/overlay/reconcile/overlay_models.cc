@@ -251,17 +251,24 @@ void OverlayModels::follow_nodes(std::set<NodeId> changed) {
 bool OverlayModels::order_carriers() {
   std::vector<const OverlayModel*> ordered;
   for (const auto& [id, model] : models_) {
-    // ESP behind NAT has its own warning.
-    const bool works =
-        !state_.behind_nat || probed_transport(model.settings().network) != PathTransport::kEsp;
-    if (works && model.used() && !state_.self.empty() && !model.has_mac(probe_mac(state_.self))) {
+    if (model.used() && !state_.self.empty() && !model.has_mac(probe_mac(state_.self))) {
       ordered.push_back(&model);
     }
   }
   std::ranges::sort(ordered, {}, probe_order);
   const auto before = std::exchange(carriers_, {});
+  const auto add = [this](const OverlayModel& model, PathTransport transport) {
+    // ESP behind NAT has its own warning.
+    if (state_.behind_nat && transport == PathTransport::kEsp) return;
+    carriers_.emplace_back(model.devices().network, transport);
+  };
   for (const OverlayModel* const model : ordered) {
-    carriers_.emplace_back(model->devices().network, probed_transport(model->settings().network));
+    add(*model, transport_of(model->settings().network));
+  }
+  // An update's check comes last, so it takes no probes from a peer that has not heard of it.
+  for (const OverlayModel* const model : ordered) {
+    const OverlayNetwork& network = model->settings().network;
+    if (network.checking && network.standby) add(*model, *network.standby);
   }
   return carriers_ != before;
 }

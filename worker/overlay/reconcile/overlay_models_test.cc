@@ -169,11 +169,11 @@ struct Follower {
 // The complete choice. Both networks have the same MTU option, so the lower ID is preferred.
 void check_probes(const OverlayModels& models) {
   std::map<PathKey, NetworkId> expected;
+  std::map<PathKey, NetworkId> checks;  // of updates, which come last
   std::set<TunnelKey> esp_hosts;
   for (const auto& [id, model] : models.all()) {
     if (!model.used()) continue;
     const OverlayNetwork& overlay = model.settings().network;
-    const PathTransport transport = probed_transport(overlay);
     const std::set<TunnelKey>& keys = model.tunnel().peers;
     if (accepts(overlay, PathTransport::kEsp)) esp_hosts.insert(keys.begin(), keys.end());
     if (model.has_mac(probe_mac(node(0)))) continue;
@@ -181,10 +181,14 @@ void check_probes(const OverlayModels& models) {
       const bool has_key = std::ranges::any_of(
           models.state().tunnel_hosts,
           [&](const TunnelHost& host) { return host.node == peer && host.vtep == address; });
-      if (!has_key && transport != PathTransport::kVxlan) continue;
-      if (!model.has_mac(probe_mac(peer))) expected.try_emplace({peer, transport}, id);
+      if (model.has_mac(probe_mac(peer))) continue;
+      for (const PathTransport transport : {transport_of(overlay), probed_transport(overlay)}) {
+        if (!has_key && transport != PathTransport::kVxlan) continue;
+        (transport == transport_of(overlay) ? expected : checks).try_emplace({peer, transport}, id);
+      }
     }
   }
+  expected.merge(checks);
   std::map<PathKey, NetworkId> chosen;
   for (const ProbeTarget& target : models.wanted().probes) chosen[target.path()] = target.network;
   EXPECT_TRUE(chosen == expected);

@@ -108,7 +108,7 @@ PathTransport transport_of(const OverlayNetwork& network) {
 
 std::string uplink_name(const OverlayNetwork& network, PathTransport transport) {
   if (transport == PathTransport::kTunnel) return std::string(vxlan::kTunnelName);
-  // The probes take the new transport in both stages.
+  // That is the new transport in both stages.
   const bool second = network.standby && !accepts(network, PathTransport::kTunnel) &&
                       transport == probed_transport(network);
   return std::string(second ? vxlan::kSecondVxlanName : vxlan::kVxlanName);

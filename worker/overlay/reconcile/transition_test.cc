@@ -180,8 +180,16 @@ TEST(Transition, TheStandbyOnlyReceivesAndCarriesTheCheck) {
     EXPECT_TRUE(sender.port->isolated && standby.isolated);
     EXPECT_FALSE(standby.unicast_flood || standby.multicast_flood || standby.broadcast_flood);
     EXPECT_EQ(guard_rules({}, overlay).uplink, sender.name);
-    ASSERT_EQ(result.probes.size(), 1U);
-    EXPECT_TRUE(result.probes[0].transport == (step.checking ? *step.standby : step.sends));
+    std::set<PathTransport> probed;
+    for (const ProbeTarget& target : result.probes) {
+      probed.insert(target.transport);
+      const Mac mac = probe_mac(target.peer);
+      const vxlan::Fdb entry{target.transport == step.sends ? sender.name : overlay.standby, mac,
+                             target.address};
+      EXPECT_TRUE(target.transport == kSealed ? result.tunnels.at(red()).hosts.contains(mac)
+                                              : std::ranges::contains(overlay.space.fdb, entry));
+    }
+    EXPECT_TRUE(probed == (std::set{step.sends, step.checking ? *step.standby : step.sends}));
     const bool esp = step.sends == kIpsec || step.standby == kIpsec;
     EXPECT_EQ(overlay.endpoints.at(0).mtu, esp ? 1416U : 1430U);
     EXPECT_EQ(result.esp.hosts.size(), esp ? 1U : 0U);
@@ -196,7 +204,8 @@ TEST(Transition, ANodeWithoutAKeyStaysReachableAndFailsTheCheck) {
   state.tunnel_hosts.clear();
   const ModelSnapshot result = reconcile(state, 1500);
   EXPECT_EQ(std::ranges::count(result.overlays.at(0).space.fdb, remote_mac(), &vxlan::Fdb::mac), 1);
-  EXPECT_TRUE(result.probes.empty());
+  ASSERT_EQ(result.probes.size(), 1U);
+  EXPECT_TRUE(result.probes[0].transport == kClear);
 }
 
 TEST(Transition, ACheckNeverTakesIpv6Away) {

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/types/lifetime.h"
+#include "worker/overlay/paths/probe_number.h"
 
 namespace shoal::cluster_sim {
 
@@ -33,8 +34,11 @@ void FakeProbeTransport::send(const NetworkId& network, ByteView frame, bool /*t
   Process::charge(Work::kPacket);
   const worker::ProbeFrame probe = worker::decode_probe(frame, true).value_or(worker::ProbeFrame());
   const std::optional<HostIndex> host = network_.host_probed_at(probe.to);
-  const bool encrypted = kernel_.encrypts_probes(network);
-  if (!host || !carries(network, encrypted, *host)) return;
+  const bool encrypted = worker::transport_of_probe(probe.number) != worker::PathTransport::kVxlan;
+  // A standby uplink has entries for the probes only during an update's check.
+  const bool routed =
+      encrypted == kernel_.is_encrypted(network) || encrypted == kernel_.encrypts_probes(network);
+  if (!host || !routed || !carries(network, encrypted, *host)) return;
   const HostIndex from = process_.host();
   const uint16_t port = encrypted ? kTunnelPort : kDataPort;
   const auto delay = network_.transit(from, *host, port, frame.size());
