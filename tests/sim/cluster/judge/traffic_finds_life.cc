@@ -17,6 +17,15 @@ bool has_ingress_lease(const Truth& truth, HostIndex host) {
   });
 }
 
+// Whether the tables of `peer` still lead to an address that `host` has left.
+bool has_former_address_of(const Truth& truth, HostIndex peer, HostIndex host) {
+  const NodeId& node = truth.cluster().machine(host).node.id;
+  for (const worker::RemoteEndpoint& remote : truth.cluster().machine(peer).kernel.remote) {
+    if (remote.node == node) return remote.vtep != truth.host(host).address;
+  }
+  return false;
+}
+
 }  // namespace
 
 void TrafficFindsLife::note_known_ends(HostIndex host) {
@@ -47,8 +56,11 @@ const Life* TrafficFindsLife::usable_task(HostIndex host,
   for (const Life* life : serving) {
     if (!truth_.reaches(host, life->host) || !knows_of(host, *life)) continue;
     if (truth_.host(life->host).programs) return life;
-    // The data plane speaks for a daemon that is down.
-    if (truth_.cluster().data_plane(life->host).runs()) found = life;
+    // The data plane speaks for a daemon that is down, but cannot follow a host that moves.
+    if (truth_.cluster().data_plane(life->host).runs() &&
+        !has_former_address_of(truth_, life->host, host)) {
+      found = life;
+    }
   }
   return found;
 }
