@@ -134,6 +134,23 @@ Report network_update_checks_the_new_path(World& world) {
   return report_of(busy.run);
 }
 
+// A path in use breaks during a long check, and no other overlay sends by its transport.
+Report network_update_watches_the_old_path(World& world) {
+  BusyOverlays busy(world, 4, 1);
+  busy.expect_update(
+      {.action = Action::kEncrypt, .update = {.network = BusyOverlays::Overlay::kMain}});
+  world.run_for(10s);
+  const Load load = busy.load();
+  busy.run.cluster.network().block_port(2, kTunnelPort);
+  const Instant broken = world.now() + 8s;
+  world.after(8s, [&busy] { busy.run.cluster.network().block_port(1, kDataPort); });
+  busy.expect_refusal(kEncryptIngress, "7947/udp");
+  require(world.now() > broken + 15s, "the check has ended early");
+  expect(busy.run, load.failed_since(broken + 5s) == 0, "a broken path keeps its requests");
+  busy.run.cluster.network().heal();
+  return report_of(busy.run);
+}
+
 // All hosts lose power as the command returns, and a worker boots long before the manager.
 Report network_update_outlasts_a_blackout(World& world) {
   BusyOverlays busy(world, 3, 1);
@@ -159,6 +176,7 @@ std::vector<Scenario> network_updates_scenarios() {
       {"network-update-survives-elections", network_update_survives_elections},
       {"network-update-needs-force-without-a-node", network_update_needs_force_without_a_node},
       {"network-update-checks-the-new-path", network_update_checks_the_new_path},
+      {"network-update-watches-the-old-path", network_update_watches_the_old_path},
       {"network-update-outlasts-a-blackout", network_update_outlasts_a_blackout},
   };
 }
