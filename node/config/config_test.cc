@@ -310,7 +310,7 @@ TEST(Config, EncryptionIsNeverPassedOver) {
   for (const std::string value : {"\"\"", "\"true\"", "null"}) {
     const auto config =
         json(R"({"default-network-opts": {"overlay": {"encrypted": )" + value + "}}}");
-    EXPECT_THAT(refusal(config), HasSubstr("-o encrypted")) << value;
+    EXPECT_THAT(refusal(config), HasSubstr("shoal update --encrypt-by-default")) << value;
   }
 }
 
