@@ -2,6 +2,7 @@
 
 // The C library's headers come first, so that the kernel's leave out what is already defined.
 #include <net/if.h>
+#include <net/if_arp.h>
 #include <netinet/in.h>
 //
 #include <linux/netfilter/nf_conntrack_common.h>
@@ -136,6 +137,7 @@ class RuleRun {
     if (key == NFT_META_PROTOCOL) return ether_type();
     if (key == NFT_META_MARK) return bytes_of<uint32_t>(probe_ ? probe_->marks().packet : 0);
     if (key == NFT_META_PKTTYPE && probe_ != nullptr) return bytes_of<uint8_t>(0);
+    if (key == NFT_META_IIFTYPE && probe_ != nullptr) return bytes_of<uint16_t>(ARPHRD_ETHER);
     return std::nullopt;
   }
 
@@ -163,6 +165,9 @@ class RuleRun {
   Known payload(uint32_t base, uint32_t offset, uint32_t size) const {
     if (base == NFT_PAYLOAD_TRANSPORT_HEADER) return transport(offset, size);
     if (base == NFT_PAYLOAD_LL_HEADER && offset == 12 && size == 2) return ether_type();
+    // No rule names the MAC address of an ordinary client.
+    const bool is_source_mac = base == NFT_PAYLOAD_LL_HEADER && offset == 6 && size == 6;
+    if (is_source_mac && probe_ != nullptr) return Bytes(size);
     if (base != NFT_PAYLOAD_NETWORK_HEADER) return std::nullopt;
     const bool v4 = packet_.family == Family::kV4;
     if (offset == (v4 ? 9U : 6U) && size == 1) return bytes_of(packet_.protocol);
