@@ -63,8 +63,11 @@ void PathSelector::keys_changed(const TunnelPath& origin, Instant now) {
   renumber(current_);
   std::ranges::for_each(others_, renumber);
   Candidate& proven = candidate(origin);
-  proven.unanswered = 0;
-  proven.answered_at = now;
+  // Our half of the handshake took the current path, so a better one may work only one way.
+  if (proven.rank() >= current_.rank() || !is_up()) {
+    proven.unanswered = 0;
+    proven.answered_at = now;
+  }
   proven.schedule(now, kTriesOfCandidate);
   needed_ = false;
   probe_current(now);
