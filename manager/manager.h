@@ -58,7 +58,7 @@ struct Restoration {
   std::vector<Object> objects;
   uint64_t index = 0;
   uint64_t term = 0;
-  Node self;  // not among the objects
+  Node self;               // not among the objects
   bool is_backup = false;  // A backup gets new join tokens, unlike a manager's own damaged files.
 };
 

@@ -128,8 +128,8 @@ class ManagerImpl final : public Manager {
   Clock& clock_;
   Rng& rng_;
   DataKey data_key_;
-  std::string data_key_error_;  // why it does not follow the cluster's unlock key
-  std::string reseal_error_;    // why its replacement has not finished
+  std::string data_key_error_;                  // why it does not follow the cluster's unlock key
+  std::string reseal_error_;                    // why its replacement has not finished
   std::vector<std::future<Status>> resealing_;  // the stores that are being rewritten
   std::unique_ptr<raft::RocksLogStore> log_;
   std::unique_ptr<StateMachine> machine_;

@@ -31,7 +31,7 @@ struct ServiceUpdateCommand {
   bool force = false;     // new tasks, although nothing changes
   bool rollback = false;  // to the spec before
   bool detach = false;
-  bool earlier = false;  // The rollback goes one release further back.
+  bool earlier = false;      // The rollback goes one release further back.
   bool old_secrets = false;  // The rollback also restores the secrets.
 };
 struct ServiceScaleCommand {

@@ -102,7 +102,7 @@ struct SiteNode {
   enum class Firewall : uint8_t { kOpen, kStateful, kClosed };
   Firewall firewall = Firewall::kOpen;
   std::map<HostPort, Instant> flows;  // by remote address, with the time of the last packet
-  std::unique_ptr<TunnelCore> core;  // none: the node is down
+  std::unique_ptr<TunnelCore> core;   // none: the node is down
   uint64_t starts = 0;
   std::map<uint32_t, Session> sessions;
   std::map<PublicKey, UseKeys> sealing;

@@ -64,7 +64,7 @@ struct Stack {
 
   std::set<std::string> ignored;  // keys that have no meaning on a cluster
   std::set<std::string> warnings;
-  std::set<std::string> refusals;  // Nothing may be deployed unless this is empty.
+  std::set<std::string> refusals;      // Nothing may be deployed unless this is empty.
   bool crosses_clear_ingress = false;  // make_plan() sets it.
 };
 

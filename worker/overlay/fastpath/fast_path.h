@@ -44,8 +44,8 @@ class FastPath {
   const vxlan::NamespaceFd& host_;
   std::unique_ptr<Installed> installed_;
   std::set<NetworkId> withdrawn_;  // These overlays are known to hold no part of it.
-  bool removed_ = false;  // The kernel is known to hold no part of the fast path.
-  std::string failure_;   // This was logged last.
+  bool removed_ = false;           // The kernel is known to hold no part of the fast path.
+  std::string failure_;            // This was logged last.
   Instant retry_at_;
   Duration retry_delay_{};
 };
