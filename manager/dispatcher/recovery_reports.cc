@@ -49,6 +49,18 @@ Result<Command> adopt(const Store& store, const Node& node, const Endpoint& endp
                                   draw);
 }
 
+// The nodes that knew of the lost update use this transport already, so no stage comes before the
+// last. The command has no expected version, because it must also overtake an older update.
+UpdateNetwork encrypted_again(const NetworkId& network, OverlayTransport transport) {
+  UpdateNetwork op{network};
+  op.update.stage = NetworkUpdate::Stage::kFinish;
+  op.update.to = transport;
+  op.update.edit.encrypted = true;
+  if (transport == OverlayTransport::kEsp) op.update.edit.back_end = kEspBackEnd;
+  op.update.force = true;
+  return op;
+}
+
 }  // namespace
 
 std::vector<Command> plan_holdings(const Store& store, const Node& node, const Holdings& holdings,
@@ -72,7 +84,12 @@ std::vector<Command> plan_holdings(const Store& store, const Node& node, const H
     reports.back().quarantined.push_back({network, ip, draw.now + kRecoveryQuarantine});
   }
   std::vector<Command> out;
-  out.reserve(reports.size());
+  for (const auto& [id, transport] : holdings.encrypted) {
+    const Network* network = store.network(id);
+    if (network == nullptr || is_encrypted(network->spec)) continue;
+    out.push_back({draw.now, 0, encrypted_again(id, transport)});
+  }
+  out.reserve(out.size() + reports.size());
   for (RecoverNode& report : reports) out.push_back({draw.now, 0, std::move(report)});
   // The renames come first, because a newer endpoint may have taken an old name.
   for (const Endpoint& endpoint : holdings.endpoints) {

@@ -1,7 +1,8 @@
 // Turns what nodes report to a restored or forced cluster into commands. A node reports twice:
 //
-//   1. Its holdings precede its assignments. The leader adopts its standalone endpoints, and
-//      quarantines every other address that it has heard of.
+//   1. Its holdings precede its assignments. The leader adopts its standalone endpoints,
+//      quarantines every other address that it has heard of, and encrypts each overlay that the
+//      node has as encrypted.
 //   2. Its unknown tasks follow its assignments, until they have all stopped.
 //
 // manager/orchestrator/recovery_wait.h decides which services wait for that. Pure.
@@ -30,6 +31,7 @@ struct Holdings {
   std::vector<std::pair<NetworkId, Ip>> addresses;
   std::map<std::string, std::vector<NodeId>> backends;  // by the name of the service
   std::map<NodeId, std::string> hostnames;
+  std::map<NetworkId, OverlayTransport> encrypted;
 };
 
 // Returns the commands in the order in which they must be proposed. `node` must exist.

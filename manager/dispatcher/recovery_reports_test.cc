@@ -162,6 +162,24 @@ TEST_F(RecoveryReportsTest, AllocationSkipsTheAddressesThatANodeHasHeardOf) {
   EXPECT_EQ(std::get<Endpoint>(*made.answer).addresses.at(0), address(front, 200));
 }
 
+TEST_F(RecoveryReportsTest, AnOverlayThatANodeHasAsEncryptedIsEncryptedAgain) {
+  ASSERT_FALSE(is_encrypted(store_.network(network_)->spec));
+  hold({});
+  EXPECT_FALSE(is_encrypted(store_.network(network_)->spec));
+
+  Holdings holdings;
+  holdings.encrypted = {{network_, OverlayTransport::kEsp},
+                        {draw_id<NetworkId>(), OverlayTransport::kTunnel}};
+  hold(holdings);
+  const Network encrypted = *store_.network(network_);
+  EXPECT_EQ(overlay_transport(encrypted.spec), OverlayTransport::kEsp);
+  EXPECT_EQ(encrypted.update.stage, NetworkUpdate::Stage::kFinish) << "no node accepts cleartext";
+
+  hold(holdings);
+  hold({});
+  EXPECT_EQ(*store_.network(network_), encrypted);
+}
+
 TEST_F(RecoveryReportsTest, AnEndpointIsAdoptedIfItsNetworkExistsAndItsNameAndAddressAreFree) {
   EndpointSpec rival{.name = "taken", .addresses = {address(network_, 50).ip}};
   apply(control::attach_endpoint(store_, {}, "back", node_id('b'), rival, draw()));

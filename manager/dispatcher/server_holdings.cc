@@ -33,6 +33,11 @@ Holdings holdings_of(const dispatch::Holdings& message) {
   for (const auto& [node, hostname] : message.hostnames()) {
     if (is_id(node)) out.hostnames[NodeId(node)] = hostname.size() <= kMaxName ? hostname : node;
   }
+  for (const auto& [network, back_end] : message.encrypted_networks()) {
+    if (!is_id(network)) continue;
+    out.encrypted[NetworkId(network)] =
+        back_end == kEspBackEnd ? OverlayTransport::kEsp : OverlayTransport::kTunnel;
+  }
   return out;
 }
 

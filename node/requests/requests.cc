@@ -1,6 +1,5 @@
 #include "node/requests/requests.h"
 
-#include "base/codec/shell_word.h"
 #include "diagnose/observe/live_swarm.h"
 #include "manager/backup/backup.h"
 #include "manager/control/encryption.h"
@@ -54,22 +53,6 @@ std::string notice_of(const Context& c, const Identity& identity) {
   return ports + (ports.empty() || encryption.empty() ? "" : "\n") + encryption;
 }
 
-// The nodes follow the backup even if an update has encrypted an overlay since.
-std::string clear_overlays_notice(const std::vector<manager::Object>& objects) {
-  std::string commands;
-  for (const manager::Object& object : objects) {
-    const auto* const network = std::get_if<manager::Network>(&object);
-    if (network == nullptr || network->is_removed() || network->spec.swarm_scope) continue;
-    if (manager::is_encrypted(network->spec)) continue;
-    commands +=
-        "    shoal network update --opt encrypted " + as_shell_word(network->spec.name) + "\n";
-  }
-  if (commands.empty()) return commands;
-  return "Warning: these overlays are unencrypted in the backup, so they now carry cleartext even\n"
-         "if they were encrypted later. To encrypt them once the nodes have reconnected, run:\n" +
-         commands;
-}
-
 }  // namespace
 
 Result<control::InitResponse> serve_init(Context& c, const control::InitRequest& request) {
@@ -115,14 +98,12 @@ void serve_join(Context& c, const control::JoinRequest& request,
 
 Result<control::RestoreResponse> serve_restore(Context& c, const control::RestoreChunk& file) {
   manager::BackupHeader header;
-  std::string cleartext;
   const auto read_backup = [&]() -> Result<membership::Snapshot> {
     std::string key;
     if (!file.unlock_key().empty()) key = SHOAL_TRY(manager::parse_unlock_key(file.unlock_key()));
     const manager::Backup backup = SHOAL_TRY(manager::decode_backup(file.data(), key));
     header = backup.header;
     std::vector<manager::Object> objects = SHOAL_TRY(manager::wire::decode_snapshot(backup.state));
-    cleartext = clear_overlays_notice(objects);
     return membership::Snapshot{std::move(objects), header.index, header.term, true};
   };
   manager::Restoration state;
@@ -147,8 +128,7 @@ Result<control::RestoreResponse> serve_restore(Context& c, const control::Restor
   response.set_networks(header.networks);
   response.set_endpoints(header.endpoints);
   response.set_nodes(header.nodes - (restored.in_place && header.nodes > 0 ? 1 : 0));
-  const std::string notice = notice_of(c, restored.identity);
-  response.set_port_notice(notice + (notice.empty() || cleartext.empty() ? "" : "\n") + cleartext);
+  response.set_port_notice(notice_of(c, restored.identity));
   response.set_locked(restored.locked);
   return response;
 }

@@ -8,7 +8,7 @@
 namespace shoal::worker {
 namespace {
 
-// Each of the three lists may take this much of the message, so that the leader accepts it.
+// Each of the three parts may take this much of the message, so that the leader accepts it.
 constexpr size_t kMaxListBytes = 1U << 20;
 
 std::map<NetworkId, std::set<Ip>> heard_addresses(const Worker& worker) {
@@ -62,6 +62,11 @@ dispatch::Holdings holdings_of(const Worker& worker) {
     }
   }
   used = 0;
+  for (const auto& [id, network] : worker.catalogue().networks()) {
+    if (!manager::is_encrypted(network->spec) || !fits(id.str().size() + 8)) continue;
+    (*out.mutable_encrypted_networks())[id.str()] =
+        manager::is_by_esp(network->spec) ? manager::kEspBackEnd : "";
+  }
   for (const auto& [id, node] : worker.catalogue().nodes()) {
     const std::string& hostname = node.description.hostname;
     if (fits(id.str().size() + hostname.size())) (*out.mutable_hostnames())[id.str()] = hostname;

@@ -30,8 +30,9 @@ class Backup(ClusterTest):
     def test_taken_under_load_and_restored(self):
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "--subnet",
                        "10.67.0.0/22", "crowd")
-        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--opt", "encrypted=false",
-                       "plain")
+        for name in ("plain", "later"):
+            self.lab.shoal("h1", "network", "create", "-d", "overlay", "--opt", "encrypted=false",
+                           name)
         kept = Workload(self, "h4", "kept").attach("crowd")
         peer = Workload(self, "h5", "peer").attach("crowd")
         crowds = [Crowd(self, host, [f"{host}e{i}" for i in range(ENDPOINTS // 2)])
@@ -65,6 +66,7 @@ class Backup(ClusterTest):
                     for row in self.lab.json("h1", "node", "ls", "--json")}
         last = self.path("last")
         self.lab.shoal("h2", "backup", last)
+        self.lab.shoal("h1", "network", "update", "--opt", "encrypted", "later")
         # All managers are lost with their state; the workers are not.
         for host in ("h2", "h3", "h1"):
             self.lab.shoal(host, "leave", "--force")
@@ -92,11 +94,9 @@ class Backup(ClusterTest):
         late.wait_to_reach(kept.ip4())
         ids = {row["ID"] for row in self.lab.json("h1", "node", "ls", "--json")}
         self.assertIn(node_ids["h4"], ids)
-        remedy, = [line.split() for line in said.splitlines() if "network update" in line]
-        self.assertEqual(remedy[-1], "plain")
-        self.lab.on("h1", *remedy)
-        options = self.lab.json("h1", "network", "inspect", "plain")[0]["Options"]
-        self.assertIn(options.get("encrypted"), ("", "true"))
+        later, plain = self.lab.json("h1", "network", "inspect", "later", "plain")
+        self.assertIn(later["Options"].get("encrypted"), ("", "true"))
+        self.assertNotIn(plain["Options"].get("encrypted"), ("", "true"))
 
     def in_no_cluster(self, host, words, *command):
         refused = self.lab.shoal(host, *command, check=False)
