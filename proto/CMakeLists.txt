@@ -9,7 +9,7 @@ shoal_proto(proto_calls
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
   FILES agent_flows agent_host agent_images agent_ingress agent_migration agent_paths agent_ports
-        agent_trace agent_workloads bugreport doctor finding flows metrics overview why
+        agent_storage agent_trace agent_workloads bugreport doctor finding flows metrics overview why
   DEPS proto_calls)
 # What only daemons send.
 shoal_proto(proto_daemon FILES ca containerd dispatch image_supply DEPS proto_objects)

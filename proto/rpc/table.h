@@ -157,6 +157,14 @@
   SHOAL_READ_RPC(X, agent, Workloads, ProbeFloatingIps) \
   X(RunMigrationStep, "agent.Migration/RunMigrationStep", kWrite, agent, RunMigrationStepRequest, \
     agent, RunMigrationStepResponse) \
+  X(ExamineStorage, "agent.Storage/ExamineStorage", kWrite, agent, ExamineStorageRequest, \
+    agent, StorageFindings) \
+  SHOAL_STORAGE_RPC(X, SendStorage) \
+  SHOAL_STORAGE_RPC(X, ReceiveStorage) \
+  SHOAL_STORAGE_RPC(X, InstallStorage) \
+  SHOAL_STORAGE_RPC(X, MarkStorage) \
+  SHOAL_STORAGE_RPC(X, UnmarkStorage) \
+  SHOAL_STORAGE_RPC(X, DiscardStorage) \
   X(PruneNodeImages, "agent.Images/PruneNodeImages", kWrite, agent, PruneNodeImagesRequest, \
     agent, PruneNodeImagesResponse) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
@@ -194,6 +202,8 @@
   X(name, "archives.Archives/" #name, access, archives, request, archives, response)
 #define SHOAL_EXTERNAL_RPC(X, name, access) \
   X(name, "external.External/" #name, access, external, name##Request, external, name##Response)
+#define SHOAL_STORAGE_RPC(X, name) \
+  X(name, "agent.Storage/" #name, kWrite, agent, StorageStep, agent, StorageProgress)
 #define SHOAL_READ_RPC(X, package, service, name) \
   X(name, #package "." #service "/" #name, kRead, package, name##Request, package, name##Response)
 #define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \

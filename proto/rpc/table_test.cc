@@ -12,6 +12,7 @@
 #include "proto/agent_migration.pb.h"
 #include "proto/agent_paths.pb.h"
 #include "proto/agent_ports.pb.h"
+#include "proto/agent_storage.pb.h"
 #include "proto/agent_trace.pb.h"
 #include "proto/agent_workloads.pb.h"
 #include "proto/archives.pb.h"
@@ -69,6 +70,7 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            diagnose::GetFlowsRequest::descriptor()->file(),
                            agent::RunMigrationStepRequest::descriptor()->file(),
                            agent::PruneNodeImagesRequest::descriptor()->file(),
+                           agent::StorageStep::descriptor()->file(),
                            agent::CheckWorkloadsRequest::descriptor()->file(),
                            agent::ListPathsRequest::descriptor()->file(),
                            agent::DescribeWorkloadRequest::descriptor()->file(),
