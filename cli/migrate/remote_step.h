@@ -3,7 +3,6 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "cli/migrate/plan/documents.h"
 
@@ -20,16 +19,9 @@ namespace shoal::cli::migrate {
 
 class RemoteStep {
  public:
-  // With a name in `stream`, the step gets a byte stream (proto/agent_migration.proto).
-  static Result<RemoteStep> start(Client& client, const std::string& node, const Value& input,
-                                  const std::string& stream = "");
+  static Result<RemoteStep> start(Client& client, const std::string& node, const Value& input);
 
-  bool has_ended() const { return output_.has_value(); }
-  // These two wait a few seconds at most for each call. They do nothing once the step has ended.
-  Result<std::string> read();
-  // Empty data only keeps the stream alive.
-  Status write(std::string_view data);
-  // Closes the stream, and waits for the step's output.
+  // Waits for the step's output.
   Result<Value> finish();
 
  private:

@@ -9,7 +9,6 @@
 #include "api/libnetwork/dockerd.h"
 #include "base/runtime/program.h"
 #include "base/runtime/thread_start.h"
-#include "node/routes/step_stream.h"
 #include "proto/agent_migration.pb.h"
 
 namespace shoal::node {
@@ -35,19 +34,7 @@ class MigrationSteps {
         paths_.state_dir + "/migration",
         options.add_input(request.step())};
     const auto outcome = std::make_shared<Outcome>();
-    if (!request.stream().empty()) {
-      outcome->stream = SHOAL_TRY(StepStream::open(request.stream(), outcome->stream_of_step));
-      options.inherited = {outcome->stream_of_step.get()};
-      options.keep_going = [stream = outcome->stream] {
-        stream->abort_if_idle();
-        return true;
-      };
-    }
     const std::lock_guard lock(mutex_);
-    for (const auto& [id, earlier] : steps_) {
-      StepStream* const stream = earlier.pending->stream.get();
-      if (stream != nullptr && stream->name() == request.stream()) stream->abort();
-    }
     const auto now = std::chrono::steady_clock::now();
     std::erase_if(steps_, [&](const auto& entry) { return entry.second.is_abandoned(now); });
     if (steps_.size() >= kMaxSteps) {
@@ -64,7 +51,6 @@ class MigrationSteps {
       Result<std::string> result = run_program(command, kMaxStepTime, stopping, options);
       const std::lock_guard finish(outcome->mutex);
       outcome->result = std::move(result);
-      outcome->stream_of_step = UniqueFd();
       outcome->ended.notify_all();
     };
     if (try_start_thread([&] { step.thread = std::jthread(work); })) return response;
@@ -77,7 +63,6 @@ class MigrationSteps {
     const std::shared_ptr<Outcome> outcome = SHOAL_TRY(find(id));
     agent::RunMigrationStepResponse response;
     response.set_id(id);
-    if (outcome->stream && transfer(request, *outcome->stream, response)) return response;
     {
       std::unique_lock lock(outcome->mutex);
       if (!outcome->ended.wait_for(lock, kWaitTime, [&] { return outcome->result.has_value(); })) {
@@ -102,8 +87,6 @@ class MigrationSteps {
     std::mutex mutex;
     std::condition_variable ended;
     std::optional<Result<std::string>> result;
-    std::shared_ptr<StepStream> stream;  // null unless the step has one
-    UniqueFd stream_of_step;
   };
   struct Step {
     std::shared_ptr<Outcome> pending;
@@ -115,24 +98,6 @@ class MigrationSteps {
       return pending->result.has_value() && now - asked > kKeepTime;
     }
   };
-
-  // Returns false if the stream has ended, so that the caller needs the step's result.
-  static bool transfer(const agent::RunMigrationStepRequest& request, StepStream& stream,
-                       agent::RunMigrationStepResponse& response) {
-    if (request.transfer() == agent::RunMigrationStepRequest::READ) {
-      std::optional<std::string> data = stream.read(kWaitTime);
-      if (!data) return false;
-      response.set_data(*std::move(data));
-      return true;
-    }
-    if (request.transfer() == agent::RunMigrationStepRequest::WRITE) {
-      const std::optional<size_t> written = stream.write(request.data(), kWaitTime);
-      if (written) response.set_written(static_cast<uint32_t>(*written));
-      return written.has_value();
-    }
-    if (request.transfer() == agent::RunMigrationStepRequest::CLOSE) stream.close();
-    return false;
-  }
 
   Result<std::shared_ptr<Outcome>> find(const std::string& id) {
     const std::lock_guard lock(mutex_);

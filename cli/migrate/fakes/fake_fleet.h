@@ -4,9 +4,9 @@
 
 #include <limits>
 
+#include "base/runtime/file_tree.h"
 #include "cli/migrate/fakes/fake_cluster.h"
 #include "cli/migrate/migration.h"
-#include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/node/step.h"
 
 namespace shoal::cli::migrate {

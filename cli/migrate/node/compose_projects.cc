@@ -5,9 +5,9 @@
 
 #include <filesystem>
 
+#include "base/runtime/file_tree.h"
 #include "base/runtime/files.h"
 #include "base/types/format.h"
-#include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/node/survey.h"
 #include "cli/migrate/plan/service.h"
 

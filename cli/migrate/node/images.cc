@@ -1,7 +1,7 @@
 #include "cli/migrate/node/images.h"
 
+#include "base/runtime/file_tree.h"
 #include "base/types/format.h"
-#include "cli/migrate/node/file_tree.h"
 #include "cli/migrate/plan/copies.h"
 #include "cli/migrate/plan/translation.h"
 

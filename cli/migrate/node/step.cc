@@ -10,7 +10,6 @@
 #include "cli/migrate/node/images.h"
 #include "cli/migrate/node/project_survey.h"
 #include "cli/migrate/node/secret_reader.h"
-#include "cli/migrate/node/storage_transfer.h"
 #include "cli/migrate/node/survey.h"
 #include "cli/migrate/node/volume_mover.h"
 
@@ -22,8 +21,6 @@ constexpr std::chrono::minutes kReaderLife(10);
 constexpr size_t kMaxInputBytes = size_t{16} << 20;
 // The managers relay at most 1 MiB, which includes the message around the report.
 constexpr size_t kMaxReportBytes = 1'000'000;
-// The daemon passes the stream after the input.
-constexpr int kStreamDescriptor = 4;
 
 class Step {
  public:
@@ -32,8 +29,7 @@ class Step {
         input_(input),
         docker_(docker),
         shoal_(shoal),
-        volumes_(docker, shoal, command.directory),
-        storage_(shoal, command.directory, kStreamDescriptor) {}
+        volumes_(docker, shoal, command.directory) {}
 
   Result<Value> run() {
     static const std::map<std::string, Status (Step::*)()> kSteps = {
@@ -54,12 +50,7 @@ class Step {
         {"return-volumes", &Step::give_back},
         {"examine-project", &Step::examine_project},
         {"find-writers", &Step::list_writers},
-        {"import-volume", &Step::import_volume},
-        {"examine-storage", &Step::examine_storage},
-        {"send-storage", &Step::send_storage},
-        {"receive-storage", &Step::receive_storage},
-        {"install-storage", &Step::install_storage},
-        {"discard-storage", &Step::discard_storage}};
+        {"import-volume", &Step::import_volume}};
     const auto found = kSteps.find(text_at(input_, "Step"));
     if (found == kSteps.end()) return unimplemented("this node lacks a step: upgrade Shoal on it");
     SHOAL_TRY((this->*found->second)());
@@ -196,37 +187,12 @@ class Step {
                                   at(input_, "Labels"));
   }
 
-  // The remaining steps serve `shoal service move`.
-  Status examine_storage() {
-    for (const std::string& name : texts_at(input_, "Storage")) {
-      put_entry(output_, "Storage", name, SHOAL_TRY(storage_.examine(name)));
-    }
-    return ok_status();
-  }
-  Status send_storage() { return storage_.send(text_at(input_, "Name")); }
-  Status receive_storage() {
-    SHOAL_TRY(volumes_.lock());
-    return storage_.receive(text_at(input_, "Name"), at(input_, "Original"));
-  }
-  Status install_storage() {
-    SHOAL_TRY(volumes_.lock());
-    put(output_, "Note",
-        SHOAL_TRY(storage_.install(text_at(input_, "Name"), at(input_, "Original"))));
-    return ok_status();
-  }
-  Status discard_storage() {
-    SHOAL_TRY(volumes_.lock());
-    for (const std::string& name : texts_at(input_, "Storage")) SHOAL_TRY(storage_.discard(name));
-    return ok_status();
-  }
-
   const MigrateCommand& command_;
   const Value& input_;
   Value output_ = Value::Object();
   Engine& docker_;
   Engine& shoal_;
   VolumeMover volumes_;
-  StorageTransfer storage_;
 };
 
 }  // namespace

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/migrate/node/file_tree.h"
+#include "base/runtime/file_tree.h"
 #include "cli/migrate/plan/copies.h"
 
 namespace shoal::cli::migrate {

@@ -1,4 +1,5 @@
-// Reads the facts about a directory tree that a migration decides on. No file's content is read.
+// Reads the facts about a directory tree that a migration or a move decides on. No file's content
+// is read.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +7,7 @@
 
 #include "base/types/result.h"
 
-namespace shoal::cli::migrate {
+namespace shoal {
 
 // Times are in nanoseconds since 1970.
 struct FileTree {
@@ -41,4 +42,4 @@ Status rename_durably(const std::string& from, const std::string& to);
 // A path that cannot be examined may exist.
 bool may_exist(const std::string& path);
 
-}  // namespace shoal::cli::migrate
+}  // namespace shoal

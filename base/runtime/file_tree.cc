@@ -1,4 +1,4 @@
-#include "cli/migrate/node/file_tree.h"
+#include "base/runtime/file_tree.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -14,7 +14,7 @@
 
 #include "base/runtime/files.h"
 
-namespace shoal::cli::migrate {
+namespace shoal {
 namespace {
 
 namespace fs = std::filesystem;
@@ -137,4 +137,4 @@ bool may_exist(const std::string& path) {
   return lstat(path.c_str(), &found) == 0 || errno != ENOENT;
 }
 
-}  // namespace shoal::cli::migrate
+}  // namespace shoal
