@@ -240,6 +240,9 @@ struct Service {
 
 // A report of many tasks with long port ranges must still fit into one raft entry.
 inline constexpr size_t kMaxReportedPorts = 32;
+// A task's status names at most this many anonymous volumes, with targets and names of this length.
+inline constexpr size_t kMaxReportedVolumes = 32;
+inline constexpr size_t kMaxReportedVolumeText = 255;
 
 enum class TaskReason : uint32_t;  // model/task_conditions.h has the values.
 
@@ -254,6 +257,8 @@ struct TaskStatus {
   uint32_t pid = 0;
   std::vector<ServicePort> ports;  // on its host; empty if it has more than kMaxReportedPorts
   TaskReason reason{};             // Decisions read this, and never the message.
+  // The names of the anonymous volumes that belong to its slot, by target (slot_volumes.h).
+  std::map<std::string, std::string> anonymous_volumes{};
 
   friend bool operator==(const TaskStatus&, const TaskStatus&) = default;
 };

@@ -66,6 +66,11 @@ struct AssignedTask {
   std::vector<std::string> existing_paths;
   // The task is not stopped for failing its health check before it has been healthy once.
   bool may_recover = false;
+  // The task's anonymous volumes belong to its slot (slot_volumes.h). Only then are the next two
+  // members set.
+  bool keeps_volumes = false;
+  Labels slot_volumes{};         // the names in the slot's record, by target
+  std::string last_container{};  // of the slot's last task that has run, if that was on this node
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

@@ -1,8 +1,6 @@
 // The routes that list and remove volumes. A prune spares the volumes that services need, and the
 // managers learn of each removal. `volume rm` sets `with_plugins`, and a prune sets `measure`.
 // A request with neither is refused only if the leader answers that a service needs the volume.
-#include <unistd.h>
-
 #include <algorithm>
 
 #include "api/backend/parts.h"
@@ -100,7 +98,7 @@ class ServiceVolumeRoutes {
     if (!volume)
       return volume.error().code != ErrorClass::kNotFound && check_volume_name(name).ok();
     return !volume->labels().contains(worker::Volumes::kAnonymousLabel) ||
-           access(worker::service_marker(volumes, name).c_str(), F_OK) == 0;
+           worker::is_named_by_service(volumes, name);
   }
 
   worker::Containers& runtime_;

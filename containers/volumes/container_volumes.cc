@@ -220,6 +220,7 @@ void ContainerVolumes::set_disposable(const ContainerPtr& of, bool disposable) {
     if (!mount.anonymous()) continue;
     const std::lock_guard lock(volumes_turn_);
     if (!volumes_.find(mount.source())) continue;
+    if (disposable && is_named_by_service(volumes_, mount.source())) continue;
     warn_of_volume(volumes_.set_disposable(mount.source(), disposable), mount.source(), of->id());
   }
 }
@@ -293,12 +294,12 @@ void ContainerVolumes::recover() {
 
 void ContainerVolumes::keep_anonymous(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
-    if (!mount.anonymous()) continue;
+    if (!mount.anonymous() || is_named_by_service(volumes_, mount.source())) continue;
     const std::lock_guard lock(volumes_turn_);
     const Status kept = volumes_.keep(mount.source(), of->spec().name());
     log::warn("volumes",
-              "kept the anonymous volume of a task that has left the cluster; remove it if you do "
-              "not need its files name={} container={} target={}{}",
+              "kept the anonymous volume of a task that is gone; remove it if you do not need its "
+              "files name={} container={} target={}{}",
               mount.source(), of->spec().name(), mount.target(),
               kept ? "" : " error=" + kept.error().message);
   }

@@ -5,9 +5,12 @@
 
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "manager/store/cluster_version.h"
 #include "model/container/project.h"
 #include "model/project_data.h"
 #include "model/project_services.h"
+#include "model/slot_volumes.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -60,6 +63,29 @@ std::vector<uint32_t> slots_needing(const Node& node, const Service& service,
   return out;
 }
 
+// Returns the names of the slot's anonymous volumes by target. The newest home wins.
+Labels recorded_anonymous_volumes(const Store& store, const Service& service, uint32_t slot) {
+  Labels names;
+  const auto record = store.slot_records().find({service.spec.name, slot});
+  if (record == store.slot_records().end()) return names;
+  for (const RecordedHome& home : record->second.homes) {
+    for (const auto& [key, name] : home.volumes) {
+      if (is_anonymous_key(key)) names.emplace(key.substr(kAnonymousKeyPrefix.size()), name);
+    }
+  }
+  return names;
+}
+
+// The record lags behind a task that has just run, and lacks one that ended before the upgrade.
+std::string last_container_here(const Store& store, const Task& task) {
+  const Task* last = nullptr;
+  for (const Task* other : store.tasks_of(task.service_id)) {
+    if (other->id == task.id || other->slot != task.slot || !may_have_run(*other, false)) continue;
+    if (last == nullptr || is_older(*last, *other)) last = other;
+  }
+  return last != nullptr && last->node_id == task.node_id ? last->status.container : "";
+}
+
 }  // namespace
 
 Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize,
@@ -81,6 +107,14 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
   std::map<std::string, std::string> out;
   for (const Service* service : store.services()) {
     const ContainerSummary container = summarize(service->spec.task);
+    for (const SlotRecord* record : store.slot_records_of(service->spec.name)) {
+      for (const RecordedHome& home : record->homes) {
+        const bool is_here = home.node == node.id || home.hostname == node.description.hostname;
+        for (const auto& [key, name] : home.volumes) {
+          if (is_here && is_anonymous_key(key)) out.emplace(name, service->spec.name);
+        }
+      }
+    }
     if (container.local_volumes.empty()) continue;
     const SlotHomes homes(store, *service, summarize);
     for (const uint32_t slot : slots_needing(node, *service, homes)) {
@@ -109,8 +143,19 @@ std::vector<const SlotRecord*> project_records(const Store& store, const std::st
   return out;
 }
 
+bool slots_keep_volumes(const Store& store, const Service& service) {
+  // An older manager would drop the names from the task's status.
+  return keeps_anonymous_volumes(service.spec) &&
+         require_version(store, ClusterVersion::k0_7, "keeping anonymous volumes").ok();
+}
+
 void add_slot_settings(const Store& store, const Service& service, AssignedTask& assigned) {
   const Task& task = assigned.task;
+  assigned.keeps_volumes = is_wanted(task) && !task.is_over() && slots_keep_volumes(store, service);
+  if (assigned.keeps_volumes && task.status.container.empty()) {
+    assigned.slot_volumes = recorded_anonymous_volumes(store, service, task.slot);
+    assigned.last_container = last_container_here(store, task);
+  }
   assigned.hostname = labelled_hostname(service.spec, task.slot);
   if (!is_project_server(service.spec)) return;
   const auto record = store.slot_records().find({service.spec.name, task.slot});

@@ -30,8 +30,11 @@ std::map<std::string, NodeId> locate_volumes(const Store& store,
 // fit into one answer, those of the highest slots are left out.
 std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project);
 
-// Sets the hostname of the task's slot, and the paths at which the slot has data on the task's
-// node.
+// Returns whether the anonymous volumes of the service's tasks belong to their slot by now.
+bool slots_keep_volumes(const Store& store, const Service& service);
+
+// Sets the hostname of the task's slot, its anonymous volumes, and the paths at which the slot has
+// data on the task's node.
 void add_slot_settings(const Store& store, const Service& service, AssignedTask& assigned);
 
 // Returns the records that change because the node has removed these volumes, as many as one

@@ -98,7 +98,10 @@ void Dispatcher::note_change(const Change& change, Instant now) {
   if (const auto* node = std::get_if<Node>(&change.object)) {
     note_node(*node, change.removed, now);
   } else if (std::holds_alternative<Cluster>(change.object)) {
-    if (cluster_version(store_) != common_.cluster_version) close_outdated_streams();
+    if (cluster_version(store_) != common_.cluster_version) {
+      close_outdated_streams();
+      for (const Service* each : store_.services()) adopt_volumes(*each);
+    }
     common_stale_ = true;
     for (const NodeId& held : liveness_.settings_changed(now)) reconsider(held);
   } else if (const auto* network = std::get_if<Network>(&change.object)) {
@@ -115,6 +118,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
     tell_node_of(*task);
   } else if (const auto* service = std::get_if<Service>(&change.object)) {
     resend_credentials(*service);
+    adopt_volumes(*service);
     recovery_reports_.review();
   }
 }

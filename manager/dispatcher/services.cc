@@ -172,6 +172,14 @@ void Dispatcher::resend_credentials(const Service& service) {
   }
 }
 
+void Dispatcher::adopt_volumes(const Service& service) {
+  if (!control::slots_keep_volumes(store_, service)) return;
+  for (const Task* task : store_.tasks_of(service.id)) {
+    const bool has_container = !task->is_over() && !task->status.container.empty();
+    if (has_container && task->status.anonymous_volumes.empty()) tell_node_of(*task);
+  }
+}
+
 // What its tasks, those that run or will, are to have.
 std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) const {
   std::map<TaskFileId, const TaskFile*> out;

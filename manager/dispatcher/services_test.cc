@@ -13,6 +13,27 @@ using ::testing::IsEmpty;
 
 using DispatchTest = ServicesTest;  // manager/control has a suite named ServicesTest.
 
+TEST_F(DispatchTest, OnlyASoleReplicaKeepsItsAnonymousVolumes) {
+  const ServiceId db = create(spec_of("db"));
+  const TaskId first = place(db, 'a');
+  EXPECT_TRUE(last('a').tasks.at(0).keeps_volumes);
+  TaskReport running = report(first, TaskState::kRunning);
+  running.status.container = "first";
+  running.status.anonymous_volumes = {{"/data", "random"}};
+  tell('a', {running});
+  pump();
+  become(first, TaskState::kFailed);
+  EXPECT_EQ(store_.task(first)->status.anonymous_volumes, running.status.anonymous_volumes);
+
+  for (const bool opts_out : {false, true}) {
+    ServiceSpec spec = spec_of(opts_out ? "cache" : "web");
+    spec.replicas = opts_out ? 1 : 2;
+    if (opts_out) spec.labels = {{"shoal.stable", "false"}};
+    place(create(spec), 'b');
+    EXPECT_FALSE(last('b').tasks.at(0).keeps_volumes);
+  }
+}
+
 TEST_F(DispatchTest, ANodeIsGreetedWithItsTasksAndAllServices) {
   NetworkSpec mesh;
   mesh.name = "ingress";

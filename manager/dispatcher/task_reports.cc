@@ -35,6 +35,9 @@ void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, Wall
     const auto before = waiting.reports.find(report.id);
     const TaskStatus& known = before == waiting.reports.end() ? task->status : before->second;
     stamp(report.status, known, wall);
+    if (report.status.anonymous_volumes.empty()) {
+      report.status.anonymous_volumes = known.anonymous_volumes;
+    }
     if (report.status.state != TaskState::kRunning) {
       report.status.pid = 0;
       report.status.ports.clear();
@@ -57,8 +60,10 @@ std::vector<ReportTasks> TaskReports::take_commands(Instant now) {
       continue;
     }
     ReportTasks command{node, {}};
-    while (!waiting.reports.empty() && command.reports.size() < kMaxReported) {
+    // A volume takes less room than a report without volumes may take.
+    for (size_t room = 0; !waiting.reports.empty() && room < kMaxReported;) {
       auto first = waiting.reports.extract(waiting.reports.begin());
+      room += 1 + first.mapped().anonymous_volumes.size();
       command.reports.push_back({first.key(), std::move(first.mapped())});
     }
     keep_stable_addresses(store_, command);

@@ -252,7 +252,9 @@ Result<Store::Plan> Store::plan(const ReportTasks& op, const Context& context) c
     const TaskStatus& was = task.status;
     if (task.is_over() || report.status.state < was.state || report.status == was) continue;
     const WallTime running_at = was.running_at;
+    Labels volumes = was.anonymous_volumes;
     task.status = report.status;
+    if (task.status.anonymous_volumes.empty()) task.status.anonymous_volumes = std::move(volumes);
     if (task.status.running_at == WallTime()) task.status.running_at = running_at;
     task.version = context.index;
   }

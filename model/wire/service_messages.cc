@@ -73,6 +73,9 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.set_stop(task.stop);
   out.set_wait(task.wait);
   out.set_may_recover(task.may_recover);
+  out.set_keeps_volumes(task.keeps_volumes);
+  out.mutable_slot_volumes()->insert(task.slot_volumes.begin(), task.slot_volumes.end());
+  out.set_last_container(task.last_container);
   put_credentials(task.registry_credentials, out);
   return out;
 }
@@ -87,6 +90,9 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.stop = task.stop();
   out.wait = task.wait();
   out.may_recover = task.may_recover();
+  out.keeps_volumes = task.keeps_volumes();
+  out.slot_volumes = {task.slot_volumes().begin(), task.slot_volumes().end()};
+  out.last_container = SHOAL_TRY(text(task.last_container(), "the last container", kMaxText));
   out.registry_credentials = SHOAL_TRY(credentials_in(task));
   return out;
 }

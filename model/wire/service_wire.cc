@@ -421,6 +421,8 @@ services::TaskStatus to_wire(const TaskStatus& status) {
   out.set_container(status.container);
   out.set_pid(status.pid);
   for (const ServicePort& port : status.ports) *out.add_ports() = to_wire(port);
+  out.mutable_anonymous_volumes()->insert(status.anonymous_volumes.begin(),
+                                          status.anonymous_volumes.end());
   return out;
 }
 
@@ -441,6 +443,11 @@ Result<TaskStatus> from_wire(const services::TaskStatus& status) {
   out.pid = status.pid();
   SHOAL_TRY(count(static_cast<size_t>(status.ports_size()), "ports of a task", kMaxReportedPorts));
   out.ports = SHOAL_TRY(ports_from_wire(status.ports()));
+  SHOAL_TRY(count(status.anonymous_volumes().size(), "volumes of a task", kMaxReportedVolumes));
+  for (const auto& [target, name] : status.anonymous_volumes()) {
+    SHOAL_TRY(text(target, "a volume's target", kMaxReportedVolumeText));
+    out.anonymous_volumes[target] = SHOAL_TRY(text(name, "a volume", kMaxReportedVolumeText));
+  }
   return out;
 }
 

@@ -10,6 +10,7 @@
 #include "model/project_services.h"
 #include "model/rules/rules.h"
 #include "model/spec/host_ports.h"
+#include "worker/tasks/anonymous_volumes.h"
 
 namespace shoal::worker {
 namespace {
@@ -188,6 +189,12 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
     const auto label = task.service_labels.find(key);
     if (label != task.service_labels.end()) labels.insert({label->first, label->second});
   }
+  spec.clear_slot_volumes();
+  if (task.keeps_volumes) {
+    containers::SlotVolumes& volumes = *spec.mutable_slot_volumes();
+    volumes.mutable_names()->insert(task.slot_volumes.begin(), task.slot_volumes.end());
+    volumes.set_last_container(task.last_container);
+  }
   add_networks(spec, task, catalogue);
   link_own_names(spec, task, catalogue);
   add_compose_name(spec, task);
@@ -218,6 +225,7 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& new
   out.has_mounts = !news.container.spec().mounts().empty();
   out.pid = static_cast<uint32_t>(status.pid());
   out.ports = host_ports_of(status);
+  out.anonymous_volumes = anonymous_volumes_of(news.container.spec());
   if (news.gone) {
     out.state = TaskContainer::State::kGone;
   } else if (status.state() == containers::ContainerStatus::CREATED) {

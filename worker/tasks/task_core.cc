@@ -66,6 +66,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.wanted = task.task.desired <= TaskState::kRunning;
   held.held_back = task.task.desired == TaskState::kReady || task.wait;
   held.may_recover = task.may_recover;
+  held.keeps_volumes = task.keeps_volumes;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
   // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
@@ -321,6 +322,7 @@ void TaskCore::advance(const TaskId& id, Moment at) {
   Held& held = found->second;
   if (!held.assigned) untold_.erase(id);  // nobody wants to know
   if (held.assigned && held.status.state < TaskState::kRunning) hang_.watch(id, at.now);
+  adopt_volumes(id, held, at);
   if (held.busy) return;
   const bool has_container = held.container && !held.has(State::kGone);
   if (!held.assigned && !has_container) {
@@ -423,19 +425,6 @@ void TaskCore::stop_unhealthy(const TaskId& id, Held& held, Moment at) {
   held.status.exit_code = manager::kStoppingExitCode;
   become(id, held, std::max(held.status.state, TaskState::kStarting), why, at);
   step(id, held, Kind::kStop);
-}
-
-const TaskId* TaskCore::blocker_of(const Held& held) const {
-  for (const auto& [id, other] : held_) {
-    const bool runs = other.has(State::kRuns) || (other.busy && other.has(State::kMade));
-    if (!runs) continue;
-    // The managers cannot tell whose data an unknown container has open.
-    if (!other.assigned && other.container->has_mounts) return &id;
-    const bool outgoing = !other.assigned || !other.wanted || other.fault || is_over(other.status);
-    const bool same_slot = other.slot == held.slot || other.container->slot == held.slot;
-    if (outgoing && same_slot && !held.slot.empty()) return &id;
-  }
-  return nullptr;
 }
 
 void TaskCore::step(const TaskId& id, Held& held, Kind kind) {

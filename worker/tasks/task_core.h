@@ -11,7 +11,8 @@
 //
 //   - A task's anonymous volumes are deleted only if the managers said that they removed the task.
 //     A task that a complete assignment merely omits may be newer than their state, as after a
-//     restore. Its volumes are kept, and so is its container if it was still running.
+//     restore. Its volumes are kept, and so is its container if it was still running. Volumes that
+//     belong to the task's slot (model/slot_volumes.h) are reported, and are always kept.
 //   - Until the first assignments, and until it is known which containers there are, nothing is
 //     started, stopped or removed. So tasks go on while the daemon is away, and while managers are.
 //   - A task that is not wanted any more runs until it may stop (AssignedTask::stop): until then
@@ -74,6 +75,7 @@ struct TaskContainer {
   bool has_mounts = false;
   uint32_t pid = 0;
   std::vector<manager::ServicePort> ports;  // on its host
+  manager::Labels anonymous_volumes{};      // as in TaskStatus, even if its slot does not keep them
 };
 
 struct TaskStep {
@@ -170,6 +172,7 @@ class TaskCore {
     bool held_back = false;  // Its desired state is ready, so it must not start yet.
     bool may_stop = false;
     bool may_recover = false;  // as in AssignedTask
+    bool keeps_volumes = false;
     Instant stop_at{INT64_MIN};
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.
@@ -203,6 +206,8 @@ class TaskCore {
   void stop_unhealthy(const TaskId& id, Held& held, Moment at);
   // Returns a task whose container must exit before that of `held` starts, or null.
   const TaskId* blocker_of(const Held& held) const;
+  // Reports the anonymous volumes that belong to the slot, and keeps them from being deleted.
+  void adopt_volumes(const TaskId& id, Held& held, Moment at);
   void step(const TaskId& id, Held& held, TaskStep::Kind kind);
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,
               Moment at, manager::TaskReason reason = {});

@@ -7,12 +7,32 @@
 #include "containers/engine/containers.h"
 #include "containers/engine/leftovers.h"
 #include "containers/host/bind_source.h"
+#include "containers/spec/container_spec.h"
+#include "containers/table/container.h"
 #include "model/container/project.h"
+#include "worker/tasks/anonymous_volumes.h"
 
 namespace shoal::worker {
 namespace {
 
+Status mount_slot_volumes(Containers& containers, containers::ContainerSpec& spec) {
+  if (!spec.has_slot_volumes()) return ok_status();
+  const Images::Found image = SHOAL_TRY(containers.images().find(spec.image()));
+  SHOAL_TRY(containers.table().ready());
+  containers::ContainerSpec last;
+  {
+    const std::lock_guard lock(containers.table().mutex());
+    const ContainerPtr found = containers.table().get(spec.slot_volumes().last_container());
+    if (found != nullptr) last = found->spec();
+  }
+  containers::ContainerSpec with_image = spec;
+  SHOAL_TRY(add_image_volumes(*image.config, with_image));
+  name_slot_volumes(with_image, last, spec);
+  return ok_status();
+}
+
 Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
+  SHOAL_TRY(mount_slot_volumes(containers, spec));
   // As in Swarm, such a task is rejected before it has a container. Only the start knows which
   // sockets stand for Docker's, and need not exist.
   for (const containers::Mount& mount : spec.mounts()) {

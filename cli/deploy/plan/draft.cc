@@ -1,10 +1,8 @@
 #include "cli/deploy/plan/draft.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/types/format.h"
-#include "model/container/long_names.h"
 
 namespace shoal::cli::deploy {
 
@@ -41,18 +39,6 @@ void Draft::append(const std::string& path, Value item) {
   Value::Array items = items_at(service.spec, path);
   items.push_back(std::move(item));
   put(service.spec, path, std::move(items));
-}
-
-std::string name_for_path(const std::string& prefix, const std::string& path) {
-  constexpr size_t kHashDigits = 8;
-  // A name of a secret has at most 64 characters.
-  constexpr size_t kMaxReadable = 64 - kHashDigits - 1;
-  std::string name = prefix + "_" + path.substr(path.rfind('/') + 1);
-  name.resize(std::min(name.size(), kMaxReadable));
-  std::ranges::replace_if(
-      name, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_' && c != '.'; }, '-');
-  const std::string hashed = abbreviate_name(prefix + "/" + path);
-  return name + "-" + hashed.substr(hashed.size() - kHashDigits);
 }
 
 }  // namespace shoal::cli::deploy

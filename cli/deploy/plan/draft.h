@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "cli/deploy/plan/stack.h"
+#include "model/slot_volumes.h"
 
 namespace shoal::cli::deploy {
 
 using manager::is_below;
 using manager::is_on_every_host;
+using manager::name_for_path;
 
 // A volume whose data is on one node. The search for data describes a bind in the same way.
 struct LocalVolume {
@@ -77,8 +79,5 @@ Value::Array files_to_bind(const Draft& draft);
 
 // Mounts a read-only file of this host as a secret. Returns false if it must stay a bind.
 bool mount_as_secret(Draft& draft, const std::string& path, const std::string& target);
-
-// Returns a name for an object that stands for `path`. Different paths have different names.
-std::string name_for_path(const std::string& prefix, const std::string& path);
 
 }  // namespace shoal::cli::deploy
