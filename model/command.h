@@ -13,6 +13,7 @@
 
 #include "base/types/result.h"
 #include "model/cluster_version.h"
+#include "model/data_move.h"
 #include "model/releases.h"
 #include "model/services.h"
 #include "model/slot_record.h"
@@ -302,6 +303,7 @@ struct ServiceRelocation {
 struct RelocateServices {
   std::vector<ServiceRelocation> services;
   std::vector<SlotRecord> slots{};  // as in CreateService
+  std::optional<DataMove> move{};   // It replaces the stored move, which must have its version.
 };
 
 // Refused while a node has reported an older version. It never lowers the version.
@@ -347,8 +349,9 @@ struct Command {
   uint32_t version = oldest_version();
 };
 
-using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,
-                            HandledRequest, Service, Task, TaskFile, SlotRecord, ProjectHistory>;
+using Object =
+    std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor, HandledRequest,
+                 Service, Task, TaskFile, SlotRecord, ProjectHistory, DataMove>;
 
 // One record written or removed. For a removal `object` is the record as it was.
 struct Change {

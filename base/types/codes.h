@@ -109,6 +109,7 @@ enum CodeTrait : uint8_t {
   X(kManagerStateLost, "manager-state-lost", kHealth, kError, 0) \
   X(kManagerUnreachable, "manager-unreachable", kHealth, kError, 0) \
   X(kMetricsUnavailable, "metrics-unavailable", kHealth, kWarning, 0) \
+  X(kMoveRunning, "move-running", kHealth, kNote, 0) \
   X(kMtuBlackHole, "mtu-black-hole", kHealth, kError, 0) \
   X(kNatCutsNetwork, "nat-cuts-network", kHealth, kWarning, 0) \
   X(kNeighborTableFull, "neighbor-table-full", kLimits, kWarning, kDropsTraffic) \

@@ -13,15 +13,6 @@
 
 namespace shoal::manager::control {
 
-// The members are as in proto/control_projects.proto.
-struct MovedStorage {
-  std::string source;
-  std::string target;
-  bool read_only = false;
-  bool of_project = false;
-  bool in_directory = false;
-};
-
 // It is valid until the store changes.
 struct MovePlan {
   const Node* from = nullptr;

@@ -326,6 +326,10 @@ Status Store::check_loaded(const Object& object) const {
       if (!store.histories_.contains(history.project)) return ok_status();
       return does_not_fit("project " + printable(history.project) + " is stored twice");
     }
+    Status operator()(const DataMove& move) const {
+      if (!store.moves_.contains(move.id)) return ok_status();
+      return does_not_fit("move " + move.id + " is stored twice");
+    }
     Status operator()(const TaskFile& file) const {
       const bool fits = file.superseded
                             ? !store.superseded_files_.contains({file.id, file.data_version})

@@ -299,6 +299,8 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     after.version = context.index;
     return Plan{after, {{after, false}}};
   }
+  // Each update that an operator makes to a stopped service has one of these.
+  if (op.run_state != RunState::kKeep || !op.slots.empty()) SHOAL_TRY(check_not_moving(*before));
   Plan same_spec{*before, {}};
   Service switched;
   if (op.run_state != RunState::kKeep) {
@@ -371,6 +373,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
 Result<Store::Plan> Store::plan(const RelocateServices& op, const Context& context) const {
   Plan result;
   plan_slots(op.slots, context, result);
+  if (op.move) SHOAL_TRY(plan_data_move(*op.move, context, result));
   for (const ServiceRelocation& wanted : op.services) {
     const Service* before = service(wanted.id);
     if (before == nullptr) return not_found("no such service: " + printable(wanted.id.str()));

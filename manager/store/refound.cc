@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "model/swarm_vnis.h"
@@ -72,6 +73,29 @@ void await_nodes(std::vector<Object>& objects, WallTime now) {
   }
 }
 
+// A move may have gone on after this state was saved, so none of its steps is safe to repeat. The
+// marks on the nodes tell which copy is live.
+void abandon_moves(std::vector<Object>& objects, const Refounding& how) {
+  std::set<ServiceId> stopped;
+  for (Object& object : objects) {
+    auto* move = std::get_if<DataMove>(&object);
+    if (move == nullptr || move->stage >= DataMove::Stage::kClean) continue;
+    for (const MovedService& service : move->services) {
+      if (service.starts && move->holds_services()) stopped.insert(service.id);
+    }
+    move->stage = DataMove::Stage::kClean;
+    move->failure = "the cluster was restored during the move";
+    move->version = how.index;
+  }
+  for (Object& object : objects) {
+    auto* service = std::get_if<Service>(&object);
+    if (service == nullptr || !stopped.contains(service->id)) continue;
+    service->stopped = false;
+    service->started_at = how.now;
+    service->version = how.index;
+  }
+}
+
 bool is_pending_task(const Object& object) {
   const auto* task = std::get_if<Task>(&object);
   return task != nullptr && task->status.state == TaskState::kPending;
@@ -114,6 +138,7 @@ Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refound
   std::erase_if(objects, is_pending_task);
   move_cursors(objects, generation);
   await_nodes(objects, how.now);
+  abandon_moves(objects, how);
   return objects;
 }
 

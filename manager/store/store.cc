@@ -113,6 +113,7 @@ void Store::for_each(const std::function<void(const Object&)>& visit) const {
   for (const auto& [key, file] : superseded_files_) visit(file);
   for (const auto& [key, record] : slot_records_) visit(record);
   for (const auto& [project, history] : histories_) visit(history);
+  for (const auto& [id, move] : moves_) visit(move);
 }
 
 std::vector<Object> Store::objects() const {

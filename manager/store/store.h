@@ -101,7 +101,7 @@ class Store {
   size_t object_count() const {
     return services_.size() + tasks_.size() + endpoints_.size() + nodes_.size() + networks_.size() +
            resting_.size() + handled_.size() + files_.size() + superseded_files_.size() +
-           slot_records_.size() + histories_.size() + 1;
+           slot_records_.size() + histories_.size() + moves_.size() + 1;
   }
 
   const Service* service(const ServiceId& id) const;
@@ -126,6 +126,9 @@ class Store {
   std::vector<const SlotRecord*> slot_records_of(const std::string& service) const;
   const Service* service_named(const std::string& name) const;
   const std::map<std::string, ProjectHistory>& histories() const { return histories_; }
+  const std::map<std::string, DataMove>& moves() const { return moves_; }  // by ID
+  // Returns the move of the service that is under way, or null.
+  const DataMove* move_of(const ServiceId& service) const;
   // The network by which published ports lead to tasks; null: there is none.
   const Network* ingress() const { return network(ingress_); }
 
@@ -263,6 +266,10 @@ class Store {
   // Enforces kMaxSlotRecords after a command that wrote a record or removed a service.
   void erase_surplus_slots(std::vector<Change>& changes);
 
+  // data_move_records.cc
+  Status plan_data_move(DataMove move, const Context& context, Plan& plan) const;
+  Status check_not_moving(const Service& service) const;
+
   // plan_file.cc
   Result<Plan> plan(const CreateFile& op, const Context& context) const;
   Result<Plan> plan(const RemoveFile& op, const Context& context) const;
@@ -311,6 +318,7 @@ class Store {
   void put(const TaskFile& file);
   void put(const SlotRecord& record);
   void put(const ProjectHistory& history) { histories_[history.project] = history; }
+  void put(const DataMove& move) { moves_[move.id] = move; }
   // These take the object that the store holds, and are fastest if it sorts after all others.
   void index_owners(const Endpoint& endpoint);
   void index_owners(const Task& task);
@@ -328,6 +336,7 @@ class Store {
   void erase(const TaskFile& file);
   void erase(const SlotRecord& record);
   void erase(const ProjectHistory& history) { histories_.erase(history.project); }
+  void erase(const DataMove& move) { moves_.erase(move.id); }
 
   Status check_port_free(const ServicePort& port, const ServiceId& self) const;
   static Error does_not_fit(const std::string& what);
@@ -347,6 +356,7 @@ class Store {
   std::map<TaskId, Task> tasks_;
   SlotRecords slot_records_;
   std::map<std::string, ProjectHistory> histories_;  // by project
+  std::map<std::string, DataMove> moves_;
   std::map<TaskFileId, TaskFile> files_;
   std::map<std::pair<TaskFileId, uint64_t>, TaskFile> superseded_files_;  // by ID and data version
   // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.

@@ -44,6 +44,7 @@ std::string name_of(const Object& object) {
         if constexpr (std::is_same_v<T, Service>) return "service/" + value.id.str();
         if constexpr (std::is_same_v<T, Task>) return "task/" + value.id.str();
         if constexpr (std::is_same_v<T, ProjectHistory>) return "project/" + value.project;
+        if constexpr (std::is_same_v<T, DataMove>) return "move/" + value.id;
         if constexpr (std::is_same_v<T, SlotRecord>) {
           return "slot/" + value.service + '/' + std::to_string(value.slot);
         }

@@ -190,6 +190,7 @@ Result<Operation> read(const store::RelocateServices& message) {
     out.stopped = service.stopped();
     op.services.push_back(std::move(out));
   }
+  if (message.has_move()) op.move = SHOAL_TRY(from_wire(message.move()));
   op.slots = SHOAL_TRY(from_wire(message.slots()));
   return Operation(std::move(op));
 }

@@ -142,6 +142,7 @@ void put(store::Command& out, const RelocateServices& op) {
     added->mutable_constraints()->Assign(service.constraints.begin(), service.constraints.end());
     added->set_stopped(service.stopped);
   }
+  if (op.move) *message->mutable_move() = to_wire(*op.move);
   *message->mutable_slots() = to_wire(op.slots);
 }
 void put(store::Command& out, const RecordRelease& op) {

@@ -218,6 +218,7 @@ store::Object to_wire(const Object& object) {
         if constexpr (std::is_same_v<T, Task>) *out.mutable_task() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, TaskFile>) *out.mutable_file() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, SlotRecord>) *out.mutable_slot_record() = to_wire(value);
+        if constexpr (std::is_same_v<T, DataMove>) *out.mutable_data_move() = to_wire(value);
         if constexpr (std::is_same_v<T, ProjectHistory>) {
           *out.mutable_project_history() = wire::to_wire(value);
         }
@@ -250,6 +251,8 @@ Result<Object> from_wire(const store::Object& object) {
       return Object(SHOAL_TRY(wire::from_wire(object.file())));
     case store::Object::kSlotRecord:
       return Object(SHOAL_TRY(from_wire(object.slot_record())));
+    case store::Object::kDataMove:
+      return Object(SHOAL_TRY(from_wire(object.data_move())));
     case store::Object::kProjectHistory:
       return Object(SHOAL_TRY(wire::from_wire(object.project_history())));
     case store::Object::OBJECT_NOT_SET:

@@ -15,6 +15,8 @@ Result<SlotRecord> from_wire(const store::SlotRecord& record);
 using SlotMessages = google::protobuf::RepeatedPtrField<store::SlotRecord>;
 SlotMessages to_wire(const std::vector<SlotRecord>& records);
 Result<std::vector<SlotRecord>> from_wire(const SlotMessages& records);
+store::DataMove to_wire(const DataMove& move);
+Result<DataMove> from_wire(const store::DataMove& move);
 store::Object to_wire(const Object& object);
 Result<Object> from_wire(const store::Object& object);
 void put_operation(store::Command& message, const Operation& operation);

@@ -159,6 +159,7 @@ struct CommandText {
     return "record release " + std::to_string(op.release.number) + " of project " + op.project;
   }
   std::string operator()(const manager::RelocateServices& op) const {
+    if (op.move) return "step of move " + op.move->id;
     return "relocate " + std::to_string(op.services.size()) + " services";
   }
   std::string operator()(const manager::RaiseClusterVersion& op) const {
@@ -249,6 +250,9 @@ struct ObjectName {
   std::pair<std::string, std::string> operator()(const manager::ProjectHistory& history) const {
     return {"projects",
             history.project + ", " + std::to_string(history.releases.size()) + " releases"};
+  }
+  std::pair<std::string, std::string> operator()(const manager::DataMove& move) const {
+    return {"moves", move.id + " from node " + move.from.str() + " to node " + move.to.str()};
   }
   std::pair<std::string, std::string> operator()(const manager::SlotRecord& record) const {
     std::string text = record.service + "." + std::to_string(record.slot);

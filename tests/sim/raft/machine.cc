@@ -31,6 +31,7 @@ std::string key_of(const Object& object) {
     std::string operator()(const manager::Service& o) { return "s" + o.id.str(); }
     std::string operator()(const manager::Task& o) { return "t" + o.id.str(); }
     std::string operator()(const manager::TaskFile& o) { return "f" + o.id.str(); }
+    std::string operator()(const manager::DataMove& o) { return "m" + o.id; }
     std::string operator()(const manager::ProjectHistory& o) { return "p" + o.project; }
     std::string operator()(const manager::SlotRecord& o) {
       return "l" + o.service + "." + std::to_string(o.slot);
