@@ -13,6 +13,7 @@
 
 #include "base/types/result.h"
 #include "model/cluster_version.h"
+#include "model/data_copy.h"
 #include "model/data_move.h"
 #include "model/releases.h"
 #include "model/services.h"
@@ -319,6 +320,12 @@ struct UpdateNetwork {
   NetworkUpdate update{};
 };
 
+// Replaces the stored report of a node. Idempotent.
+struct RecordCopies {
+  NodeId node;
+  std::vector<DataCopy> copies{};
+};
+
 // Old entries are replayed, so the effect of an operation never changes: a new effect is a new
 // operation, or a new field.
 using Operation =
@@ -328,7 +335,7 @@ using Operation =
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
                  SetFileData, RecordSlots, RecoverNode, RecordRelease, RelocateServices,
-                 RaiseClusterVersion, UpdateNetwork>;
+                 RaiseClusterVersion, UpdateNetwork, RecordCopies>;
 
 struct Command {
   WallTime proposed_at;
@@ -351,7 +358,7 @@ struct Command {
 
 using Object =
     std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor, HandledRequest,
-                 Service, Task, TaskFile, SlotRecord, ProjectHistory, DataMove>;
+                 Service, Task, TaskFile, SlotRecord, ProjectHistory, DataMove, NodeCopies>;
 
 // One record written or removed. For a removal `object` is the record as it was.
 struct Change {

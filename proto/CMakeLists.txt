@@ -1,5 +1,5 @@
 # What raft and the store encode and decode.
-shoal_proto(proto_objects HOT FILES common releases services)
+shoal_proto(proto_objects HOT FILES common copies releases services)
 shoal_proto(proto_store HOT FILES raft store DEPS proto_objects)
 # The calls of the command line.
 shoal_proto(proto_calls
@@ -8,7 +8,8 @@ shoal_proto(proto_calls
         external images resources streams
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
-  FILES agent_flows agent_host agent_images agent_ingress agent_migration agent_paths agent_ports
+  FILES agent_copies
+        agent_flows agent_host agent_images agent_ingress agent_migration agent_paths agent_ports
         agent_storage agent_trace agent_workloads bugreport doctor finding flows metrics overview why
   DEPS proto_calls)
 # What only daemons send.

@@ -14,6 +14,7 @@ bool is_status_report(const Operation& operation) {
   if (const auto* update = std::get_if<UpdateNode>(&operation)) return !update->spec;
   return std::holds_alternative<ReportTasks>(operation) ||
          std::holds_alternative<RecoverNode>(operation) ||
+         std::holds_alternative<RecordCopies>(operation) ||
          std::holds_alternative<DetachEndpoint>(operation);
 }
 

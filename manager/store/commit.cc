@@ -262,6 +262,10 @@ Status Store::check_loaded(const Object& object) const {
       return fits ? ok_status()
                   : Status(does_not_fit("node " + node.id.str() + " is stored twice"));
     }
+    Status operator()(const NodeCopies& report) const {
+      if (!store.node_copies_.contains(report.node)) return ok_status();
+      return does_not_fit("the copies of node " + report.node.str() + " are stored twice");
+    }
     Status operator()(const Network& network) const {
       bool fits = !store.networks_.contains(network.id) &&
                   !store.network_names_.contains(network.spec.name) &&

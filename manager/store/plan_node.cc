@@ -110,6 +110,25 @@ Result<Store::Plan> Store::plan(const RecoverNode& op, const Context& context) c
   return result;
 }
 
+const DataCopy* Store::copy_on(const NodeId& node, std::string_view name) const {
+  const auto report = node_copies_.find(node);
+  return report == node_copies_.end() ? nullptr : report->second.find(name);
+}
+
+Result<Store::Plan> Store::plan(const RecordCopies& op, const Context& context) const {
+  if (node(op.node) == nullptr) return not_found("no such node: " + printable(op.node.str()));
+  const auto stored = node_copies_.find(op.node);
+  const bool known = stored != node_copies_.end();
+  Plan result;
+  if (known ? stored->second.copies == op.copies : op.copies.empty()) return result;
+  if (op.copies.empty()) {
+    result.changes.push_back({stored->second, true});
+  } else {
+    result.changes.push_back({NodeCopies{op.node, op.copies, context.index}, false});
+  }
+  return result;
+}
+
 Result<Store::Plan> Store::plan(const RemoveNode& op, const Context& context) const {
   const Node* found = node(op.id);
   if (found == nullptr) return not_found("no such node: " + printable(op.id.str()));
@@ -141,6 +160,9 @@ Result<Store::Plan> Store::plan(const RemoveNode& op, const Context& context) co
     lost.status.message = "its node was removed from the cluster";
     lost.version = context.index;
     result.changes.push_back({std::move(lost), false});
+  }
+  if (const auto report = node_copies_.find(op.id); report != node_copies_.end()) {
+    result.changes.push_back({report->second, true});
   }
   Cluster after = *cluster_;
   // No certificate was issued later than now, so none is valid longer than this.

@@ -98,6 +98,7 @@ std::optional<Cluster> Store::without_expired_nodes(WallTime now) const {
 void Store::for_each(const std::function<void(const Object&)>& visit) const {
   if (cluster_) visit(*cluster_);
   for (const auto& [id, node] : nodes_) visit(node);
+  for (const auto& [id, report] : node_copies_) visit(report);
   for (const auto& [id, state] : networks_) {
     visit(state.network);
     for (const AddressCursor& cursor : state.addresses.cursors()) visit(cursor);

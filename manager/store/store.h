@@ -101,7 +101,7 @@ class Store {
   size_t object_count() const {
     return services_.size() + tasks_.size() + endpoints_.size() + nodes_.size() + networks_.size() +
            resting_.size() + handled_.size() + files_.size() + superseded_files_.size() +
-           slot_records_.size() + histories_.size() + moves_.size() + 1;
+           slot_records_.size() + histories_.size() + moves_.size() + node_copies_.size() + 1;
   }
 
   const Service* service(const ServiceId& id) const;
@@ -144,6 +144,10 @@ class Store {
   // By id, then unique hostname, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Node*> find_node(std::string_view text) const;
   std::vector<const Node*> nodes() const;  // by id
+  // The last reports of the nodes that have any copy.
+  const std::map<NodeId, NodeCopies>& node_copies() const { return node_copies_; }
+  // Returns null if the node has not reported a copy of that volume or path.
+  const DataCopy* copy_on(const NodeId& node, std::string_view name) const;
   // Returns the nodes whose Node::recovery is not empty.
   const std::set<NodeId>& recovering_nodes() const { return recovering_; }
   const std::unordered_map<uint64_t, NodeId>& raft_members() const { return raft_ids_; }
@@ -230,6 +234,7 @@ class Store {
   Result<Plan> plan(const UpdateNode& op, const Context& context) const;
   Result<Plan> plan(const RemoveNode& op, const Context& context) const;
   Result<Plan> plan(const RecoverNode& op, const Context& context) const;
+  Result<Plan> plan(const RecordCopies& op, const Context& context) const;
   Result<Plan> plan(const RotateJoinToken& op, const Context& context) const;
   Result<Plan> plan(const RotateGossipKey& op, const Context& context) const;
   Result<Plan> plan(const SetUnlockKey& op, const Context& context) const;
@@ -310,6 +315,7 @@ class Store {
   void put(const Network& network);
   void put(const Endpoint& endpoint);
   void put(const Node& node);
+  void put(const NodeCopies& report) { node_copies_[report.node] = report; }
   void put(const Quarantined& quarantined);
   void put(const AddressCursor& cursor);
   void put(const HandledRequest& handled);
@@ -328,6 +334,7 @@ class Store {
   void erase(const Network& network);
   void erase(const Endpoint& endpoint);
   void erase(const Node& node);
+  void erase(const NodeCopies& report) { node_copies_.erase(report.node); }
   void erase(const Quarantined& quarantined);
   void erase(const AddressCursor& cursor);
   void erase(const HandledRequest& handled);
@@ -349,6 +356,7 @@ class Store {
   std::map<NetworkId, NetworkState> networks_;
   std::map<EndpointId, Endpoint> endpoints_;
   std::map<NodeId, Node> nodes_;
+  std::map<NodeId, NodeCopies> node_copies_;
   std::map<uint64_t, HandledRequest> handled_;  // by index
   std::map<ServiceId, Service> services_;
   std::map<ServiceId, Service> removed_services_;

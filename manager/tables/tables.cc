@@ -34,6 +34,7 @@ std::string name_of(const Object& object) {
         if constexpr (std::is_same_v<T, Network>) return "network/" + value.id.str();
         if constexpr (std::is_same_v<T, Endpoint>) return "endpoint/" + value.id.str();
         if constexpr (std::is_same_v<T, Node>) return "node/" + value.id.str();
+        if constexpr (std::is_same_v<T, NodeCopies>) return "copies/" + value.node.str();
         if constexpr (std::is_same_v<T, Quarantined>) {
           return "quarantined/" + value.network_id.str() + '/' + value.address.str();
         }

@@ -5,6 +5,7 @@
 #include "model/released_sentences.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/copy_wire.h"
 #include "model/wire/registry_wire.h"
 #include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
@@ -270,6 +271,11 @@ Result<Operation> read(const store::RecoverNode& message) {
   return Operation(std::move(op));
 }
 
+Result<Operation> read(const copies::NodeCopies& message) {
+  NodeCopies report = SHOAL_TRY(from_wire(message));
+  return Operation(RecordCopies{report.node, std::move(report.copies)});
+}
+
 Result<Operation> read(const store::UpdateNetwork& message) {
   UpdateNetwork op;
   op.id = SHOAL_TRY(NetworkId::parse(message.id()));
@@ -288,6 +294,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.create_network());
     case store::Command::kUpdateNetwork:
       return read(message.update_network());
+    case store::Command::kRecordCopies:
+      return read(message.record_copies());
     case store::Command::kRemoveNetwork:
       return Operation(RemoveNetwork{SHOAL_TRY(NetworkId::parse(message.remove_network().id()))});
     case store::Command::kAttachEndpoint:

@@ -4,6 +4,7 @@
 #include "model/released_sentences.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/copy_wire.h"
 #include "model/wire/registry_wire.h"
 #include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
@@ -95,6 +96,9 @@ void put(store::Command& out, const FinishCaRotation& op) {
 }
 void put(store::Command& out, const SetCertificateGrace& op) {
   out.mutable_set_certificate_grace()->set_period(op.period.count());
+}
+void put(store::Command& out, const RecordCopies& op) {
+  *out.mutable_record_copies() = to_wire(NodeCopies{op.node, op.copies});
 }
 void put(store::Command& out, const RaiseClusterVersion& op) {
   out.mutable_raise_cluster_version()->set_version(op.version);

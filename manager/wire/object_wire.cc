@@ -6,6 +6,7 @@
 #include "manager/wire/store_wire.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/copy_wire.h"
 #include "model/wire/registry_wire.h"
 #include "model/wire/release_wire.h"
 #include "model/wire/service_wire.h"
@@ -207,6 +208,7 @@ store::Object to_wire(const Object& object) {
         if constexpr (std::is_same_v<T, Network>) *out.mutable_network() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, Endpoint>) *out.mutable_endpoint() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, Node>) *out.mutable_node() = wire::to_wire(value);
+        if constexpr (std::is_same_v<T, NodeCopies>) *out.mutable_node_copies() = to_wire(value);
         if constexpr (std::is_same_v<T, Quarantined>) *out.mutable_quarantined() = to_wire(value);
         if constexpr (std::is_same_v<T, AddressCursor>) {
           *out.mutable_address_cursor() = to_wire(value);
@@ -237,6 +239,8 @@ Result<Object> from_wire(const store::Object& object) {
       return Object(SHOAL_TRY(wire::from_wire(object.endpoint())));
     case store::Object::kNode:
       return Object(SHOAL_TRY(wire::from_wire(object.node())));
+    case store::Object::kNodeCopies:
+      return Object(SHOAL_TRY(wire::from_wire(object.node_copies())));
     case store::Object::kQuarantined:
       return Object(SHOAL_TRY(from_wire(object.quarantined())));
     case store::Object::kAddressCursor:

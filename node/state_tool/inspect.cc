@@ -155,6 +155,9 @@ struct CommandText {
   std::string operator()(const manager::RecordSlots& op) const {
     return "record the nodes of " + std::to_string(op.slots.size()) + " slots";
   }
+  std::string operator()(const manager::RecordCopies& op) const {
+    return "record " + std::to_string(op.copies.size()) + " copies of node " + op.node.str();
+  }
   std::string operator()(const manager::RecordRelease& op) const {
     return "record release " + std::to_string(op.release.number) + " of project " + op.project;
   }
@@ -253,6 +256,9 @@ struct ObjectName {
   }
   std::pair<std::string, std::string> operator()(const manager::DataMove& move) const {
     return {"moves", move.id + " from node " + move.from.str() + " to node " + move.to.str()};
+  }
+  std::pair<std::string, std::string> operator()(const manager::NodeCopies& report) const {
+    return {"copies", std::to_string(report.copies.size()) + " on node " + report.node.str()};
   }
   std::pair<std::string, std::string> operator()(const manager::SlotRecord& record) const {
     std::string text = record.service + "." + std::to_string(record.slot);

@@ -155,6 +155,7 @@
   SHOAL_READ_RPC(X, agent, Workloads, CheckWorkloads) \
   SHOAL_READ_RPC(X, agent, Workloads, ReadContainers) \
   SHOAL_READ_RPC(X, agent, Workloads, ProbeFloatingIps) \
+  SHOAL_READ_RPC(X, agent, Copies, ListCopies) \
   X(RunMigrationStep, "agent.Migration/RunMigrationStep", kWrite, agent, RunMigrationStepRequest, \
     agent, RunMigrationStepResponse) \
   X(ExamineStorage, "agent.Storage/ExamineStorage", kWrite, agent, ExamineStorageRequest, \

@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "proto/agent_copies.pb.h"
 #include "proto/agent_exec.pb.h"
 #include "proto/agent_host.pb.h"
 #include "proto/agent_images.pb.h"
@@ -64,6 +65,7 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            diagnose::GetMetricsRequest::descriptor()->file(),
                            diagnose::CollectReportRequest::descriptor()->file(),
                            agent::TaskExec::descriptor()->file(),
+                           agent::ListCopiesRequest::descriptor()->file(),
                            agent::CheckHostRequest::descriptor()->file(),
                            agent::ListenForProbesRequest::descriptor()->file(),
                            agent::ListFlowsRequest::descriptor()->file(),

@@ -173,6 +173,7 @@ std::string key_of(const Object& object) {
     std::string operator()(const TaskFile& o) { return "file " + o.id.str(); }
     std::string operator()(const DataMove& o) { return "move " + o.id; }
     std::string operator()(const ProjectHistory& o) { return "releases " + o.project; }
+    std::string operator()(const NodeCopies& o) { return "copies " + o.node.str(); }
     std::string operator()(const SlotRecord& o) {
       return "slot " + o.service + "." + std::to_string(o.slot);
     }

@@ -106,6 +106,7 @@ Result<std::optional<Session::Input>> from_wire(const dispatch::ManagerMessage& 
       return Input(SHOAL_TRY(manager::wire::from_wire(message.read_logs())));
     case dispatch::ManagerMessage::kCall:  // The Stream handles these without the Session.
     case dispatch::ManagerMessage::kNodeEvent:
+    case dispatch::ManagerMessage::kCopyQuestion:
     case dispatch::ManagerMessage::kServiceEvent:
     case dispatch::ManagerMessage::MESSAGE_NOT_SET:
       break;

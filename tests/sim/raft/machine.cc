@@ -33,6 +33,7 @@ std::string key_of(const Object& object) {
     std::string operator()(const manager::TaskFile& o) { return "f" + o.id.str(); }
     std::string operator()(const manager::DataMove& o) { return "m" + o.id; }
     std::string operator()(const manager::ProjectHistory& o) { return "p" + o.project; }
+    std::string operator()(const manager::NodeCopies& o) { return "v" + o.node.str(); }
     std::string operator()(const manager::SlotRecord& o) {
       return "l" + o.service + "." + std::to_string(o.slot);
     }
