@@ -91,6 +91,13 @@ Status Assembly::start(AssemblyConfig config, AssemblyPorts ports, AssemblyHooks
   }
   updates_ = std::make_unique<UpdateReporter>(
       config.self, update_ports(*worker_, paths_.get(), *session_, strand_), clock_);
+  // A node that never answers would delay each placement that depends on the copies.
+  if (!ports_->list_copies) {
+    ports_->list_copies = [](const auto& done) { done(CopyReporter::Copies()); };
+  }
+  copies_ = std::make_unique<CopyReporter>(
+      ports_->list_copies, std::bind_front(&SessionClient::report_copies, session_.get()), strand_,
+      clock_);
   if (ports_->floating_ips != nullptr) start_floating_ips(config);
   start_beacons(config);
   start_search(config);
@@ -112,6 +119,7 @@ void Assembly::stop() {
   floating_ips_.reset();
   ports_->stop_watches();
   updates_.reset();
+  copies_.reset();
   paths_.reset();
   logs_.reset();
   shutdown_.reset();
@@ -387,6 +395,7 @@ void Assembly::leave(std::function<void(Status)> done) {
 
 void Assembly::on_session(bool active, const HostPort& manager, const Error& error) {
   if (search_) search_->on_session(active);
+  if (copies_) copies_->on_session(active);
   if (active) {
     status_.on_active();
     worker_->driver().on_session(true);

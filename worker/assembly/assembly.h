@@ -87,6 +87,9 @@ class Assembly final : private SessionObserver {
   void on_cluster(ClusterInfo cluster) override;
   void on_assignments(const Assignments& assignments, Instant opened) override;
   void on_read_logs(ReadLogs read) override;
+  void on_copy_question(uint64_t question) override {
+    if (copies_) copies_->on_question(question);
+  }
   std::optional<Instant> heard(const HostPort& manager) const override {
     return worker_->membership().heard(manager);
   }
@@ -110,6 +113,7 @@ class Assembly final : private SessionObserver {
   std::unique_ptr<WithdrawalExchange> withdrawals_;
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<UpdateReporter> updates_;
+  std::unique_ptr<CopyReporter> copies_;
   std::unique_ptr<dataplane::FloatingIpClient> floating_ips_;
   std::unique_ptr<dataplane::BeaconExchange> beacons_;
   std::unique_ptr<ManagerSearch> search_;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "worker/assembly/copy_reporter.h"
 #include "worker/assembly/node_location.h"
 #include "worker/assembly/routing_mesh.h"
 #include "worker/assembly/shutdown_watch.h"
@@ -61,6 +62,7 @@ struct AssemblyPorts {
   std::shared_ptr<ProbeTransport> path_probes;
   dataplane::Supervisor* floating_ips = nullptr;
   Containers* task_logs = nullptr;
+  CopyReporter::ListCopies list_copies = nullptr;  // Without it, the node reports no copies.
   // See LocalNetworks::follow_cluster().
   std::function<void(const Catalogue*, PolicyResolver*)> follow_policies = [](auto*, auto*) {};
   // The host's watches report its routes and resolve the managers' names. They start before the

@@ -213,6 +213,10 @@ void SessionClient::Impl::report_network(const manager::NetworkProgress& progres
     stream_->send_network_progress(manager::wire::to_wire(progress));
 }
 
+void SessionClient::Impl::report_copies(dispatch::CopyReport report) {
+  if (stream_ && session_.active()) stream_->send_copies(std::move(report));
+}
+
 void SessionClient::Impl::run_call(const dispatch::RelayedCall& call) {
   // The leader keeps below this limit unless earlier calls hang here, so a timeout is the truth.
   if (running_calls_ + stream_->unsent_answers() >= 2 * manager::kMaxRelayedCallsPerNode) return;
@@ -243,6 +247,10 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     stream_ = channel_to(stream_target_)->make_stream(strand_, open->unreachable);
     if (offer_.empty()) offer_ = observer_.assignment_parts();
     stream_->set_offer(offer_);
+    stream_->set_copy_questions([weak = weak_from_this()](uint64_t question) {
+      const auto self = weak.lock();
+      if (self && !self->stopped_) self->observer_.on_copy_question(question);
+    });
     stream_->open(
         registration(),
         [weak = weak_from_this(), number = open->stream](Session::Input input) {
@@ -440,6 +448,9 @@ void SessionClient::report_tunnel(const std::vector<TunnelPath>& paths) {
 }
 void SessionClient::report_network(const manager::NetworkProgress& progress) {
   impl_->report_network(progress);
+}
+void SessionClient::report_copies(dispatch::CopyReport report) {
+  impl_->report_copies(std::move(report));
 }
 void SessionClient::serve_calls(rpc::Handler& backend) { impl_->serve_calls(backend); }
 const IdentityGuard& SessionClient::identity_guard() const { return impl_->guard(); }

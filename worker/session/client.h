@@ -42,6 +42,8 @@ class SessionObserver {
   virtual void on_assignments(const Assignments& assignments, Instant opened) = 0;
   // Somebody wants to read logs: they go back by send_logs().
   virtual void on_read_logs(ReadLogs read) = 0;
+  // The leader asks for a new list of the copies, which goes back by report_copies().
+  virtual void on_copy_question(uint64_t /*question*/) {}
   // When gossip heard the host of `manager` last. Called from inside the client.
   virtual std::optional<Instant> heard(const HostPort& manager) const = 0;
   // These two describe the assignments that the node has. They are called from inside the client.
@@ -127,6 +129,7 @@ class SessionClient final : public ManagerCalls {
   void report_tunnel(const std::vector<TunnelPath>& paths);
   // The report is lost with the session.
   void report_network(const manager::NetworkProgress& progress);
+  void report_copies(dispatch::CopyReport report);
   // Runs the calls that the leader relays through `backend`, which must outlive this client.
   void serve_calls(rpc::Handler& backend);
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each

@@ -53,6 +53,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void set_local_ranges(manager::LocalRanges ranges);
   void report_tunnel(const std::vector<TunnelPath>& paths);
   void report_network(const manager::NetworkProgress& progress);
+  void report_copies(dispatch::CopyReport report);
   void set_hostname(std::string hostname);
   void set_engine_labels(manager::Labels labels);
   void set_certificate(std::string roots_digest, WallTime expires_at);

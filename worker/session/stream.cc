@@ -82,6 +82,15 @@ void Stream::send_unknown_tasks(dispatch::UnknownTasks tasks) {
   write_due();
 }
 
+void Stream::send_copies(dispatch::CopyReport report) {
+  if (copies_due_ && report.unchanged()) {
+    copies_due_->set_question(report.question());
+  } else {
+    copies_due_ = std::move(report);
+  }
+  write_due();
+}
+
 void Stream::send_answer(uint64_t call, Result<std::string> answer) {
   dispatch::CallAnswer& due = answers_due_.emplace_back();
   due.set_id(call);
@@ -112,7 +121,8 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
 void Stream::write_due() {
   const bool due = heartbeat_due_ || description_due_ || health_due_ || tunnel_due_ ||
                    reports_due_.reports_size() > 0 || round_due_ != 0 || identities_due_ != 0 ||
-                   holdings_due_ || unknown_due_ || !networks_due_.empty() || !answers_due_.empty();
+                   holdings_due_ || unknown_due_ || copies_due_ || !networks_due_.empty() ||
+                   !answers_due_.empty();
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
   out_.Clear();
@@ -136,6 +146,8 @@ void Stream::write_due() {
     out_.mutable_heartbeat()->set_quiet(*std::exchange(heartbeat_due_, std::nullopt));
   } else if (tunnel_due_) {
     *out_.mutable_tunnel() = *std::exchange(tunnel_due_, std::nullopt);
+  } else if (copies_due_) {
+    *out_.mutable_copy_report() = *std::exchange(copies_due_, std::nullopt);
   } else {
     take_answer_chunk(*out_.mutable_answer());
   }
@@ -151,6 +163,7 @@ void Stream::end_writing() {
 void Stream::close() {
   on_input_ = nullptr;
   on_call_ = nullptr;
+  on_copy_question_ = nullptr;
   cancel();
   end_writing();
 }
@@ -184,6 +197,10 @@ void Stream::on_read(bool ok) {
   if (in_.has_call()) {
     strand_.post([self = self_, call = std::move(*in_.mutable_call())] {
       if (self->on_call_) self->on_call_(call);
+    });
+  } else if (in_.message_case() == dispatch::ManagerMessage::kCopyQuestion) {
+    strand_.post([self = self_, question = in_.copy_question()] {
+      if (self->on_copy_question_) self->on_copy_question_(question);
     });
   } else if (in_.has_node_event()) {
     const dispatch::NodeEvent& event = in_.node_event();

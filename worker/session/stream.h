@@ -36,6 +36,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
 
   // Call it before open(), with the parts that the registration offers.
   void set_offer(manager::PartList offer) { offer_ = std::move(offer); }
+  // Call it before open(). The callback runs on the strand, unless close() was called before.
+  void set_copy_questions(std::function<void(uint64_t)> ask) { on_copy_question_ = std::move(ask); }
   // `on_input` is called on the strand for each message and at last with Closed, unless close() was
   // called before. Relayed calls go to `on_call` instead.
   void open(dispatch::WorkerMessage first, std::function<void(Session::Input)> on_input,
@@ -54,6 +56,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void send_network_progress(dispatch::NetworkProgress progress);
   void send_holdings(dispatch::Holdings holdings);
   void send_unknown_tasks(dispatch::UnknownTasks tasks);
+  void send_copies(dispatch::CopyReport report);
   // Answers are sent in chunks, and only while no other message waits.
   void send_answer(uint64_t call, Result<std::string> answer);
   size_t unsent_answers() const { return answers_due_.size(); }
@@ -94,6 +97,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // Strand only:
   std::function<void(Session::Input)> on_input_;
   OnCall on_call_;
+  std::function<void(uint64_t)> on_copy_question_;
   std::optional<uint64_t> generation_;
   NodeId manager_;
   bool writing_ = true;
@@ -103,6 +107,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   std::optional<common::TunnelSummary> tunnel_due_;
   std::optional<dispatch::Holdings> holdings_due_;
   std::optional<dispatch::UnknownTasks> unknown_due_;
+  std::optional<dispatch::CopyReport> copies_due_;
   std::map<std::string, dispatch::NetworkProgress> networks_due_;  // by network ID
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
