@@ -30,6 +30,9 @@ struct RecordedHome {
   std::map<std::string, std::string> volumes;
   bool released = false;
   bool declared = false;  // The label shoal.data-nodes named the node.
+  // An operator has named the copy on this node, which then counts even if it is outdated.
+  WallTime chosen_at{};
+  std::vector<std::string> chosen_copies{};  // They were set aside, and are to come back.
 
   friend bool operator==(const RecordedHome&, const RecordedHome&) = default;
 };

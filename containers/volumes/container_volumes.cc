@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <set>
 
+#include "base/runtime/file_tree.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "containers/host/bind_source.h"
@@ -62,6 +63,7 @@ ContainerVolumes::ContainerVolumes(const RuntimePlaces& places, ContainerTable& 
       table_(table),
       stopping_(std::move(stopping)),
       volumes_(places.directory + "/volumes", places.socket),
+      copies_(places.directory, volumes_, volumes_turn_, table),
       drivers_(std::make_shared<VolumeDrivers>(
           places.directory, volumes_, plugins != nullptr ? *plugins : VolumePluginSettings(),
           stopping_)) {}
@@ -141,6 +143,9 @@ Result<containers::Volume> ContainerVolumes::make(const std::string& name,
                                                   const VolumeOptions& options, bool disposable) {
   const VolumeLocks::Guard guard(names_, name);
   if (!plugin.empty()) return drivers_->make(name, plugin, labels, options);
+  // A mark outlasts its volume, but does not apply to a new one. The start of a task reports
+  // errors.
+  if (!disposable && !may_exist(volumes_.path_of(name))) (void)copies_.clear(name);
   const std::lock_guard lock(volumes_turn_);
   return volumes_.make(name, labels, options, disposable);
 }

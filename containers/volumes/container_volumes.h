@@ -20,6 +20,7 @@
 #include "containers/spec/places.h"
 #include "containers/table/container_table.h"
 #include "containers/volumes/bound_volumes.h"
+#include "containers/volumes/copy_marks.h"
 #include "containers/volumes/volumes.h"
 
 namespace shoal::worker {
@@ -69,6 +70,7 @@ class ContainerVolumes {
 
   // Only a process that stops the containers from outside the daemon may change volumes through it.
   Volumes& store() { return volumes_; }
+  CopyMarks& copies() { return copies_; }
 
  private:
   std::vector<std::string> users_of(const std::string& volume, const BoundVolumes& bound);
@@ -88,6 +90,7 @@ class ContainerVolumes {
   VolumeLocks names_;
   std::mutex volumes_turn_;
   Volumes volumes_;
+  CopyMarks copies_;
   std::shared_ptr<VolumeDrivers> drivers_;
   std::map<std::string, std::string> unreadable_;  // OCI specs by ID; guarded by the table's lock
 };

@@ -17,6 +17,8 @@ Result<RecordedHome> read_home(const store::SlotRecord::Home& home) {
   out.volumes.insert(home.volumes().begin(), home.volumes().end());
   out.released = home.released();
   out.declared = home.declared();
+  out.chosen_at = {home.chosen_at()};
+  out.chosen_copies.assign(home.chosen_copies().begin(), home.chosen_copies().end());
   return out;
 }
 
@@ -36,6 +38,8 @@ store::SlotRecord to_wire(const SlotRecord& record) {
     added.mutable_volumes()->insert(home.volumes.begin(), home.volumes.end());
     added.set_released(home.released);
     added.set_declared(home.declared);
+    added.set_chosen_at(home.chosen_at.nanoseconds);
+    added.mutable_chosen_copies()->Assign(home.chosen_copies.begin(), home.chosen_copies.end());
   }
   for (const TaskId& id : record.counted) out.add_counted(id.str());
   out.set_counted_before(record.counted_before.nanoseconds);

@@ -87,15 +87,6 @@ bool is_lasting_local_volume(const containers::Mount& mount) {
   return name.find(".Task.ID") == std::string::npos && name.find(".Task.Name") == std::string::npos;
 }
 
-// Returns the path of a bind, or of a local volume that binds a directory. Otherwise it returns "".
-std::string bound_host_path(const containers::Mount& mount) {
-  if (mount.type() == "bind") return mount.source();
-  const auto device = mount.volume_options().find("device");
-  if (device == mount.volume_options().end() || names_volume_plugin(mount.volume_driver()))
-    return "";
-  return device->second.starts_with("//") ? "" : device->second;
-}
-
 // Returns the template itself if it is invalid, because no task can then create the volume.
 std::string expand_volume(const std::string& volume, const manager::Service& service, uint32_t slot,
                           const manager::Node& node) {
@@ -201,6 +192,14 @@ std::string unapplied_log_setting(const manager::ServiceSpec& spec) {
     return "log configuration";
   }
   return setting;
+}
+
+std::string bound_host_path(const containers::Mount& mount) {
+  if (mount.type() == "bind") return mount.source();
+  const auto device = mount.volume_options().find("device");
+  if (device == mount.volume_options().end() || names_volume_plugin(mount.volume_driver()))
+    return "";
+  return device->second.starts_with("//") ? "" : device->second;
 }
 
 manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {

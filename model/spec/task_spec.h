@@ -34,6 +34,9 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
 // Returns a phrase for such a setting, as in "log driver syslog", or an empty string.
 std::string unapplied_log_setting(const manager::ServiceSpec& spec);
 
+// Returns the path of a bind, or of a local volume that binds a directory. Otherwise it returns "".
+std::string bound_host_path(const containers::Mount& mount);
+
 // Returns an empty summary for a container that cannot be parsed.
 manager::ContainerSummary summarize_container(const manager::TaskSpec& task);
 

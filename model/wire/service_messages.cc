@@ -73,6 +73,14 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.set_stop(task.stop);
   out.set_wait(task.wait);
   out.set_may_recover(task.may_recover);
+  for (const CopyOrder& order : task.copy_orders) {
+    dispatch::CopyOrder& added = *out.add_copy_orders();
+    added.set_name(order.name);
+    added.set_kind(static_cast<dispatch::CopyOrder::Kind>(order.kind));
+    added.set_id(order.id);
+    added.set_chosen_at(order.chosen_at.nanoseconds);
+    added.set_source(order.source);
+  }
   out.set_keeps_volumes(task.keeps_volumes);
   out.mutable_slot_volumes()->insert(task.slot_volumes.begin(), task.slot_volumes.end());
   out.set_last_container(task.last_container);
@@ -90,6 +98,14 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.stop = task.stop();
   out.wait = task.wait();
   out.may_recover = task.may_recover();
+  for (const dispatch::CopyOrder& order : task.copy_orders()) {
+    // An unknown kind changes no files, and accepts no outdated copy.
+    const auto kind = dispatch::CopyOrder::Kind_IsValid(order.kind())
+                          ? static_cast<CopyOrder::Kind>(order.kind())
+                          : CopyOrder::Kind::kRecorded;
+    out.copy_orders.push_back(
+        {order.name(), kind, order.id(), WallTime{order.chosen_at()}, order.source()});
+  }
   out.keeps_volumes = task.keeps_volumes();
   out.slot_volumes = {task.slot_volumes().begin(), task.slot_volumes().end()};
   out.last_container = SHOAL_TRY(text(task.last_container(), "the last container", kMaxText));

@@ -41,6 +41,10 @@ std::set<TaskId> listed_tasks(const Catalogue& catalogue, const NodeId& self) {
   return out;
 }
 
+manager::CopyOrders copy_orders_of(const AssignedTask& task, const TaskPlace& place) {
+  return {task.copy_orders, task.service_name, task.task.slot, place.hostname};
+}
+
 }  // namespace
 
 TaskRunner::TaskRunner(TaskPlace place, std::unique_ptr<TaskRuntime> runtime,
@@ -290,9 +294,10 @@ void TaskRunner::make(const TaskStep& step) {
                         not_found("the task is no longer assigned to this node"))
                   : container_of_task(assigned->second, catalogue_, place_);
   if (spec) spec->set_image(image_of_task(assigned->second));
-  run_step(starts_, step, [this, spec = std::move(spec)](const Done& done) {
+  const auto orders = spec ? copy_orders_of(assigned->second, place_) : manager::CopyOrders();
+  run_step(starts_, step, [this, spec = std::move(spec), orders](const Done& done) {
     if (!spec) return done(spec.error());
-    runtime_->create(*spec, done);
+    runtime_->create(*spec, orders, done);
   });
 }
 
@@ -321,7 +326,8 @@ void TaskRunner::start(const TaskStep& step) {
     return conflict("the node gave up the task while its disk or containerd did not answer");
   };
   run_step(starts_, step,
-           std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject, expand, may_run));
+           std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject,
+                           copy_orders_of(assigned->second, place_), expand, may_run));
 }
 
 void remove_tasks(Containers& containers) {

@@ -1,6 +1,7 @@
 #include "worker/tasks/task_runtime.h"
 
 #include <filesystem>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -31,7 +32,8 @@ Status mount_slot_volumes(Containers& containers, containers::ContainerSpec& spe
   return ok_status();
 }
 
-Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
+Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec,
+                                   const manager::CopyOrders& orders) {
   SHOAL_TRY(mount_slot_volumes(containers, spec));
   // As in Swarm, such a task is rejected before it has a container. Only the start knows which
   // sockets stand for Docker's, and need not exist.
@@ -47,6 +49,8 @@ Result<std::string> make_container(Containers& containers, containers::Container
     }
     return error;
   }
+  SHOAL_TRY(containers.table().ready());
+  SHOAL_TRY(containers.volumes().copies().admit(spec, orders, CopyMarks::Phase::kCreate));
   containers::CreateRequest create;
   *create.mutable_spec() = std::move(spec);
   const auto created = SHOAL_TRY(containers.create(create));
@@ -90,17 +94,23 @@ class ContainerTaskRuntime final : public TaskRuntime {
   void find(TaskImage image, Done done) override {
     run(std::move(done), [image](Containers& all) { return find_task_image(all.images(), image); });
   }
-  void create(containers::ContainerSpec spec, Done done) override {
-    run(std::move(done),
-        [spec = std::move(spec)](Containers& all) { return make_container(all, spec); });
+  void create(containers::ContainerSpec spec, manager::CopyOrders orders, Done done) override {
+    run(std::move(done), [spec = std::move(spec), orders = std::move(orders)](Containers& all) {
+      return make_container(all, spec, orders);
+    });
   }
-  void start(std::string id, ExpandFiles files, MayRun may_run, Done done) override {
-    run(std::move(done), [id, files, may_run](Containers& all) -> Result<std::string> {
+  void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
+             Done done) override {
+    run(std::move(done), [id, orders, files, may_run](Containers& all) -> Result<std::string> {
       containers::StartRequest request;
       request.set_container(id);
       const std::vector<GivenFile> expanded = SHOAL_TRY(files());
       // The start checks this too, but it would record each attempt of a waiting task as a failure.
       const ContainerPtr of = SHOAL_TRY(all.table().find(id));
+      std::unique_lock lock(all.table().mutex());
+      const containers::ContainerSpec spec = of->spec();
+      lock.unlock();
+      SHOAL_TRY(all.volumes().copies().admit(spec, orders, CopyMarks::Phase::kStart));
       SHOAL_TRY(all.writers().admit(of));
       if (const auto started = all.start(request, expanded, may_run); !started) {
         all.writers().release(of);

@@ -12,6 +12,7 @@
 
 #include "containers/files/given_files.h"
 #include "containers/table/container_table.h"
+#include "model/copy_orders.h"
 #include "worker/tasks/task_image.h"
 
 namespace shoal::worker {
@@ -37,8 +38,10 @@ class TaskRuntime {
   // See fetch_task_image() and find_task_image().
   virtual void fetch(TaskImage image, Done done) = 0;
   virtual void find(TaskImage image, Done done) = 0;
-  virtual void create(containers::ContainerSpec spec, Done done) = 0;
-  virtual void start(std::string id, ExpandFiles files, MayRun may_run, Done done) = 0;
+  // Both calls fail unless judge_copy() accepts the container's storage; see CopyMarks::admit().
+  virtual void create(containers::ContainerSpec spec, manager::CopyOrders orders, Done done) = 0;
+  virtual void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
+                     Done done) = 0;
   virtual void stop(std::string id, Done done) = 0;
   // Removes the container together with its anonymous volumes.
   virtual void remove(std::string id, Done done) = 0;
