@@ -138,6 +138,7 @@ struct VolumeRemoveCommand {
 };
 struct VolumePruneCommand {
   std::vector<std::string> filters;
+  bool all = false;
   bool force = false;
 };
 

@@ -45,10 +45,9 @@ void add_volume_commands(CLI::App& app, Output& output,
       "-f,--force", removed->force,
       "Ignore volumes that do not exist, and forget a volume whose plugin was uninstalled");
 
-  auto [prune, pruned] =
-      leaf(VolumePruneCommand(), "prune", "Remove all unused local volumes, including named ones");
+  auto [prune, pruned] = leaf(VolumePruneCommand(), "prune", "Remove unused anonymous volumes");
   prune->add_flag("-f,--force", pruned->force, "Do not prompt for confirmation");
-  prune->add_flag("-a,--all")->description("Remove named volumes too (always on)");
+  prune->add_flag("-a,--all", pruned->all, "Remove unused named volumes too");
   add_repeatable(prune, "--filter", pruned->filters,
                  "Filter by KEY=VALUE (keys: dangling, driver, label, label!, name); repeatable");
 }

@@ -74,14 +74,16 @@ class Executor {
   }
 
   Status operator()(const VolumePruneCommand& command) {
-    if (command.force) return prune(client_, kPruneVolumes, command.filters, kDeleted, out_);
-    const std::map<std::string, int64_t> listed = SHOAL_TRY(unused(command.filters));
+    std::vector<std::string> filters = command.filters;
+    if (!command.all) filters.emplace_back("label=com.docker.volume.anonymous");
+    if (command.force) return prune(client_, kPruneVolumes, filters, kDeleted, out_);
+    const std::map<std::string, int64_t> listed = SHOAL_TRY(unused(filters));
     if (listed.empty()) return ok_status();
     std::string warning = "This will remove these unused volumes and their data:";
     for (const auto& volume : listed) warning += "\n  " + volume.first;
     if (!confirmed(warning.c_str())) return ok_status();
     // While the question was open, volumes may have been created, replaced or taken into use.
-    const std::map<std::string, int64_t> current = SHOAL_TRY(unused(command.filters));
+    const std::map<std::string, int64_t> current = SHOAL_TRY(unused(filters));
     ErrorList errors;
     std::string names;
     for (const auto& [name, created_at] : current) {
