@@ -1,6 +1,7 @@
-// The routes that list and remove volumes. A prune spares the volumes that services need, and the
-// managers learn of each removal. `volume rm` sets `with_plugins`, and a prune sets `measure`.
-// A request with neither is refused only if the leader answers that a service needs the volume.
+// The routes that list and remove volumes. A prune spares the volumes that services need and the
+// copies that were set aside, and the managers learn of each removal.
+// `volume rm` sets `with_plugins`, and a prune sets `measure`. A request with neither is refused
+// only if the leader answers that a service needs the volume.
 #include <algorithm>
 
 #include "api/backend/parts.h"
@@ -8,6 +9,7 @@
 #include "base/runtime/log.h"
 #include "containers/engine/containers.h"
 #include "containers/volumes/service_marker.h"
+#include "model/copy_orders.h"
 #include "worker/tasks/service_volumes.h"
 
 namespace shoal::api {
@@ -55,6 +57,10 @@ class ServiceVolumeRoutes {
     Result<containers::ListVolumesResponse> listed = runtime_.volumes().list(request);
     if (!listed) return reply(listed.error());
     auto& volumes = *listed->mutable_volumes();
+    const auto is_set_aside = [&](const containers::Volume& each) {
+      return request.for_prune() && !manager::original_of_copy(each.name()).empty();
+    };
+    volumes.erase(std::remove_if(volumes.begin(), volumes.end(), is_set_aside), volumes.end());
     const auto is_kept = [&](const containers::Volume& each) {
       if (needed) return needed->needed().contains(each.name());
       return each.containers().empty() && may_be_needed(each.name());
