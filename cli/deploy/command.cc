@@ -30,11 +30,9 @@ class Deployment {
 
   Status run(const std::string& self) {
     facts_.self = self;
+    facts_.remote = is_remote();
     SHOAL_TRY(read_inputs(compose_, project_, facts_));
-    if (is_remote()) {
-      forget_system_files(project_, facts_);
-      facts_.edit_times.clear();  // The nodes bind their own files.
-    }
+    if (facts_.remote) forget_system_files(project_, facts_);
     SHOAL_TRY(read_cluster());
     SHOAL_TRY(inspect_images(client_, project_, facts_));
     // The first plan finds the refusals before a build or a pull takes its time.
@@ -88,7 +86,7 @@ class Deployment {
 
   Result<Plan> checked_plan() {
     Stack stack = translate(project_, facts_);
-    if (is_remote()) check_remote_binds(*fleet_, facts_, stack);
+    if (facts_.remote) check_remote_binds(*fleet_, facts_, stack);
     SHOAL_TRY(compare_files(client_, stack, facts_));
     const std::set<std::string> disabled = SHOAL_TRY(disabled_services());
     const ProjectDirectory directory = identify_directory(compose_.directory());

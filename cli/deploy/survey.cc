@@ -8,6 +8,8 @@
 
 #include "base/runtime/files.h"
 #include "base/types/format.h"
+#include "cli/deploy/plan/missed_changes.h"
+#include "cli/migrate/node/project_survey.h"
 #include "model/project_services.h"
 #include "model/rules/file_rules.h"
 #include "model/spec/mount_rules.h"
@@ -28,21 +30,20 @@ Result<HostFile> read_host_file(const std::string& path) {
   return HostFile{std::move(data), status.st_uid, status.st_gid, status.st_mode & kPermissions};
 }
 
-// A database in a single file changes all the time, so only a file with text counts.
-void read_edit_times(const Project& project, Facts& facts) {
+// A database in a single file changes all the time, so a writable file counts only if it has text.
+void read_bound_files(const Project& project, Facts& facts) {
   for (const auto& [key, service] : members_at(project.model, "services")) {
     for (const Value& item : items_at(service, "volumes")) {
       const std::string path = text_at(item, "source");
-      struct stat status{};
+      std::error_code error;
       if (!manager::is_data_path(path) || manager::is_below(path, "/var/log") ||
-          path.ends_with(".log") || stat(path.c_str(), &status) != 0) {
+          path.ends_with(".log") || (facts.remote && !manager::is_below(path, facts.directory)) ||
+          !std::filesystem::is_regular_file(path, error)) {
         continue;
       }
-      const Result<HostFile> file = read_host_file(path);
-      if (!file || file->data.find('\0') != std::string::npos) continue;
-      const Duration time =
-          std::chrono::seconds(status.st_mtim.tv_sec) + Duration(status.st_mtim.tv_nsec);
-      facts.edit_times[path] = WallTime{time.count()};
+      Value file = migrate::describe_storage(path);
+      if (text_at(file, "Digest").empty() && !facts.host_files.contains(path)) continue;
+      facts.bound_files[path] = std::move(file);
     }
   }
 }
@@ -172,7 +173,7 @@ Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project,
   facts.homes.assign(records.homes().begin(), records.homes().end());
   facts.surveys.clear();
   facts.project_surveys.clear();
-  if (needs_survey(project, facts)) {
+  if (needs_survey(project, facts) || binds_files_elsewhere(facts)) {
     facts.surveys = ask_nodes(fleet, facts, migrate::step_named("survey", {{"Partial", true}}));
     const Value step = migrate::step_named(
         "survey-project",
@@ -182,12 +183,20 @@ Status read_nodes(Client& client, migrate::Fleet& fleet, const Project& project,
   }
 
   request.Clear();
-  for (const std::string& name : storage_of(project, facts)) {
-    if (!name.starts_with('/')) request.add_locate_volumes(name);
-  }
+  for (const std::string& name : storage_of(project, facts)) request.add_locate_volumes(name);
   if (request.locate_volumes().empty()) return ok_status();
   const auto located = SHOAL_TRY(client.call(kListServices, request));
   facts.recorded_nodes = {located.volume_nodes().begin(), located.volume_nodes().end()};
+  // One path on two nodes may hold the data of different services.
+  std::erase_if(facts.recorded_nodes, [](const auto& each) { return each.first.starts_with('/'); });
+  facts.live_copies.clear();
+  facts.outdated_copies.clear();
+  for (const copies::NodeCopies& report : located.located_copies()) {
+    for (const copies::DataCopy& copy : report.copies()) {
+      const bool outdated = copy.state() == copies::DataCopy::OUTDATED;
+      (outdated ? facts.outdated_copies : facts.live_copies)[copy.name()].insert(report.node_id());
+    }
+  }
   return ok_status();
 }
 
@@ -197,7 +206,7 @@ Status read_inputs(const Compose& compose, const Project& project, Facts& facts)
   for (const std::string& path : files_to_read(project)) {
     facts.host_files.emplace(path, read_host_file(directory / path));
   }
-  read_edit_times(project, facts);
+  read_bound_files(project, facts);
   facts.variables = SHOAL_TRY(compose.variables(variables_to_read(project)));
   return ok_status();
 }

@@ -15,6 +15,7 @@
 #include "model/spec/runtime.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/copy_wire.h"
 #include "model/wire/registry_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
@@ -306,6 +307,13 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
     for (const auto& [name, node] :
          control::locate_volumes(store, {volumes.begin(), volumes.end()})) {
       (*response.mutable_volume_nodes())[name] = node.str();
+    }
+    for (const auto& [node, report] : store.node_copies()) {
+      NodeCopies located{.node = node};
+      for (const std::string& name : volumes) {
+        if (const DataCopy* const copy = report.find(name)) located.copies.push_back(*copy);
+      }
+      if (!located.copies.empty()) *response.add_located_copies() = wire::to_wire(located);
     }
     for (const auto& view : control::list_services(store, response.details())) {
       shoal::control::ServiceState& state = *response.add_services();

@@ -5,16 +5,6 @@
 #include "base/types/format.h"
 
 namespace shoal::cli::deploy {
-namespace {
-
-Value storage_report(const Facts& facts, const std::string& node, const std::string& storage) {
-  const auto survey = facts.project_surveys.find(node);
-  if (survey == facts.project_surveys.end()) return {};
-  const Value* const report = at(survey->second, "Storage").find(storage);
-  return report == nullptr ? Value() : *report;
-}
-
-}  // namespace
 
 bool is_available(const manager::Node* node) {
   return node != nullptr && node->status.state == manager::NodeState::kReady &&
@@ -60,6 +50,13 @@ bool has_storage(const services::SlotHome& home, const std::string& name) {
                      [&](const auto& each) { return each.second == escaped; });
 }
 
+Value storage_report(const Facts& facts, const std::string& node, const std::string& storage) {
+  const auto survey = facts.project_surveys.find(node);
+  if (survey == facts.project_surveys.end()) return {};
+  const Value* const report = at(survey->second, "Storage").find(storage);
+  return report == nullptr ? Value() : *report;
+}
+
 Content content_of(const Facts& facts, const std::string& node, const std::string& storage) {
   const std::string content = text_at(storage_report(facts, node, storage), "Content");
   if (content == "missing") return Content::kMissing;
@@ -79,8 +76,13 @@ std::vector<std::string> holders_of(const Facts& facts, const std::string& stora
   return nodes;
 }
 
-bool is_outdated_copy(const Facts& facts, const std::string& storage, const std::string& copy,
-                      const std::string& original) {
+bool is_outdated_copy(const Facts& facts, const std::string& node, const std::string& storage) {
+  const auto nodes = facts.outdated_copies.find(storage);
+  return nodes != facts.outdated_copies.end() && nodes->second.contains(node);
+}
+
+bool is_older_copy(const Facts& facts, const std::string& storage, const std::string& copy,
+                   const std::string& original) {
   const Value report = storage_report(facts, copy, storage);
   return !at(report, "Modified").is_null() &&
          number_at(report, "Modified") <

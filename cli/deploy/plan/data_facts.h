@@ -25,14 +25,18 @@ bool is_data_mount(const Value& mount);
 bool has_mount(const Deployed* deployed, const std::string& source);
 bool has_storage(const services::SlotHome& home, const std::string& name);
 
+// Returns the result of describe_storage() on the node, or null.
+Value storage_report(const Facts& facts, const std::string& node, const std::string& storage);
 // A node that does not answer gives kUnknown.
 enum class Content { kUnknown, kMissing, kEmpty, kFiles };
 Content content_of(const Facts& facts, const std::string& node, const std::string& storage);
 // Returns the nodes on which the storage exists.
 std::vector<std::string> holders_of(const Facts& facts, const std::string& storage);
+// Returns true if a move has taken the data away from the node.
+bool is_outdated_copy(const Facts& facts, const std::string& node, const std::string& storage);
 // Returns true if the node `original` has a file that is newer than all those on the node `copy`.
-bool is_outdated_copy(const Facts& facts, const std::string& storage, const std::string& copy,
-                      const std::string& original);
+bool is_older_copy(const Facts& facts, const std::string& storage, const std::string& copy,
+                   const std::string& original);
 
 struct ComposeContainer {
   std::string node;

@@ -5,6 +5,7 @@
 #include "base/codec/shell_word.h"
 #include "base/types/format.h"
 #include "cli/deploy/plan/docker_sources.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::cli::deploy {
 namespace {
@@ -31,12 +32,12 @@ class DataSearch {
 
   DataLocation run() {
     const Use use = last_use();
-    if (use.node.empty()) return {is_path_ ? find_path() : find_volume("")};
+    if (use.node.empty()) return {is_path_ ? find_path() : find_volume()};
     if (allows_(use.node) && (!use.released || is_available(facts_.node(use.node)))) {
       return {use.node, true};
     }
-    if (use.released || has_nothing(use.node)) return {is_path_ ? "" : find_volume(use.node)};
-    return {facts_.node(use.node) == nullptr ? find_restored(use.node) : find_copy(use.node)};
+    if (use.released || has_nothing(use.node)) return {};
+    return {facts_.node(use.node) == nullptr ? refuse_lost(use.node) : refuse_excluded({use.node})};
   }
 
  private:
@@ -91,9 +92,7 @@ class DataSearch {
                                                          : Use{home->node_id(), home->released()};
   }
 
-  // Returns a service that can still change the storage on the node, or "".
-  std::string writer_on(const std::string& node) const {
-    if (!is_ready(node)) return "";
+  bool is_written_on(const std::string& node) const {
     for (const auto& [name, deployed] : facts_.services) {
       const Value* const mount =
           find_item(items_at(deployed.spec(), kMountsPath), "Source", storage_.source);
@@ -102,10 +101,10 @@ class DataSearch {
         const auto state = static_cast<manager::TaskState>(each.task().status().state());
         const bool runs =
             state == manager::TaskState::kStarting || state == manager::TaskState::kRunning;
-        if (runs && each.task().node_id() == node) return name;
+        if (runs && each.task().node_id() == node) return true;
       }
     }
-    return "";
+    return false;
   }
 
   bool is_ready(const std::string& id) const {
@@ -117,7 +116,7 @@ class DataSearch {
   bool has_nothing(const std::string& node) const {
     const bool gone = content(node) == Content::kMissing && (!is_path_ || node == facts_.self);
     if (!gone && content(node) != Content::kEmpty) return false;
-    return writer_on(node).empty() && (!is_path_ || allowed(with_files()).empty());
+    return !is_written_on(node) && allowed(holders_with_files()).empty();
   }
 
   std::vector<std::string> allowed(std::vector<std::string> nodes) const {
@@ -125,11 +124,35 @@ class DataSearch {
     return nodes;
   }
 
-  // Any `compose run` leaves an empty volume or directory on its node.
-  std::vector<std::string> with_files() const {
+  // Any `compose run` leaves an empty volume or directory. A silent node counts by its last report.
+  std::vector<std::string> holders_with_files() const {
     std::vector<std::string> nodes = holders_of(facts_, storage_.name);
+    const auto reported = facts_.live_copies.find(storage_.name);
+    for (const manager::Node& node : facts_.nodes) {
+      const std::string id = node.id.str();
+      if (reported == facts_.live_copies.end() || !reported->second.contains(id)) continue;
+      if (content(id) == Content::kUnknown && !std::ranges::contains(nodes, id))
+        nodes.push_back(id);
+    }
     std::erase_if(nodes, [&](const std::string& node) { return content(node) == Content::kEmpty; });
     return nodes;
+  }
+
+  std::vector<std::string> live(std::vector<std::string> nodes) const {
+    std::erase_if(nodes, [&](const std::string& node) {
+      return is_outdated_copy(facts_, node, storage_.name);
+    });
+    return nodes;
+  }
+
+  // Only the operator knows whether the files on another node are good enough.
+  std::string naming_advice() const {
+    const std::vector<std::string> nodes = allowed(holders_with_files());
+    const bool is_one = nodes.size() == 1;
+    return format("to start from {}, deploy once with the label {}=1={}",
+                  is_one ? format("the files on {}, which may be older", facts_.hostname(nodes[0]))
+                         : std::string("whatever another node has, even nothing"),
+                  manager::kDataNodesLabel, is_one ? nodes[0] : std::string("NODE_ID"));
   }
 
   // Returns the advice to move the service with its data from `origin`, or "" if that cannot work.
@@ -152,14 +175,19 @@ class DataSearch {
   }
 
   std::string refuse_excluded(const std::vector<std::string>& holders) {
-    if (const std::string move = move_advice(holders.front()); !move.empty()) {
-      return refuse(format("is on {}, where {} may not run; {}, or change the constraints",
-                           hostnames_of(facts_, holders), draft_.service.key, move));
-    }
-    return refuse(format(
-        "is on {}, where {} may not run; change the constraints, or stop the service and copy the "
-        "{}",
-        hostnames_of(facts_, holders), draft_.service.key, is_path_ ? "directory" : "volume"));
+    const std::string move = move_advice(holders.front());
+    return refuse(format("is on {}, where {} may not run; {}{}change the constraints; {}",
+                         hostnames_of(facts_, holders), draft_.service.key, move,
+                         move.empty() ? "" : ", or ", naming_advice()));
+  }
+
+  std::string refuse_lost(const std::string& origin) {
+    const auto home = std::ranges::find_if(
+        facts_.homes, [&](const services::SlotHome& each) { return each.node_id() == origin; });
+    return refuse(
+        format("was on {}, which has left the cluster; join that host again, or restore "
+               "the data on a node; {}",
+               home == facts_.homes.end() ? origin : home->node_hostname(), naming_advice()));
   }
 
   std::string only_one(const std::vector<std::string>& nodes) {
@@ -168,52 +196,17 @@ class DataSearch {
                          hostnames_of(facts_, nodes), kChooseNode));
   }
 
+  // No record ties the service to `origin` yet, so a current copy of the directory will do.
   std::string find_copy(const std::string& origin) {
-    std::vector<std::string> copies = allowed(with_files());
-    if (copies.empty()) return refuse_excluded({origin});
-    const std::string host = facts_.hostname(origin);
-    const bool can_move = !move_advice(origin).empty();
-    if (const std::string writer = writer_on(origin); !writer.empty()) {
-      if (can_move) return refuse_excluded({origin});
-      return refuse(
-          format("is still in use on {}; change the constraints, or run `shoal service scale {}=0` "
-                 "and copy it again",
-                 host, writer));
-    }
-    std::erase_if(copies, [&](const std::string& node) {
-      return is_outdated_copy(facts_, storage_.name, node, origin);
+    std::vector<std::string> nodes = allowed(live(holders_with_files()));
+    std::erase_if(nodes, [&](const std::string& node) {
+      return is_older_copy(facts_, storage_.name, node, origin);
     });
-    if (copies.empty()) {
-      if (can_move) return refuse_excluded({origin});
-      return refuse("has newer files on " + host + "; change the constraints, or copy it again");
-    }
-    if (content(origin) == Content::kUnknown) {
-      draft_.warn(
-          format("it uses a copy of {} that cannot be compared with the one on {}", what_, host));
-    }
+    if (nodes.empty()) return refuse_excluded({origin});
     // Several nodes have the same current directory if it is on a network file system.
     const auto usable = std::ranges::find_if(
-        copies, [&](const std::string& node) { return is_available(facts_.node(node)); });
-    return is_path_ && usable != copies.end() ? *usable : only_one(copies);
-  }
-
-  std::string find_restored(const std::string& origin) {
-    std::vector<std::string> copies = allowed(with_files());
-    if (copies.empty() && draft_.has_own_placement())
-      copies = allowed(holders_of(facts_, storage_.name));
-    const auto home = std::ranges::find_if(
-        facts_.homes, [&](const services::SlotHome& each) { return each.node_id() == origin; });
-    const std::string lost = format("was on {}, which has left the cluster; ",
-                                    home == facts_.homes.end() ? origin : home->node_hostname());
-    if (copies.empty()) {
-      return refuse(
-          format("{}join that host again, or restore the data on a node; to start without the "
-                 "data, create it empty on a node and {}",
-                 lost, kChooseNode));
-    }
-    draft_.warn(
-        format("{} {}it now uses the one on {}", what_, lost, hostnames_of(facts_, copies)));
-    return only_one(copies);
+        nodes, [&](const std::string& node) { return is_available(facts_.node(node)); });
+    return usable != nodes.end() ? *usable : only_one(nodes);
   }
 
   std::string find_path() {
@@ -236,13 +229,16 @@ class DataSearch {
     return "";
   }
 
-  // The data on the node `abandoned` does not count.
-  std::string find_volume(const std::string& abandoned) {
-    std::vector<std::string> found = with_files();
-    std::erase(found, abandoned);
+  std::string find_volume() {
+    const std::vector<std::string> with_files = holders_with_files();
+    std::vector<std::string> found = live(with_files);
     if (!found.empty())
       return allowed(found).empty() ? refuse_excluded(found) : only_one(allowed(found));
-    if (!abandoned.empty() || facts_.surveys.empty()) return "";
+    if (!with_files.empty()) {
+      return refuse(format("on {} is outdated, and no node has the copy that was moved; {}",
+                           hostnames_of(facts_, with_files), naming_advice()));
+    }
+    if (facts_.surveys.empty()) return "";
     found = holders_of(facts_, storage_.name);
     if (found.empty()) return find_in_docker();
     if (allowed(found).empty()) return storage_.external ? refuse_excluded(found) : "";

@@ -1,7 +1,9 @@
 // Finds the node on which a service gets the data of one volume or bind. Pure.
 //
-// The managers' records come first, and then whatever the nodes have. A service leaves the node
-// with its data only for a current copy, or after a release. Otherwise the draft gets a refusal.
+// The managers decide where a slot starts. This search only keeps a project's constraints in line
+// with their records, and refuses early what they would make wait. Without a record, it also finds
+// what they cannot: binds, empty volumes, and the volumes of Docker. It never chooses between
+// copies.
 #pragma once
 
 #include <functional>

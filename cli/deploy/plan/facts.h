@@ -98,6 +98,7 @@ struct FileComparison {
 struct Facts {
   std::string self;       // the ID of this node
   std::string directory;  // of the project
+  bool remote = false;    // The command and the project are not on that node.
   std::vector<manager::Node> nodes;
   // What running tasks reserve, by node ID. It is read only if the project reserves something.
   std::map<std::string, manager::Resources> reserved;
@@ -109,6 +110,9 @@ struct Facts {
 
   // The managers' record of the node that has a volume's data, by the volume's name.
   std::map<std::string, std::string> recorded_nodes;
+  // The copies that the nodes have last reported, by the name of a volume or a path, and node ID.
+  std::map<std::string, std::set<std::string>> live_copies;
+  std::map<std::string, std::set<std::string>> outdated_copies;
   // The output of the step "survey" (cli/migrate/node/survey.h) by node ID, or null if the node has
   // not answered. The map is empty if needs_survey() is false.
   std::map<std::string, Value> surveys;
@@ -120,7 +124,7 @@ struct Facts {
   std::map<std::string, Image> images;                 // by the service's key in the project
   std::map<std::string, ImageChange> image_changes;    // by the same key
   std::map<std::string, Result<HostFile>> host_files;  // by path; see files_to_read()
-  std::map<std::string, WallTime> edit_times;          // of the bound text files, by path
+  std::map<std::string, Value> bound_files;            // describe_storage() of each, by path
   std::map<std::string, std::string> variables;        // see variables_to_read()
   std::map<FileName, FileComparison> comparisons;      // Only the plan reads these.
 

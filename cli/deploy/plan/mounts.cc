@@ -102,6 +102,11 @@ std::string earlier_source(const Facts& facts, const std::string& service,
     if (home.service() != service || home.slot() != 1) continue;
     for (const auto& storage : home.storage()) {
       if (storage.first.find(own) != std::string::npos) return storage.first;
+      // The slot of a stack's service may have adopted the volume of an earlier task.
+      if (storage.first == manager::anonymous_key(target) &&
+          migrate::is_anonymous_volume(storage.second)) {
+        return storage.second;
+      }
     }
   }
   return "";

@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/data_search.h"
 #include "model/placement/constraint.h"
 #include "model/placement/platform.h"
@@ -32,11 +33,57 @@ bool has_opted_out(const Draft& draft) {
   return entry_at(draft.service.spec, "Labels", manager::kStableLabel) == "false";
 }
 
+bool is_released(const Draft& draft) {
+  const services::SlotHome* const home = draft.facts.home(draft.service.name);
+  return home != nullptr && home->released();
+}
+
 // Returns the node of the earlier deployment, unless the operator has given it up.
 std::string standing_pin(const Draft& draft) {
   const std::string pin = pinned_node(draft.deployed);
-  const services::SlotHome* const home = draft.facts.home(draft.service.name);
-  return home != nullptr && home->released() && !is_available(draft.facts.node(pin)) ? "" : pin;
+  return is_released(draft) && !is_available(draft.facts.node(pin)) ? "" : pin;
+}
+
+std::string data_nodes_in_file(const Draft& draft) {
+  const std::string label = entry_at(draft.source, "deploy.labels", manager::kDataNodesLabel);
+  return label.empty() ? entry_at(draft.source, "labels", manager::kDataNodesLabel) : label;
+}
+
+bool has_outdated_copy(const Draft& draft, const std::string& node) {
+  return std::ranges::any_of(draft.facts.outdated_copies, [&](const auto& storage) {
+    return storage.second.contains(node) &&
+           (draft.data_binds.contains(storage.first) ||
+            std::ranges::contains(draft.volumes, storage.first, &LocalVolume::name));
+  });
+}
+
+// Returns the node that the file newly names for the first slot's data, or "".
+std::string named_data_node(Draft& draft) {
+  const Facts& facts = draft.facts;
+  const std::string label = data_nodes_in_file(draft);
+  if (draft.deployed != nullptr &&
+      label == entry_at(draft.deployed->spec(), "Labels", manager::kDataNodesLabel)) {
+    return "";
+  }
+  std::string node;
+  for (const std::string_view entry : split_words(label, ", ")) {
+    if (entry.starts_with("1=")) node = entry.substr(2);
+  }
+  // The label may have stayed in the file since before a move.
+  const services::SlotHome* const home = facts.home(draft.service.name);
+  if (has_outdated_copy(draft, node) && home != nullptr && home->node_id() != node &&
+      is_available(facts.node(home->node_id()))) {
+    draft.refuse("labels", format("{} names {}, but the data has moved to {}; omit the label",
+                                  manager::kDataNodesLabel, facts.hostname(node),
+                                  facts.hostname(home->node_id())));
+  }
+  return node;
+}
+
+// The managers take shoal.data-nodes as the operator's choice of a copy. A deployment must not make
+// that choice for a slot that is to start empty, nor for files that a move has left behind.
+bool may_declare(const Draft& draft, const std::string& node) {
+  return !is_released(draft) && !has_outdated_copy(draft, node);
 }
 
 // What the groups of one project have in common.
@@ -64,7 +111,14 @@ class Group {
 
   void find_data() {
     const size_t refusals = first_.stack.refusals.size();
-    for (const GroupMember& part : parts_) note_needs(part);
+    for (Draft* member : members_) {
+      const std::string node = named_data_node(*member);
+      if (!node.empty()) homes_.emplace(node, "the label of " + member->service.key);
+    }
+    is_named_ = declares_ = !homes_.empty();
+    for (const GroupMember& part : parts_) {
+      if (!is_named_) note_needs(part);
+    }
     refused_ = first_.stack.refusals.size() != refusals;
     if (homes_.size() == 1) occupy(homes_.begin()->first);
   }
@@ -74,7 +128,7 @@ class Group {
     if (homes_.size() > 1) return refuse_conflict();
     std::string node = homes_.empty() ? "" : homes_.begin()->first;
     const bool pinned = needs_pin();
-    if (node.empty() && (pinned || starts_with_project() || leaves_empty_home())) {
+    if (node.empty() && (pinned || proposes_node())) {
       node = choose_node(pinned);
       declares_ = true;
       if (!node.empty()) occupy(node);
@@ -164,17 +218,19 @@ class Group {
     return sum;
   }
 
+  // The managers place a released slot.
+  bool proposes_node() const {
+    return !is_released(first_) && (starts_with_project() || leaves_empty_home());
+  }
+
   // Returns whether a single task's new volumes go to the project's other data. Only the scheduler
   // knows which generic resources are free.
   bool starts_with_project() const {
     const auto is_new = [&](const LocalVolume& each) {
       return !has_mount(first_.deployed, each.source);
     };
-    const auto labels_nodes = [&](const char* labels) {
-      return !entry_at(first_.source, labels, manager::kDataNodesLabel).empty();
-    };
     return std::ranges::any_of(first_.volumes, is_new) && !first_.has_own_placement() &&
-           !labels_nodes("labels") && !labels_nodes("deploy.labels") &&
+           data_nodes_in_file(first_).empty() &&
            items_at(first_.source, "deploy.resources.reservations.generic_resources").empty();
   }
 
@@ -264,6 +320,7 @@ class Group {
   void declare(const GroupMember& part, const std::string& node, bool pinned) const {
     Draft& member = *part.draft;
     if (node.empty() || !member.has_slots() || has_opted_out(member)) return;
+    if (!data_nodes_in_file(member).empty() || (!is_named_ && !may_declare(member, node))) return;
     if (member.volumes.empty() && member.data_binds.empty() && part.spread_volumes.empty()) return;
     const bool tells_first = (declares_ || member.deployed == nullptr) &&
                              (!pinned || (!member.volumes.empty() && can_be_stable(member)));
@@ -303,6 +360,7 @@ class Group {
   const Facts& facts_;
   ProjectNodes& project_;
   bool refused_ = false;
+  bool is_named_ = false;                     // The file names the node with the data.
   std::map<std::string, std::string> homes_;  // the nodes that the group needs, each with a reason
   bool declares_ = false;                     // The managers do not know where the data is.
 };

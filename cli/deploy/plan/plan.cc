@@ -145,13 +145,16 @@ class Planner {
     }
     if (step.changes.size() > spec_changes) replaced_.insert(service.key);
     step.start = deployed->seen.state.service().stopped();
+    for (const std::string& path : find_edited_files(plan_, facts_, service)) {
+      step.changes.push_back(kEditedFile + path);
+      step.force = true;
+      replaced_.insert(service.key);
+    }
     if (!service.is_job()) plan_restart(service, deployed->seen, step);
     if (!step.changes.empty() || service.runs_at_deployment()) step.action = Action::kUpdate;
     if (std::ranges::count(step.changes, "mode") != 0) step.action = Action::kRecreate;
     note_lost_policy(service, deployed->spec());
-    warn_of_left_storage(stack_, facts_, service);
-    const bool restarts = replaced_.contains(service.key) || step.start || step.force;
-    if (!restarts && !service.is_job()) warn_of_unread_files(stack_, facts_, service);
+    find_left_storage(plan_, facts_, service);
   }
 
   void find_orphans(const std::set<std::string>& disabled) {
@@ -290,7 +293,7 @@ bool add_service_lines(std::string& text, const Service& service, const ServiceS
   // An everyday release need not repeat the decisions.
   const auto is_routine = [](const std::string& change) {
     static const std::set<std::string> kWords = {"image",  "variable", "command", "secret",
-                                                 "config", "another",  "restart"};
+                                                 "config", "another",  "restart", "edited"};
     return kWords.contains(change.substr(0, change.find(' ')));
   };
   if (!all_decisions && step.action != Action::kCreate &&

@@ -21,6 +21,7 @@ enum class Action {
 // These entries of ServiceStep::changes replace tasks without changing a setting.
 inline constexpr char kAnotherAttempt[] = "another attempt";
 inline constexpr char kRestartAfter[] = "restart after ";
+inline constexpr char kEditedFile[] = "edited ";
 
 struct ServiceStep {
   Action action = Action::kKeep;

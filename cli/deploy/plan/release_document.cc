@@ -21,7 +21,8 @@ using manager::ServiceCode;
 bool changes_release(const ServiceStep& step) {
   return step.action == Action::kCreate ||
          std::ranges::any_of(step.changes, [](const std::string& change) {
-           return change != kAnotherAttempt && !change.starts_with(kRestartAfter);
+           return change != kAnotherAttempt && !change.starts_with(kRestartAfter) &&
+                  !change.starts_with(kEditedFile);
          });
 }
 

@@ -1,5 +1,6 @@
 #include "cli/migrate/node/project_survey.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -9,17 +10,35 @@
 #include <map>
 #include <thread>
 
+#include "base/codec/text.h"
+#include "base/crypto/crypto.h"
+#include "base/runtime/files.h"
+
 namespace shoal::cli::migrate {
 namespace {
 
 // A deployment must wait neither for millions of files nor for a network file system that hangs.
 constexpr size_t kMaxSurveyedFiles = 20'000;
 constexpr size_t kMaxSurveyedPaths = 256;
+constexpr size_t kMaxDigestedBytes = size_t{1} << 20;
 constexpr std::chrono::seconds kStorageSurveyTimeout(10);
 
 // A fresh checkout or file system has these in a directory without data.
 bool is_placeholder_file(const std::string& name) {
   return name == ".gitkeep" || name == ".gitignore" || name == ".keep" || name == "lost+found";
+}
+
+// A file that takes another's place may bring an old modification time, as with `rsync -a`.
+void describe_edits(const std::string& path, Value& out) {
+  struct statx found{};
+  if (statx(AT_FDCWD, path.c_str(), 0, STATX_MTIME | STATX_BTIME, &found) != 0) return;
+  const auto nanoseconds = [](const statx_timestamp& time) -> int64_t {
+    return Duration(std::chrono::seconds(time.tv_sec)).count() + time.tv_nsec;
+  };
+  const int64_t created = (found.stx_mask & STATX_BTIME) != 0 ? nanoseconds(found.stx_btime) : 0;
+  put(out, "Edited", std::max(created, nanoseconds(found.stx_mtime)));
+  const Result<std::string> text = read_file(path, kMaxDigestedBytes);
+  if (text && !text->contains('\0')) put(out, "Digest", to_hex(crypto::sha256(as_bytes(*text))));
 }
 
 Value project_containers(Engine& engine, const std::string& project) {
@@ -75,7 +94,9 @@ Value describe_storage(const std::string& path) {
     return errno == ENOENT ? Value::object({{"Content", "missing"}}) : Value();
   }
   if (!S_ISDIR(status.st_mode)) {
-    return Value::object({{"Content", "files"}, {"Modified", int64_t{status.st_mtime}}});
+    Value file = Value::object({{"Content", "files"}, {"Modified", int64_t{status.st_mtime}}});
+    if (S_ISREG(status.st_mode)) describe_edits(path, file);
+    return file;
   }
   size_t count = 0;
   int64_t modified = 0;

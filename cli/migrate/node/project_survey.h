@@ -16,6 +16,7 @@ Result<Value> survey_project(Engine& docker, Engine& shoal, const Value& wanted)
 
 // Returns Content, which is "missing", "empty" or "files", or null if the path cannot be read.
 // Modified is the time of the newest file in seconds. A very large directory has none.
+// A regular file has Edited, in nanoseconds, and a small one with text also has its Digest.
 Value describe_storage(const std::string& path);
 
 }  // namespace shoal::cli::migrate
