@@ -13,7 +13,7 @@ namespace shoal::manager {
 
 struct ContainerSummary {
   std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
-  std::set<std::string> data_paths;     // of writable binds; see is_data_path()
+  std::set<std::string> data_paths;     // of writable binds; see is_service_data()
   bool writes_data = false;             // to one of `data_paths`, or to a volume of any kind
   Labels labels;
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
@@ -24,11 +24,14 @@ struct ContainerSummary {
   bool has_writable_mount = false;
   bool has_anonymous_volume = false;  // The managers do not know those of the image.
   bool has_device = false;
-  std::set<std::string> read_only_paths;  // of binds; see is_data_path()
+  std::set<std::string> read_only_paths;  // of binds; see is_service_data()
   Duration stop_grace_period = std::chrono::seconds(10);
   // Expands the templates in one of `local_volumes`. It may be null if no name has any.
   std::string (*expand_volume)(const std::string& volume, const Service& service, uint32_t slot,
                                const Node& node) = nullptr;
+  bool writes_shared_volume = false;  // of a plugin, or on a server such as NFS or CIFS
+  // The targets of the mounts that have a source. No anonymous volume can be there.
+  std::set<std::string> sourced_targets{};
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;

@@ -25,6 +25,10 @@ bool is_data_path(const std::string& path) {
          std::ranges::none_of(kSystem, [&](const char* each) { return is_below(path, each); });
 }
 
+bool is_service_data(const std::string& path) {
+  return is_data_path(path) && !is_below(path, "/var/log");
+}
+
 bool is_scratch_path(const std::string& path) {
   return is_below(path, "/tmp") && std::ranges::count(path, '/') <= 2;
 }
@@ -33,11 +37,25 @@ bool is_project_server(const ServiceSpec& spec) {
   return spec.mode == ServiceMode::kReplicated && is_of_project(spec.labels);
 }
 
-bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container) {
-  if (container.local_volumes.empty() && container.data_paths.empty()) return false;
-  if (!is_project_server(spec)) return false;
+bool opts_out_of_data_rules(const ServiceSpec& spec) {
   const auto stable = spec.labels.find(kStableLabel);
-  return stable == spec.labels.end() || stable->second != "false";
+  return stable != spec.labels.end() && stable->second == "false";
+}
+
+bool is_guarded_sole_replica(const ServiceSpec& spec) {
+  return spec.mode == ServiceMode::kReplicated && spec.replicas == 1 &&
+         !opts_out_of_data_rules(spec);
+}
+
+bool stays_with_binds(const ServiceSpec& spec) {
+  return is_guarded_sole_replica(spec) ||
+         (is_project_server(spec) && !opts_out_of_data_rules(spec));
+}
+
+bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container) {
+  if (spec.mode != ServiceMode::kReplicated || opts_out_of_data_rules(spec)) return false;
+  return !container.local_volumes.empty() ||
+         (!container.data_paths.empty() && stays_with_binds(spec));
 }
 
 bool keeps_identity(const ServiceSpec& spec, const ContainerSummary& container) {

@@ -1,7 +1,5 @@
-// Defines what counts as the data of a Compose project, for `shoal deploy` and for the managers.
-//
-// Other services may bind shared storage, and move freely. A project was written for one host, so
-// its binds are local data, as its volumes are.
+// Defines what counts as the data of a service, and which services stay with their data. The rules
+// hold however a service was created. The label shoal.stable=false opts out of all of them.
 #pragma once
 
 #include <string>
@@ -18,14 +16,24 @@ bool is_below(const std::string& path, const std::string& directory);
 bool is_on_every_host(const std::string& path);
 // Returns false for sockets, for the system's own files, and for the name of a volume.
 bool is_data_path(const std::string& path);
+// As is_data_path(), but also false for /var/log. A service neither waits for logs nor moves them.
+bool is_service_data(const std::string& path);
 // Returns true for /tmp/NAME, which a service expects to be created again after a reboot.
 bool is_scratch_path(const std::string& path);
 
 // Returns true for a replicated service of `shoal deploy`.
 bool is_project_server(const ServiceSpec& spec);
-// Returns true if the slots of such a service wait for the nodes with their data.
+// Returns true if the service has the label shoal.stable=false.
+bool opts_out_of_data_rules(const ServiceSpec& spec);
+// Returns true for a replicated service with one replica that has not opted out.
+bool is_guarded_sole_replica(const ServiceSpec& spec);
+// Returns true if the writable binds of the service tie its slots to their nodes. Several replicas
+// share such paths, except in a Compose project, which was written for one host.
+bool stays_with_binds(const ServiceSpec& spec);
+// Returns true if the spec alone shows that the service's slots wait for the nodes with their data.
+// Only the nodes know an image's volumes and a bind's file system, which SlotHomes adds.
 bool stays_with_data(const ServiceSpec& spec, const ContainerSummary& container);
-// Returns true if the slots of such a service keep their hostnames.
+// Returns true if the slots of a project's service keep their hostnames.
 bool keeps_identity(const ServiceSpec& spec, const ContainerSummary& container);
 
 // Returns true if a task of the service is not stopped for failing its health check before it has

@@ -242,7 +242,7 @@ struct Service {
 inline constexpr size_t kMaxReportedPorts = 32;
 // A task's status names at most this many anonymous volumes, with targets and names of this length.
 inline constexpr size_t kMaxReportedVolumes = 32;
-inline constexpr size_t kMaxReportedVolumeText = 255;
+inline constexpr size_t kMaxReportedVolumeText = 255;  // These two also bound its shared paths.
 
 enum class TaskReason : uint32_t;  // model/task_conditions.h has the values.
 
@@ -259,6 +259,8 @@ struct TaskStatus {
   TaskReason reason{};             // Decisions read this, and never the message.
   // The names of the anonymous volumes that belong to its slot, by target (slot_volumes.h).
   std::map<std::string, std::string> anonymous_volumes{};
+  // The paths of a sole replica's writable binds that lie on a network file system.
+  std::vector<std::string> shared_paths{};
 
   friend bool operator==(const TaskStatus&, const TaskStatus&) = default;
 };

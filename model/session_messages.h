@@ -73,6 +73,8 @@ struct AssignedTask {
   bool keeps_volumes = false;
   Labels slot_volumes{};         // the names in the slot's record, by target
   std::string last_container{};  // of the slot's last task that has run, if that was on this node
+  // The node must have these paths on a network file system. They travel as `hostname` does.
+  std::vector<std::string> shared_paths{};
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

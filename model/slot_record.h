@@ -26,13 +26,15 @@ struct RecordedHome {
   TaskId task;           // The last task there, or a generated ID. shoal.release names it.
   WallTime since;        // The task was created then.
   // Maps each local volume's name in the spec, which may be a template, to its name on the node.
-  // For a Compose project, it also maps the path of each writable bind to itself.
+  // It also maps the path of each writable bind that ties the slot to itself (project_data.h), and
+  // has a sole replica's anonymous volumes (slot_volumes.h).
   std::map<std::string, std::string> volumes;
   bool released = false;
   bool declared = false;  // The label shoal.data-nodes named the node.
   // An operator has named the copy on this node, which then counts even if it is outdated.
   WallTime chosen_at{};
   std::vector<std::string> chosen_copies{};  // They were set aside, and are to come back.
+  std::vector<std::string> shared_paths{};  // as in TaskStatus; they are not in `volumes`
 
   friend bool operator==(const RecordedHome&, const RecordedHome&) = default;
 };

@@ -4,14 +4,13 @@
 #include <cctype>
 
 #include "model/container/long_names.h"
-#include "model/settings/service_labels.h"
+#include "model/project_data.h"
 
 namespace shoal::manager {
 
 bool keeps_anonymous_volumes(const ServiceSpec& spec) {
-  if (spec.mode != ServiceMode::kReplicated || spec.replicas > 1) return false;
-  const auto stable = spec.labels.find(kStableLabel);
-  return stable == spec.labels.end() || stable->second != "false";
+  return spec.mode == ServiceMode::kReplicated && spec.replicas <= 1 &&
+         !opts_out_of_data_rules(spec);
 }
 
 std::string name_for_path(const std::string& prefix, const std::string& path) {

@@ -18,7 +18,7 @@ enum class TaskReason : uint32_t {
   // The managers keep the task pending.
   kNoAddress = 1,    // One of its networks is full.
   kOlderDaemon = 2,  // Only stored statuses have it: its node could not prepare a task.
-  kSlotWaits = 3,    // The node of its stable slot is unsuitable.
+  kSlotWaits = 3,    // The node that its slot waits for is unsuitable.
   kHomeHung = 4,     // The node with its data hangs.
 
   // The task's node reports these.

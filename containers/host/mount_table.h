@@ -15,6 +15,7 @@ class MountTable {
     std::string point;
     std::string location;
     bool read_only = false;
+    std::string type{};  // such as "ext4" or "fuse.sshfs"
   };
 
   explicit MountTable(const std::string& mountinfo);
@@ -22,8 +23,13 @@ class MountTable {
   const std::vector<Entry>& entries() const { return entries_; }
   // `path` is clean and has no symbolic links. It is returned unchanged if no mount covers it.
   std::string locate(const std::string& path) const;
+  // Returns true if other hosts can mount the files at such a path too. A root file system is the
+  // host's own, even on NFS.
+  bool is_on_network_file_system(const std::string& path) const;
 
  private:
+  const Entry* covering(const std::string& path) const;
+
   std::vector<Entry> entries_;
 };
 

@@ -27,6 +27,10 @@ std::string HostLocations::locate(const std::string& path) const {
   return mounts_.locate(resolve_local_links(path, remote_));
 }
 
+bool HostLocations::is_on_network_file_system(const std::string& path) const {
+  return mounts_.is_on_network_file_system(resolve_local_links(path, remote_));
+}
+
 std::vector<containers::Mount> recover_mounts(const std::string& id, const std::string& oci_spec,
                                               const Volumes& volumes,
                                               const std::function<Result<uint32_t>()>& find_pid) {

@@ -25,6 +25,7 @@ class HostLocations {
  public:
   HostLocations();
   std::string locate(const std::string& path) const;
+  bool is_on_network_file_system(const std::string& path) const;
 
  private:
   MountTable mounts_;

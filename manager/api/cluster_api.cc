@@ -13,7 +13,9 @@
 #include "manager/control/network_spec.h"
 #include "manager/control/network_updates.h"
 #include "manager/control/queries.h"
+#include "manager/control/service_slots.h"
 #include "manager/security/token.h"
+#include "model/spec/task_spec.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
@@ -379,10 +381,15 @@ void ClusterApi::remove_node(const CallPtr& call, bool retry, StatusDone done) {
 }
 
 void ClusterApi::remove_worker(const CallPtr& call, bool retry, StatusDone done) {
-  const auto build = [this, call] {
+  const auto build = [this, call]() -> Result<Command> {
     const auto& request = request_of<shoal::control::RemoveNodeRequest>(*call);
-    return control::remove_node(replica_.store(), request.node(), call->self_or(replica_.self()),
-                                request.force(), draw());
+    const Store& store = replica_.store();
+    const NodeId self = call->self_or(replica_.self());
+    if (!request.force()) {
+      const Node node = SHOAL_TRY(control::inspect_node(store, request.node(), self));
+      SHOAL_TRY(control::check_no_writer_in_doubt(store, node, summarize_container));
+    }
+    return control::remove_node(store, request.node(), self, request.force(), draw());
   };
   change(replica_, build, [retry, done](const Result<Answer>& answer) {
     const bool gone = retry && !answer && answer.error().code == ErrorClass::kNotFound;

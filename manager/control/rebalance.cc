@@ -6,9 +6,9 @@
 #include <tuple>
 #include <utility>
 
+#include "manager/orchestrator/slot_homes.h"
 #include "manager/scheduler/balance.h"
 #include "model/node_conditions.h"
-#include "model/project_data.h"
 #include "model/rules/rules.h"
 #include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
@@ -47,13 +47,17 @@ std::vector<SlotPosition> slot_positions(const Store& store, const Service& serv
 }
 
 // Returns why no task of the service may move, or "".
-std::string service_pin(const Service& service, const SummarizeContainer& summarize) {
+std::string service_pin(const Store& store, const Service& service,
+                        const SummarizeContainer& summarize) {
   if (parse_slot_labels(service.spec).stable) return "the service has the label shoal.stable";
   const ContainerSummary container = summarize(service.spec.task);
   const std::set<std::string>& volumes = container.local_volumes;
   if (!volumes.empty()) return "the service uses the local volume " + printable(*volumes.begin());
-  if (stays_with_data(service.spec, container)) {
-    return "the service has its data in " + printable(*container.data_paths.begin());
+  const SlotHomes homes = SlotHomes::without_slots(store, service, summarize);
+  if (homes.waits() && !homes.has_only_shared_data()) {
+    const std::set<std::string>& paths = container.data_paths;
+    return "the service has its data in " +
+           (paths.empty() ? std::string("an anonymous volume") : printable(*paths.begin()));
   }
   switch (service.update.state) {
     case UpdateState::kUpdating:
@@ -211,7 +215,7 @@ Result<RebalancePlan> plan_rebalance(const Store& store, std::span<const std::st
   RebalancePlanner planner(store, named.empty());
   for (const Service* service : store.services()) {
     if (named.empty() ? service->spec.mode == ServiceMode::kReplicated : named.contains(service)) {
-      planner.add_balanced(*service, service_pin(*service, summarize));
+      planner.add_balanced(*service, service_pin(store, *service, summarize));
     } else {
       planner.add_other(*service);
     }

@@ -93,6 +93,25 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
   return check_releases(store, parse_slot_labels(spec), *before, summarize);
 }
 
+Status check_no_writer_in_doubt(const Store& store, const Node& node,
+                                const SummarizeContainer& summarize) {
+  for (const Service* service : store.services()) {
+    if (!SlotHomes::without_slots(store, *service, summarize).has_one_writer()) continue;
+    const SlotHomes homes(store, *service, summarize);
+    for (const auto& [slot, own] : homes.all()) {
+      const auto is_awaited = [&node](const Home& home) {
+        return home.node == node.id && home.in_doubt && !home.released;
+      };
+      if (std::ranges::none_of(own, is_awaited)) continue;
+      return conflict(format(
+          "node {} may still run task {}.{}, which writes to shared storage: once you are sure "
+          "that the task has ended, as when the host is powered off, use --force",
+          store.node_name(node.id), service->spec.name, slot));
+    }
+  }
+  return ok_status();
+}
+
 void note_left_data(const Store& store, const SummarizeContainer& summarize,
                     std::vector<TaskView>& views) {
   std::map<ServiceId, SlotHomes> by_service;

@@ -157,9 +157,10 @@ void add_slot_settings(const Store& store, const Service& service, AssignedTask&
     assigned.last_container = last_container_here(store, task);
   }
   assigned.hostname = labelled_hostname(service.spec, task.slot);
-  if (!is_project_server(service.spec)) return;
   const auto record = store.slot_records().find({service.spec.name, task.slot});
   if (record == store.slot_records().end()) return;
+  if (assigned.keeps_volumes) assigned.shared_paths = shared_paths_of(record->second, service);
+  if (!is_project_server(service.spec)) return;
   if (assigned.hostname.empty()) assigned.hostname = record->second.task_hostname;
   for (const RecordedHome& home : record->second.homes) {
     // Users reset a project by removing both its stack and its directories.

@@ -21,7 +21,7 @@ void add_unknown_hosts(const Store& store, const Holdings& holdings,
   if (any == holdings.hostnames.end()) return;
   for (const auto& [name, nodes] : holdings.backends) {
     const Service* service = store.service_named(name);
-    if (service == nullptr || !has_waiting_slots(*service, summarize)) continue;
+    if (service == nullptr || !has_waiting_slots(store, *service, summarize)) continue;
     if (const auto host = std::ranges::find_if(nodes, is_unknown); host != nodes.end()) {
       recovery.elsewhere[name] = holdings.hostnames.at(*host);
     } else if (nodes.size() < service->spec.replicas) {

@@ -38,6 +38,7 @@ void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, Wall
     if (report.status.anonymous_volumes.empty()) {
       report.status.anonymous_volumes = known.anonymous_volumes;
     }
+    if (report.status.shared_paths.empty()) report.status.shared_paths = known.shared_paths;
     if (report.status.state != TaskState::kRunning) {
       report.status.pid = 0;
       report.status.ports.clear();
@@ -63,7 +64,7 @@ std::vector<ReportTasks> TaskReports::take_commands(Instant now) {
     // A volume takes less room than a report without volumes may take.
     for (size_t room = 0; !waiting.reports.empty() && room < kMaxReported;) {
       auto first = waiting.reports.extract(waiting.reports.begin());
-      room += 1 + first.mapped().anonymous_volumes.size();
+      room += 1 + first.mapped().anonymous_volumes.size() + first.mapped().shared_paths.size();
       command.reports.push_back({first.key(), std::move(first.mapped())});
     }
     keep_stable_addresses(store_, command);

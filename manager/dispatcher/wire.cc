@@ -41,9 +41,9 @@ void put(dispatch::ManagerMessage& out, const Assignments& message) {
   auto next = out.mutable_assignments()->mutable_tasks()->begin();
   for (const AssignedTask& task : message.tasks) {
     dispatch::AssignedTask& added = *next++;
-    if (task.hostname.empty() && task.existing_paths.empty()) continue;
-    added.mutable_spec()->set_container(
-        with_slot_settings(task.spec.container, task.hostname, task.existing_paths));
+    if (task.hostname.empty() && task.existing_paths.empty() && task.shared_paths.empty()) continue;
+    added.mutable_spec()->set_container(with_slot_settings(task.spec.container, task.hostname,
+                                                           task.existing_paths, task.shared_paths));
   }
 }
 

@@ -59,8 +59,10 @@ Surroundings leaders_surroundings(const Decision::Context& context, const SlotHo
     return absences.doubted_until(node, now);
   };
   const auto revisions = std::make_shared<Revisions>(context);
-  around.lasting_storage = [revisions, wanted = context.service.revision](const Task& task) {
-    return revisions->of(wanted).lasting_storage || revisions->of(task.revision).lasting_storage;
+  around.lasting_storage = [revisions, wanted = context.service.revision,
+                            waits = homes.waits()](const Task& task) {
+    return waits || revisions->of(wanted).lasting_storage ||
+           revisions->of(task.revision).lasting_storage;
   };
   around.stop_deadline = [revisions, context](const Task& task) -> std::optional<WallTime> {
     if (!StopClocks::has_to_end(&task)) return std::nullopt;
@@ -114,8 +116,9 @@ class Digester {
     const Service& service = context_.service;
     find_eligible_nodes(store, service, tasks, {&key.second, service.is_global() ? 1U : 0U},
                         around_);
-    SlotDigest out = tracks_slots_ ? digest_with_homes(key.first, tasks)
-                                   : digest_slot(service, tasks, around_, context_.now);
+    const bool has_homes = tracks_slots_ || std::ranges::any_of(tasks, reports_storage);
+    SlotDigest out = has_homes ? digest_with_homes(key.first, tasks)
+                               : digest_slot(service, tasks, around_, context_.now);
     const bool begun = out.kind && out.kind->begun;
     for (const Task* task : tasks) {
       context_.loads.set_succeeded(task->id, begun && task->desired == TaskState::kRunning);
@@ -141,11 +144,11 @@ class Digester {
   SlotDigest digest_with_homes(uint32_t slot, std::span<const Task* const> tasks) const {
     const SlotHomes homes = homes_of({slot}, tasks);
     Surroundings around = around_;
-    around.retains = [&homes](const Task& task) { return homes.retains(task); };
+    consult_homes(homes, around);
     SlotDigest out = digest_slot(context_.service, tasks, around, context_.now);
     // Such a task waits for a node of its own, so no other pending task can stand for it.
     const bool waits_for_home =
-        !homes.all().empty() &&
+        (!homes.all().empty() || homes.has_one_writer()) &&
         std::ranges::any_of(tasks, [](const Task* task) { return is_pending(*task); });
     if (waits_for_home || !homes.is_settled()) out.kind.reset();
     return out;
@@ -208,7 +211,7 @@ Decision::Decision(const Context& context, SlotView view)
   around.blocks_swap = std::bind_front(find_swap_blocker, context);
   const std::set<NodeId>& held = context.absences.held();
   const bool may_have_extras =
-      !held.empty() && service.spec.mode == ServiceMode::kReplicated &&
+      !held.empty() && service.spec.mode == ServiceMode::kReplicated && !homes.waits() &&
       !has_lasting_storage(service.spec, context.summarize(service.spec.task));
   // When one held node returns, the others are usually heard within two rounds. Until then, their
   // extra tasks would only burden it.

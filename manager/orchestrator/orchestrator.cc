@@ -208,6 +208,10 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
     tracked.slots.touch(SlotIndex::key_of(task));  // The slot's record outlasts its last task.
   }
   agenda_.wake(task.service_id);
+  // A service that was created again may wait for the end of its predecessor's task.
+  const auto former = store_.removed_services().find(task.service_id);
+  if (former == store_.removed_services().end() || !task.is_over()) return;
+  if (const Service* next = store_.service_named(former->second.spec.name)) agenda_.wake(next->id);
 }
 
 void Orchestrator::recount(const TaskId& id, const ServiceId& service) {
@@ -436,7 +440,7 @@ void Orchestrator::place(const Service& service, const Decision& decision, WallT
   if (tasks.empty()) return;
   // A pending replica must not take the room that an old task leaves to its successor.
   std::ranges::stable_partition(tasks, &PlacedTask::ready);
-  const bool marks = !absences_.empty() && has_stand_ins(service) &&
+  const bool marks = !absences_.empty() && has_stand_ins(service) && !decision.homes.waits() &&
                      !has_lasting_storage(service.spec, summarize_(service.spec.task));
   Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
                  decision.homes, now, marks});

@@ -98,6 +98,22 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
   }
 }
 
+bool Placer::follow_writers(const Earlier& earlier, PlacedTask& task) {
+  const SlotHomes& homes = context_.homes;
+  const std::span<const Task* const> writers = homes.writers(task.slot);
+  if (std::ranges::any_of(writers, [&](const Task* each) { return homes.is_in_doubt(*each); })) {
+    choose_home(earlier, task);
+    return true;
+  }
+  // A ready task starts only when the writers have ended.
+  if (writers.empty() || task.ready) return false;
+  const Task& oldest = *writers.back();
+  if (take(oldest.node_id, task)) return true;
+  task.message = "waiting for task " + oldest.id.str() + " to stop on node " +
+                 context_.store.node_name(oldest.node_id) + ", because it writes to shared storage";
+  return true;
+}
+
 void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   if (service_.is_global()) {
     const std::string reason = context_.scheduler.refuses(task.node, service_, service_.spec.task);
@@ -105,6 +121,7 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
     task.message = "node " + context_.store.node_name(task.node) + " cannot run the task " + reason;
     return;
   }
+  if (follow_writers(earlier, task)) return;
   const Task* moved = earlier.previous();
   const bool moves = moved != nullptr && !moved->move_to.empty();
   if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);

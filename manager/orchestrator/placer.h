@@ -43,7 +43,7 @@ class Placer {
   // `tasks` have their IDs. PlacedTask::node is set only for a global service. Returns the tasks
   // that have a node now, or a new reason to stay pending.
   std::vector<PlacedTask> place(std::vector<PlacedTask> tasks);
-  // About the stable slots that wait for their nodes.
+  // About the slots that wait for their nodes.
   const std::vector<HealthWarning>& warnings() const { return warnings_; }
 
  private:
@@ -64,6 +64,8 @@ class Placer {
   // Sets the task's node, or the message with which it waits, or neither if any node will do.
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
   void choose_home(const Earlier& earlier, PlacedTask& task);
+  // Keeps the task on the node of its slot's writers. Returns false if they do not restrict it.
+  bool follow_writers(const Earlier& earlier, PlacedTask& task);
   // Returns PlacedTask::stands_in_for for the slot's next task.
   NodeId absent_node(const Earlier& earlier) const;
   Scheduler::Avoided failed_on(const Earlier& earlier) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <set>
+#include <utility>
 
 #include "manager/orchestrator/adoption.h"
 #include "manager/orchestrator/evictions.h"
@@ -153,7 +154,13 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     // A node that was down has reported that the successor is not needed.
     if (is_done(service, slot)) withdraw_unstarted(plan, slot, slot.fresh);
     if (found.unstopped.contains(key)) slot.unstopped = found.unstopped.at(key);
+    if (around.one_writer && found.occupied.contains(key)) slot.leaves = true;
     if (slot.ready == nullptr) continue;
+    // The next task is pending instead, and says which node it waits for.
+    if (!is_pending(*slot.ready) && around.awaits_writer(*slot.ready)) {
+      plan.remove.push_back(std::exchange(slot.ready, nullptr)->id);
+      continue;
+    }
     // A ready task may have been given the room of any task of its slot on the same node.
     if (found.holders.contains({key, slot.ready->node_id})) slot.leaves = true;
     slot.ready_is_stuck =

@@ -79,6 +79,10 @@ struct Surroundings {
     return Availability::kActive;
   };
   bool stays_on_node = false;  // A task's successor can only run on the same node.
+  // No task may start while another of its slot may run on another node (slot_homes.h).
+  bool one_writer = false;
+  // Whether another node than this ready task's cannot confirm the end of such a task.
+  std::function<bool(const Task&)> awaits_writer = [](const Task&) { return false; };
   size_t task_history = kTaskHistory;
   // Whether an ended task must stay, as the record of a slot's data or addresses (slot_homes.h).
   std::function<bool(const Task&)> retains = [](const Task&) { return false; };

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "manager/orchestrator/slot_homes.h"
 #include "model/node_conditions.h"
-#include "model/project_data.h"
 
 namespace shoal::manager {
 namespace {
@@ -40,8 +40,8 @@ std::optional<StalledUpdate> as_stalled(const Decision::Context& context, const 
     out.nodes.insert(task->node_id);
   }
   if (!has_pending) return std::nullopt;
-  out.tied = service.is_global() || parse_slot_labels(service.spec).stable ||
-             stays_with_data(service.spec, context.summarize(service.spec.task));
+  const SlotHomes homes = SlotHomes::without_slots(context.store, service, context.summarize);
+  out.tied = service.is_global() || (homes.waits() && !homes.has_only_shared_data());
   return out;
 }
 

@@ -8,7 +8,7 @@
 #include "base/types/format.h"
 #include "base/types/strings.h"
 #include "manager/orchestrator/service_warnings.h"
-#include "model/project_data.h"
+#include "manager/orchestrator/slot_homes.h"
 #include "model/rules/rules.h"
 #include "model/settings/service_labels.h"
 
@@ -48,11 +48,11 @@ bool has_recovery_token(const Store& store, const Service& service) {
   return !released.empty() && std::ranges::count(released, recovery_token(store)) != 0;
 }
 
-bool has_waiting_slots(const Service& service, const SummarizeContainer& summarize) {
+bool has_waiting_slots(const Store& store, const Service& service,
+                       const SummarizeContainer& summarize) {
   if (service.spec.mode != ServiceMode::kReplicated) return false;
   if (parse_slot_labels(service.spec).stable) return true;
-  return summarize && is_project_server(service.spec) &&
-         stays_with_data(service.spec, summarize(service.spec.task));
+  return summarize && SlotHomes::without_slots(store, service, summarize).waits();
 }
 
 std::optional<HealthWarning> recovery_warning(const Store& store, const Service& service) {
@@ -147,7 +147,7 @@ std::vector<ServiceId> RecoveryWaits::applied(const std::vector<Change>& changes
 
 bool RecoveryWaits::review(const Service& service) {
   std::optional<HealthWarning> warning;
-  if (has_waiting_slots(service, summarize_)) warning = recovery_warning(store_, service);
+  if (has_waiting_slots(store_, service, summarize_)) warning = recovery_warning(store_, service);
   if (!warning) return warnings_.erase(service.id) != 0;
   return std::exchange(warnings_[service.id], *warning) != *warning;
 }

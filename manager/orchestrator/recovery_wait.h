@@ -25,7 +25,8 @@ std::string recovery_token(const Store& store);
 bool has_recovery_token(const Store& store, const Service& service);
 
 // Returns true for a replicated service whose slots wait for their nodes (SlotHomes::waits()).
-bool has_waiting_slots(const Service& service, const SummarizeContainer& summarize);
+bool has_waiting_slots(const Store& store, const Service& service,
+                       const SummarizeContainer& summarize);
 
 // Returns why a service with waiting slots must start no task now, or nothing.
 std::optional<HealthWarning> recovery_warning(const Store& store, const Service& service);

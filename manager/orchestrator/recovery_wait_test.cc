@@ -63,13 +63,13 @@ TEST_F(RecoveryWaitTest, OnlyServicesThatWouldWaitForAFailedNodeWait) {
   EXPECT_EQ(warning(), "");
   Service other = service();
   other.spec.labels = {{kStackLabel, "shop"}, {kComposeProjectLabel, "shop"}};
-  EXPECT_TRUE(has_waiting_slots(other, summarize));
+  EXPECT_TRUE(has_waiting_slots(store_, other, summarize));
   other.spec.task.container.clear();
-  EXPECT_FALSE(has_waiting_slots(other, summarize)) << "it has no data";
+  EXPECT_FALSE(has_waiting_slots(store_, other, summarize)) << "it has no data";
   other.spec.labels[kStableLabel] = "true";
-  EXPECT_TRUE(has_waiting_slots(other, summarize));
+  EXPECT_TRUE(has_waiting_slots(store_, other, summarize));
   other.spec.mode = ServiceMode::kGlobal;
-  EXPECT_FALSE(has_waiting_slots(other, summarize));
+  EXPECT_FALSE(has_waiting_slots(store_, other, summarize));
 }
 
 TEST_F(RecoveryWaitTest, ANewServiceWaitsOnlyForATaskOfItsName) {

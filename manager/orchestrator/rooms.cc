@@ -32,10 +32,15 @@ bool Rooms::shares_resources(const Task& ready) const {
          });
 }
 
+Room Rooms::elsewhere() const {
+  if (!homes_.has_one_writer()) return {};
+  return {Room::Kind::kAfterStop, "two nodes must not write to its shared storage"};
+}
+
 Room Rooms::for_successor(const Task& old, const Task* ready) {
   was_asked_ = true;
   if (ready != nullptr && !is_pending(*ready)) {
-    if (ready->node_id != old.node_id) return {};
+    if (ready->node_id != old.node_id) return elsewhere();
     std::string reason = loads_.without({&ready->id, 1}, [&] { return obstacle_on(old.node_id); });
     if (reason.empty() && shares_resources(*ready)) reason = "its generic resource is still in use";
     if (reason.empty() && promised_.try_emplace(old.node_id, ready).first->second != ready) {
@@ -43,7 +48,7 @@ Room Rooms::for_successor(const Task& old, const Task* ready) {
     }
     return {reason.empty() ? Room::Kind::kFree : Room::Kind::kAfterStop, std::move(reason)};
   }
-  if (!old.move_to.empty() && obstacle_on(old.move_to).empty()) return {};
+  if (!old.move_to.empty() && obstacle_on(old.move_to).empty()) return elsewhere();
   Room here = in_place_of(old);
   if (service_.is_global() || here.kind == Room::Kind::kFree) return here;
   // A short interruption is better than a task that leaves its volumes behind.
@@ -51,7 +56,7 @@ Room Rooms::for_successor(const Task& old, const Task* ready) {
     return !home.released && home.node == old.node_id;
   });
   const bool stays = at_home && (here.kind == Room::Kind::kAfterStop || homes_.waits());
-  return stays || !has_room() ? here : Room();
+  return stays || !has_room() ? here : elsewhere();
 }
 
 Room::Kind Rooms::at_target(const Task& task) {

@@ -31,6 +31,8 @@ class Rooms {
 
  private:
   std::string obstacle_on(const NodeId& node) const;
+  // The room for a successor on another node that can take it.
+  Room elsewhere() const;
   Room in_place_of(const Task& old);
   bool shares_resources(const Task& ready) const;
   bool has_room();

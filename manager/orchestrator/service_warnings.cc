@@ -104,6 +104,15 @@ std::string left_data_remedy(const SlotHomes& homes, std::span<const Home> left)
 
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason) {
+  if (home.in_doubt) {
+    return {Code::kSlotWaiting,
+            format("slot waits for node {} ({}), where its last task may still write to the shared "
+                   "storage",
+                   homes.node_name(home), reason),
+            "bring the node back; or, once you are sure that the task has ended, as when the host "
+            "is powered off, let the slot move with " +
+                homes.release_command({&home, 1})};
+  }
   HealthWarning out{Code::kSlotWaiting,
                     "slot waits for node " + homes.node_name(home) + " (" + reason + ")",
                     waiting_slot_remedy(store, homes, home)};

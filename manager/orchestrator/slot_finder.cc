@@ -12,7 +12,7 @@ SlotFinder::SlotFinder(const Service& service, const Surroundings& around, WallT
       around_(around),
       now_(now),
       plan_(plan),
-      drains_late_(drains_late(service)) {}
+      drains_late_(drains_late(service) && !around.one_writer) {}
 
 void SlotFinder::add(const Task& task) {
   const bool outdated = task.revision != service_.revision;
@@ -142,8 +142,8 @@ void SlotFinder::add_to(Slot& slot, const Task& task) {
   slot.tasks.push_back(&task);
   if (!is_pending(task)) slot.lost = !answers(task);
   // An update must not stop a task whose replacement would have to wait for the same node.
-  slot.paused =
-      around_.stays_on_node && (availability == Availability::kPause || node.is_cut_off());
+  slot.paused = (around_.stays_on_node && availability == Availability::kPause) ||
+                ((around_.stays_on_node || around_.one_writer) && node.is_cut_off());
   if (!is_wanted(task) && !around_.may_stay(task)) slot.evicted.insert(&task);
   if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
 }

@@ -4,6 +4,7 @@
 
 #include "manager/orchestrator/slots.h"
 #include "model/project_data.h"
+#include "model/slot_volumes.h"
 
 namespace shoal::manager {
 namespace {
@@ -52,6 +53,19 @@ void add_earlier_home(RecordedHome earlier, std::vector<RecordedHome>& homes) {
   homes.push_back(std::move(earlier));
 }
 
+// Binds and anonymous volumes tie a slot only to the last node on which it had them. It has left
+// the others while it had several replicas, had opted out, or ran under an older release.
+void forget_earlier_ties(std::vector<RecordedHome>& homes) {
+  const auto is_tie = [](const auto& storage) {
+    return is_anonymous_key(storage.first) || is_data_path(storage.first);
+  };
+  NodeId last;
+  for (RecordedHome& home : homes) {
+    if (last.empty() && std::ranges::any_of(home.volumes, is_tie)) last = home.node;
+    if (home.node != last) std::erase_if(home.volumes, is_tie);
+  }
+}
+
 // A container without a hostname is named after its ID.
 std::string last_hostname(std::span<const Task* const> newest_first) {
   constexpr size_t kHostnameDigits = 12;
@@ -85,6 +99,11 @@ std::map<std::string, std::string> volumes_on_node(const ContainerSummary& conta
   return out;
 }
 
+std::vector<std::string> shared_paths_of(const SlotRecord& record, const Service& service) {
+  if (record.homes.empty() || record.homes.front().service != service.id) return {};
+  return record.homes.front().shared_paths;
+}
+
 std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
   std::vector<SlotRecord> out;
   size_t bytes = 0;
@@ -95,6 +114,7 @@ std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
     bytes += record.task_hostname.size() + record.image.size() + record.image_name.size();
     for (const RecordedHome& home : record.homes) {
       bytes += home.hostname.size() + 4 * kBytesOfEntry;
+      for (const std::string& path : home.shared_paths) bytes += path.size() + kBytesOfEntry;
       for (const auto& [key, name] : home.volumes) {
         bytes += key.size() + name.size() + kBytesOfEntry;
       }
@@ -123,7 +143,7 @@ const ContainerSummary& SlotHistory::container_of(uint64_t revision) {
   return container->second;
 }
 
-RecordedHome SlotHistory::home_of(const Task& task) {
+RecordedHome SlotHistory::home_of(const Task& task, const SlotRecord& record) {
   const ContainerSummary& container = container_of(task.revision);
   const Node unknown{.id = task.node_id};
   const Node* node = store_.node(task.node_id);
@@ -136,8 +156,20 @@ RecordedHome SlotHistory::home_of(const Task& task) {
   auto storage = volumes_on_node(container, service_, task.slot, *node);
   // A node creates the source of a bind only when the container starts.
   const bool unused = task.is_over() && task.status.running_at == WallTime();
-  if (!unused && stays_with_data(service_.spec, container)) {
-    for (const std::string& path : container.data_paths) storage.emplace(path, path);
+  // A node rejects the task unless it shares the paths that the slot's last task shared.
+  std::vector<std::string> shared = task.status.shared_paths;
+  if (keeps_anonymous_volumes(service_.spec)) {
+    if (shared.empty()) shared = shared_paths_of(record, service_);
+    for (const auto& [target, name] : task.status.anonymous_volumes) {
+      storage.emplace(anonymous_key(target), name);
+    }
+  }
+  for (const std::string& path : container.data_paths) {
+    if (std::ranges::count(shared, path) != 0) {
+      out.shared_paths.push_back(path);
+    } else if (!unused && stays_with_binds(service_.spec)) {
+      storage.emplace(path, path);
+    }
   }
   size_t bytes = 0;
   for (const auto& [key, name] : storage) {
@@ -147,14 +179,27 @@ RecordedHome SlotHistory::home_of(const Task& task) {
   return out;
 }
 
-void SlotHistory::describe_server(std::span<const Task* const> newest_first, SlotRecord& record) {
+void SlotHistory::complete_newest_home(SlotRecord& record) {
   RecordedHome& home = record.homes.front();
   const Task* task = home.service == service_.id ? store_.task(home.task) : nullptr;
-  if (task == nullptr || !keeps_identity(service_.spec, container_of(task->revision))) return;
-  const RecordedHome complete = home_of(*task);
+  // The volumes of a task that has ended may have been removed since.
+  const bool of_project = is_project_server(service_.spec);
+  if (task == nullptr || (task->is_over() && !of_project)) return;
+  const RecordedHome complete = home_of(*task, record);
   for (const auto& storage : complete.volumes) {
-    if (is_data_path(storage.first)) home.volumes.insert(storage);
+    const bool is_mounted = is_anonymous_key(storage.first) && !task->is_over();
+    if (is_mounted || is_data_path(storage.first)) home.volumes.insert(storage);
   }
+  if (!complete.shared_paths.empty()) home.shared_paths = complete.shared_paths;
+  for (const std::string& path : complete.shared_paths) {
+    for (RecordedHome& each : record.homes) each.volumes.erase(path);
+  }
+}
+
+void SlotHistory::describe_server(std::span<const Task* const> newest_first, SlotRecord& record) {
+  const RecordedHome& home = record.homes.front();
+  const Task* task = home.service == service_.id ? store_.task(home.task) : nullptr;
+  if (task == nullptr || !keeps_identity(service_.spec, container_of(task->revision))) return;
   const std::string labelled = labelled_hostname(service_.spec, record.slot);
   if (!labelled.empty()) record.task_hostname = labelled;
   if (record.task_hostname.empty()) record.task_hostname = last_hostname(newest_first);
@@ -185,10 +230,8 @@ SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* con
   std::vector<const Task*> counted;
   std::vector<std::pair<const Task*, bool>> fresh;  // with whether a successor was counted before
   bool succeeded = false;
-  const bool of_project = is_project_server(service_.spec);
   const bool waits =
-      labels_.stable ||
-      (of_project && stays_with_data(service_.spec, container_of(service_.revision)));
+      labels_.stable || stays_with_data(service_.spec, container_of(service_.revision));
   for (const Task* task : newest_first) {
     if (is_counted(record, *task)) {
       succeeded = true;
@@ -202,15 +245,28 @@ SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* con
       counted.push_back(task);
     }
   }
+  // Before the slot had a record, a newer task may have failed on another node than its data's.
+  if (record.homes.empty()) {
+    std::ranges::stable_partition(fresh, [](const std::pair<const Task*, bool>& entry) {
+      return is_wanted(*entry.first) && is_serving(entry.first->status);
+    });
+  }
   for (auto it = fresh.rbegin(); it != fresh.rend(); ++it) {
-    (it->second ? add_earlier_home : add_newest_home)(home_of(*it->first), record.homes);
+    (it->second ? add_earlier_home : add_newest_home)(home_of(*it->first, record), record.homes);
   }
   // Forgetting a task is no reason to write a record that has homes.
   if (!fresh.empty() || record.homes.empty()) set_counted(counted, record);
-  if (of_project && !record.homes.empty()) describe_server(newest_first, record);
+  if (!record.homes.empty()) {
+    complete_newest_home(record);
+    if (is_project_server(service_.spec)) {
+      describe_server(newest_first, record);
+    } else {
+      forget_earlier_ties(record.homes);
+    }
+  }
   out.presumed = record.homes;
   for (auto it = uncertain.rbegin(); it != uncertain.rend(); ++it) {
-    add_newest_home(home_of(**it), out.presumed);
+    add_newest_home(home_of(**it, record), out.presumed);
   }
   return out;
 }
@@ -219,7 +275,14 @@ SlotRecord SlotHistory::declare(uint32_t slot, const NodeId& node, const TaskId&
   Task nominal{.id = id, .revision = service_.revision, .slot = slot, .node_id = node};
   nominal.created_at = now;
   SlotRecord record = stored(slot);
-  record.homes = {home_of(nominal)};
+  // The newest name of each anonymous volume holds on the declared node too.
+  for (const RecordedHome& home : record.homes) {
+    for (const auto& [key, name] : home.volumes) {
+      if (!is_anonymous_key(key)) continue;
+      nominal.status.anonymous_volumes.emplace(key.substr(kAnonymousKeyPrefix.size()), name);
+    }
+  }
+  record.homes = {home_of(nominal, {})};
   record.homes.front().declared = true;
   std::vector<const Task*> tasks = store_.tasks_of(service_.id);
   std::erase_if(tasks,

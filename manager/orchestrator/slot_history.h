@@ -26,6 +26,9 @@ std::map<std::string, std::string> volumes_on_node(const ContainerSummary& conta
                                                    const Service& service, uint32_t slot,
                                                    const Node& node);
 
+// Returns the paths that the slot's last task had on a network file system.
+std::vector<std::string> shared_paths_of(const SlotRecord& record, const Service& service);
+
 // Returns the first of the records, as many as one command can carry.
 std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records);
 
@@ -47,8 +50,12 @@ class SlotHistory {
 
  private:
   const ContainerSummary& container_of(uint64_t revision);
-  RecordedHome home_of(const Task& task);
-  // Records the binds and the identity of a project's server, also if 0.4.0 has counted its task.
+  // `record` is that of the task's slot.
+  RecordedHome home_of(const Task& task, const SlotRecord& record);
+  // Adds the binds and the anonymous volumes of a task that was counted before they were known, or
+  // before they tied the slot.
+  void complete_newest_home(SlotRecord& record);
+  // Records the identity of a project's server, also if 0.4.0 has counted its task.
   void describe_server(std::span<const Task* const> newest_first, SlotRecord& record);
 
   const Store& store_;

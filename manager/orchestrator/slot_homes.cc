@@ -13,6 +13,7 @@
 #include "model/placement/constraint.h"
 #include "model/project_data.h"
 #include "model/rules/rules.h"
+#include "model/slot_volumes.h"
 
 namespace shoal::manager {
 namespace {
@@ -38,6 +39,16 @@ std::set<NodeId> abandoned_nodes(const SlotRecord& record) {
   return out;
 }
 
+// The node may have started the task, and has not reported its end. Most tasks that are removed
+// before they start were only prepared, and must not hold up their slot.
+bool may_be_running(const Store& store, const Task& task) {
+  const TaskState state = task.status.state;
+  if (is_pending(task) || store.node(task.node_id) == nullptr) return false;
+  if (task.desired == TaskState::kReady) return false;
+  if (task.is_over()) return state == TaskState::kOrphaned;
+  return task.desired != TaskState::kRemove || state >= TaskState::kStarting;
+}
+
 }  // namespace
 
 bool has_slot_records(const Store& store, const Service& service) {
@@ -48,8 +59,14 @@ bool has_slot_records(const Store& store, const Service& service) {
 bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container) {
   const bool has_volumes =
       service.spec.mode == ServiceMode::kReplicated && !container.local_volumes.empty();
-  return has_volumes || keeps_identity(service.spec, container) ||
-         has_slot_records(store, service) || parse_slot_labels(service.spec).stable;
+  const bool shares = container.writes_shared_volume && is_guarded_sole_replica(service.spec);
+  return has_volumes || shares || stays_with_data(service.spec, container) ||
+         keeps_identity(service.spec, container) || has_slot_records(store, service) ||
+         parse_slot_labels(service.spec).stable;
+}
+
+bool reports_storage(const Task* task) {
+  return !task->status.anonymous_volumes.empty() || !task->status.shared_paths.empty();
 }
 
 SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
@@ -59,11 +76,44 @@ SlotHomes::SlotHomes(const Store& store, const Service& service, std::vector<con
   if (replicated) container_ = summarize(service.spec.task);
   stable_ = parse_slot_labels(service.spec).stable;
   stays_ = stays_with_data(service.spec, container_);
-  records_ = stable_ || has_volumes() || keeps_identity(service.spec, container_);
+  if (keeps_anonymous_volumes(service.spec)) note_reported_storage(tasks);
+  records_ = waits() || has_volumes() || keeps_identity(service.spec, container_);
   if (!records_ && !has_slot_records(store, service)) return;
   std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
   if (has_stable_addresses(store, service.id)) find_address_holders(tasks);
   if (replicated) find_homes(tasks, numbers, summarize);
+}
+
+bool SlotHomes::is_anonymous_data(const std::string& key) const {
+  return is_anonymous_key(key) && keeps_anonymous_volumes(service_.spec) &&
+         !container_.sourced_targets.contains(key.substr(kAnonymousKeyPrefix.size()));
+}
+
+void SlotHomes::note_reported_storage(std::span<const Task* const> tasks) {
+  // A service that was scaled down may have thousands of records, and most have only volumes.
+  if (stays_ && container_.data_paths.empty() && !container_.writes_shared_volume) return;
+  // An earlier slot or task may have had on a disk what the present one has on a server, and the
+  // other way around. Both rules apply then.
+  std::set<std::string> shared;
+  bool is_local = has_volumes();
+  const auto note = [&](const std::string& key) {
+    is_local = is_local || is_anonymous_data(key) || container_.data_paths.contains(key);
+  };
+  for (const SlotRecord* record : store_.slot_records_of(service_.spec.name)) {
+    for (const RecordedHome& home : record->homes) {
+      shared.insert(home.shared_paths.begin(), home.shared_paths.end());
+      for (const auto& storage : home.volumes) note(storage.first);
+    }
+  }
+  for (const Task* task : tasks) {
+    shared.insert(task->status.shared_paths.begin(), task->status.shared_paths.end());
+    for (const auto& volume : task->status.anonymous_volumes) note(anonymous_key(volume.first));
+  }
+  const auto is_shared = [&shared](const std::string& path) { return shared.contains(path); };
+  one_writer_ =
+      !stable_ && is_guarded_sole_replica(service_.spec) &&
+      (container_.writes_shared_volume || std::ranges::any_of(container_.data_paths, is_shared));
+  stays_ = is_local || (stays_ && !std::ranges::all_of(container_.data_paths, is_shared));
 }
 
 void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) {
@@ -106,9 +156,46 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
     // An uncertain task can still end without having run, and these tasks then count again.
     select_homes(update.record.homes);
     std::vector<Home> homes = select_homes(update.presumed);
+    if (one_writer_) find_writers(slot, tasks, update.record, homes);
     if (!homes.empty()) homes_[slot] = std::move(homes);
     if (update.record != history.stored(slot)) changed_records_.push_back(std::move(update.record));
   }
+}
+
+void SlotHomes::find_writers(uint32_t slot, std::vector<const Task*> newest_first,
+                             const SlotRecord& record, std::vector<Home>& homes) {
+  // The task of a removed service of this name may still be running.
+  if (!record.homes.empty() && record.homes.front().service != service_.id) {
+    if (const Task* task = store_.task(record.homes.front().task)) newest_first.push_back(task);
+  }
+  const ServiceLabels labels = parse_slot_labels(service_.spec);
+  std::set<NodeId> succeeded_on;
+  for (const Task* task : newest_first) {
+    // The operator has given up such a task, or the slot had moved before this rule applied.
+    const size_t beside = task->is_over() ? 0 : succeeded_on.count(task->node_id);
+    const bool superseded = succeeded_on.size() > beside && (!is_wanted(*task) || task->is_over());
+    if (task->status.running_at != WallTime()) succeeded_on.insert(task->node_id);
+    if (superseded || !may_be_running(store_, *task)) continue;
+    const Node& node = *store_.node(task->node_id);
+    if (is_in_doubt(*task)) {
+      if (std::ranges::count(homes, node.id, &Home::node) == 0) {
+        // The first home decides, and another node's release must not end the wait.
+        const bool first = !homes.empty() && homes.front().released;
+        homes.insert(first ? homes.begin() : homes.end(),
+                     Home{node.id, task->id, node.description.hostname, task->created_at, "",
+                          labels.releases(task->id), true});
+      }
+      retained_.insert(task);
+      if (std::ranges::find(homes, node.id, &Home::node)->released) continue;
+    }
+    writers_[slot].push_back(task);
+  }
+}
+
+std::span<const Task* const> SlotHomes::writers(uint32_t slot) const {
+  const auto found = writers_.find(slot);
+  if (found == writers_.end()) return {};
+  return found->second;
 }
 
 std::vector<Home> SlotHomes::select_homes(const std::vector<RecordedHome>& recorded) {
@@ -116,8 +203,8 @@ std::vector<Home> SlotHomes::select_homes(const std::vector<RecordedHome>& recor
   // Without volumes, only the newest node is a home, and only of a stable or declared slot.
   for (const RecordedHome& home : recorded) {
     const auto volume = std::ranges::find_if(home.volumes, [this](const auto& names) {
-      return container_.local_volumes.contains(names.first) ||
-             (stays_ && container_.data_paths.contains(names.first));
+      return container_.local_volumes.contains(names.first) || is_anonymous_data(names.first) ||
+             (container_.data_paths.contains(names.first) && stays_with_binds(service_.spec));
     });
     const bool has_volume = volume != home.volumes.end();
     const bool ties = &home == recorded.data() && (stable_ || home.declared) &&
@@ -151,7 +238,7 @@ std::vector<Home> SlotHomes::left_behind(uint32_t slot) const {
 
 bool SlotHomes::is_movable() const {
   const bool is_pinned = !pin_in(service_.spec.task.placement.constraints).empty();
-  const bool has_data = has_volumes() || !container_.data_paths.empty();
+  const bool has_data = has_volumes() || stays_ || !container_.data_paths.empty();
   return !container_.has_device && (is_pinned || (has_data && service_.spec.replicas == 1));
 }
 

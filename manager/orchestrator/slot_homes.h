@@ -1,10 +1,15 @@
 // SlotHomes: the nodes that hold the data of a service's slots, and the tasks that hold the
 // addresses of its stable slots.
 //
-// A home is a node on which a slot has run with a named local volume, or with a writable bind of a
-// Compose project. For a stable slot, the last node is a home even without volumes. The homes come
-// from the stored slot records and from the tasks (slot_history.h). The orchestrator retains each
-// home's task whatever the history limit. Only replicated services have homes.
+// A home is a node on which a slot has run with a named local volume, or with a writable bind or an
+// anonymous volume that ties it (model/project_data.h). For a stable slot, the last node is a home
+// even without volumes. The homes come from the stored slot records and from the tasks
+// (slot_history.h). The orchestrator retains each home's task whatever the history limit. Only
+// replicated services have homes.
+//
+// A sole replica on storage that nodes share has one writer: it starts on another node only when
+// its earlier tasks are known to have ended. A node that cannot say so is a home until it does, or
+// until the operator releases the task or removes the node.
 //
 // Pure. An object is valid until the store changes.
 #pragma once
@@ -29,11 +34,14 @@ struct Home {
   WallTime since;
   std::string volume;     // one of the volumes or paths there; empty: the task had none
   bool released = false;  // by the label shoal.release
+  bool in_doubt = false;  // The node has no data, but the task may still write to shared storage.
 };
 
 bool has_slot_records(const Store& store, const Service& service);
 // Returns true for a service with stable slots, slot records or data to record.
 bool tracks_slots(const Store& store, const Service& service, const ContainerSummary& container);
+// Returns true if the task's node has reported storage that the spec does not show.
+bool reports_storage(const Task* task);
 
 class SlotHomes {
  public:
@@ -43,11 +51,27 @@ class SlotHomes {
   // include those of all slots that have a record.
   SlotHomes(const Store& store, const Service& service, std::vector<const Task*> tasks,
             const std::vector<uint32_t>* numbers, const SummarizeContainer& summarize);
+  // Knows only which rules apply to the service, and costs little.
+  static SlotHomes without_slots(const Store& store, const Service& service,
+                                 const SummarizeContainer& summarize) {
+    const std::vector<uint32_t> none;
+    return {store, service, {}, &none, summarize};
+  }
 
   const Service& service() const { return service_; }
   bool stable() const { return stable_; }
   // Returns true if a slot waits for its home, and does not start elsewhere without its data.
-  bool waits() const { return stable_ || stays_; }
+  bool waits() const { return stable_ || stays_ || one_writer_; }
+  // Returns true for a sole replica on storage that nodes share.
+  bool has_one_writer() const { return one_writer_; }
+  // Returns true if such a replica has no other data, so that any node can take it.
+  bool has_only_shared_data() const { return one_writer_ && !stays_; }
+  // Returns the tasks of its slot that may write to that storage, newest first.
+  std::span<const Task* const> writers(uint32_t slot) const;
+  // Returns true if the node of a writer will not report its end.
+  bool is_in_doubt(const Task& writer) const {
+    return writer.is_over() || !rules_of(phase_of(store_.node(writer.node_id))).answers;
+  }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
   // Returns true if `shoal service move` can take all slots to another node.
   bool is_movable() const;
@@ -81,6 +105,12 @@ class SlotHomes {
   const std::vector<SlotRecord>& changed_records() const { return changed_records_; }
 
  private:
+  // Sets `stays_` and `one_writer_` by what the nodes have reported of a sole replica.
+  void note_reported_storage(std::span<const Task* const> tasks);
+  bool is_anonymous_data(const std::string& key) const;
+  // Adds the nodes that cannot confirm the end of a writer to `homes`.
+  void find_writers(uint32_t slot, std::vector<const Task*> newest_first, const SlotRecord& record,
+                    std::vector<Home>& homes);
   void find_address_holders(std::span<const Task* const> newest_first);
   void find_homes(std::span<const Task* const> newest_first, const std::vector<uint32_t>* numbers,
                   const SummarizeContainer& summarize);
@@ -91,9 +121,11 @@ class SlotHomes {
   const Service& service_;
   ContainerSummary container_;  // empty unless the service is replicated
   bool stable_ = false;
-  bool stays_ = false;    // see stays_with_data()
+  bool stays_ = false;  // with data on its node
+  bool one_writer_ = false;
   bool records_ = false;  // Every slot gets a record.
   std::map<uint32_t, std::vector<Home>> homes_;
+  std::map<uint32_t, std::vector<const Task*>> writers_;
   std::map<uint32_t, NodeId> current_nodes_;  // of the slots that the service has now
   std::map<SlotKey, const Task*> address_holders_;
   std::set<const Task*> retained_;

@@ -23,13 +23,25 @@ std::vector<Constraint> constraints_of(const TaskSpec& spec) {
 
 }  // namespace
 
+void consult_homes(const SlotHomes& homes, Surroundings& around) {
+  around.retains = [&homes](const Task& task) { return homes.retains(task); };
+  around.awaits_writer = [&homes](const Task& ready) {
+    return std::ranges::any_of(homes.writers(ready.slot), [&](const Task* writer) {
+      return writer->node_id != ready.node_id && homes.is_in_doubt(*writer);
+    });
+  };
+  around.one_writer = homes.has_one_writer();
+  around.stays_on_node =
+      (homes.waits() && !homes.has_only_shared_data()) || homes.service().is_global();
+}
+
 Surroundings surroundings_of(const Store& store, const Service& service, const SlotHomes& homes,
                              Rooms& rooms) {
   std::map<uint64_t, std::vector<Constraint>> former;
   for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
   Surroundings around;
   around.task_history = store.cluster()->settings.task_history.value_or(kDefaultTaskHistory);
-  around.retains = [&homes](const Task& task) { return homes.retains(task); };
+  consult_homes(homes, around);
   const auto allows = [&store, wanted = constraints_of(service.spec.task),
                        former = std::move(former)](const NodeId& id, uint64_t revision) {
     const Node* node = store.node(id);
@@ -56,7 +68,6 @@ Surroundings surroundings_of(const Store& store, const Service& service, const S
     const Node* node = store.node(id);
     return node != nullptr ? node->spec.availability : Availability::kActive;
   };
-  around.stays_on_node = homes.waits() || service.is_global();
   around.suits = [&store, &service, wanted = constraints_of(service.spec.task)](const NodeId& id) {
     const Node* node = store.node(id);
     return node != nullptr &&

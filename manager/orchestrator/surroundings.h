@@ -8,6 +8,9 @@
 
 namespace shoal::manager {
 
+// Sets the members that depend on the slots that `homes` knows. They refer to `homes`.
+void consult_homes(const SlotHomes& homes, Surroundings& around);
+
 // The result refers to all four arguments. The caller adds what only the leader remembers.
 Surroundings surroundings_of(const Store& store, const Service& service, const SlotHomes& homes,
                              Rooms& rooms);

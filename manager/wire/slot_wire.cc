@@ -19,6 +19,7 @@ Result<RecordedHome> read_home(const store::SlotRecord::Home& home) {
   out.declared = home.declared();
   out.chosen_at = {home.chosen_at()};
   out.chosen_copies.assign(home.chosen_copies().begin(), home.chosen_copies().end());
+  out.shared_paths.assign(home.shared_paths().begin(), home.shared_paths().end());
   return out;
 }
 
@@ -40,6 +41,7 @@ store::SlotRecord to_wire(const SlotRecord& record) {
     added.set_declared(home.declared);
     added.set_chosen_at(home.chosen_at.nanoseconds);
     added.mutable_chosen_copies()->Assign(home.chosen_copies.begin(), home.chosen_copies.end());
+    added.mutable_shared_paths()->Assign(home.shared_paths.begin(), home.shared_paths.end());
   }
   for (const TaskId& id : record.counted) out.add_counted(id.str());
   out.set_counted_before(record.counted_before.nanoseconds);

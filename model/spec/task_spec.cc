@@ -76,6 +76,10 @@ Status expand_templates(containers::ContainerSpec& spec, const Value& data) {
   return ok_status();
 }
 
+bool differs_for_each_task(const std::string& name) {
+  return name.contains(".Task.ID") || name.contains(".Task.Name");
+}
+
 // The managers know a volume only by the options in the service's spec. A device outside /dev is a
 // network file system, a tmpfs or a bind mount. A name that differs for each task is never reused.
 bool is_lasting_local_volume(const containers::Mount& mount) {
@@ -84,7 +88,17 @@ bool is_lasting_local_volume(const containers::Mount& mount) {
   if (!mount.volume_driver().empty() && mount.volume_driver() != "local") return false;
   const auto device = mount.volume_options().find("device");
   if (device != mount.volume_options().end() && !device->second.starts_with("/dev/")) return false;
-  return name.find(".Task.ID") == std::string::npos && name.find(".Task.Name") == std::string::npos;
+  return !differs_for_each_task(name);
+}
+
+// A server's export is written HOST:PATH for NFS and Ceph, and //HOST/SHARE for CIFS.
+bool is_shared_volume(const containers::Mount& mount) {
+  if (mount.type() != "volume" || differs_for_each_task(mount.source())) return false;
+  if (names_volume_plugin(mount.volume_driver())) return !mount.source().empty();
+  const auto device = mount.volume_options().find("device");
+  if (device == mount.volume_options().end()) return false;
+  const std::string& source = device->second;
+  return source.starts_with("//") || (!source.starts_with('/') && source.contains(':'));
 }
 
 // Returns the template itself if it is invalid, because no task can then create the volume.
@@ -213,13 +227,18 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
     if (mount.type() == "bind") out.has_bind_mounts = true;
     const std::string path = bound_host_path(mount);
-    if (mount.read_only() && manager::is_data_path(path)) out.read_only_paths.insert(path);
+    const bool is_data = manager::is_service_data(path) && !differs_for_each_task(path);
+    if (mount.read_only() && is_data) out.read_only_paths.insert(path);
+    if (!mount.source().empty() || mount.type() != "volume") {
+      out.sourced_targets.insert(clean_path(mount.target()));
+    }
     if (mount.type() == "tmpfs" || mount.read_only()) continue;
     // The options of a volume without a name can still lead to shared data, as with NFS.
     const bool anonymous = mount.source().empty() && mount.volume_options().empty();
     (anonymous ? out.has_anonymous_volume : out.has_writable_mount) = true;
-    if (manager::is_data_path(path)) out.data_paths.insert(path);
-    if (mount.type() == "volume" || !out.data_paths.empty()) out.writes_data = true;
+    if (is_data) out.data_paths.insert(path);
+    if (is_shared_volume(mount)) out.writes_shared_volume = true;
+    if (mount.type() == "volume" || manager::is_data_path(path)) out.writes_data = true;
   }
   out.has_device = !spec.devices().empty();
   if (spec.privileged() || !spec.devices().empty()) {
@@ -233,9 +252,11 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
 }
 
 std::string with_slot_settings(const std::string& container, const std::string& hostname,
-                               const std::vector<std::string>& existing_paths) {
+                               const std::vector<std::string>& existing_paths,
+                               const std::vector<std::string>& shared_paths) {
   containers::ContainerSpec spec;
   if (!spec.ParseFromString(container)) return container;
+  spec.mutable_shared_paths()->Assign(shared_paths.begin(), shared_paths.end());
   if (spec.hostname().empty() && spec.network_mode() != "host") spec.set_hostname(hostname);
   for (containers::Mount& mount : *spec.mutable_mounts()) {
     if (std::ranges::count(existing_paths, mount.source()) != 0) mount.set_make_source(false);

@@ -45,9 +45,11 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task);
 Status check_tasks_can_run(const manager::ServiceSpec& spec);
 
 // Returns the serialized container spec with `hostname`, unless it has its own or uses the host's.
-// The node does not create the sources of the binds at `existing_paths` if they are missing.
+// The node does not create the sources of the binds at `existing_paths` if they are missing. It
+// rejects the task unless the binds at `shared_paths` lie on a network file system.
 std::string with_slot_settings(const std::string& container, const std::string& hostname,
-                               const std::vector<std::string>& existing_paths);
+                               const std::vector<std::string>& existing_paths,
+                               const std::vector<std::string>& shared_paths = {});
 
 // Takes two serialized container specs. Returns the earlier one with the writable volumes and binds
 // of the current one, as model/data_ties.h describes.

@@ -423,6 +423,7 @@ services::TaskStatus to_wire(const TaskStatus& status) {
   for (const ServicePort& port : status.ports) *out.add_ports() = to_wire(port);
   out.mutable_anonymous_volumes()->insert(status.anonymous_volumes.begin(),
                                           status.anonymous_volumes.end());
+  out.mutable_shared_paths()->Assign(status.shared_paths.begin(), status.shared_paths.end());
   return out;
 }
 
@@ -447,6 +448,10 @@ Result<TaskStatus> from_wire(const services::TaskStatus& status) {
   for (const auto& [target, name] : status.anonymous_volumes()) {
     SHOAL_TRY(text(target, "a volume's target", kMaxReportedVolumeText));
     out.anonymous_volumes[target] = SHOAL_TRY(text(name, "a volume", kMaxReportedVolumeText));
+  }
+  SHOAL_TRY(count(static_cast<size_t>(status.shared_paths_size()), "paths", kMaxReportedVolumes));
+  for (const std::string& path : status.shared_paths()) {
+    out.shared_paths.push_back(SHOAL_TRY(text(path, "a shared path", kMaxReportedVolumeText)));
   }
   return out;
 }

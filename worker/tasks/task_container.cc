@@ -226,6 +226,8 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& new
   out.pid = static_cast<uint32_t>(status.pid());
   out.ports = host_ports_of(status);
   out.anonymous_volumes = anonymous_volumes_of(news.container.spec());
+  const auto& shared_paths = news.container.spec().shared_paths();
+  out.shared_paths.assign(shared_paths.begin(), shared_paths.end());
   if (news.gone) {
     out.state = TaskContainer::State::kGone;
   } else if (status.state() == containers::ContainerStatus::CREATED) {

@@ -143,6 +143,10 @@ void TaskCore::changed(const TaskId& task, TaskContainer container, Moment at) {
   if (found == held_.end() && container.state == State::kGone) return;
   Held& held = held_[task];
   if (held.container && held.container->number > container.number) return;
+  // Those of an older release's container are found only once, when the daemon starts.
+  if (held.container && container.shared_paths.empty()) {
+    container.shared_paths = held.container->shared_paths;
+  }
   held.container = std::move(container);
   retries_.erase(task);
   advance(task, at);

@@ -76,6 +76,7 @@ struct TaskContainer {
   uint32_t pid = 0;
   std::vector<manager::ServicePort> ports;  // on its host
   manager::Labels anonymous_volumes{};      // as in TaskStatus, even if its slot does not keep them
+  std::vector<std::string> shared_paths{};  // as in TaskStatus, for any service
 };
 
 struct TaskStep {
@@ -207,6 +208,7 @@ class TaskCore {
   // Returns a task whose container must exit before that of `held` starts, or null.
   const TaskId* blocker_of(const Held& held) const;
   // Reports the anonymous volumes that belong to the slot, and keeps them from being deleted.
+  // It also reports the binds of a sole replica that lie on a network file system.
   void adopt_volumes(const TaskId& id, Held& held, Moment at);
   void step(const TaskId& id, Held& held, TaskStep::Kind kind);
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,

@@ -24,6 +24,7 @@ bool is_known(const manager::TaskStatus& status, const manager::TaskStatus& by_m
   if (by_managers.state > manager::TaskState::kRunning || by_managers.state > status.state)
     return true;
   if (by_managers.anonymous_volumes.empty() && !status.anonymous_volumes.empty()) return false;
+  if (by_managers.shared_paths.empty() && !status.shared_paths.empty()) return false;
   return by_managers.state == status.state && by_managers.message == status.message &&
          by_managers.exit_code == status.exit_code && by_managers.container == status.container;
 }

@@ -12,6 +12,7 @@
 #include "containers/table/container.h"
 #include "model/container/project.h"
 #include "worker/tasks/anonymous_volumes.h"
+#include "worker/tasks/shared_binds.h"
 
 namespace shoal::worker {
 namespace {
@@ -35,6 +36,7 @@ Status mount_slot_volumes(Containers& containers, containers::ContainerSpec& spe
 Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec,
                                    const manager::CopyOrders& orders) {
   SHOAL_TRY(mount_slot_volumes(containers, spec));
+  SHOAL_TRY(find_shared_binds(spec));
   // As in Swarm, such a task is rejected before it has a container. Only the start knows which
   // sockets stand for Docker's, and need not exist.
   for (const containers::Mount& mount : spec.mounts()) {
@@ -70,7 +72,10 @@ bool may_have_containers(const std::string& directory) {
 Result<std::vector<ContainerNews>> follow_containers(ContainerTable& table,
                                                      ContainerTable::Listener listener) {
   auto all = table.follow(std::move(listener));
-  if (all) return all;
+  if (all) {
+    for (ContainerNews& each : *all) recover_shared_binds(each.container);
+    return all;
+  }
   Error error = all.error();
   error.code =
       may_have_containers(table.directory()) ? ErrorClass::kUnavailable : ErrorClass::kNotFound;

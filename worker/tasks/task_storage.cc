@@ -24,6 +24,10 @@ void TaskCore::adopt_volumes(const TaskId& id, Held& held, Moment at) {
     reported = held.container->anonymous_volumes;
     if (!reported.empty()) tell(id, held, at);
   }
+  if (held.keeps_volumes && held.status.shared_paths.empty() && held.container) {
+    held.status.shared_paths = held.container->shared_paths;
+    if (!held.status.shared_paths.empty()) tell(id, held, at);
+  }
   if (!reported.empty() && held.disposal == TaskStep::Kind::kRemove) {
     held.disposal = TaskStep::Kind::kKeepVolumes;
   }
