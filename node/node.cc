@@ -22,6 +22,7 @@
 #include "node/routes/bugreport.h"
 #include "node/routes/create_network_route.h"
 #include "node/routes/migration_route.h"
+#include "node/routes/storage_routes.h"
 #include "node/status/status.h"
 #include "proto/resources.pb.h"
 #include "worker/kernel/guard.h"
@@ -222,6 +223,7 @@ void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnose
   add_bugreport_routes(routes, c.paths);
   add_create_network_route(routes, c.router);
   add_migration_route(routes, c.paths, c.config.dockerd_socket.value_or(""));
+  add_storage_routes(routes, *c.containers, *c.image_supply, *c.streams, c.paths.move_fence());
   diagnose::add_doctor_route(diagnoses);
   diagnose::add_why_route(diagnoses);
   diagnose::add_overview_route(diagnoses, diagnose::read_hostname);

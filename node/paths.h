@@ -24,6 +24,8 @@ struct Paths {
   std::string generation() const { return state_dir + "/generation"; }
   // See worker/session/known_addresses.h.
   std::string known_addresses() const { return state_dir + "/known-addresses"; }
+  // See node/storage/storage_jobs.h.
+  std::string move_fence() const { return state_dir + "/move-fence"; }
   // There from the start of an init, join or clean-up to its end.
   std::string unfinished() const { return state_dir + "/unfinished"; }
   // There from the moment a leave is decided to its end.

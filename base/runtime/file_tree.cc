@@ -60,9 +60,20 @@ uint64_t hash_of_entry(std::string text, const struct stat& file, int64_t time) 
   return hash ^ (hash >> 27);
 }
 
+std::string identity_in(const struct statx& file) {
+  const int64_t created = (file.stx_mask & STATX_BTIME) != 0 ? in_nanoseconds(file.stx_btime) : 0;
+  return std::to_string(file.stx_ino) + "-" + std::to_string(created);
+}
+
 }  // namespace
 
-Result<FileTree> scan_tree(const std::string& path) {
+std::string file_identity(const std::string& path) {
+  struct statx file{};
+  const bool found = statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &file) == 0;
+  return found ? identity_in(file) : "";
+}
+
+Result<FileTree> scan_tree(const std::string& path, const std::stop_token& stop) {
   FileTree tree;
   struct statx root{};
   if (statx(AT_FDCWD, path.c_str(), 0, STATX_BASIC_STATS | STATX_BTIME, &root) != 0) {
@@ -70,11 +81,12 @@ Result<FileTree> scan_tree(const std::string& path) {
     return unreadable(path, errno);
   }
   if ((root.stx_mask & STATX_BTIME) != 0) tree.created = in_nanoseconds(root.stx_btime);
-  tree.identity = std::to_string(root.stx_ino) + "-" + std::to_string(tree.created);
+  tree.identity = identity_in(root);
   tree.changed = in_nanoseconds(root.stx_ctime);
   double inodes = 0;
   std::vector<std::string> pending = {path};
   while (!pending.empty()) {
+    if (stop.stop_requested()) return unavailable("the scan of " + path + " was canceled");
     const std::string directory = std::move(pending.back());
     pending.pop_back();
     std::error_code error;
@@ -123,7 +135,8 @@ Result<FreeSpace> free_space(const std::string& path) {
   if ((found.f_flag & ST_RDONLY) != 0) return FreeSpace();
   // Btrfs has no fixed number of inodes, and reports none.
   return FreeSpace{found.f_bavail * found.f_frsize,
-                   found.f_files == 0 ? std::numeric_limits<uint32_t>::max() : found.f_favail};
+                   found.f_files == 0 ? std::numeric_limits<uint32_t>::max() : found.f_favail,
+                   found.f_fsid};
 }
 
 Status rename_durably(const std::string& from, const std::string& to) {
@@ -135,6 +148,10 @@ Status rename_durably(const std::string& from, const std::string& to) {
 bool may_exist(const std::string& path) {
   struct stat found{};
   return lstat(path.c_str(), &found) == 0 || errno != ENOENT;
+}
+
+bool is_placeholder_file(const std::string& name) {
+  return name == ".gitkeep" || name == ".gitignore" || name == ".keep" || name == "lost+found";
 }
 
 }  // namespace shoal

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <stop_token>
 #include <string>
 
 #include "base/types/result.h"
@@ -26,13 +27,16 @@ struct FileTree {
 };
 
 // A missing directory counts as empty, and files may vanish during the scan.
-Result<FileTree> scan_tree(const std::string& path);
+Result<FileTree> scan_tree(const std::string& path, const std::stop_token& stop = {});
+// Returns FileTree::identity without a scan, or "" if the path cannot be read.
+std::string file_identity(const std::string& path);
 // File times are coarse. This waits a few milliseconds, until a write would get a later ctime.
 void wait_for_next_tick(const FileTree& tree);
 
 struct FreeSpace {
   uint64_t bytes = 0;
   uint64_t inodes = 0;
+  uint64_t file_system = 0;  // an ID, which may be 0
 };
 // The path need not exist yet.
 Result<FreeSpace> free_space(const std::string& path);
@@ -41,5 +45,7 @@ Status rename_durably(const std::string& from, const std::string& to);
 
 // A path that cannot be examined may exist.
 bool may_exist(const std::string& path);
+// A fresh checkout or file system has such files, like .gitkeep, in a directory without data.
+bool is_placeholder_file(const std::string& name);
 
 }  // namespace shoal

@@ -12,6 +12,7 @@
 
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
+#include "base/runtime/file_tree.h"
 #include "base/runtime/files.h"
 
 namespace shoal::cli::migrate {
@@ -22,11 +23,6 @@ constexpr size_t kMaxSurveyedFiles = 20'000;
 constexpr size_t kMaxSurveyedPaths = 256;
 constexpr size_t kMaxDigestedBytes = size_t{1} << 20;
 constexpr std::chrono::seconds kStorageSurveyTimeout(10);
-
-// A fresh checkout or file system has these in a directory without data.
-bool is_placeholder_file(const std::string& name) {
-  return name == ".gitkeep" || name == ".gitignore" || name == ".keep" || name == "lost+found";
-}
 
 // A file that takes another's place may bring an old modification time, as with `rsync -a`.
 void describe_edits(const std::string& path, Value& out) {
