@@ -47,6 +47,8 @@ constexpr HelpRow kHelpExamples[] = {
     {"project history", "-p shop"},
     {"project rollback", "-p shop 4"},
     {"service move", "shop_db h2"},
+    {"service use-copy", "shop_db h1"},
+    {"service use-copy", "shop_db h1 shop_data.set-aside"},
     {"service create", "--name web --replicas 3 -p 8080:80 nginx"},
     {"service create", "--mode replicated-job -l shoal.schedule=@daily busybox date"},
     {"service update", "--image nginx:1.27 web"},

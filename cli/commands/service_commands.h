@@ -34,6 +34,13 @@ struct ServiceUpdateCommand {
   bool earlier = false;      // The rollback goes one release further back.
   bool old_secrets = false;  // The rollback also restores the secrets.
 };
+struct ServiceUseCopyCommand {
+  std::string service;
+  std::string node;
+  std::vector<std::string> copies;  // They were set aside.
+  uint32_t slot = 1;
+  bool detach = false;
+};
 struct ServiceScaleCommand {
   std::vector<std::pair<std::string, uint32_t>> services;
   bool detach = false;
@@ -67,8 +74,9 @@ struct ServiceLogsCommand {
   bool no_task_ids = false;
 };
 
-using ServiceCommand = std::variant<ServiceCreateCommand, ServiceUpdateCommand, ServiceScaleCommand,
-                                    ServiceRemoveCommand, ServiceListCommand, ServiceInspectCommand,
-                                    TaskListCommand, ServiceLogsCommand, MaintenanceCommand>;
+using ServiceCommand =
+    std::variant<ServiceCreateCommand, ServiceUpdateCommand, ServiceUseCopyCommand,
+                 ServiceScaleCommand, ServiceRemoveCommand, ServiceListCommand,
+                 ServiceInspectCommand, TaskListCommand, ServiceLogsCommand, MaintenanceCommand>;
 
 }  // namespace shoal::cli

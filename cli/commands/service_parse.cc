@@ -70,6 +70,8 @@ class Builder {
     back->add_flag("--old-secrets", rollback->old_secrets, "Also roll back the secrets");
     add_following(back, rollback->detach);
 
+    add_use_copy();
+
     auto [scale, scaled] =
         leaf<ServiceScaleCommand>(service_, "scale", "Scale one or more replicated services");
     scale
@@ -86,6 +88,18 @@ class Builder {
     auto [remove, removed] =
         leaf<ServiceRemoveCommand>(service_, "rm", "Remove one or more services");
     remove->add_option("SERVICE", removed->services, "Service name or ID")->required();
+  }
+
+  void add_use_copy() {
+    auto [use, chosen] = leaf<ServiceUseCopyCommand>(
+        service_, "use-copy", "Start a service from the copy of its data on a node");
+    use->footer("The copy may be outdated. The tasks are replaced, and no files are deleted.");
+    add_service(use, chosen->service);
+    use->add_option("NODE", chosen->node, "Node ID or hostname")->required();
+    use->add_option("COPY", chosen->copies,
+                    "Volume or path that was set aside, to use in place of the present files");
+    use->add_option("--slot", chosen->slot, "Number of the replica (default 1)");
+    add_following(use, chosen->detach);
   }
 
   void add_views(CLI::App* node) {

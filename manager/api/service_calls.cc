@@ -4,6 +4,7 @@
 
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
+#include "manager/control/copy_choice.h"
 #include "manager/control/files.h"
 #include "manager/control/kept_data.h"
 #include "manager/control/kept_secrets.h"
@@ -236,12 +237,20 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     wanted.run_job_again = asked.run_job_again();
     wanted.to_earlier = asked.to_earlier();
     wanted.stopped = asked.stopped();
-    if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
+    const auto& spec = asked.has_use_copy() ? asked.use_copy().spec() : asked.spec();
+    if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), spec));
     const Store& store = replica_.store();
     const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
     std::vector<std::string> warnings;
-    if (wanted.spec) {
+    const auto& copies = asked.use_copy().copies();
+    const control::CopyChoice choice{
+        asked.use_copy().node(), asked.use_copy().slot(), {copies.begin(), copies.end()}};
+    if (wanted.spec && asked.has_use_copy()) {
+      warnings = SHOAL_TRY(
+          control::prepare_copy_choice(store, *stored, choice, summarize_container, *wanted.spec));
+    } else if (wanted.spec) {
       control::repin_released(store, *stored, summarize_container, *wanted.spec);
+      control::repin_declared(store, *stored, asked.sets_data_nodes(), *wanted.spec);
     } else {
       warnings = SHOAL_TRY(adapt_rollback(store, *stored, asked.old_secrets(), wanted));
     }
@@ -256,7 +265,10 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     if (wanted.spec) {
       SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));
       SHOAL_TRY(control::check_service_labels(store, *wanted.spec, stored, summarize_container));
-      SHOAL_TRY(control::declare_data_nodes(store, summarize_container, command));
+      SHOAL_TRY(asked.has_use_copy()
+                    ? control::record_copy_choice(store, choice, summarize_container, command)
+                    : control::declare_data_nodes(store, summarize_container, command,
+                                                  asked.sets_data_nodes()));
     }
     return command;
   };

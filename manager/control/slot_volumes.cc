@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "manager/control/copy_choice.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "manager/store/cluster_version.h"
@@ -20,12 +21,15 @@ constexpr uint32_t kMaxSlotsWithoutHome = 1024;
 
 Result<std::vector<SlotRecord>> declared_records(const Store& store, const ServiceId& id,
                                                  const ServiceSpec& spec, const Command& command,
-                                                 const SummarizeContainer& summarize) {
+                                                 const SummarizeContainer& summarize,
+                                                 bool repeats_label = false) {
   std::vector<SlotRecord> out;
   if (!spec.labels.contains(kDataNodesLabel)) return out;
   const std::map<uint32_t, NodeId> nodes = parse_service_labels(spec).data_nodes;
   const Service* before = store.service(id);
-  if (before != nullptr && parse_service_labels(before->spec).data_nodes == nodes) return out;
+  const bool is_same = before != nullptr && parse_service_labels(before->spec).data_nodes == nodes;
+  const bool knows_marks = require_version(store, ClusterVersion::k0_7, "").ok();
+  if (is_same && !(repeats_label && knows_marks)) return out;
   const Service service{.id = id, .spec = spec};
   SlotHistory history(store, service, summarize);
   SeededRng rng(~command.seed);  // The seed itself generates the IDs of the service's VIPs.
@@ -37,6 +41,8 @@ Result<std::vector<SlotRecord>> declared_records(const Store& store, const Servi
     std::array<uint8_t, 16> random{};
     rng.fill(random);
     out.push_back(history.declare(slot, node, TaskId::from_random(random), command.proposed_at));
+    // The label of a new service comes from a file, which may be older than a move.
+    if (before != nullptr && knows_marks) set_chosen(store, command.proposed_at, out.back());
   }
   return out;
 }
@@ -88,16 +94,16 @@ std::string last_container_here(const Store& store, const Task& task) {
 
 }  // namespace
 
-Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize,
-                          Command& command) {
+Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize, Command& command,
+                          bool repeats_label) {
   if (auto* create = std::get_if<CreateService>(&command.operation)) {
     create->slots =
         SHOAL_TRY(declared_records(store, create->id, create->spec, command, summarize));
   }
   auto* update = std::get_if<UpdateService>(&command.operation);
   if (update != nullptr && !update->rollback) {
-    update->slots =
-        SHOAL_TRY(declared_records(store, update->id, update->spec, command, summarize));
+    update->slots = SHOAL_TRY(
+        declared_records(store, update->id, update->spec, command, summarize, repeats_label));
   }
   return ok_status();
 }

@@ -14,9 +14,10 @@
 namespace shoal::manager::control {
 
 // Adds slot records to a CreateService or UpdateService that sets or changes shoal.data-nodes. A
-// rollback adds none, because the previous spec's label is older than the records.
-Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize,
-                          Command& command);
+// rollback adds none, because the previous spec's label is older than the records. With
+// `repeats_label`, the operator has set the label by name, and it acts even with the same value.
+Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize, Command& command,
+                          bool repeats_label = false);
 
 // Maps each local volume that an existing service needs on the node to that service's name.
 std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "base/crypto/crypto.h"
+#include "manager/control/copy_choice.h"
 #include "manager/control/slot_volumes.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/store/revocable.h"
@@ -232,6 +233,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   }
   out.host_ports = ports_of(*service, PublishMode::kHost);
   control::add_slot_settings(store_, *service, out);
+  if (summarize_) out.copy_orders = control::orders_for_task(store_, *service, task, summarize_);
   out.may_recover =
       task.status.state < TaskState::kRunning && summarize_ && may_recover(*service, summarize_);
   return out;

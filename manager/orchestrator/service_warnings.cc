@@ -8,6 +8,8 @@
 #include "base/types/strings.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/scheduler/scheduler.h"
+#include "manager/store/cluster_version.h"
+#include "model/copy_orders.h"
 #include "model/data_ties.h"
 #include "model/generic_resources.h"
 #include "model/health_report.h"
@@ -48,23 +50,49 @@ std::string steps_to_reopen(const Store& store, const Node& node) {
          node_argument(store, node) + "`";
 }
 
-// Returns the command that moves the slot's service off `from` with its data, or "" if none can.
-std::string move_command(const Store& store, const SlotHomes& homes, const Node& from) {
-  const ServiceSpec& spec = homes.service().spec;
+// Returns the other nodes that could run the service, beginning with those that its constraints
+// allow.
+std::vector<const Node*> other_nodes_for(const Store& store, const ServiceSpec& spec,
+                                         const NodeId& from) {
   const std::vector<std::string>& constraints = spec.task.placement.constraints;
-  if (from.status.state != NodeState::kReady || !homes.is_movable()) return "";
-  const Node* chosen = nullptr;
+  std::vector<const Node*> allowed;
+  std::vector<const Node*> further;
   TaskSpec task = spec.task;
   for (const Node* node : store.nodes()) {
-    if (node == &from || node->status.state != NodeState::kReady) continue;
+    if (node->id == from) continue;
     task.placement.constraints = repinned(constraints, *node);
     if (Scheduler::excludes(*node, task)) continue;
-    const bool is_allowed = task.placement.constraints == constraints;
-    if (chosen == nullptr || is_allowed) chosen = node;
-    if (is_allowed) break;
+    (task.placement.constraints == constraints ? allowed : further).push_back(node);
   }
-  if (chosen == nullptr) return "";
-  return "`shoal service move " + spec.name + " " + node_argument(store, *chosen) + "`";
+  allowed.insert(allowed.end(), further.begin(), further.end());
+  return allowed;
+}
+
+std::string use_copy_on(const Store& store, const SlotHomes& homes, const Home& home,
+                        const Node& node) {
+  const auto slot = std::ranges::find_if(homes.all(), [&](const auto& each) {
+    return std::ranges::count(each.second, home.task, &Home::task) != 0;
+  });
+  return use_copy_command(homes.service().spec.name, slot == homes.all().end() ? 1 : slot->first,
+                          node_argument(store, node));
+}
+
+// Offers the copy that a move has left last. With several replicas, an unmarked one is another's.
+std::string older_copy_remedy(const Store& store, const SlotHomes& homes, const Home& home,
+                              std::span<const Node* const> nodes) {
+  const DataCopy* newest = nullptr;
+  const Node* holder = nullptr;
+  for (const Node* node : nodes) {
+    const DataCopy* const copy = store.copy_on(node->id, home.volume);
+    if (copy == nullptr || (newest != nullptr && copy->since <= newest->since)) continue;
+    if (copy->state == CopyState::kLive && homes.service().spec.replicas > 1) continue;
+    newest = copy;
+    holder = node;
+  }
+  if (newest == nullptr) return "";
+  return format("; to start from the {} copy on node {}, run {}",
+                newest->state == CopyState::kOutdated ? "outdated" : "other",
+                store.node_name(holder->id), use_copy_on(store, homes, home, *holder));
 }
 
 std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, const Home& home) {
@@ -80,9 +108,22 @@ std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, cons
   }
   if (steps.empty()) steps = "change the service or the node";
   const bool is_own = node != nullptr && namesake == nullptr;
-  const std::string move = is_own ? move_command(store, homes, *node) : "";
-  steps = move.empty() ? steps + ", or copy the data and set the label shoal.data-nodes"
-                       : "run " + move + ", or " + steps;
+  const ServiceSpec& spec = homes.service().spec;
+  const std::vector<const Node*> others = other_nodes_for(store, spec, home.node);
+  // Until all nodes are upgraded, only the label can name a copy.
+  const bool can_choose = !others.empty() && !home.volume.empty() &&
+                          require_version(store, ClusterVersion::k0_7, "").ok();
+  const std::string older = can_choose ? older_copy_remedy(store, homes, home, others) : "";
+  if (is_own && node->status.state == NodeState::kReady && homes.is_movable() && !others.empty()) {
+    steps = format("run `shoal service move {} {}`, or {}", spec.name,
+                   node_argument(store, *others.front()), steps);
+  } else if (!can_choose) {
+    steps += ", or copy the data and set the label shoal.data-nodes";
+  } else if (older.empty()) {
+    steps += format(", or copy the data to node {} and run {}", store.node_name(others.front()->id),
+                    use_copy_on(store, homes, home, *others.front()));
+  }
+  steps += older;
   return "to keep its data, " + steps +
          "; as a last resort, let the slot move without its data with " + release;
 }

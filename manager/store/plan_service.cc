@@ -322,7 +322,11 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
   if (spec == before->spec && !op.new_revision && !op.automatic) {
     const auto& given = op.registry_credentials;
-    if (!given || given == credentials_for(*before, spec.task.image)) return same_spec;
+    // Earlier entries have no choice, and their records had no effect here.
+    const bool chooses = !op.slots.empty() && !op.slots.front().homes.empty() &&
+                         op.slots.front().homes.front().chosen_at != WallTime();
+    if (chooses) plan_slots(op.slots, context, same_spec);
+    if (chooses || !given || given == credentials_for(*before, spec.task.image)) return same_spec;
     const Service after = with_credentials(*before, *given, context.now, context.index);
     return Plan{after, {{after, false}}};
   }

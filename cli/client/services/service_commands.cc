@@ -16,6 +16,7 @@
 #include "cli/client/services/service_log.h"
 #include "cli/client/services/service_spec.h"
 #include "cli/render/render.h"
+#include "model/settings/service_labels.h"
 #include "model/settings/service_table.h"
 
 namespace shoal::cli {
@@ -34,6 +35,14 @@ const std::vector<Column> kTaskColumns = {{"ID", "{{.ID}}"},
                                           {"CURRENT STATE", "{{.CurrentState}}"},
                                           {"ERROR", "{{.Error}}"},
                                           {"PORTS", "{{.Ports}}"}};
+
+bool sets_data_nodes(const ServiceFlags& flags) {
+  const auto labels = flags.typed.values.find("--label");
+  return labels != flags.typed.values.end() &&
+         std::ranges::any_of(labels->second.add, [](const std::string& label) {
+           return label.substr(0, label.find('=')) == manager::kDataNodesLabel;
+         });
+}
 
 class Executor {
  public:
@@ -78,9 +87,25 @@ class Executor {
           services::ServiceSpec& spec = *request.mutable_spec();
           print_warnings(SHOAL_TRY(apply_flags(flags, spec)));
           if (command.force) spec.mutable_task()->set_force(spec.task().force() + 1);
+          request.set_sets_data_nodes(sets_data_nodes(flags));
           return apply_registry_flags(flags, request);
         }));
     return follow(changed, command.service, command.detach, false, command.force);
+  }
+
+  Status operator()(const ServiceUseCopyCommand& command) {
+    const auto changed =
+        SHOAL_TRY(change(command.service, [&](control::UpdateServiceRequest& request) -> Status {
+          control::CopyChoice& choice = *request.mutable_use_copy();
+          choice.set_node(command.node);
+          choice.set_slot(command.slot);
+          choice.mutable_copies()->Assign(command.copies.begin(), command.copies.end());
+          *choice.mutable_spec() = request.spec();
+          choice.mutable_spec()->mutable_task()->set_force(request.spec().task().force() + 1);
+          request.clear_spec();
+          return ok_status();
+        }));
+    return follow(changed, command.service, command.detach, false, true);
   }
 
   Status operator()(const ServiceScaleCommand& command) {
