@@ -14,9 +14,13 @@ using ::testing::IsEmpty;
 using DispatchTest = ServicesTest;  // manager/control has a suite named ServicesTest.
 
 TEST_F(DispatchTest, OnlyASoleReplicaKeepsItsAnonymousVolumes) {
-  const ServiceId db = create(spec_of("db"));
-  const TaskId first = place(db, 'a');
-  EXPECT_TRUE(last('a').tasks.at(0).keeps_volumes);
+  const auto keeps_volumes = [this](StreamId stream) {
+    return std::ranges::any_of(told<Assignments>(stream), [](const Assignments& one) {
+      return std::ranges::any_of(one.tasks, &AssignedTask::keeps_volumes);
+    });
+  };
+  const TaskId first = place(create(spec_of("db")), 'a');
+  EXPECT_TRUE(keeps_volumes('a'));
   TaskReport running = report(first, TaskState::kRunning);
   running.status.container = "first";
   running.status.anonymous_volumes = {{"/data", "random"}};
@@ -30,7 +34,7 @@ TEST_F(DispatchTest, OnlyASoleReplicaKeepsItsAnonymousVolumes) {
     spec.replicas = opts_out ? 1 : 2;
     if (opts_out) spec.labels = {{"shoal.stable", "false"}};
     place(create(spec), 'b');
-    EXPECT_FALSE(last('b').tasks.at(0).keeps_volumes);
+    EXPECT_FALSE(keeps_volumes('b'));
   }
 }
 

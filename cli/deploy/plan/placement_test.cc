@@ -69,6 +69,10 @@ class ComposePlacement : public testing::Test {
     put(facts_.project_surveys[node_id(node)], "Containers.Shoal", Value::Array(1, container));
   }
 
+  static std::string naming(int node) {
+    return R"(, "labels": {"shoal.data-nodes": "1=)" + node_id(node) + R"("})";
+  }
+
   Value first_spec() const { return translate(project_, facts_).services.at(0).spec; }
   std::string first_source() const {
     return text_at(items_at(first_spec(), kMountsPath).at(0), "Source");
@@ -119,7 +123,28 @@ TEST_F(ComposePlacement, AConstraintDoesNotLeaveTheDataBehind) {
   facts_.recorded_nodes["app_data"] = node_id(2);
   EXPECT_THAT(placed("db"), HasSubstr("volume app_data is on h2, where db may not run"));
   add_volume(1);
+  EXPECT_THAT(placed("db"), HasSubstr("with the label shoal.data-nodes=1=" + node_id(1)));
+  load(mounting("db", kData, constrained("node.hostname==h1") + naming(1)));
   EXPECT_EQ(placed("db"), "stable data=h1 node.hostname==h1");
+}
+
+TEST_F(ComposePlacement, AnOutdatedCopyIsNeverChosenAndASilentNodeCounts) {
+  load(mounting("db", kData));
+  add_volume(2);
+  facts_.outdated_copies["app_data"] = {node_id(2)};
+  EXPECT_THAT(placed("db"), HasSubstr("volume app_data on h2 is outdated"));
+  facts_.surveys[node_id(3)] = Value();
+  facts_.live_copies["app_data"] = {node_id(3)};
+  EXPECT_EQ(placed("db"), "stable data=h3");
+  record("db", 2, "app_data");  // as in a backup from before the move
+  EXPECT_EQ(placed("db"), "stable");
+}
+
+TEST_F(ComposePlacement, ALabelFromBeforeAMoveIsRefused) {
+  load(mounting("db", kData, naming(2)));
+  facts_.outdated_copies["app_data"] = {node_id(2)};
+  record("db", 3, "app_data");
+  EXPECT_THAT(placed("db"), HasSubstr("the data has moved to h3"));
 }
 
 TEST_F(ComposePlacement, WarnsOfAVolumeThatStartsEmptyAndRefusesAMissingExternalOne) {
@@ -172,6 +197,8 @@ TEST_F(ComposePlacement, ABindKeepsTheNodeOfTheFirstDeployment) {
   load(mounting("a", kBind, constrained("node.hostname==h3")));
   EXPECT_THAT(placed("a"), HasSubstr("/p/dir is on h1, where a may not run"));
   add_files(3, "/p/dir");
+  EXPECT_THAT(placed("a"), HasSubstr("to start from the files on h3"));
+  load(mounting("a", kBind, constrained("node.hostname==h3") + naming(3)));
   EXPECT_EQ(placed("a"), "stable data=h3 node.hostname==h3");
 }
 
@@ -238,7 +265,7 @@ TEST_F(ComposePlacement, DockersVolumeIsCopiedOnlyIfShoalHasNoneAndNoRecord) {
   EXPECT_THAT(translate(project_, facts_).docker_volumes, IsEmpty());
 }
 
-TEST_F(ComposePlacement, OnlyACurrentCopyOfAStoppedServersDataIsUsed) {
+TEST_F(ComposePlacement, ACopyOnAnotherNodeIsUsedOnlyIfTheFileNamesIt) {
   load(mounting("db", kData));
   add_deployed(translate(project_, facts_), facts_);
   services::Task& task = *facts_.services["app_db"].seen.tasks.emplace_back().mutable_task();
@@ -251,28 +278,23 @@ TEST_F(ComposePlacement, OnlyACurrentCopyOfAStoppedServersDataIsUsed) {
   EXPECT_THAT(placed("db"), HasSubstr("is on h1, where db may not run"));
   add_files(2, "app_data", "files", 19);
   EXPECT_THAT(placed("db"), HasSubstr("`shoal service move app_db h2`"));
-  facts_.nodes.at(1).spec.availability = manager::Availability::kPause;  // It prevents a move.
-  EXPECT_THAT(placed("db"), HasSubstr("`shoal service scale app_db=0`"));
   facts_.services["app_db"].seen.tasks.clear();
-  EXPECT_THAT(placed("db"), HasSubstr("has newer files on h1"));
-  facts_.nodes.at(1).spec.availability = manager::Availability::kActive;
   add_files(2, "app_data", "files", 20);
+  EXPECT_THAT(placed("db"), HasSubstr("is on h1, where db may not run"));
+  load(mounting("db", kData, constrained("node.hostname==h2") + naming(2)));
   EXPECT_EQ(placed("db"), "stable data=h2 node.hostname==h2");
 }
 
-TEST_F(ComposePlacement, DataOnARemovedNodeNeedsACopyAReleaseOrAChoice) {
+TEST_F(ComposePlacement, DataOnARemovedNodeNeedsAReleaseOrAChoice) {
   load(mounting("db", kData));
   services::SlotHome& home = record("db", 4, "app_data");
-  add_files(2, "app_data", "empty");
+  add_volume(3);
   EXPECT_THAT(placed("db"), HasSubstr("was on h4, which has left the cluster"));
-  load(mounting("db", kData, constrained("node.hostname==h2")));
-  EXPECT_EQ(placed("db"), "stable data=h2 node.hostname==h2");
-  load(mounting("db", kData));
   home.set_released(true);
-  EXPECT_EQ(placed("db"), "stable data=h1");
+  EXPECT_EQ(placed("db"), "stable") << "a released slot starts empty";
   home.set_released(false);
-  add_files(3, "app_data");
-  EXPECT_EQ(placed("db"), "stable data=h3");
+  load(mounting("db", kData, naming(3)) + "," + mounting("other", kData));
+  for (const char* key : {"db", "other"}) EXPECT_EQ(placed(key), "stable data=h3 pin=h3");
 }
 
 TEST_F(ComposePlacement, ABindIsFoundAfterItsServiceWasRemovedOrRenamed) {
@@ -305,6 +327,8 @@ TEST_F(ComposePlacement, AConstraintDoesNotSendABindToANodeWithoutItsFiles) {
   for (const int node : {1, 2, 3}) add_files(node, "/p/dir", "missing");
   EXPECT_EQ(placed("db"), "stable node.role==worker");
   add_files(1, "/p/dir");
+  EXPECT_THAT(placed("db"), HasSubstr("/p/dir is on h1, where db may not run"));
+  add_files(3, "/p/dir", "files", 0);
   EXPECT_THAT(placed("db"), HasSubstr("/p/dir is on h1, where db may not run"));
   add_files(3, "/p/dir");
   EXPECT_EQ(placed("db"), "stable data=h3 node.role==worker");

@@ -171,7 +171,8 @@ class Backend(ContainerdTest):
             "label=team=a": "cache data", "dangling=true": "cache logs", "dangling=0": "data",
             "name=a dangling=1": "cache"})
         self.assertEqual(self.pruned("PruneVolumes", "label=team=a"), ["cache"])
-        self.assertEqual(self.shoal("volume", "prune", "-f").stdout, "Deleted Volumes:\nlogs\n")
+        self.assertEqual(self.shoal("volume", "prune", "-f").stdout, "")
+        self.assertEqual(self.shoal("volume", "prune", "-af").stdout, "Deleted Volumes:\nlogs\n")
         self.assertEqual(self.shoal("volume", "ls", "-q").stdout, "data\n")
 
     def test_a_prune_gives_up_on_a_daemon_that_does_not_answer(self):

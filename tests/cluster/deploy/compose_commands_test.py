@@ -110,7 +110,7 @@ class DeployedProject(ContainerdTest):
             self.assertEqual(self.type("shoal service ls").count("(stopped)"), 5)
             self.assertIn(f"start {rows}", self.type("shoal compose logs db"))
             self.assertNotIn("shop_", self.type("shoal doctor || true"))
-            self.type("shoal system prune -f && shoal volume prune -f", "h2")
+            self.type("shoal system prune -f && shoal volume prune -af", "h2")
             self.type(f"shoal {again}")
             self.assertEqual((self.running(), self.rows()), (RUNNING, rows + 1))
             self.assertIn("next run", self.type("shoal service ls"))

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A deployed server keeps its data, its hostname and its image, from either manager."""
+import re
 import shutil
 import time
 
@@ -7,7 +8,7 @@ import search_path  # noqa: F401
 from containers import main
 from lab import wait_until
 from one_database import compose_labels
-from projects import ProjectTest, server
+from projects import IDLE, ProjectTest, server
 
 WRITE = "hostname >/data/rows"
 COMPARE = 'test "$(cat /data/rows)" = "$(hostname)"'
@@ -20,13 +21,38 @@ class ProjectData(ProjectTest):
         self.inside("adopted_db", COMPARE)
         self.remove("adopted_db")
         self.shoal("container", "prune", "-f")
-        self.shoal("volume", "prune", "-f", "--filter", "label=com.docker.volume.anonymous")
+        self.shoal("volume", "prune", "-f")
         self.deploy("adopted", host="h2", db=server(":/data"))
         self.inside("adopted_db", COMPARE)
         self.remove("adopted_db")
         self.shoal("volume", "prune", "-af")
         self.deploy("adopted", db=server(":/data"))
         self.assertEqual(self.inside("adopted_db", "ls /data"), "")
+
+    def test_an_images_volume_outlasts_the_tasks_of_any_sole_replica(self):
+        def rows():
+            return self.inside("store", "ls /data")
+
+        def update(*flags):
+            self.shoal("service", "update", "-q", "--no-resolve-image", *flags, "store")
+        self.shoal("import", "-c", "VOLUME /data", self.files / "box.tar", "store:1")
+        # With the label, the first task gets a random volume, as it did before an upgrade.
+        self.shoal("service", "create", "-q", "--name", "store", "--label", "shoal.stable=false",
+                   "--constraint", "node.hostname==h1", "--update-monitor", "100ms",
+                   "--restart-delay", "100ms", "--no-resolve-image", "store:1", *IDLE)
+        self.inside("store", "touch /data/rows")
+        first = self.containers("store")
+        update("--label-rm", "shoal.stable")
+        self.assertEqual(self.containers("store"), first)
+        self.crash("store")
+        self.assertEqual(rows(), "rows")
+        update("--constraint-rm", "node.hostname==h1")
+        self.shoal("service", "scale", "store=0")
+        wait_until(lambda: "store." not in self.shoal("ps", "-a"), "the containers are removed")
+        self.shoal("volume", "prune", "-af")
+        self.shoal("service", "scale", "store=1")
+        self.assertEqual(rows(), "rows")
+        self.remove("store")
 
     def test_a_bind_moves_only_with_its_files(self):
         bind = "/srv/bound/data:/data"
@@ -46,7 +72,8 @@ class ProjectData(ProjectTest):
         shutil.copytree(self.srv("h1") / "bound/data", self.srv("h2") / "bound/data")
         self.assertIn("`shoal service move bound_sql h2`", self.deploy("bound", code=2, sql=moved))
         self.shoal("service", "scale", "bound_sql=0")
-        self.deploy("bound", sql=moved)
+        label = re.search(r"shoal.data-nodes=(1=\w+)", self.deploy("bound", code=2, sql=moved))
+        self.deploy("bound", sql={**moved, "labels": {"shoal.data-nodes": label[1]}})
         self.inside("bound_sql", COMPARE)
         self.assertEqual(self.containers("bound_sql")[0][0], "h2")
 

@@ -62,22 +62,35 @@ class Releases(ReleaseTest):
         self.remove("blog_web")
         self.command("project", "history", "-p", "blog", code=3)
 
-    def test_a_changed_mount_is_named_and_no_rollback_leaves_the_new_data(self):
+    def test_a_changed_mount_needs_consent_and_no_rollback_leaves_the_new_data(self):
         self.deploy("wiki", db=server("first:/data"))
-        output = self.deploy("wiki", db=server("second:/data"))
+        self.inside("wiki_db", "echo older >/data/rows")
+        output = self.deploy("wiki", code=2, db=server("second:/data"))
         self.assertIn("which stays behind in volume wiki_first on h1", output)
+        self.assertEqual(self.inside("wiki_db", "cat /data/rows"), "older")
+        self.deploy("wiki", "--yes", db=server("second:/data"))
         self.inside("wiki_db", "echo newer >/data/rows")
         self.command("project", "rollback", "-p", "wiki")
         self.assertEqual(self.inside("wiki_db", "cat /data/rows"), "newer")
 
-    def test_an_edited_file_that_no_task_will_read_is_named(self):
-        services = {"web": server("/srv/site.conf:/conf")}
-        (self.srv("h1") / "site.conf").write_text("first")
-        self.deploy("site", **services)
-        self.assertNotIn("site.conf has changed", self.deploy("site", **services))
-        (self.srv("h1") / "site.conf").write_text("second")
-        self.assertIn("/srv/site.conf has changed since web started",
-                      self.deploy("site", **services))
+    def test_an_edited_file_reaches_its_program_or_the_deployment_fails(self):
+        web = server("/srv/site/conf:/conf")
+        web["command"] = ["sh", "-c", "cat /conf >/read; " + web["command"][-1]]
+        for host in self.hosts:
+            (self.srv(host) / "site").mkdir()
+            (self.srv(host) / "site/conf").write_text("first")
+        self.deploy("site", web=web)
+        first = self.containers("site_web")
+        self.deploy("site", web=web)
+        self.deploy("site", host="h2", web=web)
+        self.assertEqual(self.containers("site_web"), first)
+        (self.srv("h1") / "site/conf").write_text("second")
+        self.assertIn("web: edited /srv/site/conf", self.deploy("site", web=web))
+        self.assertEqual(self.inside("site_web", "cat /read"), "second")
+        for host, code in (("h2", 2), ("h1", 0)):
+            (self.srv(host) / "site/conf").write_text("third")
+            self.deploy("site", host="h2", code=code, web=web)
+        self.assertEqual(self.inside("site_web", "cat /read"), "third")
 
     @slow
     def test_a_secret_goes_back_only_on_request(self):

@@ -76,7 +76,7 @@ class Agents(DockerTest):
         bind = ("-v", f"{ROOT}/volumes/bound/_data:/v")
         self.idle("writer", *bind)
         self.inside("writer", "echo 42 >/v/rows")
-        self.lab.shoal("h1", "volume", "prune", "-f", "--filter", "name=bound")
+        self.lab.shoal("h1", "volume", "prune", "-af", "--filter", "name=bound")
         self.assertEqual(self.inside("writer", "cat /v/rows"), "42\n")
         added = self.dockers / "volumes/bound/_data/app.conf"
         added.parent.mkdir(parents=True)

@@ -40,7 +40,7 @@ class Mounts(ContainerdTest):
     def tearDown(self):
         for container in self.shoal("ps", "-a", "-q").split():
             self.shoal("rm", "-f", container)
-        self.shoal("volume", "prune", "-f")
+        self.shoal("volume", "prune", "-af")
 
     def shoal(self, *words):
         return self.lab.shoal("h1", *words).stdout.strip()
@@ -184,7 +184,7 @@ class Mounts(ContainerdTest):
     def test_prune_removes_only_what_it_listed(self):
         for name in ("listed", "taken", "replaced"):
             self.shoal("volume", "create", name)
-        with subprocess.Popen(self.lab.command("h1", "shoal", "volume", "prune"), text=True,
+        with subprocess.Popen(self.lab.command("h1", "shoal", "volume", "prune", "-a"), text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, env=self.lab.environment) as prune:
             prompt = ""
@@ -199,12 +199,25 @@ class Mounts(ContainerdTest):
         self.assertEqual((prune.returncode, output), (0, "Deleted Volumes:\nlisted\n"))
         self.assertEqual(self.volumes(), ["later", "replaced", "taken"])
 
+    def test_prune_spares_named_volumes_without_all_and_copies_that_were_set_aside(self):
+        anonymous = ("volume", "create", "--label", "com.docker.volume.anonymous=")
+        self.shoal("volume", "create", "named")
+        self.shoal(*anonymous, "rows.set-aside")
+        self.addCleanup(self.shoal, "volume", "rm", "rows.set-aside")
+        for force in (["-f"], []):
+            self.shoal(*anonymous)
+            run(*self.lab.command("h1", "shoal", "volume", "prune", *force),
+                stdin=None, input="y\n", env=self.lab.environment)
+            self.assertEqual(self.volumes(), ["named", "rows.set-aside"])
+        self.shoal("volume", "prune", "--all", "-f")
+        self.assertEqual(self.volumes(), ["rows.set-aside"])
+
     def test_prune_requires_the_plain_text_of_every_name_filter(self):
         filters = ("--filter", "name=old.", "--filter", "name=db")
         for force in (["-f"], []):
             for name in ("old.db", "old-db", "old.web", "new.db"):
                 self.shoal("volume", "create", name)
-            run(*self.lab.command("h1", "shoal", "volume", "prune", *force, *filters),
+            run(*self.lab.command("h1", "shoal", "volume", "prune", "-a", *force, *filters),
                 stdin=None, input="y\n", env=self.lab.environment)
             self.assertEqual(self.volumes(), ["new.db", "old-db", "old.web"])
 

@@ -39,7 +39,7 @@ class Volumes(ContainerdTest):
         self.shoal("volume", "create", "--label", "team=shop", "made")
         names = self.shoal("volume", "ls", "-q").stdout.split()
         self.assertEqual(names, ["empty", "made", "pages"])
-        self.assertEqual(self.shoal("volume", "prune", "-f", "--filter", "label=team").stdout,
+        self.assertEqual(self.shoal("volume", "prune", "-af", "--filter", "label=team").stdout,
                          "Deleted Volumes:\nmade\n")
         self.shoal("rm", "keeper")
         self.shoal("volume", "rm", "pages", "empty")
@@ -87,7 +87,8 @@ class Restore(ContainerdTest):
         """Returns the file that the service's task has written to its anonymous volume."""
         self.lab.shoal("h1", "service", "create", "--name", name, "--constraint",
                        "node.hostname==h2", "--stop-signal", "KILL", "--update-monitor", "100ms",
-                       "--mount", "target=/data", "box", "sh", "-c",
+                       "--mount", "target=/data", "--label", "shoal.stable=false",
+                       "box", "sh", "-c",
                        "echo own >/tmp/file; echo precious >/data/table; exec sleep 1000")
         task = self.lab.json("h2", "inspect", self.shoal("ps", "-qf", f"name={name}"))[0]
         table = Path(task["Mounts"][0]["Source"], "table")

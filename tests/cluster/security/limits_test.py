@@ -341,7 +341,7 @@ class UnreadableRecords(DockerTest):
 
         self.assertEqual(self.docker("ps", "-a", "--format", "{{.Names}}").stdout, "other\n")
         self.docker("container", "prune", "-f")
-        self.lab.shoal("h1", "volume", "prune", "-f")
+        self.lab.shoal("h1", "volume", "prune", "-af")
         self.assertTrue(row.exists())
         self.assertTrue((root / "volumes/memory/users" / newer).exists())
         self.assert_fails("upgrade Shoal", "inspect", "newer")
@@ -368,7 +368,7 @@ class UnreadableRecords(DockerTest):
         self.docker("volume", "ls")
         self.assert_fails("upgrade Shoal", "volume", "inspect", "later")
         self.lab.shoal("h1", "volume", "rm", "odd")
-        self.lab.shoal("h1", "volume", "prune", "-f")
+        self.lab.shoal("h1", "volume", "prune", "-af")
         self.assertTrue((volumes / "later/_data/row").exists())
         self.docker("volume", "rm", "later")
         self.assertFalse((volumes / "later").exists() or (volumes / "odd").exists())

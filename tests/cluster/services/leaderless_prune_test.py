@@ -8,7 +8,7 @@ from docker_api import Api, DockerTest
 from lab import wait_until
 
 WARNING = "named volumes are kept"
-COMMANDS = ("shoal volume prune -f", "echo y | shoal volume prune",
+COMMANDS = ("shoal volume prune -af", "echo y | shoal volume prune -a",
             "shoal system prune -f --volumes")
 
 
@@ -36,7 +36,7 @@ class LeaderlessPrune(DockerTest):
         self.check(host, lambda: api("POST", "/volumes/prune", filters={"all": ["1"]})["Warning"])
         self.check(host, log_of_dockers_prune)
         self.lab.shoal(host, "volume", "rm", "data")
-        self.assertEqual(self.lab.shoal(host, "volume", "prune", "-f").stderr, "")
+        self.assertEqual(self.lab.shoal(host, "volume", "prune", "-af").stderr, "")
 
     def test_on_a_manager_and_on_a_worker(self):
         self.lab("kill", "h2")

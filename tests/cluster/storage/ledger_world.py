@@ -263,9 +263,9 @@ class World:
     def do_prune(self, node):
         if not self.container_holds_ledger():
             self.type(self.node(node), "shoal system prune --force")
-        # Without a service, the volume is unused, and a prune asks to delete it.
+        # Without a service, the volume is unused, and --all asks to delete it.
         if self.is_deployed():
-            self.type(self.node(node), "shoal volume prune --force")
+            self.type(self.node(node), "shoal volume prune --all --force")
 
     def do_drain(self, node):
         """At most one node is drained at a time."""

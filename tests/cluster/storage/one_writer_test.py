@@ -103,7 +103,7 @@ class OneWriter(DockerTest):
             replace_record(self.containerd.socket, container, b"\xff")
         self.lab("restart", "h1")
         remedy = self.status("mail", "record is unreadable: .*`shoal (rm .*)`")[1]
-        self.shoal("volume", "prune", "-f")
+        self.shoal("volume", "prune", "-af")
         self.shoal("rm", "--force", plain)
         self.shoal("volume", "rm", "spare")
         self.shoal(*remedy.split())
@@ -116,7 +116,7 @@ class OneWriter(DockerTest):
         link.symlink_to(self.shoal("volume", "inspect", "-f", "{{.Mountpoint}}", "linked"))
         self.container("reader", "--network=none", "-v", f"{link}:/data", *SERVER)
         link.unlink()
-        self.shoal("volume", "prune", "-f")
+        self.shoal("volume", "prune", "-af")
         self.refused("volume is in use", "volume", "rm", "linked")
 
     @slow
