@@ -38,6 +38,10 @@
 #include "model/command.h"
 #include "model/security/credentials.h"
 
+namespace shoal::dispatch {
+class SendLogsRequest;
+}
+
 namespace shoal::manager {
 
 struct ManagerConfig {
@@ -165,6 +169,9 @@ class Manager {
   // A connection to the cluster port that begins with raft::kPreface's first byte. Any thread;
   // closed when this manager is not in the raft group (yet).
   virtual void take_raft_link(UniqueFd socket) = 0;
+  // Serves dispatch.Dispatcher/SendLogs for a chunk that has come by a stream. `done` is not called
+  // if this manager is destroyed first.
+  virtual void take_logs(const Caller& node, const dispatch::SendLogsRequest& chunk, Done done) = 0;
   // Answers control.Cluster for the local socket (caller: trusted root), here or by forwarding to
   // the leader. Any thread.
   virtual ClusterHandler& local_cluster() = 0;

@@ -64,6 +64,9 @@ class ManagerImpl final : public Manager {
   void backup(std::function<void(Result<Copy>)> done) override;
   std::vector<grpc::Service*> cluster_port_services() override;
   void take_raft_link(UniqueFd socket) override;
+  void take_logs(const Caller& node, const dispatch::SendLogsRequest& chunk, Done done) override {
+    assembly_->dispatcher().take_logs(node, chunk, std::move(done));
+  }
   ClusterHandler& local_cluster() override { return assembly_->api(); }
   const Store& store() const override { return machine_->store(); }
   void read(Done done) override { assembly_->read(std::move(done)); }

@@ -18,6 +18,8 @@
 #include "node/life_signs.h"
 #include "node/manager_part.h"
 #include "node/membership/member.h"
+#include "node/streams/log_streams.h"
+#include "node/streams/stream_hub.h"
 #include "node/worker_part.h"
 #include "worker/supply/image_keeper.h"
 
@@ -69,6 +71,8 @@ struct Context {
   api::Attachments attachments{strand, clock, parts};
   GossipSigns life_signs;
 
+  std::unique_ptr<LogStreams> log_streams;
+  std::unique_ptr<StreamHub> streams;
   std::unique_ptr<HostPart> host;
   std::unique_ptr<worker::Containers> containers;
   std::unique_ptr<worker::ImageSupply> image_supply;

@@ -10,6 +10,7 @@
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
 #include "node/identity/live_files.h"
+#include "node/streams/stream_hub.h"
 #include "raft/transport/link.h"
 #include "vxlan/crypt/stream.h"
 
@@ -46,7 +47,7 @@ Error with_remedy(Error error, const std::string& state_dir) {
 Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
     const Identity& identity, const Paths& paths, const std::string& unlock_key,
     manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
-    std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream,
+    std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream, StreamHub& streams,
     std::function<void()> on_lock_change, NeedsSecret needs_node_secret) {
   // The listen address may appear later, so only a port that is in use prevents the start.
   const Status free = diagnose::check_port_free(identity.listen, true, false, "cluster");
@@ -65,12 +66,12 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(
   if (!opened) return with_remedy(opened.error(), paths.state_dir);
   std::unique_ptr<ManagerPart> part(new ManagerPart(std::move(*opened), paths.state_dir, strand));
   part->image_supply_ = std::move(image_supply);
-  SHOAL_TRY(part->serve(identity.listen, config.identity, std::move(take_stream)));
+  SHOAL_TRY(part->serve(identity.listen, config.identity, std::move(take_stream), streams));
   return part;
 }
 
 Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& files,
-                          TakeStream take_stream) {
+                          TakeStream take_stream, StreamHub& streams) {
   grpc::ServerBuilder builder;
   listener_ = SHOAL_TRY(Listener::open(listen));
   auto acceptor = builder.experimental().AddExternalConnectionAcceptor(
@@ -102,7 +103,10 @@ Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& 
                     .take = [this](UniqueFd link) { manager_->take_raft_link(std::move(link)); }},
                    {.first_byte = static_cast<uint8_t>(vxlan::kStreamPreface.front()),
                     .per_second = kTunnelStreamsPerSecond,
-                    .take = std::move(take_stream)});
+                    .take = std::move(take_stream)},
+                   {.first_byte = static_cast<uint8_t>(kNodeStreamPreface.front()),
+                    .per_second = StreamHub::kHandshakesPerSecond,
+                    .take = std::bind_front(&StreamHub::take, &streams)});
   return ok_status();
 }
 

@@ -20,6 +20,8 @@ namespace shoal::node {
 // The time that a first manager has to create or restore its cluster.
 inline constexpr std::chrono::seconds kBootstrapTimeout{30};
 
+class StreamHub;
+
 class ManagerPart {
  public:
   // Takes a connection of the tunnel (vxlan/crypt/stream.h), on the listener's thread.
@@ -31,7 +33,7 @@ class ManagerPart {
   static Result<std::unique_ptr<ManagerPart>> open(
       const Identity& identity, const Paths& paths, const std::string& unlock_key,
       manager::LifeSigns& life_signs, Strand& strand, Clock& clock, Rng& rng,
-      std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream,
+      std::shared_ptr<grpc::Service> image_supply, TakeStream take_stream, StreamHub& streams,
       std::function<void()> on_lock_change, NeedsSecret needs_node_secret);
   // Stops; what is on disk stays.
   ~ManagerPart();
@@ -59,7 +61,8 @@ class ManagerPart {
   ManagerPart(std::unique_ptr<manager::Manager> manager, std::string state_dir, Strand& strand)
       : manager_(std::move(manager)), state_dir_(std::move(state_dir)), strand_(strand) {}
 
-  Status serve(const HostPort& listen, const manager::IdentityFiles& files, TakeStream take_stream);
+  Status serve(const HostPort& listen, const manager::IdentityFiles& files, TakeStream take_stream,
+               StreamHub& streams);
   // Runs `work(done)` on the strand and waits for done.
   Status await(std::function<void(manager::Manager::Done)> work, std::chrono::milliseconds timeout,
                const char* what, const std::stop_token& stop,

@@ -24,6 +24,7 @@
 #include "node/routes/migration_route.h"
 #include "node/routes/storage_routes.h"
 #include "node/status/status.h"
+#include "node/streams/wiring.h"
 #include "proto/resources.pb.h"
 #include "worker/kernel/guard.h"
 #include "worker/sandbox/naming/container_name_files.h"
@@ -86,6 +87,7 @@ Node::Node(Paths paths, Config config, ClientGroup group, MissingFeatures missin
   c.description.engine_labels = c.config.labels;
   c.description.generic_resources = c.config.node_generic_resources;
   c.description.runtimes = worker::usable_runtimes(c.config.runtimes, c.paths.containerd);
+  make_streams(c);
   c.keeper = make_certificate_keeper(c);
   c.parts.stopping = c.stopping.get_token();
   c.parts.host_gateway_known = [&c] { return c.host->host_gateway_known(); };
@@ -188,7 +190,7 @@ void Node::start_containers() {
       std::make_unique<worker::ImageSupply>(c.containers->images(), make_supply_ports(c));
   c.image_keeper = std::make_unique<worker::ImageKeeper>(*c.image_supply, *c.containers);
   c.backend = std::make_unique<api::Backend>(
-      *this, c.router, *c.containers, *c.image_supply,
+      *this, c.router, *c.containers, *c.image_supply, *c.streams,
       api::ExternalContext{c.strand, c.clock, c.parts, c.paths.run_dir},
       std::bind_front(&Node::add_routes, this));
 }
@@ -249,6 +251,8 @@ void Node::stop() {
   c.join_work.begin();
   c.role_work.begin();
   if (c.backend) c.backend->stop_diagnostics();
+  c.streams->join();
+  c.log_streams->join();
   if (c.flows) c.flows->stop();
   if (c.containers) c.containers->stop();
   c.on_strand([&c] {

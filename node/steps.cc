@@ -144,8 +144,9 @@ class RealWorker final : public membership::WorkerSteps {
     Context& c = context_;
     c.description.hostname = diagnose::read_hostname();
     const Underlay underlay = underlay_of(identity, c.host_watch->network(identity));
-    const WorkerPart::Environment environment{c.paths, c.config, c.strand,      c.clock,
-                                              c.rng,   *c.host,  *c.containers, *c.image_supply};
+    const WorkerPart::Environment environment{
+        c.paths, c.config,      c.strand,        c.clock,    c.rng,
+        *c.host, *c.containers, *c.image_supply, *c.streams, *c.log_streams};
     std::unique_ptr<WorkerPart> started =
         SHOAL_TRY(WorkerPart::start(environment, identity, underlay, c.description, hooks()));
     c.on_strand([&] {
@@ -289,7 +290,7 @@ class RealManager final : public membership::ManagerSteps {
     std::unique_ptr<ManagerPart> opened = SHOAL_TRY(
         ManagerPart::open(identity, c.paths, unlock_key, c.life_signs, c.strand, c.clock, c.rng,
                           worker::make_supply_service(*c.image_supply, make_image_admission(c)),
-                          take_stream, on_lock_change, needs_node_secret));
+                          take_stream, *c.streams, on_lock_change, needs_node_secret));
     c.on_strand([&] {
       c.manager.swap(opened);
       c.parts.manager = &raw().local_cluster();

@@ -8,6 +8,8 @@
 #include "node/identity/host_record.h"
 #include "node/identity/live_files.h"
 #include "node/identity/tunnel_key.h"
+#include "node/streams/log_streams.h"
+#include "node/streams/stream_hub.h"
 #include "worker/assembly/path_monitor.h"
 #include "worker/overlay/paths/probe_sockets.h"
 
@@ -131,8 +133,10 @@ worker::AssemblyPorts WorkerPart::make_ports() {
   };
   ports.connect = worker::grpc_channels(live_identity_files());
   ports.source_towards = diagnose::address_towards;
+  const gossip::TcpGuest streams{static_cast<uint8_t>(kNodeStreamPreface.front()),
+                                 std::bind_front(&StreamHub::take, &env_.streams)};
   ports.open_gossip =
-      std::bind_front(gossip::open_sockets, std::ref(env_.strand), std::ref(env_.clock));
+      std::bind_front(gossip::open_sockets, std::ref(env_.strand), std::ref(env_.clock), streams);
   ports.connect_presence = worker::dataplane::presence_of(host.process());
   ports.make_runtime = [this] {
     return worker::make_task_runtime(env_.containers, env_.image_supply);
@@ -146,6 +150,7 @@ worker::AssemblyPorts WorkerPart::make_ports() {
                     .set_drained = [shutdown] { return shutdown.set_drained(); }};
   ports.floating_ips = &host.process();
   ports.task_logs = &env_.containers;
+  ports.stream_logs = std::bind_front(&LogStreams::wrap, &env_.log_streams);
   ports.follow_policies = std::bind_front(&worker::LocalNetworks::follow_cluster, &host.networks());
   ports.review_watches = [this] {
     if (addresses_) addresses_->review();

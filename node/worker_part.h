@@ -29,6 +29,9 @@
 
 namespace shoal::node {
 
+class LogStreams;
+class StreamHub;
+
 class WorkerPart final : public diagnose::ObservedWorker {
  public:
   // All of these outlive the WorkerPart and its tasks' operations.
@@ -41,6 +44,8 @@ class WorkerPart final : public diagnose::ObservedWorker {
     HostPart& host;
     worker::Containers& containers;
     worker::ImageSupply& image_supply;
+    StreamHub& streams;
+    LogStreams& log_streams;
   };
 
   static Result<std::unique_ptr<WorkerPart>> start(const Environment& environment,

@@ -15,7 +15,7 @@
 namespace shoal::api {
 
 Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
-                 worker::ImageSupply& supply, const ExternalContext& external,
+                 worker::ImageSupply& supply, NodeStreams& streams, const ExternalContext& external,
                  const AddDiagnostics& add_diagnostics)
     : cluster_(cluster), audit_names_(runtime, external) {
   add_lifecycle_routes(routes_, node, external);
@@ -26,7 +26,8 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_external_routes(routes_, external);
   add_service_volume_routes(routes_, runtime, external);
   add_stream_routes(routes_, runtime);
-  add_task_exec_routes(routes_, *this, cluster, runtime, exec_steps_);
+  add_task_exec_routes(routes_, *this, cluster, runtime,
+                       {streams, exec_steps_, external.parts.stopping});
   add_image_routes(routes_, runtime, supply);
   add_archive_routes(routes_, runtime);
   add_event_routes(routes_, runtime.stop_token());

@@ -16,6 +16,10 @@
 #include "api/backend/routes.h"
 #include "model/task_exec_limits.h"
 
+namespace shoal {
+class NodeStreams;
+}
+
 namespace shoal::api {
 
 class ClusterRouter;
@@ -25,10 +29,10 @@ class Backend final : public rpc::Handler {
   // Adds the routes of diagnose/: those that examine this node, and those that call other nodes.
   using AddDiagnostics = std::function<void(BlockingRoutes& agents, BlockingRoutes& diagnoses)>;
 
-  // `cluster` answers the methods of control.Cluster (cluster_router.h). The first four arguments
+  // `cluster` answers the methods of control.Cluster (cluster_router.h). The first five arguments
   // must outlive the backend.
   Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
-          worker::ImageSupply& supply, const ExternalContext& external,
+          worker::ImageSupply& supply, NodeStreams& streams, const ExternalContext& external,
           const AddDiagnostics& add_diagnostics);
 
   // Ends the diagnostic calls, and refuses new ones. It blocks, so it must not run on the strand.
@@ -47,7 +51,7 @@ class Backend final : public rpc::Handler {
   Routes routes_;
   BlockingRoutes agents_{routes_, *this};
   BlockingRoutes diagnoses_{routes_, *this};  // These wait for those of agents_.
-  worker::Crew exec_steps_{manager::kMaxTaskExecSteps};
+  worker::Crew exec_steps_{manager::kMaxTaskExecThreads};
 };
 
 }  // namespace shoal::api

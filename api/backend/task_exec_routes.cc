@@ -3,6 +3,7 @@
 #include <atomic>
 #include <utility>
 
+#include "api/backend/exec_streams.h"
 #include "api/backend/query_output.h"
 #include "api/backend/runtime_calls.h"
 #include "model/task_exec_limits.h"
@@ -12,9 +13,9 @@
 namespace shoal::api {
 namespace {
 
-// Streams a command's output to its client, and asks the node for the next chunk only when the
-// client has taken the last one. The command lives as long as the stream: this class renews its
-// lease, and stops it when the client hangs up or a chunk may have been lost.
+// Passes on the output of a command on a node of 0.6.0, which opens no stream. It asks for the next
+// chunk only when the client has taken the last one. It also renews the command's lease, and stops
+// the command when the client hangs up or a chunk may have been lost.
 class TaskOutputSender : public std::enable_shared_from_this<TaskOutputSender> {
  public:
   TaskOutputSender(rpc::Handler& cluster, RunLater later, agent::TaskExec exec, StreamPtr stream)
@@ -96,7 +97,10 @@ struct QueryStart {
   void answer(const std::shared_ptr<QueryOutput>& output) const {
     agent::TaskExecResponse first = output->read();
     Status status = output->status();
-    if (status && !first.has_exit_code()) status = execs->add_query(request.exec().id(), output);
+    if (status && !first.has_exit_code()) {
+      status = execs->add_query(request, output);
+      first.set_streamed(!request.start().stream_to().empty());
+    }
     // The leader would take this class for a sign of an older node.
     const bool unsupported =
         first.has_exit_code() && !status && status.error().code == ErrorClass::kUnimplemented;
@@ -148,9 +152,11 @@ void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later
 }
 
 void add_task_exec_routes(Routes& routes, rpc::Handler& backend, rpc::Handler& cluster,
-                          worker::Containers& runtime, worker::Crew& waits) {
+                          worker::Containers& runtime, const worker::ExecStreamPorts& streams) {
   add_task_output_route(routes, cluster, std::bind_front(&worker::Crew::after, &runtime.crew()));
-  const auto execs = std::make_shared<worker::TaskExecs>(runtime);
+  add_exec_stream_routes(routes, cluster, streams);
+  const auto execs = std::make_shared<worker::TaskExecs>(runtime, streams);
+  worker::Crew& waits = streams.threads;
   routes.add(rpc::kExecOnNode, [execs, &runtime, &waits](const auto& request, const auto& reply) {
     // An idle client always has a step waiting, which must not take a thread from the containers.
     const bool only_waits =

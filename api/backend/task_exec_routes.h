@@ -5,8 +5,8 @@
 #include <functional>
 
 #include "api/backend/routes.h"
-#include "base/runtime/crew.h"
 #include "base/types/time.h"
+#include "worker/tasks/streamed_channel.h"
 
 namespace shoal::api {
 
@@ -16,6 +16,6 @@ using RunLater = std::function<bool(Duration, std::function<void()>)>;
 // `backend`, `cluster` and `runtime` must outlive `routes`.
 void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later);
 void add_task_exec_routes(Routes& routes, rpc::Handler& backend, rpc::Handler& cluster,
-                          worker::Containers& runtime, worker::Crew& waits);
+                          worker::Containers& runtime, const worker::ExecStreamPorts& streams);
 
 }  // namespace shoal::api

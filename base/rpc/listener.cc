@@ -143,10 +143,10 @@ Result<std::unique_ptr<Listener>> Listener::make(UniqueFd socket, size_t max_con
 
 Listener::~Listener() { stop(); }
 
-void Listener::start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest,
-                     GuestProtocol second) {
+void Listener::start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest, GuestProtocol second,
+                     GuestProtocol third) {
   acceptor_ = std::move(acceptor);
-  for (GuestProtocol* each : {&guest, &second}) {
+  for (GuestProtocol* each : {&guest, &second, &third}) {
     const RateLimit rate(each->per_second, each->per_second);
     if (each->take) guests_.push_back({std::move(*each), rate});
   }

@@ -69,9 +69,9 @@ class Listener {
   Listener& operator=(const Listener&) = delete;
 
   // Begins to accept. The server must have been started and must outlive stop().
-  // Each guest has a rate of its own, and `second` needs a first one.
+  // Each guest has a rate of its own, and the later ones need a first one.
   void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {},
-             GuestProtocol second = {});
+             GuestProtocol second = {}, GuestProtocol third = {});
   // Begins to accept on a socket that gRPC does not share. `take` must not block.
   void start(std::function<void(UniqueFd)> take) { start(nullptr, {.take = std::move(take)}); }
   void stop();

@@ -478,7 +478,7 @@ Status validate(const Config& config, const KeyRing& keys) {
 Result<std::unique_ptr<Gossip>> Gossip::start(Config config, KeyRing keys, Strand& strand,
                                               Clock& clock, Rng& rng, Observer& observer) {
   return start(config, std::move(keys), strand, clock, rng, observer,
-               std::bind_front(open_sockets, std::ref(strand), std::ref(clock)));
+               std::bind_front(open_sockets, std::ref(strand), std::ref(clock), TcpGuest()));
 }
 
 Result<std::unique_ptr<Gossip>> Gossip::start(Config config, KeyRing keys, Strand& strand,

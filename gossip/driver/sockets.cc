@@ -67,7 +67,8 @@ Result<Sockets> bind_sockets(boost::asio::io_context& context, const HostPort& a
 
 class SocketTransport final : public Transport {
  public:
-  SocketTransport(Strand& strand, Clock& clock, Sockets sockets, Family family)
+  SocketTransport(Strand& strand, Clock& clock, Sockets sockets, Family family,
+                  const TcpGuest& guest)
       : strand_(strand),
         port_(sockets.acceptor.local_endpoint().port()),
         datagrams_(std::move(sockets.datagrams), family),
@@ -75,7 +76,8 @@ class SocketTransport final : public Transport {
             strand, clock, std::move(sockets.acceptor),
             {[this](PacketKind kind, ByteView head) { return hooks_.check_header(kind, head); },
              [this](std::span<uint8_t> question) { return hooks_.answer(question); },
-             [this](DropReason reason) { hooks_.drop(reason); }}) {}
+             [this](DropReason reason) { hooks_.drop(reason); }},
+            guest) {}
 
   void start(Hooks hooks) override {
     hooks_ = std::move(hooks);
@@ -127,15 +129,15 @@ class SocketTransport final : public Transport {
 
 }  // namespace
 
-Result<std::unique_ptr<Transport>> open_sockets(Strand& strand, Clock& clock, const HostPort& at,
-                                                bool early) {
+Result<std::unique_ptr<Transport>> open_sockets(Strand& strand, Clock& clock, const TcpGuest& guest,
+                                                const HostPort& at, bool early) {
   Result<Sockets> sockets = bind_sockets(strand.context(), at, early);
   for (int i = 1; !sockets && at.port == 0 && i < kPortTries; ++i) {
     sockets = bind_sockets(strand.context(), at, early);
   }
   if (!sockets) return sockets.error();
   return std::unique_ptr<Transport>(
-      std::make_unique<SocketTransport>(strand, clock, std::move(*sockets), at.ip.family()));
+      std::make_unique<SocketTransport>(strand, clock, std::move(*sockets), at.ip.family(), guest));
 }
 
 }  // namespace shoal::gossip

@@ -13,6 +13,7 @@ using boost::asio::ip::tcp;
 using ErrorCode = boost::system::error_code;
 
 constexpr size_t kLengthSize = 4;
+static_assert(kMaxFrame < 1U << 24, "a guest protocol relies on a first byte of 0");
 // Buffers grow by this much, and only when the bytes before have come.
 constexpr size_t kReadStep = 64U << 10;
 // Out of descriptors: accepting rests for this long instead of spinning.
@@ -34,6 +35,8 @@ struct Streams::Connection : std::enable_shared_from_this<Connection> {
 
   void set_deadline(Duration after);
   void connect(const tcp::endpoint& to);
+  // Gives the connection to the guest protocol if its first byte says so.
+  void sort();
   void read_frame();
   void read_more();
   void frame_whole();
@@ -69,6 +72,7 @@ struct Streams::Shared {
   size_t unproved_bytes = 0;
   bool closed = false;
   std::unique_ptr<Timer> accept_timer;
+  TcpGuest guest;
 };
 
 void Streams::Connection::set_deadline(Duration after) {
@@ -126,6 +130,20 @@ void Streams::Connection::write(Bytes bytes, bool then_read) {
                            });
 }
 
+void Streams::Connection::sort() {
+  socket.async_wait(tcp::socket::wait_read, [self = shared_from_this()](const ErrorCode& error) {
+    const auto owner = self->shared.lock();
+    if (error || self->ended || !owner || owner->closed) return self->end(DropReason::kNone);
+    uint8_t first = 0;
+    const ssize_t got = recv(self->socket.native_handle(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (got != 1 || first != owner->guest.first_byte) return self->read_frame();
+    ErrorCode failed;
+    UniqueFd released(self->socket.release(failed));
+    self->end(DropReason::kNone);
+    if (!failed) owner->guest.take(std::move(released));
+  });
+}
+
 void Streams::Connection::read_frame() {
   boost::asio::async_read(socket, boost::asio::buffer(start),
                           [self = shared_from_this()](const ErrorCode& error, size_t) {
@@ -176,7 +194,7 @@ void Streams::Connection::frame_whole() {
   write(frame(answer), false);
 }
 
-Streams::Streams(Strand& strand, Clock& clock, tcp::acceptor acceptor, Hooks hooks)
+Streams::Streams(Strand& strand, Clock& clock, tcp::acceptor acceptor, Hooks hooks, TcpGuest guest)
     : shared_(std::make_shared<Shared>(Shared{strand,
                                               clock,
                                               std::move(acceptor),
@@ -185,7 +203,8 @@ Streams::Streams(Strand& strand, Clock& clock, tcp::acceptor acceptor, Hooks hoo
                                               {},
                                               0,
                                               false,
-                                              strand.make_timer()})) {}
+                                              strand.make_timer(),
+                                              std::move(guest)})) {}
 
 Streams::~Streams() { close(); }
 
@@ -250,6 +269,7 @@ void Streams::admit(const std::shared_ptr<Shared>& shared, tcp::socket socket) {
   }
   served.push_back(connection);
   connection->set_deadline(kQuestionTimeout);
+  if (shared->guest.take) return connection->sort();
   connection->read_frame();
 }
 

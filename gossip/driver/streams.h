@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "base/runtime/strand.h"
+#include "gossip/driver/sockets.h"
 #include "gossip/driver/transport.h"
 #include "gossip/wire/message.h"
 #include "gossip/wire/seal.h"
@@ -35,7 +36,8 @@ class Streams {
   static constexpr Duration kQuestionTimeout = std::chrono::seconds(3);
   static constexpr Duration kExchangeTimeout = Transport::kExchangeTimeout;
 
-  Streams(Strand& strand, Clock& clock, boost::asio::ip::tcp::acceptor acceptor, Hooks hooks);
+  Streams(Strand& strand, Clock& clock, boost::asio::ip::tcp::acceptor acceptor, Hooks hooks,
+          TcpGuest guest = {});
   ~Streams();
 
   void start();

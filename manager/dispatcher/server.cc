@@ -218,8 +218,13 @@ void DispatcherServer::handle(const Unary& call, const dispatch::SendLogsRequest
   const auto done = [reply = call.reply](const Status& status) {
     reply(status ? grpc::Status::OK : to_grpc(status.error()), "");
   };
-  if (const Status allowed = may_dispatch(call.caller); !allowed) return done(allowed);
-  logs_.receive(call.caller.node, request, done);
+  take_logs(call.caller, request, done);
+}
+
+void DispatcherServer::take_logs(const Caller& node, const dispatch::SendLogsRequest& chunk,
+                                 std::function<void(const Status&)> done) {
+  if (const Status allowed = may_dispatch(node); !allowed) return done(allowed);
+  logs_.receive(node.node, chunk, std::move(done));
 }
 
 void DispatcherServer::handle(const Unary& call, const dispatch::ProbeLeaderRequest& /*request*/,

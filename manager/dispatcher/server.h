@@ -60,6 +60,8 @@ class DispatcherServer {
     pump();
   }
   LogSource& logs() { return logs_; }
+  void take_logs(const Caller& node, const dispatch::SendLogsRequest& chunk,
+                 std::function<void(const Status&)> done);
   // It receives the nodes' reports on the updates of networks.
   using ProgressSink = std::function<void(const NodeId&, const NetworkProgress&)>;
   void set_progress_sink(ProgressSink sink) { progress_sink_ = std::move(sink); }

@@ -90,6 +90,22 @@ Result<TlsContexts::Context> TlsContexts::server() {
   return server_;
 }
 
+void TlsContexts::Free::operator()(SSL* connection) const { SSL_free(connection); }
+
+Result<TlsContexts::Connection> TlsContexts::between_nodes(bool is_client) {
+  SHOAL_TRY(follow());
+  Connection connection(SSL_new((is_client ? client_ : server_)->native_handle()));
+  if (!connection) return resource_exhausted("cannot create a TLS connection: out of memory");
+  if (is_client) {
+    // The server need not be a manager.
+    X509_VERIFY_PARAM_set1_host(SSL_get0_param(connection.get()), nullptr, 0);
+    SSL_set_connect_state(connection.get());
+  } else {
+    SSL_set_accept_state(connection.get());
+  }
+  return Result<Connection>(std::move(connection));
+}
+
 Caller caller_of(SSL& tls) {
   const std::unique_ptr<X509, decltype(&X509_free)> peer(SSL_get1_peer_certificate(&tls),
                                                          X509_free);

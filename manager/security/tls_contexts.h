@@ -22,6 +22,10 @@ namespace shoal::manager {
 class TlsContexts {
  public:
   using Context = std::shared_ptr<boost::asio::ssl::context>;
+  struct Free {
+    void operator()(SSL* connection) const;
+  };
+  using Connection = std::unique_ptr<SSL, Free>;
 
   TlsContexts(IdentityFiles files, const Clock& clock) : files_(std::move(files)), clock_(clock) {}
 
@@ -30,6 +34,8 @@ class TlsContexts {
   Result<Context> client();
   // From a node of this cluster: it must show a certificate; caller_of() says whose.
   Result<Context> server();
+  // One end of a connection between any two nodes of this cluster, before its handshake.
+  Result<Connection> between_nodes(bool is_client);
   // Makes the next connection read the files again.
   void reload() { looked_ = clock_.now() - std::chrono::hours(1); }
 

@@ -63,7 +63,8 @@ class NeededImagesCache {
   std::shared_ptr<const manager::NeededImages> needed_;
 };
 
-// Call this on the strand. The managers that are up come first, in random order to share the load.
+}  // namespace
+
 std::vector<worker::ManagerAddress> other_managers(Context& c) {
   std::vector<worker::ManagerAddress> out;
   if (!c.worker || !c.worker->worker().cluster()) return out;
@@ -86,8 +87,6 @@ std::vector<worker::ManagerAddress> other_managers(Context& c) {
   }
   return out;
 }
-
-}  // namespace
 
 worker::SupplyPorts make_supply_ports(Context& c) {
   worker::SupplyPorts ports;

@@ -282,8 +282,9 @@ void Assembly::start_tasks(const AssemblyConfig& config) {
   for (const TaskId& id : worker_->catalogue().former_backends()) tasks_->on_ended_earlier(id);
   shutdown_ = std::make_unique<ShutdownWatch>(ports_->shutdown, *tasks_, strand_, clock_);
   if (ports_->task_logs == nullptr) return;
-  logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_,
-                                     std::bind_front(&SessionClient::send_logs, session_.get()));
+  logs_ = std::make_unique<TaskLogs>(*ports_->task_logs, strand_, [this] {
+    return ports_->stream_logs(std::bind_front(&SessionClient::send_logs, session_.get()));
+  });
 }
 
 void Assembly::subscribe_to_assignments() {

@@ -62,6 +62,9 @@ struct AssemblyPorts {
   std::shared_ptr<ProbeTransport> path_probes;
   dataplane::Supervisor* floating_ips = nullptr;
   Containers* task_logs = nullptr;
+  // Wraps the session's sender for one subscription of logs (node/streams/log_streams.h).
+  using SendLogs = std::function<void(dispatch::SendLogsRequest, std::function<void(Status)>)>;
+  std::function<SendLogs(SendLogs)> stream_logs = [](SendLogs by_session) { return by_session; };
   CopyReporter::ListCopies list_copies = nullptr;  // Without it, the node reports no copies.
   // See LocalNetworks::follow_cluster().
   std::function<void(const Catalogue*, PolicyResolver*)> follow_policies = [](auto*, auto*) {};

@@ -18,6 +18,8 @@ class TaskChannel {
   virtual agent::TaskExecResponse read() = 0;
   // Returns the number of bytes for which the task had room.
   virtual Result<uint32_t> write(const agent::TaskExecRequest::Write& request) = 0;
+  // Waits a short time until the task has received this much input from a stream.
+  virtual void await_input(uint64_t /*bytes*/) {}
   // The client leaves on purpose.
   virtual void detach() = 0;
   // The client is lost. The task must not take a truncated input for a complete one.

@@ -43,6 +43,8 @@ Result<agent::TaskExecResponse> TaskExecs::serve(const agent::TaskExecRequest& r
   agent::TaskExecResponse response;
   if (request.has_start()) {
     SHOAL_TRY(start(request.exec(), request.start()));
+    // A check and a detached command leave no entry.
+    response.set_streamed(!request.start().stream_to().empty() && renew(id) != nullptr);
     return response;
   }
   const std::shared_ptr<TaskChannel> process = request.has_stop() ? take(id) : renew(id);
@@ -55,6 +57,7 @@ Result<agent::TaskExecResponse> TaskExecs::serve(const agent::TaskExecRequest& r
   } else if (!request.has_stop()) {
     return invalid_argument("the request has no step that this node knows");
   } else if (request.stop().detach()) {
+    process->await_input(request.stop().input_bytes());
     process->detach();
   } else if (const std::optional<int32_t> code = process->hang_up()) {
     response.set_exit_code(*code);
@@ -82,7 +85,7 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
     containers::InspectRequest request;
     request.set_container(container->id());
     const auto inspected = SHOAL_TRY(runtime_.reports().inspect(request));
-    return add(exec.id(), true,
+    return add(exec.id(), start.stream_to(), true,
                [&] { return connect_in_task(inspected.container().status(), start.port()); });
   }
   wanted.set_id(exec.id());
@@ -90,17 +93,19 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
   wanted.mutable_size()->set_width(start.size().width());
   const auto process = std::make_shared<TaskProcess>(runtime_, container, exec.id());
   if (wanted.process().detach()) return process->start(std::move(wanted));
-  return add(exec.id(), false, [&]() -> Result<std::shared_ptr<TaskChannel>> {
+  return add(exec.id(), start.stream_to(), false, [&]() -> Result<std::shared_ptr<TaskChannel>> {
     SHOAL_TRY(process->start(std::move(wanted)));
     return std::shared_ptr<TaskChannel>(process);
   });
 }
 
-Status TaskExecs::add_query(const std::string& id, const std::shared_ptr<TaskChannel>& output) {
-  return add(id, true, [&]() -> Result<std::shared_ptr<TaskChannel>> { return output; });
+Status TaskExecs::add_query(const agent::TaskExecRequest& start,
+                            const std::shared_ptr<TaskChannel>& output) {
+  return add(start.exec().id(), start.start().stream_to(), true,
+             [&]() -> Result<std::shared_ptr<TaskChannel>> { return output; });
 }
 
-Status TaskExecs::add(const std::string& id, bool is_connection,
+Status TaskExecs::add(const std::string& id, const std::string& stream_to, bool is_connection,
                       const std::function<Result<std::shared_ptr<TaskChannel>>()>& open) {
   {
     const std::lock_guard lock(mutex_);
@@ -121,7 +126,12 @@ Status TaskExecs::add(const std::string& id, bool is_connection,
       return conflict("the exec is already running");
     }
   }
-  const Result<std::shared_ptr<TaskChannel>> opened = open();
+  Result<std::shared_ptr<TaskChannel>> opened = open();
+  if (opened && !stream_to.empty()) {
+    const auto streamed = std::make_shared<StreamedChannel>(streams_, *opened);
+    streamed->start(NodeId(stream_to), id);
+    *opened = streamed;
+  }
   {
     const std::lock_guard lock(mutex_);
     if (!opened) {

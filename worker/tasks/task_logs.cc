@@ -13,8 +13,10 @@ namespace shoal::worker {
 // Used by one thread at a time.
 class TaskLogs::Errand {
  public:
-  Errand(Containers& containers, ReadLogs asked)
-      : containers_(containers), asked_(std::move(asked)) {}
+  Errand(Containers& containers, ReadLogs asked, Send sender)
+      : send(std::move(sender)), containers_(containers), asked_(std::move(asked)) {}
+
+  const Send send;
 
   // What there is to send; nothing: look again later.
   std::optional<dispatch::SendLogsRequest> next();
@@ -181,7 +183,7 @@ struct TaskLogs::Look {
 };
 
 void TaskLogs::read(ReadLogs asked) {
-  go_on(std::make_shared<Errand>(containers_, std::move(asked)));
+  go_on(std::make_shared<Errand>(containers_, std::move(asked), make_send_()));
 }
 
 void TaskLogs::go_on(const std::shared_ptr<Errand>& errand) {
@@ -190,9 +192,10 @@ void TaskLogs::go_on(const std::shared_ptr<Errand>& errand) {
 
 void TaskLogs::send(const std::shared_ptr<Errand>& errand, dispatch::SendLogsRequest piece) {
   const bool last = piece.last();
-  send_(std::move(piece), [this, alive = lifetime_.watch(), errand, last](const Status& taken) {
-    if (taken && !last && !alive.ended()) go_on(errand);
-  });
+  errand->send(std::move(piece),
+               [this, alive = lifetime_.watch(), errand, last](const Status& taken) {
+                 if (taken && !last && !alive.ended()) go_on(errand);
+               });
 }
 
 }  // namespace shoal::worker

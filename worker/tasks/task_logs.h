@@ -29,8 +29,9 @@ class TaskLogs {
   // Sends one piece; `done` on the strand, when the next may come.
   using Send = std::function<void(dispatch::SendLogsRequest, std::function<void(Status)> done)>;
 
-  TaskLogs(Containers& containers, Strand& strand, Send send)
-      : containers_(containers), strand_(strand), send_(std::move(send)) {}
+  // `make_send` is called once for each errand.
+  TaskLogs(Containers& containers, Strand& strand, std::function<Send()> make_send)
+      : containers_(containers), strand_(strand), make_send_(std::move(make_send)) {}
 
   void read(ReadLogs asked);
 
@@ -43,7 +44,7 @@ class TaskLogs {
 
   Containers& containers_;
   Strand& strand_;
-  const Send send_;
+  const std::function<Send()> make_send_;
   Lifetime lifetime_;
 };
 
