@@ -1,7 +1,6 @@
 #include "api/view/container_view.h"
 
 #include <algorithm>
-#include <array>
 #include <vector>
 
 #include "base/types/format.h"
@@ -87,17 +86,6 @@ std::string rough_duration(Duration duration) {
   if (hours < 24 * 60) return std::to_string(hours / 24 / 7) + " weeks";
   if (hours < 24 * 365 * 2) return std::to_string(hours / 24 / 30) + " months";
   return std::to_string(hours / 24 / 365) + " years";
-}
-
-std::string rough_size(uint64_t bytes) {
-  constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB"};
-  auto size = static_cast<double>(bytes);
-  size_t unit = 0;
-  while (size >= 1000 && unit + 1 < kUnits.size()) {
-    size /= 1000;
-    ++unit;
-  }
-  return format("{:.3g}{}", size, kUnits[unit]);
 }
 
 Value container_row(const containers::Container& container, WallTime now, bool full) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "api/view/value.h"
+#include "base/types/byte_size.h"
 #include "base/types/time.h"
 #include "proto/containers.pb.h"
 
@@ -19,6 +20,5 @@ std::string container_time(int64_t time);
 bool is_task(const containers::Container& container);
 // "5 minutes", "About an hour".
 std::string rough_duration(Duration duration);
-std::string rough_size(uint64_t bytes);  // "4.26MB"
 
 }  // namespace shoal::cli

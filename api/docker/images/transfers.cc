@@ -75,8 +75,8 @@ class PullLines {
     Value line = layer_line(
         pending_.front(), "Downloading",
         Value::object({{"current", progress.current_bytes()}, {"total", progress.total_bytes()}}));
-    line.set("progress", cli::rough_size(progress.current_bytes()) + "/" +
-                             cli::rough_size(progress.total_bytes()));
+    line.set("progress",
+             rough_size(progress.current_bytes()) + "/" + rough_size(progress.total_bytes()));
     return send_progress(exchange_, line);
   }
 
