@@ -28,6 +28,7 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
       dispatcher_(ports_.strand, ports_.clock, *this, ports_.life_signs, ports_.leader_link),
       gossip_keys_(ports_.clock, *this, dispatcher_.core(), ports_.life_signs),
       network_updater_(ports_.strand, ports_.clock, *this, dispatcher_.core()),
+      data_mover_(ports_.strand, ports_.clock, *this, dispatcher_),
       inviter_(ports_.store, dispatcher_.core(), self_, ports_.life_signs),
       orchestrator_(
           ports_.strand, ports_.clock, *this, LeaderTime{[this](WallTime) {
@@ -46,6 +47,7 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
        std::bind_front(&DispatcherServer::emit_node_event, &dispatcher_)});
   api_.set_yield(hooks_.yield);
   api_.set_network_updater(std::bind_front(&NetworkUpdater::serve, &network_updater_));
+  api_.set_data_mover(std::bind_front(&DataMover::serve, &data_mover_));
   dispatcher_.set_progress_sink(std::bind_front(&NetworkUpdater::reported, &network_updater_));
 }
 
@@ -67,6 +69,7 @@ void Assembly::stop() {
   if (std::exchange(stopped_, true)) return;
   housekeeping_timer_->cancel();
   network_updater_.stop();
+  data_mover_.stop();
   orchestrator_.stop();
   log_calls_.stop();
   dispatcher_.stop();
@@ -100,6 +103,7 @@ void Assembly::applied(const std::vector<Change>& changes) {
   }
   dispatcher_.applied(changes);
   network_updater_.store_changed();
+  data_mover_.store_changed();
   orchestrator_.applied(changes);
 }
 
@@ -108,6 +112,7 @@ void Assembly::store_replaced() {
   follow_raft_settings();
   dispatcher_.store_replaced();
   network_updater_.store_changed();
+  data_mover_.store_changed();
   orchestrator_.store_replaced();
 }
 
@@ -136,6 +141,7 @@ void Assembly::on_leader_change(raft::RaftId leader, raft::Term term, bool is_se
     dispatcher_.leader_changed();
     gossip_keys_.leader_changed();
     network_updater_.leader_changed();
+    data_mover_.leader_changed();
     orchestrator_.leader_changed();
     calls_.leader_changed();
     log_calls_.leader_changed();

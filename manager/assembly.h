@@ -13,6 +13,7 @@
 
 #include "base/types/lifetime.h"
 #include "manager/api/cluster_api.h"
+#include "manager/data_mover.h"
 #include "manager/dispatcher/inviter.h"
 #include "manager/dispatcher/server.h"
 #include "manager/gossip_key_rotation.h"
@@ -135,6 +136,7 @@ class Assembly final : public Replica, private raft::Observer {
   DispatcherServer dispatcher_;
   GossipKeyRotation gossip_keys_;
   NetworkUpdater network_updater_;
+  DataMover data_mover_;
   Inviter inviter_;
   OrchestratorLoop orchestrator_;
   LogCalls log_calls_;

@@ -38,8 +38,7 @@ struct MovedStorage {
   std::string source{};  // a local volume's name, or a path
   std::string target{};  // Its name on the new node differs only if it comes from a template.
   bool read_only = false;
-  bool of_project = false;    // A service of a Compose project has it.
-  bool in_directory = false;  // The path is in that project's directory.
+  bool of_project = false;  // A service of a Compose project has it.
 
   // The end of kStop sets these three.
   bool copies = false;
@@ -69,7 +68,7 @@ struct DataMove {
   Stage stage = Stage::kCheck;
   NodeId from{};
   NodeId to{};
-  std::vector<MovedService> services{};  // by name
+  std::vector<MovedService> services{};  // The one that the operator has named is the first.
   std::vector<MovedStorage> storage{};
   bool dry_run = false;  // The move ends after kCheck.
   bool replace = false;  // The operator allows files on `to` to be set aside.
@@ -84,6 +83,7 @@ struct DataMove {
 
   // Returns the node of the live copy.
   const NodeId& holder() const { return switched ? to : from; }
+  const NodeId& requested_node() const { return returning ? from : to; }
   bool is_under_way() const { return !dry_run && stage < Stage::kClean; }
   // Returns true while the services must stay stopped.
   bool holds_services() const { return stage >= Stage::kStop && stage <= Stage::kOpen; }

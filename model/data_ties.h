@@ -16,7 +16,7 @@ namespace shoal::manager {
 inline constexpr std::string_view kPinPrefix = "node.id==";
 // A service with writable storage keeps "IDENTITY:PATH" of its project's directory in this label.
 inline constexpr char kDirectoryLabel[] = "deployed-from";
-// A move has stopped the service, and is to start it again.
+// A move of 0.6.0 has stopped the service, and the next move starts it again.
 inline constexpr char kMovingLabel[] = "stopped-for-move";
 
 // Returns the ID in the first pin, or "".

@@ -25,6 +25,7 @@ struct ServiceMoveCommand {
   std::string service;
   std::string node;
   bool dry_run = false;
+  bool replace = false;
 };
 struct NetworkUpdateCommand {
   std::string network;

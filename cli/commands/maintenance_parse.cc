@@ -29,7 +29,9 @@ void add_maintenance_commands(CLI::App& service, CLI::App& node, Output& output,
   CLI::App* move = add(service, "move", "Move a service to another node with its data", moved);
   move->add_option("SERVICE", moved->service, "Service name or ID")->required();
   move->add_option("NODE", moved->node, "Node ID or hostname")->required();
-  move->add_flag("--dry-run", moved->dry_run, "Show what would move, and change nothing")
+  move->add_flag("--dry-run", moved->dry_run, "Check the move and show it, but stop nothing")
+      ->check(boolean_value());
+  move->add_flag("--replace", moved->replace, "Set aside the files that NODE already has")
       ->check(boolean_value());
 
   const auto balanced = std::make_shared<ServiceRebalanceCommand>();

@@ -1,127 +1,87 @@
 #include "cli/move/command.h"
 
-#include <algorithm>
+#include <thread>
 
-#include "base/types/format.h"
+#include "base/types/byte_size.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/compose/goal_wait.h"
 #include "cli/deploy/report.h"
 #include "cli/migrate/fleet.h"
-#include "cli/move/data_copy.h"
 
 namespace shoal::cli::moves {
 namespace {
 
 using control::MoveServiceRequest;
-using migrate::listed;
+using control::MoveServiceResponse;
 
+constexpr Duration kMovePollInterval = std::chrono::milliseconds(50);
+constexpr Duration kCopyReportInterval = std::chrono::seconds(10);
 // A failure is often an election, or the restart of a manager.
-constexpr Duration kRestartLimit = std::chrono::minutes(1);
-constexpr char kMoveInterrupted[] =
-    "The services may stay stopped: run the command again, or name their old node to start them "
-    "there.";
+constexpr Duration kMoveOutageLimit = std::chrono::minutes(1);
 
-class ServiceMove {
- public:
-  ServiceMove(Client& client, const ServiceMoveCommand& command)
-      : client_(client), command_(command) {}
+void say_of_move(const std::string& line) { deploy::print_text(line + "\n"); }
 
-  Status run() {
-    plan_ = SHOAL_TRY(request(MoveServiceRequest::PLAN));
-    if (plan_.from().id() == plan_.to().id()) return stay();
-    DataCopy preview(client_, plan_, say);
-    SHOAL_TRY(preview.check());
-    say(format("Moving {} from {} to {}", listed(plan_.services()), plan_.from().hostname(),
-               plan_.to().hostname()));
-    for (const std::string& note : plan_.notes()) say("Warning: " + note);
-    if (command_.dry_run) {
-      for (const auto& storage : plan_.storage()) say("  with " + storage_text(storage.source()));
-      return ok_status();
+// Prints the move's log as it grows, and returns the last report.
+Result<MoveServiceResponse> follow_move(const Client& client, deploy::Cluster& cluster,
+                                        MoveServiceRequest request, MoveServiceResponse state) {
+  request.set_follow(state.id());
+  Instant answered = cluster.now();
+  Instant printed_at = answered;
+  for (int printed = 0;; std::this_thread::sleep_for(kMovePollInterval)) {
+    for (; printed < state.log_size(); ++printed) {
+      say_of_move(state.log(printed));
+      printed_at = cluster.now();
     }
-    const Interruption interruption(kMoveInterrupted);
-    plan_ = SHOAL_TRY(request(MoveServiceRequest::STOP));
-    DataCopy copy(client_, plan_, say);
-    if (const Status moved = copy_and_switch(copy); !moved) return give_up(moved.error(), copy);
-    SHOAL_TRY(await(SHOAL_TRY(start()).to_start(), compose::Goal::kHealthy));
-    say(format(
-        "Moved {} to {}.{}", listed(plan_.services()), plan_.to().hostname(),
-        plan_.storage().empty() ? "" : " The old data stays on " + plan_.from().hostname() + "."));
-    return ok_status();
-  }
-
- private:
-  static void say(const std::string& line) { deploy::print_text(line + "\n"); }
-
-  Result<control::MovePlan> request(MoveServiceRequest::Phase phase) {
-    MoveServiceRequest request;
-    request.set_service(command_.service);
-    request.set_node(command_.node);
-    request.set_phase(phase);
-    if (phase == MoveServiceRequest::SWITCH) *request.mutable_copied() = plan_;
-    return SHOAL_TRY(client_.call(kMoveService, request)).plan();
-  }
-
-  // This ends a move that was interrupted after its switch, and undoes one from before.
-  Status stay() {
-    if (!command_.dry_run) SHOAL_TRY(await(SHOAL_TRY(start()).to_start(), compose::Goal::kHealthy));
-    say(format("The data of {} is on {}.", listed(plan_.services()), plan_.to().hostname()));
-    return ok_status();
-  }
-
-  Status copy_and_switch(DataCopy& copy) {
-    say("Stopping " + listed(plan_.services()));
-    SHOAL_TRY(await(plan_.services(), compose::Goal::kStopped));
-    SHOAL_TRY(copy.run());
-    SHOAL_TRY(request(MoveServiceRequest::SWITCH));
-    return ok_status();
-  }
-
-  Result<control::MovePlan> start() {
-    const Instant end = cluster_->now() + kRestartLimit;
-    for (;; cluster_->pause()) {
-      Result<control::MovePlan> started = request(MoveServiceRequest::START);
-      const ErrorClass code = started ? ErrorClass::kInternal : started.error().code;
-      const bool passes = code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded;
-      if (passes && cluster_->now() < end) continue;
-      if (!started)
-        return started.error().wrap("the services stay stopped, so run the command again");
-      if (!started->to_start().empty()) {
-        say(format("Starting {} on {}", listed(started->to_start()), started->from().hostname()));
-      }
-      return started;
+    if (state.done()) return state;
+    if (state.copied_bytes() != 0 && answered - printed_at >= kCopyReportInterval) {
+      say_of_move("  " + rough_size(state.copied_bytes()) + " so far");
+      printed_at = answered;
+    }
+    Client fresh(client.socket(), client.timeout_seconds());
+    Result<MoveServiceResponse> next = fresh.call(kMoveService, request);
+    if (next) {
+      state = *std::move(next);
+      answered = cluster.now();
+      continue;
+    }
+    const ErrorClass code = next.error().code;
+    if (code != ErrorClass::kUnavailable && code != ErrorClass::kDeadlineExceeded) return next;
+    if (cluster.now() - answered > kMoveOutageLimit) {
+      return next.error().wrap("the move continues, but its progress is unknown");
     }
   }
-
-  Status give_up(const Error& cause, DataCopy& copy) {
-    const Result<control::MovePlan> started = start();
-    copy.discard();
-    if (!started) return Error{cause.code, cause.message + "; " + started.error().message};
-    return Error{cause.code, format("{}; the data of {} is on {}", cause.message,
-                                    listed(plan_.services()), started->from().hostname())};
-  }
-
-  Status await(const google::protobuf::RepeatedPtrField<std::string>& names, compose::Goal goal) {
-    const Instant began = cluster_->now();
-    for (const std::string& name : names) {
-      const Status reached = compose::await_goal(client_, *cluster_, name, goal, began, {});
-      if (reached) continue;
-      const bool stops = goal == compose::Goal::kStopped;
-      return reached.error().wrap(name + (stops ? " has not stopped" : " has not started"));
-    }
-    return ok_status();
-  }
-
-  Client& client_;
-  const ServiceMoveCommand& command_;
-  const std::unique_ptr<migrate::Fleet> fleet_ = migrate::live_fleet(client_);
-  const std::unique_ptr<deploy::Cluster> cluster_ = deploy::live_cluster(client_, fleet_->shoal());
-  control::MovePlan plan_;
-};
+}
 
 }  // namespace
 
 Status execute(Client& client, const ServiceMoveCommand& command) {
-  return ServiceMove(client, command).run();
+  MoveServiceRequest request;
+  request.set_service(command.service);
+  request.set_node(command.node);
+  request.set_phase(MoveServiceRequest::LEADER);
+  request.set_dry_run(command.dry_run);
+  request.set_replace(command.replace);
+  const Result<MoveServiceResponse> begun = client.call(kMoveService, request);
+  // A leader of 0.6.0 does not know the phase.
+  if (!begun && begun.error().code == ErrorClass::kInvalidArgument) {
+    return invalid_argument(begun.error().message +
+                            "; if the managers run different releases, upgrade them first");
+  }
+  if (!begun) return begun.error();
+
+  const Interruption interruption("Run the command again to follow the move.");
+  const std::unique_ptr<migrate::Fleet> fleet = migrate::live_fleet(client);
+  const std::unique_ptr<deploy::Cluster> cluster = deploy::live_cluster(client, fleet->shoal());
+  const MoveServiceResponse end = SHOAL_TRY(follow_move(client, *cluster, request, *begun));
+  if (!end.failure().empty()) return conflict(end.failure());
+  const Instant began = cluster->now();
+  for (const std::string& name : end.started()) {
+    const Status healthy =
+        compose::await_goal(client, *cluster, name, compose::Goal::kHealthy, began, {});
+    if (!healthy) return healthy.error().wrap(name + " has not started");
+  }
+  if (!end.summary().empty()) say_of_move(end.summary());
+  return ok_status();
 }
 
 }  // namespace shoal::cli::moves

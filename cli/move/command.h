@@ -1,7 +1,5 @@
-// `shoal service move` stops a service and those that share its data, copies the data to another
-// node, and starts them there. The managers decide what moves (manager/control/data_moves.h).
-//
-// The cluster is the only state, so a command that was killed is completed by running it again.
+// `shoal service move` asks the leader to move a service with its data, and shows the progress. The
+// move goes on without this process (model/data_move.h).
 #pragma once
 
 #include "base/types/result.h"

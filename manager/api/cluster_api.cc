@@ -155,7 +155,7 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
     case ClusterMethod::kRebalanceServices:
       return rebalance_services(replica_, call, std::move(done));
     case ClusterMethod::kMoveService:
-      return serve_move_phase(replica_, call, std::move(done));
+      return move_service_(call, done);
     case ClusterMethod::kRecordRelease:
       return serve_release_step(replica_, call, std::move(done));
     case ClusterMethod::kCreateFile:

@@ -44,6 +44,7 @@ class ClusterApi final : public ClusterHandler {
 
   using ServeCall = std::function<void(const std::shared_ptr<ClusterCall>&, const StatusDone&)>;
   void set_network_updater(ServeCall serve) { update_network_ = std::move(serve); }
+  void set_data_mover(ServeCall serve) { move_service_ = std::move(serve); }
 
   void handle(std::shared_ptr<ClusterCall> call) override;
   void open(std::shared_ptr<LogStream> stream) override;
@@ -100,6 +101,7 @@ class ClusterApi final : public ClusterHandler {
   std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;
   ServeCall update_network_;
+  ServeCall move_service_;
   Lifetime lifetime_;
 };
 

@@ -1,5 +1,4 @@
-// Serves the calls of control.Cluster for the releases of projects, and for moves with data. A
-// repeated call is harmless.
+// Serves the calls of control.Cluster for the releases of projects. A repeated call is harmless.
 //
 // Thread rule: strand.
 #pragma once
@@ -14,6 +13,5 @@ namespace shoal::manager {
 Status answer_releases(const Store& store, const ClusterCall& call);
 void serve_release_step(Replica& replica, const std::shared_ptr<ClusterCall>& call,
                         StatusDone done);
-void serve_move_phase(Replica& replica, const std::shared_ptr<ClusterCall>& call, StatusDone done);
 
 }  // namespace shoal::manager

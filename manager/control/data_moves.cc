@@ -6,6 +6,8 @@
 #include <set>
 
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
@@ -16,12 +18,13 @@
 #include "model/project_data.h"
 #include "model/project_services.h"
 #include "model/rules/rules.h"
+#include "model/slot_volumes.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager::control {
 namespace {
 
-// These bound one command, and the client's work.
+// These bound one command, and one call to a node.
 constexpr size_t kMaxMovedServices = 64;
 constexpr size_t kMaxMovedStorage = 256;
 
@@ -65,7 +68,8 @@ Status check_nodes_of_move(const Store& store, const MovePlan& plan) {
   for (const Node* node : {plan.from, plan.to}) {
     const std::string name = store.node_name(node->id);
     if (node->status.state != NodeState::kReady) {
-      return unavailable("node " + name + " is down, and a move needs both nodes: bring it back");
+      // A manager would repeat the call after kUnavailable, until the client's timeout.
+      return conflict("node " + name + " is down, and a move needs both nodes: bring it back");
     }
   }
   if (plan.to->spec.availability == Availability::kActive) return ok_status();
@@ -141,15 +145,18 @@ std::vector<uint32_t> slots_to_move(const Store& store, const Service& service, 
   return slots;
 }
 
-bool is_in_project_directory(const Store& store, const Service& service, const std::string& path) {
-  const auto others = services_of_project(store, project_of_service(service.spec));
-  return std::ranges::any_of(others, [&](const Service* other) {
-    const auto label = other->spec.labels.find(kDirectoryLabel);
-    if (label == other->spec.labels.end()) return false;
-    const std::string directory = label->second.substr(label->second.find(':') + 1);
-    // A project in a directory such as /srv does not own everything below it.
-    return std::ranges::count(directory, '/') > 1 && is_below(path, directory);
-  });
+// Returns the names of the anonymous volumes that the slot has on the node, by their keys.
+Labels anonymous_volumes_on(const Store& store, const Service& service, uint32_t slot,
+                            const NodeId& node) {
+  Labels names;
+  const auto record = store.slot_records().find({service.spec.name, slot});
+  if (record == store.slot_records().end()) return names;
+  for (const RecordedHome& home : record->second.homes) {
+    for (const auto& [key, name] : home.volumes) {
+      if (home.node == node && is_anonymous_key(key)) names.emplace(key, name);
+    }
+  }
+  return names;
 }
 
 Result<std::vector<MovedStorage>> storage_to_move(const Store& store, const MovePlan& plan,
@@ -163,6 +170,9 @@ Result<std::vector<MovedStorage>> storage_to_move(const Store& store, const Move
       for (const auto& [key, name] : volumes_on_node(container, *service, slot, *plan.from)) {
         found[name] = {name, targets.at(key), false, of_project};
       }
+      for (const auto& [key, name] : anonymous_volumes_on(store, *service, slot, plan.from->id)) {
+        found[name] = {name, name, false, of_project};
+      }
     }
     for (const auto* paths : {&container.read_only_paths, &container.data_paths}) {
       for (const std::string& path : *paths) {
@@ -173,8 +183,6 @@ Result<std::vector<MovedStorage>> storage_to_move(const Store& store, const Move
             found.try_emplace(path, MovedStorage{path, path, true}).first->second;
         storage.read_only = storage.read_only && paths != &container.data_paths;
         storage.of_project = storage.of_project || of_project;
-        storage.in_directory =
-            storage.in_directory || is_in_project_directory(store, *service, path);
       }
     }
   }
@@ -187,6 +195,51 @@ Result<std::vector<MovedStorage>> storage_to_move(const Store& store, const Move
   }
   if (out.size() <= kMaxMovedStorage) return out;
   return cannot_move(*plan.services.front(), "it has more than 256 volumes and binds");
+}
+
+// Returns the services that move with this one, and their present node in both `from` and `to`.
+Result<MovePlan> find_companions(const Store& store, std::string_view service,
+                                 const SummarizeContainer& summarize) {
+  const Service& named = *SHOAL_TRY(store.find_service(service));
+  if (named.is_global()) return cannot_move(named, "it runs on every node");
+  const ContainerSummary container = summarize(named.spec.task);
+  const std::set<NodeId> nodes = nodes_of_data(store, named, summarize);
+  const bool has_anonymous =
+      !nodes.empty() && !anonymous_volumes_on(store, named, 1, *nodes.begin()).empty();
+  const bool is_tied = !container.local_volumes.empty() || !container.data_paths.empty() ||
+                       has_anonymous || !pin_in(named.spec.task.placement.constraints).empty();
+  if (!is_tied || nodes.empty()) {
+    return cannot_move(named, "it has no data on any node; choose its node with a constraint");
+  }
+  if (nodes.size() > 1) return cannot_move(named, "its replicas have data on several nodes");
+  MovePlan plan{store.node(*nodes.begin()), store.node(*nodes.begin()), {&named}};
+  if (plan.from == nullptr)
+    return cannot_move(named, "the node with its data has left the cluster");
+
+  std::map<const Service*, ContainerSummary> others;
+  for (const Service* other : store.services()) {
+    if (other != &named && !other->is_global()) others[other] = summarize(other->spec.task);
+  }
+  for (size_t i = 0; i < plan.services.size() && i <= kMaxMovedServices; ++i) {
+    const ServiceSpec& member = plan.services[i]->spec;
+    const ContainerSummary own = summarize(member.task);
+    std::erase_if(others, [&](const auto& entry) {
+      const Service& other = *entry.first;
+      // A deployment keeps even the readers of one directory together.
+      const bool pinned_together = is_of_project(member.labels) &&
+                                   project_of_service(member) == project_of_service(other.spec) &&
+                                   !pin_in(other.spec.task.placement.constraints).empty();
+      if (!share_storage(own, entry.second, pinned_together)) return false;
+      if (nodes_of_data(store, other, summarize) == nodes) plan.services.push_back(&other);
+      return true;
+    });
+  }
+  if (plan.services.size() > kMaxMovedServices) {
+    return cannot_move(named, "more than 64 services share its data");
+  }
+  std::ranges::sort(plan.services.begin() + 1, plan.services.end(), {},
+                    [](const Service* each) { return each->spec.name; });
+  return plan;
 }
 
 // Leaves the service as it is.
@@ -222,47 +275,6 @@ std::string host_port_conflict(const Store& store, const Service& service, const
   return "";
 }
 
-Result<MovePlan> find_companions(const Store& store, std::string_view service,
-                                 const SummarizeContainer& summarize) {
-  const Service& named = *SHOAL_TRY(store.find_service(service));
-  if (named.is_global()) return cannot_move(named, "it runs on every node");
-  const ContainerSummary container = summarize(named.spec.task);
-  const std::set<NodeId> nodes = nodes_of_data(store, named, summarize);
-  const bool is_tied = !container.local_volumes.empty() || !container.data_paths.empty() ||
-                       !pin_in(named.spec.task.placement.constraints).empty();
-  if (!is_tied || nodes.empty()) {
-    return cannot_move(named, "it has no data on any node; choose its node with a constraint");
-  }
-  if (nodes.size() > 1) return cannot_move(named, "its replicas have data on several nodes");
-  MovePlan plan{store.node(*nodes.begin()), store.node(*nodes.begin()), {&named}};
-  if (plan.from == nullptr)
-    return cannot_move(named, "the node with its data has left the cluster");
-
-  std::map<const Service*, ContainerSummary> others;
-  for (const Service* other : store.services()) {
-    if (other != &named && !other->is_global()) others[other] = summarize(other->spec.task);
-  }
-  for (size_t i = 0; i < plan.services.size() && i <= kMaxMovedServices; ++i) {
-    const ServiceSpec& member = plan.services[i]->spec;
-    const ContainerSummary own = summarize(member.task);
-    std::erase_if(others, [&](const auto& entry) {
-      const Service& other = *entry.first;
-      // A deployment keeps even the readers of one directory together.
-      const bool pinned_together = is_of_project(member.labels) &&
-                                   project_of_service(member) == project_of_service(other.spec) &&
-                                   !pin_in(other.spec.task.placement.constraints).empty();
-      if (!share_storage(own, entry.second, pinned_together)) return false;
-      if (nodes_of_data(store, other, summarize) == nodes) plan.services.push_back(&other);
-      return true;
-    });
-  }
-  if (plan.services.size() > kMaxMovedServices) {
-    return cannot_move(named, "more than 64 services share its data");
-  }
-  std::ranges::sort(plan.services, {}, [](const Service* each) { return each->spec.name; });
-  return plan;
-}
-
 Result<MovePlan> plan_move(const Store& store, std::string_view service, std::string_view node,
                            const SummarizeContainer& summarize) {
   MovePlan plan = SHOAL_TRY(find_companions(store, service, summarize));
@@ -285,53 +297,116 @@ Result<MovePlan> plan_move(const Store& store, std::string_view service, std::st
   return plan;
 }
 
-bool starts_after_move(const Service& service) {
-  if (service.is_job() && !service.schedule) return false;
-  return !service.stopped || service.spec.labels.contains(kMovingLabel);
+DataMove new_move(const MovePlan& plan) {
+  DataMove move{.from = plan.from->id, .to = plan.to->id, .storage = plan.storage};
+  for (const Service* service : plan.services) {
+    move.services.push_back({service->id, service->spec.name});
+  }
+  return move;
 }
 
-Result<Command> stop_services(const Store& store, const MovePlan& plan, Draw draw) {
+std::string moved_names(const DataMove& move) {
+  return join(move.services, ", ", &MovedService::name);
+}
+
+Status check_same_plan(const DataMove& move, const MovePlan& plan) {
+  const auto is_same = [](const MovedStorage& one, const MovedStorage& other) {
+    return one.source == other.source && one.target == other.target &&
+           one.read_only == other.read_only;
+  };
+  if (plan.from->id == move.from &&
+      std::ranges::is_permutation(move.storage, plan.storage, is_same) &&
+      std::ranges::equal(move.services, plan.services, {}, &MovedService::id, &Service::id)) {
+    return ok_status();
+  }
+  return conflict("another command has changed the services during the move");
+}
+
+bool has_left_holder(const Store& store, const DataMove& move,
+                     const SummarizeContainer& summarize) {
+  return std::ranges::any_of(move.services, [&](const MovedService& moved) {
+    const Service* service = store.service_named(moved.name);
+    if (service == nullptr) return false;
+    const std::set<NodeId> nodes = nodes_of_data(store, *service, summarize);
+    return !nodes.empty() && !nodes.contains(move.holder());
+  });
+}
+
+RelocateServices stop_services(const Store& store, DataMove move) {
   RelocateServices op;
-  for (const Service* service : plan.services) {
-    ServiceRelocation& wanted = op.services.emplace_back(relocation_of(*service));
-    if (starts_after_move(*service)) wanted.labels[kMovingLabel] = "true";
+  for (MovedService& moved : move.services) {
+    const Service& service = *store.service(moved.id);
+    ServiceRelocation& wanted = op.services.emplace_back(relocation_of(service));
+    const bool was_interrupted = wanted.labels.erase(kMovingLabel) != 0;
+    // Starting a job would run it again.
+    moved.starts = (!service.is_job() || service.schedule) && (!service.stopped || was_interrupted);
+    if (!move.returning) moved.constraints = wanted.constraints;
     wanted.stopped = true;
   }
-  return propose(store, std::move(op), draw);
+  move.stage = DataMove::Stage::kStop;
+  move.log.push_back("Stopping " + moved_names(move));
+  op.move = std::move(move);
+  return op;
 }
 
-Result<Command> switch_services(const Store& store, const MovePlan& plan,
-                                const SummarizeContainer& summarize, Draw draw) {
+Result<RelocateServices> switch_services(const Store& store, DataMove move,
+                                         const SummarizeContainer& summarize, Draw draw) {
+  MovePlan plan = SHOAL_TRY(find_companions(store, move.services.front().name, summarize));
+  plan.to = store.node(move.to);
+  plan.storage = SHOAL_TRY(storage_to_move(store, plan, summarize));
+  SHOAL_TRY(check_same_plan(move, plan));
   RelocateServices op;
-  for (const Service* service : plan.services) {
-    if (!service->stopped || !std::ranges::all_of(store.tasks_of(service->id), &Task::is_over)) {
-      return cannot_move(*service, "another command has started it during the copy");
+  for (const MovedService& moved : move.services) {
+    const Service& service = *store.service(moved.id);
+    if (!service.stopped || !std::ranges::all_of(store.tasks_of(service.id), &Task::is_over)) {
+      return cannot_move(service, "it has started during the copy");
     }
-    ServiceRelocation& wanted = op.services.emplace_back(relocation_of(*service));
+    ServiceRelocation& wanted = op.services.emplace_back(relocation_of(service));
+    if (move.returning) wanted.constraints = moved.constraints;
     wanted.constraints = repinned(std::move(wanted.constraints), *plan.to);
-    const ContainerSummary container = summarize(service->spec.task);
+    const ContainerSummary container = summarize(service.spec.task);
     const bool has_homes = !container.local_volumes.empty() || !container.data_paths.empty() ||
-                           has_slot_records(store, *service);
+                           has_slot_records(store, service);
     // Nothing else would keep the other services with the data.
-    const bool is_free = service->is_job() || !has_homes;
+    const bool is_free = service.is_job() || !has_homes;
     if (is_free && pin_in(wanted.constraints).empty()) {
-      wanted.constraints.push_back(std::string(kPinPrefix) + plan.to->id.str());
+      wanted.constraints.push_back(std::string(kPinPrefix) + move.to.str());
     }
     if (is_free) continue;
-    SlotHistory history(store, *service, summarize);
-    for (const uint32_t slot : slots_to_move(store, *service, *plan.from)) {
+    SlotHistory history(store, service, summarize);
+    for (const uint32_t slot : slots_to_move(store, service, *plan.from)) {
       std::array<uint8_t, 16> random{};
       draw.rng.fill(random);
-      op.slots.push_back(history.declare(slot, plan.to->id, TaskId::from_random(random), draw.now));
+      op.slots.push_back(history.declare(slot, move.to, TaskId::from_random(random), draw.now));
     }
   }
   if (records_that_fit(op.slots).size() != op.slots.size()) {
     return cannot_move(*plan.services.front(), "it has too many replicas with data");
   }
-  return propose(store, std::move(op), draw);
+  move.stage = DataMove::Stage::kOpen;
+  move.switched = true;
+  op.move = std::move(move);
+  return op;
 }
 
-Result<Command> start_services(const Store& store, const MovePlan& plan, Draw draw) {
+RelocateServices start_services(const Store& store, DataMove move) {
+  RelocateServices op;
+  std::vector<std::string> names;
+  for (const MovedService& moved : move.services) {
+    const Service* service = store.service(moved.id);
+    if (service == nullptr || !moved.starts) continue;
+    op.services.emplace_back(relocation_of(*service)).stopped = false;
+    names.push_back(moved.name);
+  }
+  if (!names.empty()) {
+    move.log.push_back(
+        format("Starting {} on {}", join(names, ", "), store.node_name(move.holder())));
+  }
+  op.move = std::move(move);
+  return op;
+}
+
+RelocateServices resume_services(const MovePlan& plan) {
   RelocateServices op;
   for (const Service* service : plan.services) {
     ServiceRelocation wanted = relocation_of(*service);
@@ -339,7 +414,7 @@ Result<Command> start_services(const Store& store, const MovePlan& plan, Draw dr
     wanted.stopped = false;
     op.services.push_back(std::move(wanted));
   }
-  return propose(store, std::move(op), draw);
+  return op;
 }
 
 }  // namespace shoal::manager::control

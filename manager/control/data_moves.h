@@ -1,8 +1,6 @@
-// The managers' part of `shoal service move`: which services and which storage move together, and
-// the commands that stop them, tie them to the new node and start them. Pure.
-//
-// The data is on the old node until switch_services() is applied, and on the new one afterwards.
-// That one command is the move, so a client can be killed at any point.
+// Decides which services and which storage `shoal service move` takes together, and builds the
+// commands that stop them, tie them to the new node and start them. move_steps.h decides when.
+// Pure.
 #pragma once
 
 #include <string>
@@ -17,7 +15,7 @@ namespace shoal::manager::control {
 struct MovePlan {
   const Node* from = nullptr;
   const Node* to = nullptr;
-  std::vector<const Service*> services{};  // by name
+  std::vector<const Service*> services{};  // The named one is the first.
   std::vector<MovedStorage> storage{};
   std::vector<std::string> notes{};
 };
@@ -27,19 +25,25 @@ bool share_storage(const ContainerSummary& one, const ContainerSummary& other, b
 // Returns a host-mode port of the service that another service has on the node, in words, or "".
 std::string host_port_conflict(const Store& store, const Service& service, const Node& node);
 
-// Returns the services that move with this one, and their present node in both `from` and `to`.
-Result<MovePlan> find_companions(const Store& store, std::string_view service,
-                                 const SummarizeContainer& summarize);
 // Refuses a move after which a service could not run.
 Result<MovePlan> plan_move(const Store& store, std::string_view service, std::string_view node,
                            const SummarizeContainer& summarize);
 
-// Returns whether start_services() will start the service, once stop_services() has been applied.
-bool starts_after_move(const Service& service);
+// Returns a move without an ID.
+DataMove new_move(const MovePlan& plan);
+// Returns "db, backup".
+std::string moved_names(const DataMove& move);
+// Fails if the services or their mounts are no longer those of the move.
+Status check_same_plan(const DataMove& move, const MovePlan& plan);
+// Returns true if the data of a service is no longer recorded on DataMove::holder().
+bool has_left_holder(const Store& store, const DataMove& move, const SummarizeContainer& summarize);
 
-Result<Command> stop_services(const Store& store, const MovePlan& plan, Draw draw);
-Result<Command> switch_services(const Store& store, const MovePlan& plan,
-                                const SummarizeContainer& summarize, Draw draw);
-Result<Command> start_services(const Store& store, const MovePlan& plan, Draw draw);
+// These three store the move too. The first two need all of its services, and set its stage.
+RelocateServices stop_services(const Store& store, DataMove move);
+Result<RelocateServices> switch_services(const Store& store, DataMove move,
+                                         const SummarizeContainer& summarize, Draw draw);
+RelocateServices start_services(const Store& store, DataMove move);
+// Starts the services that have the label kMovingLabel.
+RelocateServices resume_services(const MovePlan& plan);
 
 }  // namespace shoal::manager::control

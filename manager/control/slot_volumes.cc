@@ -111,6 +111,14 @@ Status declare_data_nodes(const Store& store, const SummarizeContainer& summariz
 std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,
                                                   const SummarizeContainer& summarize) {
   std::map<std::string, std::string> out;
+  for (const auto& [id, move] : store.moves()) {
+    // No record names the new copy before the switch, or the old one while the move may go back.
+    if (!move.is_under_way() || (move.to != node.id && move.from != node.id)) continue;
+    for (const MovedStorage& storage : move.storage) {
+      const std::string& name = move.to == node.id ? storage.target : storage.source;
+      if (!name.starts_with('/')) out.emplace(name, move.services.front().name);
+    }
+  }
   for (const Service* service : store.services()) {
     const ContainerSummary container = summarize(service->spec.task);
     for (const SlotRecord* record : store.slot_records_of(service->spec.name)) {

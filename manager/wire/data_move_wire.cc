@@ -25,7 +25,6 @@ store::DataMove to_wire(const DataMove& move) {
     added.set_target(storage.target);
     added.set_read_only(storage.read_only);
     added.set_of_project(storage.of_project);
-    added.set_in_directory(storage.in_directory);
     added.set_copies(storage.copies);
     added.set_replaces(storage.replaces);
     added.set_source_fingerprint(storage.source_fingerprint);
@@ -60,9 +59,8 @@ Result<DataMove> from_wire(const store::DataMove& move) {
   if (out.services.empty()) return invalid_argument("a move has no service");
   for (const store::DataMove::Storage& storage : move.storage()) {
     out.storage.push_back({storage.source(), storage.target(), storage.read_only(),
-                           storage.of_project(), storage.in_directory(), storage.copies(),
-                           storage.replaces(), storage.source_fingerprint(),
-                           storage.target_fingerprint()});
+                           storage.of_project(), storage.copies(), storage.replaces(),
+                           storage.source_fingerprint(), storage.target_fingerprint()});
   }
   out.dry_run = move.dry_run();
   out.replace = move.replace();
