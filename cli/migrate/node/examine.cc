@@ -4,6 +4,8 @@
 
 #include "cli/migrate/node/images.h"
 #include "cli/migrate/node/survey.h"
+#include "model/slot_volumes.h"
+#include "model/spec/mount_rules.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -35,7 +37,10 @@ Result<Value> anonymous_data(Engine& engine, const std::vector<std::string>& ser
     for (const Value& container : containers) {
       for (const Value& mount : items_at(container, "Mounts")) {
         const std::string name = text_at(mount, "Name");
-        if (!is_anonymous_volume(name)) continue;
+        // Shoal names the anonymous volume of a sole replica after its slot.
+        const std::string target = clean_path(text_at(mount, "Destination"));
+        const bool of_slot = name.starts_with(manager::name_for_path(service, target) + ".");
+        if (!is_anonymous_volume(name) && !of_slot) continue;
         const std::optional<Value> volume = SHOAL_TRY(engine.find("/volumes/" + name));
         if (!volume || !is_plain_volume(*volume)) continue;
         const std::string path = text_at(*volume, "Mountpoint");

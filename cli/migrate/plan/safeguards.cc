@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/format.h"
+#include "cli/migrate/plan/copies.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -114,9 +115,11 @@ std::vector<std::string> check_anonymous_data(const Situation& situation,
     for (const Value& volume : items_at(at(host.facts, "Anonymous"), side)) {
       if (text_at(volume, "Service") != service) continue;
       refusals.push_back(
-          format("The files of {} in {} are in an anonymous volume, which any update deletes. If "
+          format("The files of {} in {} are in an anonymous volume, which {}. If "
                  "you need them, copy {} on {} first. Then pass `--discard-anonymous {}`.",
-                 service, text_at(volume, "Target"), text_at(volume, "Path"), host.name, service));
+                 service, text_at(volume, "Target"),
+                 std::string_view(side) == kDockerSide ? "any update deletes" : "is not copied",
+                 text_at(volume, "Path"), host.name, service));
     }
   }
   return refusals;

@@ -19,7 +19,8 @@ std::vector<std::string> check_silent_nodes(const Situation& situation);
 // Covers the nodes that only Shoal has, where a moved service may have written.
 std::vector<std::string> check_outsiders(const Situation& situation, const Group& services);
 
-// Both daemons delete a task's anonymous volumes with the task. `side` is a name of copies.h.
+// The service starts with empty anonymous volumes on the other side.
+// `side` is a name of copies.h.
 std::vector<std::string> check_anonymous_data(const Situation& situation,
                                               const std::string& service, const char* side);
 
