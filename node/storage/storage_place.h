@@ -3,8 +3,7 @@
 //
 //     PATH.shoal-move/incomplete-copy-of-shoal-service-move   The move's ID. It proves who owns it.
 //     PATH.shoal-move/files                                   The copy, until it is installed.
-//     PATH.shoal-move/verified                                The copy's identity, and its file
-//     name.
+//     PATH.shoal-move/verified                                The copy's identity and file name.
 //
 // Thread rule: any thread that may block. The caller serializes the changes to one place.
 #pragma once

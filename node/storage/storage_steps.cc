@@ -36,6 +36,14 @@ Status for_each_item(const agent::StorageStep& step, std::string_view action,
   return ok_status();
 }
 
+// Returns the path of another item whose copy includes this item, or "".
+std::string enclosing_item(const agent::StorageStep& step, const std::string& name) {
+  for (const agent::StorageStep::Item& other : step.items()) {
+    if (name.starts_with(other.name() + "/")) return other.name();
+  }
+  return "";
+}
+
 manager::OutdatedMark mark_of_step(const agent::StorageStep& step) {
   return {NodeId(step.peer_id()), step.peer_name(), step.move_id(), WallTime{worker::wall_now()}};
 }
@@ -136,7 +144,12 @@ Status StorageSteps::send(const Call& call) const {
   std::map<std::string, std::string> fingerprints;
   SHOAL_TRY(for_each_item(step, "copy", [&](const Item& item) -> Status {
     fingerprints[item.name()] = SHOAL_TRY(check_original(item, call.stop));
-    return send_item(item, channel);
+    const std::string outer = enclosing_item(step, item.name());
+    if (outer.empty()) return send_item(item, channel);
+    const StoragePlace around = SHOAL_TRY(locate(outer));
+    const StoragePlace place = SHOAL_TRY(locate(item.name()));
+    if (place.path == around.path + item.name().substr(outer.size())) return ok_status();
+    return conflict("a symbolic link in " + outer + " leads to it: bind the link's target instead");
   }));
   SHOAL_TRY(channel.receive());
   stream->close();
@@ -174,8 +187,10 @@ Status StorageSteps::receive(const Call& call) const {
       streams_.accept(NodeId(step.peer_id()), "move/" + step.move_id(), kPeerWait, call.stop));
   const std::stop_callback on_stop(call.stop, [&stream] { stream->close(); });
   const StorageChannel channel{*stream, call.bytes, call.stop};
-  Status copied = for_each_item(
-      step, "copy", [&](const Item& item) { return receive_item(item, step.move_id(), channel); });
+  Status copied = for_each_item(step, "copy", [&](const Item& item) -> Status {
+    if (!enclosing_item(step, item.name()).empty()) return ok_status();
+    return receive_item(item, step.move_id(), channel);
+  });
   // The stream stays open meanwhile, so that the sender does not report a failure before the cause.
   if (!copied) (void)discard(call);
   if (copied && channel.send("")) (void)stream->receive(Duration(kLastMessageWait));
@@ -183,6 +198,7 @@ Status StorageSteps::receive(const Call& call) const {
 }
 
 Status StorageSteps::install_item(const Item& item, const Call& call) const {
+  if (!enclosing_item(call.step, item.name()).empty()) return ok_status();
   const StoragePlace place = SHOAL_TRY(locate(item.name()));
   const StoragePlace::Received copy = SHOAL_TRY(place.received(call.step.move_id()));
   if (!may_exist(copy.path)) {
@@ -200,8 +216,11 @@ Status StorageSteps::install_item(const Item& item, const Call& call) const {
                                    manager::storage_title(item.name()),
                                    manager::storage_title(kept)));
   }
-  SHOAL_TRY(item.read_only() ? marks.clear(item.name())
-                             : marks.mark_outdated(item.name(), mark_of_step(call.step)));
+  for (const Item& each : call.step.items()) {
+    if (!(each.name() + "/").starts_with(item.name() + "/")) continue;
+    SHOAL_TRY(each.read_only() ? marks.clear(each.name())
+                               : marks.mark_outdated(each.name(), mark_of_step(call.step)));
+  }
   // What is left is empty, but a file and a directory cannot replace each other.
   std::error_code ignored;
   std::filesystem::remove(place.path + "/lost+found", ignored);

@@ -218,6 +218,21 @@ TEST_F(StorageStepsTest, ABoundFileMoves) {
   EXPECT_EQ(read_file(root_ + "/new/directory/file").value(), "new");
 }
 
+TEST_F(StorageStepsTest, DataInAReadOnlyDirectoryTravelsWithItAndIsMarked) {
+  for (StorageTestNode* node : {&from_, &to_}) {
+    const std::string outer = node == &from_ ? from_.files() : root_ + "/project";
+    node->step.mutable_items(0)->set_name(outer + "/rows");
+    agent::StorageStep::Item& item = *node->step.add_items();
+    item.set_name(outer);
+    item.set_read_only(true);
+  }
+  ASSERT_TRUE(copy());
+  ASSERT_TRUE(to_.run(&StorageSteps::install).ok());
+  EXPECT_EQ(read_file(root_ + "/project/rows").value(), "new");
+  EXPECT_TRUE(to_.report().outdated());
+  EXPECT_FALSE(to_.steps.examine(root_ + "/project", {}).value().outdated());
+}
+
 TEST_F(StorageStepsTest, ABrokenStreamLeavesNoCopy) {
   streams_.link->on_send = [link = streams_.link.get()](std::string_view message) {
     link->closed = link->closed || message.empty();
