@@ -101,6 +101,7 @@ nav:
           - The data plane socket: protocol/dataplane.md
           - protocol/gossip.md
           - protocol/images.md
+          - protocol/moves.md
           - protocol/local.md
           - protocol/logs.md
           - protocol/raft.md

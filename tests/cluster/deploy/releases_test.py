@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A Compose project fails a release, goes back as a whole, and moves its data."""
 import json
+import os
 
 import search_path  # noqa: F401
 from containers import main
@@ -146,6 +147,21 @@ class Moves(ReleaseTest):
         self.assertIn("the data of blog_db is on h1", done.stderr)
         self.assertEqual(self.host_of("blog_db"), "h1")
         self.assertEqual(self.inside("blog_db", "cat /data/rows"), "row")
+
+    @slow
+    def test_an_attribute_that_the_new_disk_cannot_store_fails_the_move(self):
+        self.deploy("store", db=server("/srv/store/data:/data"))
+        self.inside("store_db", "echo row >/data/rows")
+        os.setxattr(self.srv("h1") / "store/data/rows", "trusted.large", b"m" * 2000)
+        (self.srv("h3") / "store").mkdir()
+        disk = self.files / "small-blocks"
+        self.lab.on("h3", "mkfs.ext4", "-q", "-b", "1024", disk, "16M")
+        self.lab.on("h3", "mount", "-o", "loop", disk, "/srv/store")
+        self.addCleanup(self.lab.on, "h3", "umount", "/srv/store")
+        done = self.lab.shoal("h1", "service", "move", "store_db", "h3", check=False)
+        self.assertIn("trusted.large", done.stderr)
+        self.assertEqual(self.host_of("store_db"), "h1")
+        self.assertEqual(self.lab.on("h3", "ls", "/srv/store").stdout.split(), ["lost+found"])
 
 
 if __name__ == "__main__":
