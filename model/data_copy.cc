@@ -19,7 +19,8 @@ const DataCopy* NodeCopies::find(std::string_view name) const {
 std::vector<DataCopy> reportable_copies(std::vector<DataCopy> copies) {
   constexpr size_t kBytesOfFields = 48;
   std::ranges::sort(copies, {}, [](const DataCopy& copy) {
-    return std::tuple<bool, std::string_view>(copy.state == CopyState::kLive, copy.name);
+    return std::tuple<bool, bool, std::string_view>(copy.only_mark, copy.state == CopyState::kLive,
+                                                    copy.name);
   });
   size_t count = 0;
   for (size_t bytes = 0; count < std::min(copies.size(), kMaxReportedCopies); ++count) {

@@ -11,7 +11,8 @@
 
 namespace shoal::manager {
 
-// One report must fit into a raft entry. A longer list loses its last live copies.
+// One report must fit into a raft entry. A longer list first loses the marks without files, and
+// then its last live copies.
 inline constexpr size_t kMaxReportedCopies = 4096;
 inline constexpr size_t kMaxCopyReportBytes = size_t{384} << 10;
 
@@ -31,6 +32,7 @@ struct DataCopy {
   WallTime since{};        // when it was marked or set aside
   NodeId moved_to{};       // for an outdated copy: the node that got the data
   std::string original{};  // for a copy that was set aside: the name that it had
+  bool only_mark = false;  // The files of an outdated copy were removed.
 
   friend bool operator==(const DataCopy&, const DataCopy&) = default;
 };

@@ -2,6 +2,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "containers/engine/containers.h"
 #include "containers/host/host_shutdown.h"
 #include "diagnose/observe/host.h"
 #include "gossip/driver/sockets.h"
@@ -150,6 +151,9 @@ worker::AssemblyPorts WorkerPart::make_ports() {
                     .set_drained = [shutdown] { return shutdown.set_drained(); }};
   ports.floating_ips = &host.process();
   ports.task_logs = &env_.containers;
+  ports.list_copies = [&runtime = env_.containers](const auto& done) {
+    runtime.crew().post([&runtime, done] { done(runtime.volumes().copies().list()); });
+  };
   ports.stream_logs = std::bind_front(&LogStreams::wrap, &env_.log_streams);
   ports.follow_policies = std::bind_front(&worker::LocalNetworks::follow_cluster, &host.networks());
   ports.review_watches = [this] {

@@ -211,7 +211,7 @@ Result<std::vector<manager::DataCopy>> CopyMarks::list() {
     if (original.empty()) return manager::DataCopy{name};
     return manager::DataCopy{name, manager::CopyState::kSetAside, created, {}, std::move(original)};
   };
-  for (const containers::Volume& volume : volumes_.list()) {
+  for (const containers::Volume& volume : volumes_.list(Volumes::Unreadable::kIgnore)) {
     const std::string& name = volume.name();
     if (!is_plain_volume(volume) || !has_files(name)) continue;
     manager::DataCopy copy = describe(name, manager::original_of_copy(name), {volume.created_at()});
@@ -226,6 +226,12 @@ Result<std::vector<manager::DataCopy>> CopyMarks::list() {
     if (!is_shared(name) && (!has_files(name) || stat(name.c_str(), &found) != 0)) continue;
     out.push_back(
         describe(name, entry.original, WallTime() + std::chrono::seconds(found.st_ctime)));
+  }
+  // A restored cluster follows a mark, also after the old copy was removed.
+  for (const auto& [name, entry] : entries) {
+    if (!entry.mark || std::ranges::contains(out, name, &manager::DataCopy::name)) continue;
+    out.push_back(describe(name, "", {}));
+    out.back().only_mark = true;
   }
   return out;
 }

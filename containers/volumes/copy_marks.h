@@ -43,8 +43,10 @@ class CopyMarks {
   // Returns the path of the files.
   std::string place_of(const std::string& name) const;
   bool has_files(const std::string& name) const;
+  // Returns true for storage on a device, in a plugin or on a network file system.
+  bool is_shared(const std::string& name) const;
   // Returns the copies that have files: the named local volumes, and whatever is marked or set
-  // aside.
+  // aside. A mark without files has DataCopy::only_mark set.
   Result<std::vector<manager::DataCopy>> list();
   // Also returns the mark of a directory that contains the path.
   Result<std::optional<manager::OutdatedMark>> mark_of(const std::string& name);
@@ -69,8 +71,6 @@ class CopyMarks {
   };
   using Entries = std::map<std::string, Entry>;
 
-  // Returns true for storage on a device, in a plugin or on a network file system.
-  bool is_shared(const std::string& name) const;
   // The caller of the remaining methods holds mutex_.
   Status load();
   Status save(const std::string& name, Entry entry);

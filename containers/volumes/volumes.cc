@@ -179,14 +179,14 @@ Result<containers::Volume> Volumes::load(const std::string& name,
   return volume;
 }
 
-std::vector<containers::Volume> Volumes::list() const {
+std::vector<containers::Volume> Volumes::list(Unreadable unreadable) const {
   std::vector<containers::Volume> out;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory_, error)) {
     auto volume = find(entry.path().filename());
     if (volume) {
       out.push_back(std::move(*volume));
-    } else if (volume.error().code != ErrorClass::kNotFound) {
+    } else if (unreadable == Unreadable::kLog && volume.error().code != ErrorClass::kNotFound) {
       log::warn("volumes", "skipped an unreadable volume error={}", volume.error().message);
     }
   }

@@ -57,7 +57,8 @@ class Volumes {
                                   const std::string& plugin = "");
   // Repairs the record if necessary. The errors are those of load_volume_record().
   Result<containers::Volume> find(const std::string& name) const;
-  std::vector<containers::Volume> list() const;  // by name
+  enum class Unreadable { kLog, kIgnore };
+  std::vector<containers::Volume> list(Unreadable unreadable = Unreadable::kLog) const;  // by name
   // Deletes the volume's files, but never the files on its device. Fails with kConflict while
   // another file system is mounted in the volume's directory.
   Status remove(const std::string& name);

@@ -11,6 +11,7 @@ copies::DataCopy to_wire(const DataCopy& copy) {
   out.set_since(copy.since.nanoseconds);
   out.set_moved_to(copy.moved_to.str());
   out.set_original(copy.original);
+  out.set_only_mark(copy.only_mark);
   return out;
 }
 
@@ -25,6 +26,7 @@ Result<DataCopy> from_wire(const copies::DataCopy& message) {
   out.since = {message.since()};
   out.moved_to = SHOAL_TRY(optional_id<NodeId>(message.moved_to()));
   out.original = SHOAL_TRY(text(message.original(), "the name of a copy", kMaxCopyName));
+  out.only_mark = message.only_mark();
   return out;
 }
 

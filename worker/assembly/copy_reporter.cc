@@ -1,5 +1,6 @@
 #include "worker/assembly/copy_reporter.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/runtime/log.h"
@@ -31,6 +32,7 @@ void CopyReporter::on_question(uint64_t question) {
 
 void CopyReporter::list() {
   if (!active_ || std::exchange(listing_, true)) return;
+  listing_since_ = clock_.now();
   list_([this, &strand = strand_, alive = lifetime_.watch(), session = session_,
          question = question_](Result<Copies> found) {
     strand.post([this, alive, session, question, found = std::move(found)]() mutable {
@@ -42,7 +44,9 @@ void CopyReporter::list() {
 void CopyReporter::listed(uint64_t session, uint64_t question, Result<Copies> found) {
   listing_ = false;
   if (session != session_) return list();
-  timer_->wake_at(clock_.now() + kInterval, lifetime_.guard([this] { list(); }));
+  const Duration pause = (clock_.now() - listing_since_) * kPauseFactor;
+  timer_->wake_at(clock_.now() + std::clamp(pause, kInterval, kMaxInterval),
+                  lifetime_.guard([this] { list(); }));
   if (!found) {
     if (std::exchange(complained_, true)) return;
     log::warn("volumes", "cannot list the volumes for the managers error={}",

@@ -24,6 +24,9 @@ class CopyReporter {
  public:
   // Nothing announces a volume's first file, so the copies are listed at this interval.
   static constexpr Duration kInterval = std::chrono::seconds(2);
+  // With thousands of volumes, the pause is this many times as long as the listing, up to a limit.
+  static constexpr int kPauseFactor = 50;
+  static constexpr Duration kMaxInterval = std::chrono::seconds(30);
 
   using Copies = std::vector<manager::DataCopy>;
   // It must not block. It calls its argument once, on any thread, with the copies in any order.
@@ -46,6 +49,7 @@ class CopyReporter {
   const std::unique_ptr<Timer> timer_;
   bool active_ = false;
   bool listing_ = false;
+  Instant listing_since_;
   bool complained_ = false;  // about the last list
   uint64_t session_ = 0;
   // These belong to the current session.
