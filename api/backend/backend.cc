@@ -25,6 +25,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_detach_route(routes_, runtime, cluster);
   add_external_routes(routes_, external);
   add_service_volume_routes(routes_, runtime, external);
+  add_copy_routes(routes_, runtime);
   add_stream_routes(routes_, runtime);
   add_task_exec_routes(routes_, *this, cluster, runtime,
                        {streams, exec_steps_, external.parts.stopping});

@@ -94,6 +94,7 @@ void add_service_volume_routes(Routes& routes, worker::Containers& runtime,
                                const ExternalContext& context);
 void add_detach_route(Routes& routes, worker::Containers& runtime, rpc::Handler& cluster);
 void add_stream_routes(Routes& routes, worker::Containers& runtime);
+void add_copy_routes(Routes& routes, worker::Containers& runtime);
 void add_image_routes(Routes& routes, worker::Containers& runtime, worker::ImageSupply& supply);
 void add_archive_routes(Routes& routes, worker::Containers& runtime);
 void add_pull_routes(Routes& routes, worker::Containers& runtime);

@@ -128,6 +128,7 @@ struct VolumeCreateCommand {
 };
 struct VolumeListCommand {
   std::vector<std::string> filters;
+  bool all_nodes = false;
 };
 struct VolumeInspectCommand {
   std::vector<std::string> volumes;

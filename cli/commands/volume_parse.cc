@@ -28,6 +28,8 @@ void add_volume_commands(CLI::App& app, Output& output,
   auto [list, listed] = leaf(VolumeListCommand(), "ls", "List volumes");
   add_repeatable(list, "-f,--filter", listed->filters,
                  "Filter by KEY=VALUE (keys: dangling, driver, label, label!, name); repeatable");
+  list->add_flag("--all-nodes", listed->all_nodes,
+                 "List the copies of data on all nodes, with their state (on a manager)");
   list->add_option("--format", output.format,
                    "Output format: 'json', 'table TEMPLATE' or a Go template such as '{{.Name}}'");
   list->add_flag("-q,--quiet", output.quiet, "Only display volume names");

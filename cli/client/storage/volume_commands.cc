@@ -6,6 +6,7 @@
 #include "api/view/released_shapes.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/image_pull.h"
+#include "cli/client/storage/cluster_copies.h"
 #include "cli/render/render.h"
 #include "model/spec/mount_rules.h"
 
@@ -32,13 +33,14 @@ class Executor {
   }
 
   Status operator()(const VolumeListCommand& command) {
+    const std::string format = output_.quiet ? "{{.Name}}" : output_.format;
+    if (command.all_nodes) return list_cluster_copies(client_, command.filters, format, out_);
     const auto response = SHOAL_TRY(filtered(command.filters, true));
     for (const std::string& warning : response.warnings()) print_platform_warning(warning);
     Value::Array rows;
     for (const containers::Volume& volume : response.volumes()) {
       rows.push_back(volume_document(volume));
     }
-    const std::string format = output_.quiet ? "{{.Name}}" : output_.format;
     out_ += SHOAL_TRY(render_list(format, kVolumeColumns, sorted_by("Name", rows)));
     return ok_status();
   }
