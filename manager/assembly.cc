@@ -49,6 +49,8 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
   api_.set_network_updater(std::bind_front(&NetworkUpdater::serve, &network_updater_));
   api_.set_data_mover(std::bind_front(&DataMover::serve, &data_mover_));
   dispatcher_.set_progress_sink(std::bind_front(&NetworkUpdater::reported, &network_updater_));
+  dispatcher_.set_copy_sink(std::bind_front(&OrchestratorLoop::copies_reported, &orchestrator_));
+  orchestrator_.set_copy_asker(std::bind_front(&DispatcherServer::ask_for_copies, &dispatcher_));
 }
 
 raft::Driver& Assembly::make_driver(raft::RaftId id, std::vector<raft::Member> peers,

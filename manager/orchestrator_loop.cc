@@ -19,16 +19,19 @@ OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replic
     : strand_(strand),
       clock_(clock),
       replica_(replica),
+      survey_(replica.store()),
       core_(replica.store(), replica.rng(), summarize_container, settings::unreserved_resources,
             unapplied_log_setting),
       timer_(strand.make_timer()),
       catch_up_timer_(strand.make_timer()) {
   core_.set_leader_time(std::move(time));
+  core_.set_survey(survey_);
 }
 
 void OrchestratorLoop::leader_changed() {
   if (stopped_) return;
   core_.step_down();
+  survey_.clear();
   publish_warnings();
   // The time of a recovery lies in the future if a former manager's clock was ahead.
   reports_due_ = clock_.now() + kMaxReportWait;
@@ -63,6 +66,12 @@ void OrchestratorLoop::store_replaced() {
   turn_soon();
 }
 
+void OrchestratorLoop::copies_reported(const NodeId& node, uint64_t question,
+                                       std::optional<std::vector<DataCopy>> copies) {
+  survey_.reported(node, question, std::move(copies));
+  if (core_.leading()) turn_soon();
+}
+
 void OrchestratorLoop::stop() {
   stopped_ = true;
   core_.step_down();
@@ -90,6 +99,20 @@ void OrchestratorLoop::turn_soon() {
   });
 }
 
+void OrchestratorLoop::run_survey() {
+  CopySurvey::Effects effects = survey_.take_effects(clock_.now());
+  for (const NodeId& node : effects.ask) ask_for_copies_(node, effects.question);
+  for (RecordCopies& command : effects.commands) {
+    const auto answered = [this, node = command.node](const Result<Answer>& answer) {
+      survey_.answered(node, answer.ok(), clock_.now());
+      turn_soon();
+    };
+    replica_.propose({replica_.wall(), 0, std::move(command)}, lifetime_.guard(answered));
+  }
+  for (const ServiceId& service : effects.wake) core_.wake(service);
+  if (!effects.wake.empty()) turn_soon();
+}
+
 void OrchestratorLoop::turn() {
   if (stopped_ || !core_.leading()) return timer_->cancel();
   for (auto& proposal : core_.take_proposals(replica_.wall())) {
@@ -107,12 +130,15 @@ void OrchestratorLoop::turn() {
                        turn_soon();
                      });
   }
+  run_survey();
   publish_warnings();
-  const auto next = core_.next_deadline();
-  if (!next) return timer_->cancel();
-  timer_->wake_at(
-      clock_.now() + std::clamp(*next - replica_.wall(), Duration::zero(), kWallClockCheck),
-      lifetime_.guard([this] { turn(); }));
+  Instant next = survey_.next_deadline();
+  if (const std::optional<WallTime> due = core_.next_deadline()) {
+    const Duration wait = std::clamp(*due - replica_.wall(), Duration::zero(), kWallClockCheck);
+    next = std::min(next, clock_.now() + wait);
+  }
+  if (next == Instant::max()) return timer_->cancel();
+  timer_->wake_at(next, lifetime_.guard([this] { turn(); }));
 }
 
 }  // namespace shoal::manager

@@ -25,17 +25,25 @@ class OrchestratorLoop {
   void pause_stops(const std::function<bool(const Task&)>& is_queued) {
     core_.stops().pause(is_queued, replica_.wall());
   }
+  // These two connect the CopySurvey to the nodes' sessions.
+  using AskForCopies = std::function<void(const NodeId&, uint64_t question)>;
+  void set_copy_asker(AskForCopies ask) { ask_for_copies_ = std::move(ask); }
+  void copies_reported(const NodeId& node, uint64_t question,
+                       std::optional<std::vector<DataCopy>> copies);
   void stop();
 
  private:
   void catch_up();
   void turn_soon();
   void turn();
+  void run_survey();
   void publish_warnings();
 
   Strand& strand_;
   Clock& clock_;
   Replica& replica_;
+  CopySurvey survey_;
+  AskForCopies ask_for_copies_ = [](const NodeId&, uint64_t) {};
   Orchestrator core_;
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> catch_up_timer_;

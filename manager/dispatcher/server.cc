@@ -194,6 +194,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     receive_tunnel(id, message.tunnel());
   } else if (message.has_network()) {
     receive_progress(id, message.network());
+  } else if (message.has_copy_report()) {
+    receive_copies(id, message.copy_report());
   } else if (message.has_holdings()) {
     receive_holdings(id, message.holdings());
   } else if (message.has_unknown_tasks()) {
@@ -205,7 +207,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
   stream->second->read();
   // Many nodes say these at the same time, and one answer does for all.
   if (message.has_tasks() || message.has_services() || message.has_health() ||
-      message.has_answer() || message.has_identities() || message.has_network()) {
+      message.has_answer() || message.has_identities() || message.has_network() ||
+      message.has_copy_report()) {
     return push();
   }
   pump();

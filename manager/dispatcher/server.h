@@ -65,6 +65,12 @@ class DispatcherServer {
   // It receives the nodes' reports on the updates of networks.
   using ProgressSink = std::function<void(const NodeId&, const NetworkProgress&)>;
   void set_progress_sink(ProgressSink sink) { progress_sink_ = std::move(sink); }
+  // It receives the nodes' reports of their copies (orchestrator/copy_survey.h).
+  using CopySink =
+      std::function<void(const NodeId&, uint64_t, std::optional<std::vector<DataCopy>>)>;
+  void set_copy_sink(CopySink sink) { copy_sink_ = std::move(sink); }
+  // The question is lost if the node has no session.
+  void ask_for_copies(const NodeId& node, uint64_t question);
   // Returns what the node last reported in its session, or null.
   const common::TunnelSummary* tunnel_of(const NodeId& node) const;
   // Sends the call over the node's session. `done` is called once, on the strand.
@@ -105,6 +111,7 @@ class DispatcherServer {
   void receive_health(StreamId id, const dispatch::Health& health);
   void receive_tunnel(StreamId id, const common::TunnelSummary& tunnel);
   void receive_progress(StreamId id, const dispatch::NetworkProgress& message);
+  void receive_copies(StreamId id, const dispatch::CopyReport& report);
   void receive_holdings(StreamId id, const dispatch::Holdings& message);
   void receive_unknown_tasks(StreamId id, const dispatch::UnknownTasks& message);
   SessionOrigin origin_of(StreamId id, const dispatch::Register& sent) const;
@@ -168,6 +175,7 @@ class DispatcherServer {
   // The warnings that events have announced. Unlike the core's, they outlast a node's session.
   std::map<NodeId, std::vector<HealthWarning>> announced_;
   ProgressSink progress_sink_;
+  CopySink copy_sink_;
   BatchEncoder encoder_;
   std::multimap<EndpointId, Unary> held_calls_;  // They count as unary_calls_.
   std::atomic<StreamId> next_stream_{1};

@@ -1,9 +1,29 @@
-// Serves SyncVolumes; see server.h.
+// Serves SyncVolumes, and carries the reports of copies; see server.h.
+#include "base/runtime/log.h"
 #include "manager/control/slot_volumes.h"
 #include "manager/dispatcher/server.h"
 #include "model/spec/task_spec.h"
+#include "model/wire/copy_wire.h"
 
 namespace shoal::manager {
+
+void DispatcherServer::ask_for_copies(const NodeId& node, uint64_t question) {
+  const std::optional<StreamId> stream = core_.stream_of(node);
+  if (!stream || !streams_.contains(*stream)) return;
+  dispatch::ManagerMessage message;
+  message.set_copy_question(question);
+  streams_.at(*stream)->write_when_idle(message);
+}
+
+void DispatcherServer::receive_copies(StreamId id, const dispatch::CopyReport& report) {
+  const NodeId* node = core_.node_of(id);
+  if (node == nullptr || !copy_sink_) return;
+  if (report.unchanged()) return copy_sink_(*node, report.question(), std::nullopt);
+  Result<std::vector<DataCopy>> listed = wire::from_wire(report.list());
+  if (listed) return copy_sink_(*node, report.question(), *std::move(listed));
+  log::warn("manager", "ignored an invalid report of copies node={} error={}",
+            replica_.store().node_name(*node), listed.error().message);
+}
 
 void DispatcherServer::handle(const Unary& call, const dispatch::SyncVolumesRequest& request,
                               dispatch::SyncVolumesResponse* response) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "manager/orchestrator/evictions.h"
+#include "manager/orchestrator/forgotten_moves.h"
 #include "manager/orchestrator/left_overs.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/schedule.h"
@@ -80,6 +81,8 @@ void Orchestrator::step_down() {
   global_services_.clear();
   agenda_ = {};
   waiting_.clear();
+  finder_.clear();
+  awaiting_copies_.clear();
   board_.clear();
   unfinished_ = false;
   in_flight_ = 0;
@@ -118,6 +121,8 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
       if (owner == nullptr) continue;
       services_[owner->id].slots.touch({record->slot, NodeId()});
       agenda_.wake(owner->id);
+    } else if (std::holds_alternative<NodeCopies>(change.object)) {
+      note_copies();
     } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
       if (change.removed || file->superseded) continue;
       for (const Service* user : users_of_other_data(store_, *file)) agenda_.wake(user->id);
@@ -150,6 +155,7 @@ void Orchestrator::note_service(const Service& service) {
   const auto before = std::exchange(tracked.service, std::make_shared<const Service>(service));
   agenda_.wake(service.id);
   if (before && differs_only_in_message(*before, service)) return;
+  finder_.note_service(service);
   if (service.is_global()) global_services_.insert(service.id);
   touch_all_slots(tracked, !before || before->revision != service.revision);
   board_.note_spec(service.id);
@@ -162,6 +168,9 @@ void Orchestrator::note_removal(const ServiceId& id) {
   scheduler_.drop_ranking(id);
   global_services_.erase(id);
   waiting_.remove(id);
+  finder_.note_removal(id);
+  awaiting_copies_.erase(id);
+  if (survey_ != nullptr) survey_->drop_ticket(id);
   board_.remove(id);
   agenda_.wake(id);
 }
@@ -214,6 +223,14 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
   if (const Service* next = store_.service_named(former->second.spec.name)) agenda_.wake(next->id);
 }
 
+void Orchestrator::note_copies() {
+  for (const ServiceId& id : awaiting_copies_) agenda_.wake(id);
+  for (const auto& [key, record] : store_.slot_records()) {
+    if (!has_outdated_home(store_, record)) continue;
+    if (const Service* owner = store_.service_named(record.service)) agenda_.wake(owner->id);
+  }
+}
+
 void Orchestrator::recount(const TaskId& id, const ServiceId& service) {
   pace_.recount(id);
   const auto known = services_.find(service);
@@ -262,6 +279,7 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
 void Orchestrator::answered(const ServiceId& service, bool accepted, WallTime now) {
   const auto proposal = proposed_.extract(service);
   if (proposal.empty()) return;  // of an earlier term
+  finder_.forget_proposed(service);
   // What it did is known by now; what it did not is not counted any more.
   std::set<NodeId> released;
   for (const TaskId& id : proposal.mapped()) {
@@ -337,6 +355,14 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   waiting_.update(*service, *decision, now);
   const ServicePlan& plan = decision->plan;
   if (plan.look_again) agenda_.wake_at(id, *plan.look_again);
+  std::optional<ForgottenMove> moved = find_forgotten_move(store_, *service, summarize_, rng_, now);
+  if (!knows_copies(*service, *decision, moved.has_value(), now)) return std::nullopt;
+  const auto is_current = [this](const NodeId& node) {
+    return survey_ == nullptr || survey_->has_answered(node);
+  };
+  if (moved && std::ranges::all_of(moved->witnesses, is_current)) {
+    return Operation(std::move(moved->correction));
+  }
   SchedulePlan schedule = plan_schedule(store_, *service, plan, now);
   if (schedule.look_again) agenda_.wake_at(id, *schedule.look_again);
   std::vector<HealthWarning> warnings = std::move(schedule.warnings);
@@ -352,6 +378,19 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   if (!operation && schedule.step) operation = *std::move(schedule.step);
   board_.update(*service, decision->homes, summarize_(service->spec.task), std::move(warnings));
   return operation;
+}
+
+bool Orchestrator::knows_copies(const Service& service, const Decision& decision, bool has_moved,
+                                WallTime now) {
+  finder_.forget_proposed(service.id);
+  if (has_moved || finder_.must_search(service, decision)) {
+    awaiting_copies_.insert(service.id);
+    agenda_.wake_at(service.id, now + kCopiesAgain);
+    return survey_ == nullptr || survey_->take_ticket(service);
+  }
+  awaiting_copies_.erase(service.id);
+  if (survey_ != nullptr) survey_->drop_ticket(service.id);
+  return true;
 }
 
 std::optional<Operation> Orchestrator::plan_removed(const ServiceId& id, Tracked& tracked,
@@ -443,7 +482,7 @@ void Orchestrator::place(const Service& service, const Decision& decision, WallT
   const bool marks = !absences_.empty() && has_stand_ins(service) && !decision.homes.waits() &&
                      !has_lasting_storage(service.spec, summarize_(service.spec.task));
   Placer placer({store_, scheduler_, loads_, services_.at(service.id).service, decision.tasks,
-                 decision.homes, now, marks});
+                 decision.homes, finder_, now, marks});
   change.create = placer.place(std::move(tasks));
   for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
        change.create.pop_back()) {

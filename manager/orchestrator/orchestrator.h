@@ -24,6 +24,8 @@
 #include "base/ports/ports.h"
 #include "manager/orchestrator/agenda.h"
 #include "manager/orchestrator/command_limits.h"
+#include "manager/orchestrator/copy_finder.h"
+#include "manager/orchestrator/copy_survey.h"
 #include "manager/orchestrator/decision.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/start_pace.h"
@@ -39,6 +41,8 @@ inline constexpr Duration kRefusedAgain = std::chrono::milliseconds(100);
 inline constexpr Duration kPacedAgain = std::chrono::milliseconds(250);
 // After extra tasks found no node with room to spare.
 inline constexpr Duration kExtraTasksAgain = std::chrono::seconds(1);
+// While a slot waits for a copy. A change of the other services may end that, and wakes nobody.
+inline constexpr Duration kCopiesAgain = std::chrono::seconds(10);
 // One call of take_proposals() begins no further plan once it has looked at this many tasks and
 // nodes. Each plan also counts as kWorkPerPlan of them.
 inline constexpr size_t kWorkPerSlice = 2000;
@@ -74,6 +78,12 @@ class Orchestrator {
   StopClocks& stops() { return stops_; }
   // Call it before anything else.
   void set_leader_time(LeaderTime time) { time_ = std::move(time); }
+  // Without a survey, the stored reports of copies count as current. It must outlive this object.
+  void set_survey(CopySurvey& survey) { survey_ = &survey; }
+  // Plans the service again, if it exists.
+  void wake(const ServiceId& service) {
+    if (services_.contains(service)) agenda_.wake(service);
+  }
   // Followers call it as well.
   void store_replaced() { absences_.store_replaced(); }
   bool leading() const { return leading_; }
@@ -111,6 +121,7 @@ class Orchestrator {
   void note_removal(const ServiceId& id);
   void note_node(const NodeId& id, const Node* after, WallTime now);
   void note_task(const Task& task, bool removed, WallTime now);
+  void note_copies();
   void recount(const TaskId& id, const ServiceId& service);
 
   Decision::Context context_of(const Service& service, WallTime now);
@@ -118,6 +129,8 @@ class Orchestrator {
   void file_slice(const ServiceId& id, Tracked& tracked, WallTime now);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
   std::optional<Operation> plan_removed(const ServiceId& id, Tracked& tracked, WallTime now);
+  // Returns false while the plan must wait for current reports of the copies.
+  bool knows_copies(const Service& service, const Decision& decision, bool has_moved, WallTime now);
   // These two add to `warnings`.
   std::optional<Operation> carry_out(const Service& service, Decision& decision, WallTime now,
                                      std::vector<HealthWarning>& warnings);
@@ -143,6 +156,9 @@ class Orchestrator {
   WaitList waiting_{store_, agenda_};
   WarningBoard board_;
   RecoveryWaits recovery_{store_, summarize_};
+  CopyFinder finder_{store_, summarize_};
+  CopySurvey* survey_ = nullptr;
+  std::set<ServiceId> awaiting_copies_;  // Their last plans depended on the reports.
   size_t work_ = 0;          // of the current slice, without the scheduler's
   bool unfinished_ = false;  // The last slice ended with work left.
   size_t in_flight_ = 0;     // the tasks in proposed_

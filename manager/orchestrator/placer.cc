@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
+#include "base/types/format.h"
 #include "manager/orchestrator/service_warnings.h"
+#include "model/health_report.h"
 #include "model/node_conditions.h"
 #include "model/released_sentences.h"
 #include "model/task_conditions.h"
@@ -114,6 +117,46 @@ bool Placer::follow_writers(const Earlier& earlier, PlacedTask& task) {
   return true;
 }
 
+// The volumes are new, so the node should also suit the other services that mount them.
+void Placer::choose_first_user(const Earlier& earlier, const CopySearch& found, PlacedTask& task) {
+  std::array avoided{avoided_by(earlier, task)};
+  const auto outdated =
+      std::span(found.outdated).first(std::min(found.outdated.size(), kMaxAvoidedNodes));
+  avoided[0].insert(avoided[0].end(), outdated.begin(), outdated.end());
+  Scheduler::Placed placed;
+  if (!found.constraints.empty()) {
+    TaskSpec common = service_.spec.task;
+    std::ranges::copy(found.constraints, std::back_inserter(common.placement.constraints));
+    placed = context_.scheduler.place(service_, common, 1, context_.now, avoided);
+    for (const NodeId& node : placed.nodes) context_.scheduler.remove_task(node, service_, common);
+  }
+  if (placed.nodes.empty()) placed = schedule(avoided);
+  if (!placed.nodes.empty()) task.node = placed.nodes.front();
+  task.message = std::move(placed.refusal);
+}
+
+void Placer::choose_by_copies(const Earlier& earlier, PlacedTask& task) {
+  const CopySearch found = context_.finder.search(service_, task.slot);
+  if (found.nodes.empty()) choose_first_user(earlier, found, task);
+  for (const auto& [node, name] : found.nodes) {
+    if (found.ambiguous || take(node, task)) break;
+  }
+  if (!task.node.empty()) return context_.finder.note_proposed(service_.id, task.slot, task.node);
+  if (found.nodes.empty()) return;
+  const HealthWarning warning = waiting_copy_warning(context_.store, service_, task.slot, found,
+                                                     obstacle_on(found.nodes.begin()->first));
+  task.reason = TaskReason::kSlotWaits;
+  // Long hostnames can make the text too long for a task's message.
+  task.message = warning.text().size() <= kMaxWarningText
+                     ? warning.text()
+                     : format("slot waits for node {}: see the warnings of `shoal status`",
+                              context_.store.node_name(found.nodes.begin()->first));
+  if (warnings_.size() >= kMaxSlotsInWarning) return;
+  warnings_.push_back({warning.code,
+                       format("task {}.{}: {}", service_.spec.name, task.slot, warning.cause),
+                       warning.remedy});
+}
+
 void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   if (service_.is_global()) {
     const std::string reason = context_.scheduler.refuses(task.node, service_, service_.spec.task);
@@ -125,6 +168,10 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   const Task* moved = earlier.previous();
   const bool moves = moved != nullptr && !moved->move_to.empty();
   if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);
+  const bool is_open = task.node.empty() && task.message.empty();
+  if (is_open && context_.homes.of(task.slot).empty() && context_.finder.searches(service_.id)) {
+    choose_by_copies(earlier, task);
+  }
 }
 
 NodeId Placer::absent_node(const Earlier& earlier) const {

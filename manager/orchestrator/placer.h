@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/types/health_warning.h"
+#include "manager/orchestrator/copy_finder.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "manager/orchestrator/task_loads.h"
 #include "model/command.h"
@@ -34,6 +35,7 @@ class Placer {
     std::shared_ptr<const Service> service;
     std::span<const Task* const> tasks;  // of the slots that the plan has seen
     const SlotHomes& homes;
+    CopyFinder& finder;
     WallTime now;
     bool marks_stand_ins = false;
   };
@@ -64,6 +66,9 @@ class Placer {
   // Sets the task's node, or the message with which it waits, or neither if any node will do.
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
   void choose_home(const Earlier& earlier, PlacedTask& task);
+  // These two place the task of a slot without a home, or set the message with which it waits.
+  void choose_by_copies(const Earlier& earlier, PlacedTask& task);
+  void choose_first_user(const Earlier& earlier, const CopySearch& found, PlacedTask& task);
   // Keeps the task on the node of its slot's writers. Returns false if they do not restrict it.
   bool follow_writers(const Earlier& earlier, PlacedTask& task);
   // Returns PlacedTask::stands_in_for for the slot's next task.

@@ -41,15 +41,6 @@ void warn_of_left_data(const Service& service, const SlotHomes& homes,
   out.push_back({Code::kVolumeLeftBehind, join(causes, "; "), left_data_remedy(homes, left)});
 }
 
-// Returns the steps that let the node take tasks again, or "" if it takes them now.
-std::string steps_to_reopen(const Store& store, const Node& node) {
-  const bool works = node.status.state == NodeState::kReady && !is_daemon_down(node) &&
-                     !is_cut_off(node) && !is_shutting_down(node) && !is_hung(node);
-  if (node.spec.availability == Availability::kActive) return works ? "" : "bring the node back";
-  return std::string(works ? "" : "bring the node back and ") + "run `shoal node activate " +
-         node_argument(store, node) + "`";
-}
-
 // Returns the other nodes that could run the service, beginning with those that its constraints
 // allow.
 std::vector<const Node*> other_nodes_for(const Store& store, const ServiceSpec& spec,
@@ -129,6 +120,14 @@ std::string waiting_slot_remedy(const Store& store, const SlotHomes& homes, cons
 }
 
 }  // namespace
+
+std::string steps_to_reopen(const Store& store, const Node& node) {
+  const bool works = node.status.state == NodeState::kReady && !is_daemon_down(node) &&
+                     !is_cut_off(node) && !is_shutting_down(node) && !is_hung(node);
+  if (node.spec.availability == Availability::kActive) return works ? "" : "bring the node back";
+  return std::string(works ? "" : "bring the node back and ") + "run `shoal node activate " +
+         node_argument(store, node) + "`";
+}
 
 std::string node_argument(const Store& store, const Node& node) {
   const std::string& name = node.description.hostname;

@@ -37,6 +37,9 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
 HealthWarning waiting_stop_warning(const Store& store, const Service& service,
                                    const SlotHomes& homes, const Task& task);
 
+// Returns the steps that let the node take tasks again, or "" if it takes them now.
+std::string steps_to_reopen(const Store& store, const Node& node);
+
 // Returns the hostname if a command takes it literally and finds only this node, or else the ID.
 std::string node_argument(const Store& store, const Node& node);
 
