@@ -113,6 +113,7 @@ enum CodeTrait : uint8_t {
   X(kMtuBlackHole, "mtu-black-hole", kHealth, kError, 0) \
   X(kNatCutsNetwork, "nat-cuts-network", kHealth, kWarning, 0) \
   X(kNeighborTableFull, "neighbor-table-full", kLimits, kWarning, kDropsTraffic) \
+  X(kNoFailover, "no-failover", kHealth, kNote, 0) \
   X(kNoHealthyTask, "no-healthy-task", kHealth, kError, 0) \
   X(kNoLeader, "no-leader", kHealth, kError, 0) \
   X(kNoManager, "no-manager", kHealth, kError, 0) \

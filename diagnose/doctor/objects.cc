@@ -1,6 +1,7 @@
 #include "diagnose/doctor/objects.h"
 
 #include "diagnose/doctor/probing.h"
+#include "diagnose/verdict/doctor/failover_checks.h"
 #include "diagnose/verdict/doctor/object_checks.h"
 #include "diagnose/verdict/doctor/service_checks.h"
 #include "diagnose/verdict/doctor/wording.h"
@@ -72,6 +73,7 @@ std::vector<ObjectCheck> check_objects(api::Caller& caller, bool manager, Servic
                     counted(static_cast<uint64_t>(services->services_size()), "service") + ", " +
                         counted(running, "task") + " running",
                     false, judge_services(*services, *tasks, now)});
+  append(checks.back().findings, judge_failover(*services, *tasks));
   listing = {std::move(*services), std::move(*tasks)};
   return checks;
 }

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 import search_path  # noqa: F401
-from containers import ContainerdTest, main
+from containers import ContainerdTest, main, root_file_system
 from lab import SOURCE, run
 
 sys.path.append(str(SOURCE / "tests/package"))
@@ -159,7 +159,14 @@ class ClusterScript(ContainerdTest):
                       self.cluster("upgrade h1 h4 h2 h3", fails=True))
         self.assertEqual(installed.read_text().split(), order[:2])
         self.lab("start", broken)
-        self.cluster("upgrade h1 h4 h2 h3")
+        root_file_system(self.mocks / "box.tar")
+        self.lab.shoal("h4", "import", self.mocks / "box.tar", "box")
+        self.lab.shoal("h1", "service", "create", "--no-resolve-image", "--name", "cache",
+                       "--constraint", "node.hostname==h4", "--mount", "src=hot,dst=/data",
+                       "--stop-signal", "KILL", "--update-monitor", "1ms", "box", "sleep", "900")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "cache")
+        self.assertRegex(self.cluster("upgrade h1 h4 h2 h3"),
+                         '"cache" waits for the node with its volume hot.\n.*stable=false cache')
         self.assertEqual(installed.read_text().split(), [*order, "h4"])
         self.assertEqual((self.mocks / "builds").read_text(), f"--arch {self.arch}\n")
 
