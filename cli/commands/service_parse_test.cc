@@ -100,6 +100,11 @@ TEST(ServiceParse, ARollbackStandsAlone) {
 }
 
 TEST(ServiceParse, ScaleNamesServicesAndNumbers) {
+  const auto chosen = parsed<ServiceUseCopyCommand>(
+      {"service", "use-copy", "--slot", "2", "db", "h1", "data.set-aside"});
+  EXPECT_EQ(chosen.slot, 2U);
+  EXPECT_EQ(chosen.node, "h1");
+  EXPECT_THAT(chosen.copies, ::testing::ElementsAre("data.set-aside"));
   EXPECT_THAT(parsed<ServiceScaleCommand>({"service", "scale", "web=5", "api=0"}).services,
               ElementsAre(Pair("web", 5), Pair("api", 0)));
   for (const char* bad : {"web", "web=", "=3", "web=-1", "web=3x", "web=99999999999"}) {

@@ -360,7 +360,10 @@ Status CopyMarks::admit(const containers::ContainerSpec& spec, manager::CopyOrde
     manager::CopyFacts facts{.mark = entry_of(marked).mark,
                              .last_order = entry_of(name).last_order};
     const bool is_ordered = order.kind == Kind::kEmpty || order.kind == Kind::kChosen;
-    if (!facts.mark && (!is_ordered || is_shared(name))) continue;
+    if (!facts.mark &&
+        (!is_ordered || std::ranges::count(spec.shared_paths(), name) != 0 || is_shared(name))) {
+      continue;
+    }
     facts.has_files = has_files(marked);
     facts.user = user_of(marked);
     const Result<manager::CopyStep> step = manager::judge_copy(task, name, facts);

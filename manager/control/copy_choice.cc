@@ -244,7 +244,8 @@ std::vector<CopyOrder> orders_for_task(const Store& store, const Service& servic
         (home.released || labels.releases(home.task) || !opts_out_of_data_rules(service.spec)) &&
         !is_same_host(store, home, *node);
     for (const auto& [key, recorded] : home.volumes) {
-      if (!seen.insert(key).second) continue;
+      const bool is_data = !key.starts_with('/') || container.data_paths.contains(key);
+      if (!is_data || !seen.insert(key).second) continue;
       const std::string& name = here.contains(key) ? here.at(key) : recorded;
       if (home.node == node->id) {
         out.push_back({name, CopyOrder::Kind::kRecorded});

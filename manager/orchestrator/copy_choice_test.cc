@@ -1,0 +1,116 @@
+#include "manager/control/copy_choice.h"
+
+#include <gmock/gmock.h>
+
+#include "manager/control/slot_volumes.h"
+#include "manager/orchestrator/slot_homes_fixture.h"
+#include "manager/wire/store_wire.h"
+
+namespace shoal::manager {
+namespace {
+
+class CopyChoiceTest : public SlotHomesTest {
+ protected:
+  using Kind = CopyOrder::Kind;
+
+  CopyChoiceTest() { apply(RaiseClusterVersion{state_version()}); }
+
+  // Returns the orders of a new task of the slot on the node.
+  std::vector<CopyOrder> orders_on(const std::string& node, uint32_t slot = 1) const {
+    const Task task{.revision = service().revision, .slot = slot, .node_id = id_of<NodeId>(node)};
+    return control::orders_for_task(store_, service(), task, summarize);
+  }
+  Kind kind_on(const std::string& node, uint32_t slot = 1) const {
+    const std::vector<CopyOrder> orders = orders_on(node, slot);
+    return orders.empty() ? Kind::kAny : orders.front().kind;
+  }
+  // Its clock is ahead of the leader's.
+  void report_outdated_copy(const std::string& node) {
+    const DataCopy copy{"data", CopyState::kOutdated, marked_at_, id_of<NodeId>("h3")};
+    apply(RecordCopies{id_of<NodeId>(node), {copy}});
+  }
+  void commit(const Command& command) {
+    apply(wire::decode_command(wire::encode_command(command))->operation);
+  }
+  // Returns the error message.
+  std::string choose(const control::CopyChoice& choice) {
+    ServiceSpec next = service().spec;
+    ++next.task.force;
+    const auto prepared = control::prepare_copy_choice(store_, service(), choice, summarize, next);
+    if (!prepared) return prepared.error().message;
+    Command command{now_, rng_.next(), UpdateService{service().id, 0, next}};
+    EXPECT_TRUE(control::record_copy_choice(store_, choice, summarize, command).ok());
+    commit(command);
+    return "";
+  }
+  void declare(bool repeats_label) {
+    Command command{now_, rng_.next(), UpdateService{service().id, 0, db_}};
+    EXPECT_TRUE(control::declare_data_nodes(store_, summarize, command, repeats_label).ok());
+    commit(command);
+  }
+
+  const WallTime marked_at_ = now_ + std::chrono::hours(1);
+};
+
+TEST_F(CopyChoiceTest, ASlotStartsEmptyOutsideItsNode) {
+  start(true);
+  EXPECT_EQ(kind_on("h3"), Kind::kRecorded);
+  EXPECT_EQ(kind_on("h1"), Kind::kEmpty);
+  EXPECT_EQ(kind_on("h1", 2), Kind::kAny);
+}
+
+TEST_F(CopyChoiceTest, AServiceThatOptsOutUsesTheFilesOfAnyNode) {
+  db_.labels[kStableLabel] = "false";
+  start(false);
+  EXPECT_EQ(kind_on("h1"), Kind::kAny);
+}
+
+TEST_F(CopyChoiceTest, AnotherSlotsVolumeIsNeverSetAside) {
+  db_.replicas = 2;
+  create(db_);
+  pass(3);
+  const NodeId second = current(2).task.node_id;
+  ASSERT_NE(current(1).task.node_id, second);
+  EXPECT_EQ(kind_on(store_.node_name(second)), Kind::kAny);
+}
+
+TEST_F(CopyChoiceTest, TheWarningOffersAnOutdatedCopyAndItsCommandStartsTheSlotThere) {
+  db_.task.placement.constraints = {"node.hostname==h3"};
+  start(true);
+  report_outdated_copy("h2");
+  set_availability("h3", Availability::kDrain);
+  pass(4);
+  EXPECT_THAT(
+      orchestrator_.warnings().at(0).remedy,
+      ::testing::HasSubstr("outdated copy on node h2, run `shoal service use-copy web h2`"));
+  ASSERT_EQ(choose({"h2"}), "");
+  EXPECT_EQ(kind_on("h2"), Kind::kChosen);
+  EXPECT_GT(orders_on("h2").at(0).chosen_at, marked_at_);
+  pass(10);
+  EXPECT_THAT(running(), ::testing::ElementsAre(::testing::Pair("h2", 1U)));
+  EXPECT_EQ(kind_on("h2"), Kind::kRecorded) << "a choice acts once";
+}
+
+TEST_F(CopyChoiceTest, OnlyAReportedCopyOfTheServiceCanBeChosen) {
+  start(true);
+  EXPECT_THAT(choose({"h1"}), ::testing::HasSubstr("has reported no files in volume data"));
+  EXPECT_THAT(choose({"h1", 2}), ::testing::HasSubstr("has no slot 2"));
+  EXPECT_THAT(choose({"h1", 1, {"logs.set-aside"}}), ::testing::HasSubstr("is not a copy"));
+  EXPECT_THAT(choose({"h1", 1, {"data.set-aside"}}), ::testing::HasSubstr("has no copy"));
+  const DataCopy copy{"data.set-aside", CopyState::kSetAside, now_, {}, "data"};
+  apply(RecordCopies{id_of<NodeId>("h1"), {copy}});
+  ASSERT_EQ(choose({"h1", 1, {"data.set-aside"}}), "");
+  EXPECT_EQ(orders_on("h1").at(0).source, "data.set-aside");
+}
+
+TEST_F(CopyChoiceTest, TheLabelNamesACopyAgainOnlyWhenTheOperatorRepeatsIt) {
+  db_.labels[kDataNodesLabel] = "1=" + id_of<NodeId>("h1").str();
+  start(true);  // The label has no effect here, as after a move.
+  declare(false);
+  EXPECT_EQ(kind_on("h1"), Kind::kEmpty);
+  declare(true);
+  EXPECT_EQ(kind_on("h1"), Kind::kChosen);
+}
+
+}  // namespace
+}  // namespace shoal::manager
