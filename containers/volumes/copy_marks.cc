@@ -213,7 +213,11 @@ Result<std::vector<manager::DataCopy>> CopyMarks::list() {
   };
   for (const containers::Volume& volume : volumes_.list(Volumes::Unreadable::kIgnore)) {
     const std::string& name = volume.name();
-    if (!is_plain_volume(volume) || !has_files(name)) continue;
+    // The files of a disk are visible only while it is mounted.
+    const auto device = volume.options().find("device");
+    const bool is_disk = volume.plugin().empty() && device != volume.options().end() &&
+                         device->second.starts_with("/dev/");
+    if (!is_disk && (!is_plain_volume(volume) || !has_files(name))) continue;
     manager::DataCopy copy = describe(name, manager::original_of_copy(name), {volume.created_at()});
     const bool is_named = !volume.labels().contains(Volumes::kAnonymousLabel) ||
                           may_exist(service_marker(volumes_, name));
