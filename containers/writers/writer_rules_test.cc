@@ -87,6 +87,19 @@ TEST_F(WriterRulesTest, AnEndedTaskIsNotStartedBesideItsSuccessor) {
   EXPECT_THAT(refusal(earlier_, task_), testing::HasSubstr("ended task"));
 }
 
+TEST(MountTableTest, OnlyAFileSystemOfAServerIsShared) {
+  const MountTable table(
+      "1 0 0:20 / / rw - nfs4 server:/root rw\n"
+      "2 1 0:21 / /mnt rw shared:3 - autofs systemd-1 rw\n"
+      "3 2 0:22 / /mnt rw shared:4 - nfs4 server:/export rw\n"
+      "4 3 8:1 / /mnt/disk rw - ext4 /dev/sda1 rw\n"
+      "5 1 0:23 / /pool rw - fuse.mergerfs disks rw\n");
+  EXPECT_TRUE(table.is_on_network_file_system("/mnt/wiki"));
+  for (const char* path : {"/srv", "/mnt2", "/mnt/disk/db", "/pool/db"}) {
+    EXPECT_FALSE(table.is_on_network_file_system(path)) << path;
+  }
+}
+
 TEST(MountTableTest, TheNearestAndLatestMountLocatesAPath) {
   const MountTable table(
       "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n"

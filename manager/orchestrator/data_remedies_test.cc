@@ -52,6 +52,7 @@ TEST_F(DataRemediesTest, AnAmbiguousHostnameGivesWayToTheId) {
 }
 
 TEST_F(DataRemediesTest, ATaskThatHasMovedIsToldHowToGetItsDataBack) {
+  opt_out();
   start(false);
   set_availability("h3", Availability::kDrain);
   expect_advice("copy the data, or");

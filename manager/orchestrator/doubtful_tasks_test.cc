@@ -113,6 +113,7 @@ TEST_F(DoubtfulTasksTest, AnUnhealthyTaskThatDoesNotEndIsReplaced) {
 }
 
 TEST_F(DoubtfulTasksTest, LastingStorageWaitsUntilTheHostIsPoweredOff) {
+  web_.labels[kStableLabel] = "false";
   web_.task.container = "/srv";
   start({"h3"});
   hang("h3");

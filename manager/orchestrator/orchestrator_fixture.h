@@ -131,7 +131,8 @@ class OrchestratorTest : public StoreTest {
   static ContainerSummary summarize(const TaskSpec& task) {
     ContainerSummary out;
     out.has_anonymous_volume = task.container == "anonymous";
-    if (out.has_anonymous_volume) return out;
+    out.writes_shared_volume = out.has_writable_mount = task.container == "nfs";
+    if (out.has_anonymous_volume || out.writes_shared_volume) return out;
     if (!task.container.empty()) {
       (task.container.starts_with('/') ? out.data_paths : out.local_volumes).insert(task.container);
     }

@@ -120,6 +120,7 @@ TEST_F(PreparationTest, AnUpdateKeepsTheSpread) {
 }
 
 TEST_F(PreparationTest, AnUpdateCanMoveATaskAwayFromItsVolume) {
+  web_.labels[kStableLabel] = "false";
   web_.task.container = "data";
   start({"h3"});
   web_.task.placement.constraints = {"node.hostname!=h3"};

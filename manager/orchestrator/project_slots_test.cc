@@ -93,7 +93,8 @@ TEST_F(ProjectSlotsTest, AHostnameOutlivesItsLabel) {
   EXPECT_EQ(assigned().hostname, "queue");
 }
 
-TEST_F(ProjectSlotsTest, OtherServicesHaveNoRecordOfTheirBinds) {
+TEST_F(ProjectSlotsTest, SeveralReplicasOfOtherServicesHaveNoRecordOfTheirBinds) {
+  db_.replicas = 2;
   db_.labels.erase(kComposeProjectLabel);
   start(false);
   crash_container('a');

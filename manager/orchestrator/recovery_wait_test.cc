@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 
 #include "manager/orchestrator/slot_homes_fixture.h"
-#include "model/container/project.h"
 #include "model/health_report.h"
 
 namespace shoal::manager {
@@ -58,11 +57,14 @@ TEST_F(RecoveryWaitTest, NeitherTimeNorAnElectionEndsTheWaitButARemovalDoes) {
 }
 
 TEST_F(RecoveryWaitTest, OnlyServicesThatWouldWaitForAFailedNodeWait) {
+  opt_out();
   start(false);
   recover();
   EXPECT_EQ(warning(), "");
   Service other = service();
-  other.spec.labels = {{kStackLabel, "shop"}, {kComposeProjectLabel, "shop"}};
+  other.spec.labels.clear();
+  EXPECT_TRUE(has_waiting_slots(store_, other, summarize));
+  other.spec.task.container = "nfs";
   EXPECT_TRUE(has_waiting_slots(store_, other, summarize));
   other.spec.task.container.clear();
   EXPECT_FALSE(has_waiting_slots(store_, other, summarize)) << "it has no data";

@@ -90,6 +90,7 @@ TEST_F(ReplacerTest, SuccessorsKeepTheRoomOfTheOldTasksAndSoTheirVolumes) {
 }
 
 TEST_F(ReplacerTest, AReadyTaskDoesNotLeaveItsVolumeBeforeItIsDue) {
+  web_.labels[kStableLabel] = "false";
   web_.task.container = "data";
   web_.task.restart.delay = std::chrono::seconds(20);
   start({"h3"});
@@ -200,6 +201,7 @@ TEST_F(ReplacerTest, StartFirstWaitsForTheRoomOfAnEarlierTaskThatIsStopping) {
 }
 
 TEST_F(ReplacerTest, APendingTaskFallsBackOnceOnlyTheOldTaskHoldsTheRoomAtItsVolume) {
+  web_.labels[kStableLabel] = "false";
   web_.replicas = 2;
   web_.task.container = "data";
   web_.update.order = UpdateOrder::kStartFirst;

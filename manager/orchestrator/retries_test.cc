@@ -179,6 +179,7 @@ TEST_F(RetriesTest, AnUpdateWaitsForAnExhaustedNodeAndSaysSo) {
 }
 
 TEST_F(RetriesTest, ATaskWaitsForAHungNodeWithItsDataUntilThatIsDrained) {
+  web_.labels[kStableLabel] = "false";
   web_.task.container = "data";
   start({"h3"});
   hang("h3");
@@ -191,6 +192,7 @@ TEST_F(RetriesTest, ATaskWaitsForAHungNodeWithItsDataUntilThatIsDrained) {
 }
 
 TEST_F(RetriesTest, AnUpdateLeavesATaskWithDataOnAHungNodeForLater) {
+  web_.labels[kStableLabel] = "false";
   web_.task.container = "data";
   web_.replicas = 3;
   start();

@@ -24,6 +24,7 @@ class SlotHomesTest : public OrchestratorTest {
     pass(2);
     for (const char* name : {"h1", "h2"}) set_availability(name, Availability::kActive);
   }
+  void opt_out() { db_.labels[kStableLabel] = "false"; }
   void change() {
     update(db_);
     pass(25);

@@ -67,6 +67,7 @@ TEST_F(SlotHomesTest, AReplacementThatNeverStartsDoesNotEraseTheHome) {
 }
 
 TEST_F(SlotHomesTest, AMoveIsReportedUntilItIsAccepted) {
+  opt_out();
   start(false);
   set_availability("h3", Availability::kDrain);
   pass(4);
@@ -177,7 +178,7 @@ TEST_F(SlotHomesTest, ASlotFollowsAHostThatHasJoinedAgain) {
   EXPECT_THAT(current().task.status.message, HasSubstr("a new node has that hostname"));
   follow(current().task.status.message);
   EXPECT_EQ(current().task.node_id, id_of<NodeId>("x"));
-  db_.labels.erase(kStableLabel);
+  opt_out();
   change();
   rejoin("x", "y");
   apply(RemoveNode{id_of<NodeId>("x"), true});

@@ -87,6 +87,7 @@ TEST_F(SlotRecordsTest, ARedeployedStableSlotWaitsForItsDrainedNode) {
 }
 
 TEST_F(SlotRecordsTest, OtherSlotsReturnIfTheyCanAndWarnOtherwise) {
+  opt_out();
   start(false);
   redeploy();
   EXPECT_EQ(current().node, "h3");
@@ -101,6 +102,7 @@ TEST_F(SlotRecordsTest, OtherSlotsReturnIfTheyCanAndWarnOtherwise) {
 }
 
 TEST_F(SlotRecordsTest, AVolumeIsLocatedAtItsNewestHomeAfterItsServiceWasRemoved) {
+  opt_out();
   const auto located = [this] { return control::locate_volumes(store_, {"data", "other"}); };
   start(false);
   remove();
@@ -155,6 +157,7 @@ TEST_F(SlotRecordsTest, ANamesakeWithOtherVolumesNeitherWaitsNorErasesTheHome) {
 }
 
 TEST_F(SlotRecordsTest, AnOldTaskOnADownNodeDoesNotBecomeTheNewestHome) {
+  opt_out();
   start(false);
   set_state("h3", NodeState::kDown);
   remove();
@@ -215,6 +218,7 @@ TEST_F(SlotRecordsTest, ADeclaredNodeReplacesTheRecordAndOutlivesItsLabel) {
 }
 
 TEST_F(SlotRecordsTest, ALabelThatStaysOrIsRolledBackDeclaresNothing) {
+  opt_out();
   declare("h3");
   deploy();
   drain("h3");

@@ -110,6 +110,32 @@ TEST(TaskSpec, OnlyNamedVolumesOnTheNodeAreLocal) {
               testing::ElementsAre("data-{{.Task.Slot}}", "disk"));
 }
 
+TEST(TaskSpec, OnlyWritableVolumesOfServersAndPluginsAreShared) {
+  const auto shares = [](const std::string& fields) {
+    const manager::ServiceSpec spec = service_with("mounts { type: 'volume' " + fields + " }");
+    return summarize_container(spec.task).writes_shared_volume;
+  };
+  const auto device = [](const std::string& name) {
+    return "source: 'v' volume_options { key: 'device' value: '" + name + "' }";
+  };
+  EXPECT_TRUE(shares(device(":/export")));
+  EXPECT_TRUE(shares(device("//server/share")));
+  EXPECT_TRUE(shares("source: 'v' volume_driver: 'store'"));
+  EXPECT_FALSE(shares(device(":/export") + " read_only: true"));
+  EXPECT_FALSE(shares(device("tmpfs")));
+  EXPECT_FALSE(shares(device("/dev/disk/by-path/pci-0:1")));
+  EXPECT_FALSE(shares("source: 'v-{{.Task.ID}}' volume_driver: 'store'"));
+}
+
+TEST(TaskSpec, LogsAndTheSystemsFilesAreNoData) {
+  const manager::ServiceSpec spec = service_with(R"(
+      mounts { type: 'bind' source: '/var/log/web' }
+      mounts { type: 'bind' source: '/var/run/docker.sock' }
+      mounts { type: 'bind' source: '/srv/{{.Task.ID}}' }
+      mounts { type: 'bind' source: '/var/logbook' })");
+  EXPECT_THAT(summarize_container(spec.task).data_paths, ::testing::ElementsAre("/var/logbook"));
+}
+
 TEST(TaskSpec, ADeviceCountsAsAWritableMount) {
   EXPECT_FALSE(summarize_container(service_with("pid_mode: 'host'").task).has_writable_mount);
   for (const char* text : {"devices { host_path: '/dev/sdb' }", "privileged: true"}) {
