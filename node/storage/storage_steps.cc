@@ -172,7 +172,10 @@ Status StorageSteps::receive_item(const Item& item, const std::string& move,
     request.set_name(item.name());
     request.set_driver("local");
     *request.mutable_labels() = header.labels();
+    const auto earlier = SHOAL_TRY(volumes_.copies().mark_of(item.name()));
     SHOAL_TRY(volumes_.create(request));
+    // The creation clears a mark, and no task may start on the empty volume if the move fails.
+    if (earlier) SHOAL_TRY(volumes_.copies().mark_outdated(item.name(), *earlier));
     place = SHOAL_TRY(locate(item.name()));
   }
   if (!place.problem.empty()) return conflict(place.problem);
