@@ -5,7 +5,7 @@ shoal_proto(proto_store HOT FILES raft store DEPS proto_objects)
 shoal_proto(proto_calls
   FILES agent_exec archives container_control containers control control_ca control_cluster
         control_files control_networks control_projects control_rebalance control_update events
-        external images resources streams
+        external images resources streams volumes
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
   FILES agent_copies

@@ -445,10 +445,9 @@ Result<TaskStatus> from_wire(const services::TaskStatus& status) {
   SHOAL_TRY(count(static_cast<size_t>(status.ports_size()), "ports of a task", kMaxReportedPorts));
   out.ports = SHOAL_TRY(ports_from_wire(status.ports()));
   SHOAL_TRY(count(status.anonymous_volumes().size(), "volumes of a task", kMaxReportedVolumes));
-  for (const auto& [target, name] : status.anonymous_volumes()) {
-    SHOAL_TRY(text(target, "a volume's target", kMaxReportedVolumeText));
-    out.anonymous_volumes[target] = SHOAL_TRY(text(name, "a volume", kMaxReportedVolumeText));
-  }
+  out.anonymous_volumes = {status.anonymous_volumes().begin(), status.anonymous_volumes().end()};
+  for (const auto& [target, name] : out.anonymous_volumes)
+    SHOAL_TRY(text(target + name, "a volume's target and name", 2 * kMaxReportedVolumeText));
   SHOAL_TRY(count(static_cast<size_t>(status.shared_paths_size()), "paths", kMaxReportedVolumes));
   for (const std::string& path : status.shared_paths()) {
     out.shared_paths.push_back(SHOAL_TRY(text(path, "a shared path", kMaxReportedVolumeText)));
