@@ -146,3 +146,4 @@ nav:
           - adr/0034-one-cluster-version.md
           - adr/0035-published-ports-follow-the-input-rules.md
           - adr/0036-a-network-changes-in-stages.md
+          - adr/0038-the-leader-runs-a-move.md
