@@ -1,7 +1,9 @@
-// The commands of `shoal service move`, and what a rollback and a release do with a pinned server.
-#include "manager/control/data_moves.h"
+// The steps of `shoal service move`, and what a rollback and a release do with a pinned server.
 #include "manager/control/kept_data.h"
+#include "manager/control/move_steps.h"
 #include "manager/orchestrator/slot_homes_fixture.h"
+#include "manager/store/refound.h"
+#include "manager/wire/store_wire.h"
 #include "model/container/project.h"
 #include "model/data_ties.h"
 #include "model/project_data.h"
@@ -12,6 +14,13 @@ namespace {
 class MovedDataTest : public SlotHomesTest {
  protected:
   using Placed = std::map<std::string, size_t>;
+  using Kind = control::StorageCall::Kind;
+  using Stage = DataMove::Stage;
+  struct FakeCopy {
+    bool exists = false;
+    bool outdated = false;
+    int writes = 0;
+  };
 
   static std::string pin(const char* node) {
     return std::string(kPinPrefix) + id_of<NodeId>(node).str();
@@ -24,38 +33,198 @@ class MovedDataTest : public SlotHomesTest {
   Result<control::MovePlan> plan(const char* node = "h2") const {
     return control::plan_move(store_, "web", node, summarize);
   }
-  void carry_out(const Result<Command>& command) {
-    ASSERT_TRUE(command.ok()) << command.error().message;
-    apply(command->operation);
+
+  void begin_move(bool dry_run = false) {
+    DataMove begun = control::new_move(plan().value());
+    begun.id = id_of<TaskId>("move").str();
+    begun.dry_run = dry_run;
+    apply(RelocateServices{.services = {}, .move = begun});
+  }
+  const DataMove& stored() const { return store_.moves().begin()->second; }
+  Result<control::StorageAnswer> answer(const control::StorageCall& call) {
+    if (const auto fault = faults_.find(call.kind); fault != faults_.end()) return fault->second;
+    FakeCopy& copy = copies_[store_.node_name(call.node)];
+    control::StorageAnswer out;
+    if (call.kind == Kind::kExamine) {
+      out.obstacles = obstacles_;
+      out.reports.push_back({.exists = copy.exists,
+                             .has_files = copy.exists,
+                             .fingerprint = std::to_string(copy.writes),
+                             .outdated = copy.outdated});
+    }
+    if (call.kind == Kind::kInstall) {
+      copy.exists = true;
+      ++installs_;
+    }
+    if (call.kind == Kind::kInstall || call.kind == Kind::kMark) copy.outdated = true;
+    if (call.kind == Kind::kUnmark) copy.outdated = false;
+    return out;
+  }
+  std::string live() const {
+    std::string nodes;
+    for (const auto& [node, copy] : copies_) nodes += copy.exists && !copy.outdated ? node : "";
+    return nodes;
+  }
+  // A second passes.
+  void step() {
+    instant_ = instant_ + std::chrono::seconds(1);
+    const control::MoveSteps::Effects effects = steps_.tick(instant_, {now_, rng_});
+    for (const control::StorageCall& call : effects.calls) {
+      steps_.answered(call, answer(call), instant_);
+      EXPECT_NE(live(), "h2h3");
+    }
+    for (const RelocateServices& op : effects.commands) apply(op);
+    pass();
+    for (const auto& [node, tasks] : running()) EXPECT_EQ(node, live());
+  }
+  void reach(Stage stage) {
+    for (int i = 0; i < 200 && stored().stage != stage; ++i) step();
+    EXPECT_EQ(stored().stage, stage);
+  }
+  // Returns the failure.
+  std::string finish() {
+    reach(Stage::kEnded);
     pass(4);
+    return steps_.progress(stored(), instant_).failure;
   }
-  void stop() { carry_out(control::stop_services(store_, plan().value(), {now_, rng_})); }
-  Result<Command> switch_over() {
-    return control::switch_services(store_, plan().value(), summarize, {now_, rng_});
+  void begin_and_reach(Stage stage) {
+    start(false);
+    begin_move();
+    reach(stage);
   }
-  void start_again() { carry_out(control::start_services(store_, plan().value(), {now_, rng_})); }
+
+  control::MoveSteps steps_{store_, summarize};
+  Instant instant_;
+  std::map<std::string, FakeCopy> copies_{{"h3", FakeCopy{true, false, 0}}};
+  std::map<Kind, Error> faults_;
+  std::vector<std::string> obstacles_;
+  int installs_ = 0;
 };
 
-TEST_F(MovedDataTest, AStableSlotStartsOnTheNewNodeOnlyAfterTheSwitch) {
+TEST_F(MovedDataTest, ANewLeaderContinuesEachStage) {
   start(true);
-  EXPECT_FALSE(switch_over().ok()) << "the server still runs";
-  stop();
-  EXPECT_EQ(running(), Placed());
-  start_again();
-  EXPECT_EQ(running(), (Placed{{"h3", 1}}));
-  stop();
-  carry_out(switch_over());
-  EXPECT_EQ(running(), Placed());
-  start_again();
+  begin_move();
+  for (const Stage stage :
+       {Stage::kStop, Stage::kCopy, Stage::kInstall, Stage::kMark, Stage::kOpen, Stage::kStart}) {
+    step();
+    steps_.clear();
+    reach(stage);
+    EXPECT_TRUE(wire::decode_object(wire::encode_object(stored())).value() == Object(stored()));
+    EXPECT_EQ(steps_.warnings().size(), stage == Stage::kStart ? 0U : 1U);
+  }
+  EXPECT_EQ(finish(), "");
   EXPECT_EQ(running(), (Placed{{"h2", 1}}));
-  EXPECT_THAT(codes(), testing::IsEmpty());
+  EXPECT_TRUE(copies_["h3"].outdated);
+  EXPECT_THAT(codes(), ::testing::IsEmpty());
 }
 
-TEST_F(MovedDataTest, TheSwitchWaitsForATaskThatIsSlowToStop) {
+TEST_F(MovedDataTest, AnObstacleAndADryRunStopNothing) {
+  start(false);
+  const TaskId task = current().task.id;
+  obstacles_ = {"port 5432 is in use"};
+  begin_move(true);
+  EXPECT_EQ(finish(), "the services could not start on h2: port 5432 is in use");
+  EXPECT_EQ(current().task.id, task);
+}
+
+TEST_F(MovedDataTest, TheCopyWaitsForATaskThatIsSlowToStop) {
   start(true);
   slow_to_stop_ = true;
-  stop();
-  EXPECT_FALSE(switch_over().ok());
+  begin_move();
+  for (int i = 0; i < 60; ++i) step();
+  EXPECT_EQ(stored().stage, Stage::kStop);
+}
+
+TEST_F(MovedDataTest, AFailedCopyNamesItsCauseAndRestartsTheService) {
+  faults_ = {{Kind::kSend, internal_error("a bad sector")}, {Kind::kReceive, data_loss("ended")}};
+  begin_and_reach(Stage::kClean);
+  EXPECT_EQ(finish(), "h3: a bad sector; the data of web is on h3");
+  EXPECT_EQ(running(), (Placed{{"h3", 1}}));
+}
+
+TEST_F(MovedDataTest, AWriteAfterTheCopyGivesTheMoveUp) {
+  begin_and_reach(Stage::kInstall);
+  ++copies_["h3"].writes;
+  EXPECT_THAT(finish(), ::testing::HasSubstr("another process on h3"));
+  EXPECT_EQ(live(), "h3");
+}
+
+TEST_F(MovedDataTest, TheOldCopyIsRestoredWhenItsNodeReturns) {
+  begin_and_reach(Stage::kMark);
+  // The mark is written, and its answer is lost.
+  copies_["h3"].outdated = true;
+  set_state("h3", NodeState::kDown);
+  reach(Stage::kAwait);
+  EXPECT_FALSE(service().stopped);
+  EXPECT_EQ(live(), "");
+  set_state("h3", NodeState::kReady);
+  EXPECT_THAT(finish(), ::testing::EndsWith("node h3 is down; the data of web is on h3"));
+  EXPECT_EQ(running(), (Placed{{"h3", 1}}));
+}
+
+TEST_F(MovedDataTest, AfterTheSwitchTheServiceWaitsForTheNewNode) {
+  begin_and_reach(Stage::kOpen);
+  set_state("h2", NodeState::kDown);
+  for (int i = 0; i < 60; ++i) step();
+  EXPECT_EQ(running(), Placed());
+  set_state("h2", NodeState::kReady);
+  finish();
+  EXPECT_EQ(running(), (Placed{{"h2", 1}}));
+}
+
+TEST_F(MovedDataTest, AServiceThatCannotStartGoesBackToItsOriginal) {
+  rejecting_ = id_of<NodeId>("h2");
+  db_.task.restart.delay = std::chrono::seconds(3);
+  db_.task.placement.constraints = {"node.hostname==h3"};
+  begin_and_reach(Stage::kStart);
+  EXPECT_THAT(finish(), ::testing::StartsWith("no task of web could start on h2"));
+  EXPECT_EQ(running(), (Placed{{"h3", 1}}));
+  EXPECT_EQ(service().spec.task.placement.constraints, db_.task.placement.constraints);
+  EXPECT_EQ(installs_, 1);
+}
+
+TEST_F(MovedDataTest, DataThatHasChangedIsCopiedBack) {
+  rejecting_ = id_of<NodeId>("h2");
+  db_.task.restart.delay = std::chrono::seconds(3);
+  begin_and_reach(Stage::kStart);
+  ++copies_["h2"].writes;
+  finish();
+  EXPECT_EQ(live(), "h3");
+  EXPECT_EQ(installs_, 2);
+}
+
+TEST_F(MovedDataTest, AStoppedServiceStaysStoppedAndCannotStartDuringTheMove) {
+  start(false);
+  apply(UpdateService{.id = service().id, .spec = db_, .run_state = RunState::kStop});
+  begin_move();
+  reach(Stage::kCopy);
+  const UpdateService started{.id = service().id, .spec = db_, .run_state = RunState::kStart};
+  EXPECT_THAT(refusal(started), ::testing::HasSubstr("web is moving to node h2"));
+  EXPECT_EQ(finish(), "");
+  EXPECT_TRUE(service().stopped);
+  EXPECT_EQ(live(), "h2");
+}
+
+TEST_F(MovedDataTest, AMoveThatAnOlderCommandHasLeftStartsItsService) {
+  db_.labels[kMovingLabel] = "true";
+  start(false);
+  apply(UpdateService{.id = service().id, .spec = db_, .run_state = RunState::kStop});
+  EXPECT_EQ(control::resume_services(plan("h3").value()).services.size(), 1U);
+  begin_move();
+  EXPECT_EQ(finish(), "");
+  EXPECT_EQ(running(), (Placed{{"h2", 1}}));
+  EXPECT_FALSE(service().spec.labels.contains(kMovingLabel));
+}
+
+TEST_F(MovedDataTest, ARestoredClusterRepeatsNoStep) {
+  begin_and_reach(Stage::kInstall);
+  const Refounding how{.self = *store_.node(id_of<NodeId>("h1")), .raft_id = 2, .index = 1000};
+  Store restored;
+  const std::vector<Object> objects = refounded(store_.objects(), how).value();
+  for (const Object& object : objects) restored.load(object);
+  ASSERT_TRUE(restored.finish_load(1000).ok());
+  EXPECT_EQ(restored.moves().begin()->second.stage, Stage::kClean);
+  EXPECT_FALSE(restored.service(service().id)->stopped);
 }
 
 TEST_F(MovedDataTest, AServiceThatSharesTheVolumeOnThatNodeMovesToo) {
@@ -77,15 +246,15 @@ TEST_F(MovedDataTest, AMoveNeedsBothNodesAndAPlaceToRun) {
   EXPECT_THAT(plan("h1").error().message, testing::HasSubstr("--constraint-rm"));
   set_state("h3", NodeState::kDown);
   EXPECT_THAT(plan().error().message, testing::HasSubstr("node h3 is down"));
+  EXPECT_EQ(plan().error().code, ErrorClass::kConflict) << "a manager would repeat the call";
 }
 
 TEST_F(MovedDataTest, ARollbackAfterAMoveKeepsTheNewNode) {
   start_project_server();
   db_.task.image = "web:2";
   change();
-  stop();
-  carry_out(switch_over());
-  start_again();
+  begin_move();
+  EXPECT_EQ(finish(), "");
   const auto same_mounts = [](const std::string& target, const std::string&) { return target; };
   const std::optional<ServiceSpec> back =
       control::rollback_with_data(store_, service(), *service().previous, summarize, same_mounts);

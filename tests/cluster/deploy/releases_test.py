@@ -115,6 +115,12 @@ class Releases(ReleaseTest):
 class Moves(ReleaseTest):
     HOSTS = 3
 
+    def refusal(self, service, node):
+        done = self.lab.on("h1", "shoal", "service", "move", service, node, check=False,
+                           timeout=DEPLOY_SECONDS)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        return done.stderr
+
     def test_a_bind_a_volume_and_a_loopback_port_move_and_stay(self):
         port = {"target": 80, "published": "8099", "host_ip": "127.0.0.1", "protocol": "tcp"}
         services = {"db": {**server("/srv/shop/data:/data", "rows:/rows"), "ports": [port]},
@@ -123,7 +129,20 @@ class Moves(ReleaseTest):
         read = "cat /data/a /rows/b; stat -c %u:%a /rows/b"
         self.inside("shop_db", "echo a >/data/a; echo b >/rows/b; chown 7 /rows/b; "
                                "chmod 600 /rows/b")
-        self.command("service", "move", "shop_db", "h3")
+        running = self.containers("shop_db")
+        self.shoal("run", "-d", "--name", "other", "-p", "127.0.0.1:8099:80", "box:1",
+                   "sleep", "9999", host="h2")
+        self.assertIn("8099", self.refusal("shop_db", "h2"))
+        self.shoal("rm", "-f", "other", host="h2")
+        (self.srv("h3") / "shop/data").mkdir(parents=True)
+        (self.srv("h3") / "shop/data/a").write_text("precious\n")
+        self.assertIn("--replace", self.refusal("shop_db", "h3"))
+        self.assertIn("set aside", self.shoal("service", "move", "--dry-run", "--replace",
+                                              "shop_db", "h3"))
+        self.assertEqual(self.containers("shop_db"), running)
+
+        self.command("service", "move", "--replace", "shop_db", "h3")
+        self.assertEqual((self.srv("h3") / "shop/data.set-aside/a").read_text(), "precious\n")
         self.assertEqual([self.host_of("shop_db"), self.host_of("shop_reader")], ["h3", "h3"])
         self.assertEqual(self.inside("shop_db", read).split(), ["a", "b", "7:600"])
         moved = self.containers("shop_db")
@@ -134,7 +153,7 @@ class Moves(ReleaseTest):
         self.command("service", "move", "shop_reader", "h1")
         self.assertEqual(self.host_of("shop_db"), "h1")
         self.assertEqual(self.inside("shop_db", "cat /data/a"), "newer")
-        self.assertEqual((self.srv("h1") / "shop/data.before-move/a").read_text(), "a\n")
+        self.assertEqual((self.srv("h1") / "shop/data.set-aside/a").read_text(), "a\n")
 
     def test_after_a_failed_copy_the_service_runs_on_its_old_node(self):
         grows = "trap 'head -c 2000000 /dev/urandom >/data/log; exit' TERM; sleep 9999 & wait"
@@ -143,8 +162,7 @@ class Moves(ReleaseTest):
         (self.srv("h3") / "blog").mkdir()
         self.lab.on("h3", "mount", "-t", "tmpfs", "-o", "size=1m", "small", "/srv/blog")
         self.addCleanup(self.lab.on, "h3", "umount", "/srv/blog")
-        done = self.lab.shoal("h1", "service", "move", "blog_db", "h3", check=False)
-        self.assertIn("the data of blog_db is on h1", done.stderr)
+        self.assertIn("the data of blog_db is on h1", self.refusal("blog_db", "h3"))
         self.assertEqual(self.host_of("blog_db"), "h1")
         self.assertEqual(self.inside("blog_db", "cat /data/rows"), "row")
 
@@ -162,6 +180,38 @@ class Moves(ReleaseTest):
         self.assertIn("trusted.large", done.stderr)
         self.assertEqual(self.host_of("store_db"), "h1")
         self.assertEqual(self.lab.on("h3", "ls", "/srv/store").stdout.split(), ["lost+found"])
+
+    def test_a_move_outlasts_its_command(self):
+        held = "trap 'until [ -e /tmp/go ]; do sleep 0.1; done; exit' TERM; sleep 9999 & wait"
+        self.deploy("wiki", db={**server("rows:/data"), "command": ["sh", "-c", held],
+                                "stop_grace_period": "60s"})
+        self.inside("wiki_db", "mkdir -p /tmp; echo row >/data/rows")
+        (_, container), = self.containers("wiki_db")
+        self.lab.on("h1", "sh", "-c", "shoal service move wiki_db h2 >/srv/said & "
+                    "until grep -q Stopping /srv/said; do kill -0 $! || exit; sleep 0.1; done; "
+                    "kill -HUP $!")
+        wait_until(lambda: "move-running" in self.lab.shoal("h1", "status", check=False).stdout,
+                   "status names the move")
+        self.lab.shoal("h1", "exec", container, "touch", "/tmp/go", check=False)
+        wait_until(lambda: [host for host, _ in self.containers("wiki_db")] == ["h2"],
+                   "the service runs on h2", DEPLOY_SECONDS)
+        self.assertEqual(self.inside("wiki_db", "cat /data/rows"), "row")
+
+    @slow
+    def test_a_service_that_cannot_start_goes_back(self):
+        for host, name in (("h1", "run"), ("h2", "other")):
+            program = self.srv(host) / "programs" / name
+            program.parent.mkdir()
+            program.write_text("#!/bin/sh\ntrap exit TERM; sleep 9999 & wait\n")
+            program.chmod(0o755)
+        self.shoal("service", "create", "-d", "--no-resolve-image", "--name", "mail",
+                   "--constraint", "node.hostname==h1", "--mount", "src=mail,dst=/data", "--mount",
+                   "type=bind,src=/srv/programs,dst=/programs,readonly", "box:1", "/programs/run")
+        self.inside("mail", "echo row >/data/rows")
+        self.assertIn("no task of mail could start on h2", self.refusal("mail", "h2"))
+        self.assertEqual(self.host_of("mail"), "h1")
+        self.assertEqual(self.inside("mail", "cat /data/rows"), "row")
+        self.assertNotIn("set-aside", self.shoal("volume", "ls", "-q", "--filter", "name=mail"))
 
 
 if __name__ == "__main__":
