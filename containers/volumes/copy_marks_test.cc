@@ -146,7 +146,7 @@ TEST_F(CopyMarksTest, TheMarkOfAPathCoversItsLinksAndSubdirectories) {
 TEST_F(CopyMarksTest, AMarkOutlastsItsVolumeButNotANewOne) {
   mark("data");
   ASSERT_TRUE(volumes_->store().remove("data").ok());
-  EXPECT_THAT(listed(), ::testing::IsEmpty());
+  EXPECT_TRUE(copies().list().value().at(0).only_mark);
   EXPECT_FALSE(admit(Kind::kRecorded).ok());
   containers::CreateVolumeRequest request;
   request.set_name("data");

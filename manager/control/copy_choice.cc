@@ -71,7 +71,8 @@ Status check_chosen_copies(const Store& store, const Node& node, const CopyChoic
   const std::string host = store.node_name(node.id);
   // A node reports neither the paths that have no mark, nor those that 0.6.0 has set aside.
   const auto may_have = [&](const std::string& name) {
-    return name.starts_with('/') || store.copy_on(node.id, name) != nullptr;
+    const DataCopy* const copy = store.copy_on(node.id, name);
+    return name.starts_with('/') || (copy != nullptr && !copy->only_mark);
   };
   std::set<std::string> originals;
   for (const std::string& copy : choice.copies) {

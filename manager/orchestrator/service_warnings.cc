@@ -75,7 +75,8 @@ std::string older_copy_remedy(const Store& store, const SlotHomes& homes, const 
   const Node* holder = nullptr;
   for (const Node* node : nodes) {
     const DataCopy* const copy = store.copy_on(node->id, home.volume);
-    if (copy == nullptr || (newest != nullptr && copy->since <= newest->since)) continue;
+    if (copy == nullptr || copy->only_mark || (newest != nullptr && copy->since <= newest->since))
+      continue;
     if (copy->state == CopyState::kLive && homes.service().spec.replicas > 1) continue;
     newest = copy;
     holder = node;

@@ -96,7 +96,7 @@ class Executor {
   Status operator()(const ServiceUseCopyCommand& command) {
     const auto changed =
         SHOAL_TRY(change(command.service, [&](control::UpdateServiceRequest& request) -> Status {
-          control::CopyChoice& choice = *request.mutable_use_copy();
+          copies::CopyChoice& choice = *request.mutable_use_copy();
           choice.set_node(command.node);
           choice.set_slot(command.slot);
           choice.mutable_copies()->Assign(command.copies.begin(), command.copies.end());
