@@ -56,10 +56,10 @@ set(suites_slow certificates chaos dead_node distance failover gossip_keys join_
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
     restored_cluster
-    forwarded_session)
+    bulk_data forwarded_session)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
-set(suites_alone transfer failover scale rounds quickstart soak load source)
+set(suites_alone transfer failover scale rounds quickstart soak load source bulk_data)
 
 function(shoal_cluster_suite label suite)
   add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)

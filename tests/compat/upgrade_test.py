@@ -82,6 +82,11 @@ class Upgrade(ReleasedLab):
                      ["alive"] * (self.HOSTS - 1), f"gossip on {host} sees the other members")
         wait_for(lambda: scenario.shoal("h1", "node ls --format {{.Status}}").split(),
                  ["Ready"] * self.HOSTS, "all nodes are ready")
+        # A command's data takes a stream only if both ends know streams.
+        for manager in ("h1", "h2"):
+            wait_for(lambda: self.lab.on(manager, "sh", "-c", f"echo {step} | shoal service exec "
+                                         "-i web.h3 busybox cat").stdout,
+                     step + "\n", f"{manager} runs a command on h3")
         # Another program ends the host's tunnel sessions, so this also needs new handshakes.
         scenario.check_traffic()
         # Every version must learn of an endpoint that the worker adds now, and of its removal.
