@@ -107,6 +107,7 @@ nav:
           - protocol/raft.md
           - protocol/relays.md
           - protocol/sessions.md
+          - protocol/streams.md
           - protocol/tunnel.md
       - Design decisions:
           - adr/index.md
@@ -147,3 +148,4 @@ nav:
           - adr/0035-published-ports-follow-the-input-rules.md
           - adr/0036-a-network-changes-in-stages.md
           - adr/0038-the-leader-runs-a-move.md
+          - adr/0039-bulk-data-takes-its-own-connection.md
