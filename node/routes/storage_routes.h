@@ -4,7 +4,7 @@
 #include <string>
 
 #include "api/backend/blocking_routes.h"
-#include "base/ports/node_streams.h"
+#include "base/runtime/node_streams.h"
 
 namespace shoal::worker {
 class Containers;

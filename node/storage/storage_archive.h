@@ -12,7 +12,7 @@
 #include <stop_token>
 #include <string>
 
-#include "base/ports/node_streams.h"
+#include "base/runtime/node_streams.h"
 
 namespace shoal::node {
 

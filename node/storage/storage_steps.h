@@ -11,7 +11,7 @@
 #include <stop_token>
 #include <string>
 
-#include "base/ports/node_streams.h"
+#include "base/runtime/node_streams.h"
 #include "proto/agent_storage.pb.h"
 
 namespace shoal::worker {

@@ -7,7 +7,7 @@ namespace shoal::node {
 
 struct LogStreams::Subscription {
   bool has_tried = false;
-  std::shared_ptr<int> place;
+  std::shared_ptr<Place> place;
   NodeStreamPtr stream;  // On the sending node, only the strand sets it.
 };
 

@@ -7,8 +7,8 @@
 
 #include <functional>
 
-#include "base/ports/node_streams.h"
 #include "base/runtime/crew.h"
+#include "base/runtime/node_streams.h"
 #include "base/runtime/strand.h"
 #include "model/security/policy.h"
 #include "proto/dispatch.pb.h"
@@ -41,6 +41,7 @@ class LogStreams {
   void join() { threads_.stop(); }
 
  private:
+  struct Place {};
   struct Subscription;
   using SubscriptionPtr = std::shared_ptr<Subscription>;
 
@@ -52,8 +53,8 @@ class LogStreams {
 
   Strand& strand_;
   const Ports ports_;
-  // Each subscription with a stream holds a copy.
-  const std::shared_ptr<int> places_ = std::make_shared<int>();
+  // Each subscription with a stream holds a copy, so the use count is their number plus one.
+  const std::shared_ptr<Place> places_ = std::make_shared<Place>();
   worker::Crew threads_{2 * kMaxStreams};
 };
 

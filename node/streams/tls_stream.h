@@ -8,7 +8,7 @@
 #include <functional>
 #include <mutex>
 
-#include "base/ports/node_streams.h"
+#include "base/runtime/node_streams.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/ip.h"
 #include "manager/security/tls_contexts.h"

@@ -10,8 +10,8 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "base/ports/node_streams.h"
 #include "base/runtime/crew.h"
+#include "base/runtime/node_streams.h"
 #include "worker/tasks/task_channel.h"
 
 namespace shoal::worker {
