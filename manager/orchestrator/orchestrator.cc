@@ -82,7 +82,6 @@ void Orchestrator::step_down() {
   agenda_ = {};
   waiting_.clear();
   finder_.clear();
-  awaiting_copies_.clear();
   board_.clear();
   unfinished_ = false;
   in_flight_ = 0;
@@ -169,7 +168,6 @@ void Orchestrator::note_removal(const ServiceId& id) {
   global_services_.erase(id);
   waiting_.remove(id);
   finder_.note_removal(id);
-  awaiting_copies_.erase(id);
   if (survey_ != nullptr) survey_->drop_ticket(id);
   board_.remove(id);
   agenda_.wake(id);
@@ -224,7 +222,7 @@ void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
 }
 
 void Orchestrator::note_copies() {
-  for (const ServiceId& id : awaiting_copies_) agenda_.wake(id);
+  waiting_.copies_changed();
   for (const auto& [key, record] : store_.slot_records()) {
     if (!has_outdated_home(store_, record)) continue;
     if (const Service* owner = store_.service_named(record.service)) agenda_.wake(owner->id);
@@ -384,11 +382,9 @@ bool Orchestrator::knows_copies(const Service& service, const Decision& decision
                                 WallTime now) {
   finder_.forget_proposed(service.id);
   if (has_moved || finder_.must_search(service, decision)) {
-    awaiting_copies_.insert(service.id);
     agenda_.wake_at(service.id, now + kCopiesAgain);
     return survey_ == nullptr || survey_->take_ticket(service);
   }
-  awaiting_copies_.erase(service.id);
   if (survey_ != nullptr) survey_->drop_ticket(service.id);
   return true;
 }

@@ -158,7 +158,6 @@ class Orchestrator {
   RecoveryWaits recovery_{store_, summarize_};
   CopyFinder finder_{store_, summarize_};
   CopySurvey* survey_ = nullptr;
-  std::set<ServiceId> awaiting_copies_;  // Their last plans depended on the reports.
   size_t work_ = 0;          // of the current slice, without the scheduler's
   bool unfinished_ = false;  // The last slice ended with work left.
   size_t in_flight_ = 0;     // the tasks in proposed_

@@ -90,6 +90,10 @@ void WaitList::room_released(const NodeId& node, WallTime time) {
   }
 }
 
+void WaitList::copies_changed() {
+  for (const ServiceId& id : needs_.of(Need::kNode)) agenda_.wake(id);
+}
+
 void WaitList::network_changed(const NetworkId& network) {
   for (const ServiceId& id : addresses_.of(network)) agenda_.wake(id);
 }

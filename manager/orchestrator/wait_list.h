@@ -27,6 +27,8 @@ class WaitList {
   void room_changed(const NodeId& node);
   // A proposal did not take the room that its plan had counted. The services try again at `time`.
   void room_released(const NodeId& node, WallTime time);
+  // A node has reported other copies, which can place a task or change its message.
+  void copies_changed();
   // The network was removed, or has one endpoint less.
   void network_changed(const NetworkId& network);
 

@@ -168,7 +168,7 @@ void Workload::change_needs(ServiceSpec& spec) {
 }
 
 void Workload::add_data(ServiceSpec& spec) {
-  spec.task.container = "data";
+  spec.task.container = "data-" + spec.name;  // Services with one volume would share a node.
   if (spec.mode != ServiceMode::kReplicated || chance(60)) return;
   spec.labels[kStableLabel] = "true";
   spec.update.order = spec.rollback.order = UpdateOrder::kStopFirst;
