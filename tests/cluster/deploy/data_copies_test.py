@@ -6,7 +6,7 @@ import shlex
 import search_path  # noqa: F401
 from containers import main
 from lab import wait_until
-from projects import ProjectTest, server
+from projects import IDLE, ProjectTest, server
 
 READ = "cat /data/a /rows/a 2>/dev/null; true"
 
@@ -63,6 +63,33 @@ class DataCopies(ProjectTest):
         self.shoal("service", "update", "-d", "--label-add", f"shoal.data-nodes=1={node}",
                    "wiki_db")
         self.expect("wiki_db", "h1", "old", "old")
+
+    def fill(self, host, volume):
+        self.shoal("run", "--rm", "--network", "none", "-v", f"{volume}:/data", "box:1", "sh", "-c",
+                   f"echo {host} >/data/a", host=host)
+
+    def create(self, service, volume, *flags):
+        self.shoal("service", "create", "-d", "--no-resolve-image", "--name", service, *flags,
+                   "--mount", f"src={volume},dst=/data", "box:1", *IDLE)
+        self.addCleanup(self.shoal, "service", "rm", service)
+
+    def test_a_service_and_a_job_find_files_that_were_just_written(self):
+        for host, flags in (("h1", ()), ("h2", ()), ("h2", ("--mode", "replicated-job"))):
+            name = f"found-{host}-{len(flags)}"
+            self.fill(host, name)
+            self.create(name, name, *flags)
+            self.expect(name, host, host)
+
+    def test_several_copies_are_listed_and_wait_for_a_choice(self):
+        for host in self.hosts:
+            self.fill(host, "twice")
+        self.create("twice", "twice")
+        self.expect_message("twice", "each has files in volume twice")
+        listed = self.shoal("volume", "ls", "--all-nodes", "-f", "name=twice", "--format",
+                            "{{.Node}} {{.State}} {{.LastChange}}")
+        self.assertRegex(listed, r"^h1 live .* ago\nh2 live .* ago$")
+        self.follow("twice", "service use-copy twice h2")
+        self.expect("twice", "h2", "h2")
 
 
 if __name__ == "__main__":

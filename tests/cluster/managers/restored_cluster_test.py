@@ -62,6 +62,24 @@ class MovedSlot(RestoredTest):
         wait_until(lambda: not self.cause(), "the warning has cleared")
 
 
+class MovedData(RestoredTest):
+    def test_the_record_follows_the_mark_of_a_move_that_the_backup_lacks(self):
+        self.shoal("node", "update", "--availability", "pause", "h3")
+        self.database(linger=0)
+        self.shoal("service", "exec", "db", "touch", "/data/rows")
+        self.back_up()
+        self.availability("h3", "active")
+        self.shoal("service", "move", "db", "h3")
+        self.wait_for_journal(MOVED)
+        self.restore()
+        self.remove_the_former_manager()
+        self.availability("h3", "active")
+        self.wait_for_journal(MOVED + " h3-closes h3-opens")
+        self.assertEqual(self.shoal("volume", "ls", "--all-nodes", "--format",
+                                    "{{.Name}} {{.Node}} {{.State}}").splitlines()[0],
+                         "data h2 outdated")
+
+
 class NewerHost(RestoredTest):
     def test_the_slot_waits_through_a_restart_until_it_is_released(self):
         self.lab.shoal("h3", "leave")
