@@ -55,6 +55,7 @@ class Cluster:
         with self.cleanup:
             self.directory = Path(tempfile.mkdtemp(prefix="shoal-swarm-", dir="/var/lib"))
             self.cleanup.callback(shutil.rmtree, self.directory)
+            self.scenarios = self.directory  # Each scenario's tasks bind a directory below it.
             self.start_hosts()
             self.apis = {host: Api(path) for host, path in self.sockets.items()}
             self._load_images()
@@ -149,6 +150,10 @@ class Shoal(Cluster):
     NAME = "Shoal"
 
     def start_hosts(self):
+        # A path below /dev is no data, so the bind ties no task to its node. The label that says
+        # so would change every recorded command.
+        self.scenarios = Path(
+            self.cleanup.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
         containerd = containers.Containerd()
         self.cleanup.callback(containerd.stop)
         lab = Lab(clear=True)  # as in Swarm

@@ -89,7 +89,7 @@ class Recorder:
 
     def __init__(self, cluster, scenario, name, barrier):
         self.cluster, self.scenario, self.name, self.barrier = cluster, scenario, name, barrier
-        self.directory = cluster.directory / name
+        self.directory = cluster.scenarios / name
         self.service_names = {}  # by ID, also of removed services
         self.services, self.tasks = [], []
 

@@ -351,7 +351,7 @@ class Services(SlotsTest):
                 self.assert_refused(worker.request(method, route), 503, "not a swarm manager")
 
     def test_a_drain_and_a_removal_wait_for_the_task_to_exit(self):
-        self.database("--label", "com.docker.stack.namespace=app")
+        self.database("--label", "com.docker.stack.namespace=app", "--label", "shoal.stable=false")
         self.availability("h2", "drain")
         self.wait_for_journal("h2-opens h2-closes h1-opens")
         self.assertIn("data stayed behind on node h2 (volume data)", self.error())

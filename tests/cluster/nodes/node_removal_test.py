@@ -12,7 +12,7 @@ class RemovalTest(SlotsTest):
         return self.lab.shoal("h2", *arguments).stdout
 
     def start_database(self):
-        self.database("--mount", "target=/anonymous", linger=0)
+        self.database("--mount", "target=/anonymous", "--label", "shoal.stable=false", linger=0)
         self.volumes = self.on_h2("volume", "ls", "-q")
         self.assertEqual(len(self.volumes.split()), 2)
 

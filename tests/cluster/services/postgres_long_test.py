@@ -22,11 +22,13 @@ from postgres_cluster import SERVICE, PostgresCluster
 class SharedStorage(PostgresCluster):
     @classmethod
     def stack(cls):
-        """The service has no label, and its volume is the same directory on all hosts."""
+        """The volume is the same directory on all hosts, which only the label can say."""
         shared = cls.files / "shared"
         shared.mkdir(mode=0o700)
         os.chown(shared, POSTGRES_UID, POSTGRES_UID)
         movable = re.sub(r" +deploy:\n.*\n.*shoal.stable.*\n", "", super().stack())
+        movable = movable.replace(
+            "  db:\n", '  db:\n    deploy: {labels: {shoal.stable: "false"}}\n', 1)
         return movable + f"    driver_opts: {{type: none, o: bind, device: {shared}}}\n"
 
     def test_drain(self):

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
 """A slot has one task at a time, and stays with its data, when tasks, nodes and managers fail."""
+import os
+import signal
+
 import search_path  # noqa: F401
 from containers import main
 from lab import wait_until
@@ -41,6 +44,18 @@ class Failures(SlotsTest):
         self.assertEqual(self.reachable_address(), address)
         self.wait_for_no_warning()
         self.assertEqual(self.journal(), "h2-opens")
+
+    def test_a_slot_without_a_label_waits_for_a_host_that_is_off(self):
+        self.database(linger=0)
+        server = self.lab.json("h2", "inspect", self.lab.shoal("h2", "ps", "-q").stdout.strip())
+        self.lab("kill", "h2")
+        self.addCleanup(self.lab, "start", "h2", check=False)
+        os.kill(server[0]["State"]["Pid"], signal.SIGTERM)
+        self.warning("slot-waiting")
+        self.assertEqual(self.journal(), "h2-opens h2-closes")
+        self.lab("start", "h2")
+        self.wait_for_journal(RESTARTED)
+        self.wait_for_no_warning()
 
 
 class Prune(SlotsTest):

@@ -156,6 +156,7 @@ class Updates(DockerTest):
         self.availability("h1", "pause")
         old, = self.create("single", "-p", "8080:80", "--update-order", "start-first",
                            "-e", "NODE={{.Node.Hostname}}", "--mount", self.shared(),
+                           "--label", "shoal.stable=false",
                            "--health-cmd", "wget -qO- http://127.0.0.1/", "--health-interval",
                            "500ms", "--health-start-period", "1m", script=GATED_SERVER)
         self.availability("h1", "active")

@@ -152,6 +152,8 @@ class World:
         self.hosts.transcript.append(f"{host}$ shoal doctor")
         report = json.loads(self.hosts.lab.shoal(host, "doctor", "--json", check=False).stdout)
         for finding in report["Findings"]:
+            if finding["Code"] == "no-failover":  # Its label is for services without data to lose.
+                continue
             if not any(name in json.dumps(finding) for name in self.hosts.services()):
                 continue
             self.hosts.transcript.append(f"    {finding['Summary']} {finding['Remedy']}")

@@ -5,8 +5,9 @@ import re
 import search_path  # noqa: F401
 from containers import main
 from docker_api import DockerTest
-from lab import slow, wait_until
+from lab import SOURCE, slow, wait_until
 from records import replace_record
+from slots import SlotsTest
 
 # As PID 1, the shell ignores SIGTERM. It exits when the test creates /tmp/exit.
 SERVER = ("busybox", "sh", "-c",
@@ -129,6 +130,73 @@ class OneWriter(DockerTest):
         self.addCleanup(self.lab, "start", "h1")
         self.lab("start", "h2")
         self.refused("service blog_db", "start", container, host="h2")
+
+
+class SharedDiskTest(SlotsTest):
+    def database_on_shared_disk(self, *flags):
+        """Both hosts have a volume plugin, and the two plugins have the same directory."""
+        for host in self.hosts:
+            plugin = self.lab.start(host, "python3", "-B",
+                                    SOURCE / "tests/cluster/programs/volume_plugin.py",
+                                    "/run/docker/plugins/store.sock", self.files / "store")
+            self.addCleanup(plugin.communicate, timeout=60)
+            self.addCleanup(plugin.kill)
+            self.assertEqual(plugin.stdout.readline(), "ready\n")
+        # The tasks need the plugins to unmount the volume.
+        self.addCleanup(wait_until, lambda: not any((self.files / "store/users").iterdir()),
+                        "the volume is unmounted")
+        self.database(*flags, mount="src=disk,volume-driver=store")
+
+
+class SoleReplica(SharedDiskTest):
+    def test_it_stays_with_its_directory(self):
+        (self.files / "db").mkdir()
+        self.database(linger=0, mount=f"type=bind,src={self.files}/db")
+        self.lab.shoal("h2", "kill", self.lab.shoal("h2", "ps", "-q").stdout.strip())
+        self.wait_for_journal("h2-opens h2-opens")
+        self.availability("h2", "drain")
+        self.warning("slot-waiting")
+        self.wait_for_journal("h2-opens h2-opens h2-closes")
+        self.shoal("service", "update", "-d", "--label-add", "shoal.stable=false", "db")
+        self.wait_for_journal("h2-opens h2-opens h2-closes h1-opens")
+
+    def test_on_shared_storage_it_moves_after_its_task_has_ended(self):
+        self.database_on_shared_disk("--update-order", "start-first")
+        self.shoal("service", "exec", "db", "sh", "-c", "echo 42 >/data/rows")
+        self.shoal("node", "drain", "--wait", "-q", "h2")
+        self.addCleanup(self.availability, "h2", "active")
+        self.wait_for_journal("h2-opens h2-closes h1-opens")
+        self.assertEqual(self.shoal("service", "exec", "db", "cat", "/data/rows"), "42\n")
+        self.wait_for_no_warning()
+
+
+@slow
+class CutOffWriter(SharedDiskTest):
+    def cut_off_writer(self):
+        """Returns the remedy of the warning."""
+        self.database_on_shared_disk()
+        self.lab("cut", "h2")
+        self.addCleanup(self.lab, "heal")
+        remedy = wait_until(lambda: self.warnings().get("slot-waiting"), "the slot waits", 90)
+        self.assertIn("may still write to the shared storage", self.error())
+        self.assertEqual(self.journal(), "h2-opens")
+        return remedy
+
+    def assert_it_moves(self):
+        self.wait_for_journal("h2-opens h1-opens")
+        self.wait_for_no_warning()
+        self.lab("heal")
+        self.wait_for_journal("h2-opens h1-opens h2-closes")
+
+    def test_1_a_release_lets_it_move(self):
+        self.follow(self.cut_off_writer())
+        self.assert_it_moves()
+
+    def test_2_only_a_forced_removal_lets_it_move(self):
+        self.cut_off_writer()
+        self.assertIn("use --force", self.lab.shoal("h1", "node", "rm", "h2", check=False).stderr)
+        self.shoal("node", "rm", "--force", "h2")
+        self.assert_it_moves()
 
 
 if __name__ == "__main__":
