@@ -147,5 +147,6 @@ nav:
           - adr/0034-one-cluster-version.md
           - adr/0035-published-ports-follow-the-input-rules.md
           - adr/0036-a-network-changes-in-stages.md
+          - adr/0037-a-service-stays-with-its-data.md
           - adr/0038-the-leader-runs-a-move.md
           - adr/0039-bulk-data-takes-its-own-connection.md
