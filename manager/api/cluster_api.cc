@@ -385,10 +385,8 @@ void ClusterApi::remove_worker(const CallPtr& call, bool retry, StatusDone done)
     const auto& request = request_of<shoal::control::RemoveNodeRequest>(*call);
     const Store& store = replica_.store();
     const NodeId self = call->self_or(replica_.self());
-    if (!request.force()) {
-      const Node node = SHOAL_TRY(control::inspect_node(store, request.node(), self));
-      SHOAL_TRY(control::check_no_writer_in_doubt(store, node, summarize_container));
-    }
+    const Node node = SHOAL_TRY(control::inspect_node(store, request.node(), self));
+    if (!request.force()) SHOAL_TRY(control::check_no_writer(store, node, summarize_container));
     return control::remove_node(store, request.node(), self, request.force(), draw());
   };
   change(replica_, build, [retry, done](const Result<Answer>& answer) {

@@ -93,8 +93,7 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
   return check_releases(store, parse_slot_labels(spec), *before, summarize);
 }
 
-Status check_no_writer_in_doubt(const Store& store, const Node& node,
-                                const SummarizeContainer& summarize) {
+Status check_no_writer(const Store& store, const Node& node, const SummarizeContainer& summarize) {
   for (const Service* service : store.services()) {
     if (!SlotHomes::without_slots(store, *service, summarize).has_one_writer()) continue;
     const SlotHomes homes(store, *service, summarize);

@@ -20,8 +20,7 @@ Status check_network_labels(const Store& store, const ServiceSpec& spec, const S
 
 // Removing a node ends the wait for its tasks on shared storage, so that needs --force. Returns an
 // error if a slot waits for such a task on the node.
-Status check_no_writer_in_doubt(const Store& store, const Node& node,
-                                const SummarizeContainer& summarize);
+Status check_no_writer(const Store& store, const Node& node, const SummarizeContainer& summarize);
 
 // Adds to the message of each current task where its slot has left data behind.
 void note_left_data(const Store& store, const SummarizeContainer& summarize,

@@ -53,7 +53,7 @@ class DataRulesTest : public SlotHomesTest {
     expect_on("h3");
   }
   Status check_removal() const {
-    return control::check_no_writer_in_doubt(store_, *store_.node(id_of<NodeId>("h3")), summarize);
+    return control::check_no_writer(store_, *store_.node(id_of<NodeId>("h3")), summarize);
   }
 };
 
