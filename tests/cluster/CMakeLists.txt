@@ -135,6 +135,7 @@ foreach(suite IN ITEMS postgres false_alarms migration recovery remedies rollbac
 endforeach()
 shoal_cluster_suite(data from_docker)
 shoal_cluster_suite(data project_data)
+shoal_cluster_suite(data data_copies)
 add_test(NAME data_ledger_search COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
   ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/storage/ledger_search.py --seeds 1-20 --steps 12)
 set_tests_properties(data_ledger_search PROPERTIES LABELS data TIMEOUT 7200 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
