@@ -71,8 +71,10 @@ class ClusterApi final : public ClusterHandler {
   void update_node(const CallPtr& call, StatusDone done);
   void remove_node(const CallPtr& call, bool retry, StatusDone done);
   void remove_worker(const CallPtr& call, bool retry, StatusDone done);
-  void create_network(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
-  void remove_network(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
+
+  // network_calls.cc
+  void create_network(const CallPtr& call, const LeaderCalls::Call& now, const StatusDone& done);
+  void remove_network(const CallPtr& call, const LeaderCalls::Call& now, const StatusDone& done);
   void release_endpoint(const CallPtr& call, bool retry, StatusDone done);
 
   // service_calls.cc
