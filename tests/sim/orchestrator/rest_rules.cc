@@ -60,8 +60,8 @@ void check_task(const Timeline& timeline, const ServiceRecord& service, const Ta
     timeline.report().saw("a task stays pending");
     if (record.task.status.message.empty()) fail("a pending task does not say why");
     if (timeline.fits_anywhere(service, record)) fail("a task stays pending although it fits");
-    if (service.stable() && !service.home_of(record.slot).empty()) {
-      timeline.report().saw("a stable slot waits for its node");
+    if (service.waits() && !service.home_of(record.slot).empty()) {
+      timeline.report().saw("a slot waits for its node");
     }
     return;
   }
@@ -72,7 +72,7 @@ void check_task(const Timeline& timeline, const ServiceRecord& service, const Ta
     return check_undrained(timeline, service, record, warnings);
   }
   if (service.updating() || service.paused()) return;
-  const bool tied = service.service.is_global() || service.stable();
+  const bool tied = service.service.is_global() || service.waits();
   if (tied && timeline.availability(node) == Availability::kPause) return;
   if (timeline.outdated(service, record)) return fail("a task stays outdated without an update");
   if (!timeline.satisfies(node, service.spec().task.placement)) {

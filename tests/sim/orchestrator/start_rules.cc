@@ -140,7 +140,7 @@ void StartJudge::judge_node(const std::string& slot, const NodeId& node) const {
   if (!timeline.eligible(node, service)) fail("a task is assigned to an unsuitable node", detail);
   if (const NodeId home = service.home_of(slot); !home.empty()) {
     if (node == home) return saw("a task stays with its volume");
-    if (service.stable()) return fail("a stable slot leaves its node", detail);
+    if (service.waits()) return fail("a slot does not wait for its node", detail);
     if (timeline.fits(home, service, slot)) return fail("a task leaves its volume", detail);
     return saw("a task cannot stay with its volume");
   }

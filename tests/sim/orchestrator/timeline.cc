@@ -36,7 +36,16 @@ bool ServiceRecord::paused() const {
   return state == UpdateState::kPaused || state == UpdateState::kRollbackPaused;
 }
 
-bool ServiceRecord::stable() const { return spec().labels.contains(kStableLabel); }
+bool ServiceRecord::stable() const { return spec().labels.contains(kStableLabel) && !opts_out(); }
+
+bool ServiceRecord::opts_out() const {
+  return spec().labels.contains(kStableLabel) && spec().labels.at(kStableLabel) == "false";
+}
+
+bool ServiceRecord::waits() const {
+  const bool has_volume = spec().mode == ServiceMode::kReplicated && !spec().task.container.empty();
+  return stable() || (has_volume && !opts_out());
+}
 
 bool ServiceRecord::is_past(const TaskRecord& record) const {
   const Task& task = record.task;
@@ -289,12 +298,22 @@ bool Timeline::fits(const NodeId& node, const ServiceRecord& service,
                         [&](const TaskRecord& other) { return other.slot != without; });
 }
 
+bool Timeline::may_follow_another_slot(const ServiceRecord& service, const std::string& slot) {
+  const ServiceSpec& spec = service.spec();
+  if (spec.replicas != 1 || spec.task.container.empty() || service.opts_out()) return false;
+  return service.homes.size() > service.homes.count(slot) ||
+         std::ranges::any_of(service.tasks, [&slot](const TaskRecord* other) {
+           return other->slot != slot && other->assigned_at != WallTime();
+         });
+}
+
 bool Timeline::fits_anywhere(const ServiceRecord& service, const TaskRecord& record) const {
   if (service.service.is_global()) return fits(record.task.node_id, service);
   const NodeId home = service.home_of(record.slot);
   // A task waits for its home if only the tasks of its own slot are in the way.
   if (!home.empty() && fits(home, service, record.slot)) return fits(home, service);
-  if (service.stable()) {
+  if (home.empty() && may_follow_another_slot(service, record.slot)) return false;
+  if (service.waits()) {
     // A task that has not reported its start may be running all the same.
     for (const TaskRecord* other : service.tasks) {
       if (other->slot == record.slot && other->alive()) return fits(other->task.node_id, service);

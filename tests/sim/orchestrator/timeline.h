@@ -72,6 +72,9 @@ struct ServiceRecord {
   bool updating() const;
   bool paused() const;
   bool stable() const;
+  bool opts_out() const;  // of the rules for data
+  // Returns true if its slots wait for their nodes.
+  bool waits() const;
   // Returns true if the task belongs to a removed replica, or to an earlier run of a job.
   bool is_past(const TaskRecord& record) const;
   // Returns the node that has the slot's volume or stable place, or an empty ID.
@@ -131,6 +134,8 @@ class Timeline {
   bool outdated(const ServiceRecord& service, const TaskRecord& record) const;
 
  private:
+  // A sole replica without a home may have to join a volume that another slot has used.
+  static bool may_follow_another_slot(const ServiceRecord& service, const std::string& slot);
   template <typename Counts>
   bool has_room_among(const NodeId& node, const ServiceRecord& service, bool certainly,
                       const Counts& counts) const;

@@ -67,7 +67,7 @@ Pace pace_of(const Timeline& timeline, const ServiceRecord& service, const Decis
     }
     const TaskRecord* record = replacement_in(service, service.opened, slot);
     const NodeId& node = (record != nullptr ? record : history.front())->task.node_id;
-    const bool tied = service.service.is_global() || service.stable();
+    const bool tied = service.service.is_global() || service.waits();
     if (tied && !timeline.eligible(node, service)) continue;
     if (record == nullptr) {
       if (std::ranges::any_of(history, &TaskRecord::serving)) continue;
@@ -178,7 +178,7 @@ void check_completion(const Timeline& timeline, const ServiceRecord& service,
   for (const TaskRecord* record : service.tasks) {
     const bool stays = record->wanted() || record->standby();
     if (!record->alive() || !stays || decision.causes.contains(record->task.id)) continue;
-    const bool skipped = (service.service.is_global() || service.stable()) &&
+    const bool skipped = (service.service.is_global() || service.waits()) &&
                          timeline.availability(record->task.node_id) == Availability::kPause;
     if (record->wanted() && timeline.outdated(service, *record) && !skipped) {
       timeline.fail(service, "an update completes with an outdated task", record->name);

@@ -40,7 +40,7 @@ std::vector<std::string> settings_of(const ServiceSpec& spec) {
       << (task.placement.constraints.empty() ? "" : task.placement.constraints[0])
       << "\nspread=" << task.placement.spread.size()
       << "\nmax-per-node=" << task.placement.most_per_node << "\nvolume=" << task.container
-      << "\nstable=" << spec.labels.count(kStableLabel)
+      << "\nstable=" << (spec.labels.contains(kStableLabel) ? spec.labels.at(kStableLabel) : "")
       << "\nreserve=" << task.reserved.memory / kGibibyte
       << "\nhost-port=" << (spec.ports.empty() ? 0 : spec.ports[0].published) << "\nrestart=("
       << word_for(task.restart.condition, {"none", "on-failure", "any"})
@@ -169,7 +169,10 @@ void Workload::change_needs(ServiceSpec& spec) {
 
 void Workload::add_data(ServiceSpec& spec) {
   spec.task.container = "data-" + spec.name;  // Services with one volume would share a node.
-  if (spec.mode != ServiceMode::kReplicated || chance(60)) return;
+  if (spec.mode != ServiceMode::kReplicated) return;
+  const uint64_t kind = rng_.below(100);
+  if (kind < 30) spec.labels[kStableLabel] = "false";
+  if (kind < 60) return;
   spec.labels[kStableLabel] = "true";
   spec.update.order = spec.rollback.order = UpdateOrder::kStopFirst;
 }
