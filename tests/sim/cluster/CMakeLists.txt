@@ -1,6 +1,6 @@
 shoal_library(cluster_sim_engine SHELL HOT FOLDERS engine DEPS gossip_sim_world base_runtime)
 shoal_library(cluster_sim_fakes SHELL FOLDERS fakes
-  DEPS cluster_sim_engine manager_server worker_runtime)
+  DEPS cluster_sim_engine manager_server proto_diagnostics worker_runtime)
 shoal_library(cluster_sim_search SHELL FOLDERS search DEPS base_types)
 shoal_test(cluster_sim_search_test FOLDERS search DEPS cluster_sim_search)
 shoal_library(cluster_sim_runs SHELL FOLDERS . EXCEPT link_hooks.cc ALONE main.cc

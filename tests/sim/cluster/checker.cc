@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "tests/sim/cluster/judge/data_lasts.h"
 #include "tests/sim/cluster/judge/dead_is_replaced.h"
 #include "tests/sim/cluster/judge/leases_last.h"
 #include "tests/sim/cluster/judge/members_return.h"
@@ -58,6 +59,7 @@ struct Checker::Parts {
       stops.applied(changes);
       leases.applied(changes);
       updates.applied(changes);
+      data.applied(changes);
       names.applied(changes);
     }
   }
@@ -80,6 +82,7 @@ struct Checker::Parts {
   judge::NamesAreTrue names{truth, containers, verdicts};
   judge::MembersReturn members{truth, verdicts};
   judge::UpdatesHold updates{truth, ledger, verdicts};
+  judge::DataLasts data{truth, ledger, verdicts};
   bool watches_outcomes = false;
   uint64_t refreshes = 0;
 };
@@ -98,8 +101,11 @@ Checker::Checker(Cluster& cluster, Ledger& ledger)
         return parts.leases.starting(host, container);
       }
       parts.verdicts.saw("a task starts");
-      parts.owners.starting(parts.truth.starting(host, container));
+      const judge::Life& life = parts.truth.starting(host, container);
+      parts.owners.starting(life);
+      parts.data.starting(life, container);
     };
+    observer.moving = [&ledger] { ledger.on_move_step(); };
     observer.stopping = [&parts](const Container& container) {
       parts.stops.stopping(parts.truth.stopping(container), container);
     };
@@ -118,6 +124,8 @@ void Checker::watch_outcomes() { parts_->watches_outcomes = true; }
 bool Checker::expect_rest(Duration timeout) {
   return judge::expect_rest(parts_->truth, parts_->verdicts, timeout);
 }
+
+void Checker::expect_one_copy() { parts_->data.check_at_rest(); }
 
 void Checker::violation(const std::string& kind, const std::string& text) {
   parts_->verdicts.violation(kind, text);

@@ -41,10 +41,14 @@ class Checker {
                                              "a lease is newer than the backup",
                                              "two hosts send by different transports",
                                              "an update of a network is refused",
-                                             "an update of a network leaves a node behind"};
+                                             "an update of a network leaves a node behind",
+                                             "a task starts on a copy of the rows",
+                                             "a move is given up",
+                                             "a move goes back"};
 
   // It must be created before the first daemon starts. From then on, it checks that addresses and
-  // slots have one owner, that no task is stopped without a reason, and the updates of networks.
+  // slots have one owner, that no task is stopped without a reason, the updates of networks, and
+  // each start of the database.
   Checker(Cluster& cluster, Ledger& ledger);
   ~Checker();
   Checker(const Checker&) = delete;
@@ -56,6 +60,8 @@ class Checker {
   // Runs the world until the cluster has been at rest for a while, or reports a violation and
   // returns false.
   bool expect_rest(Duration timeout);
+  // Reports a violation unless the database runs on the only live copy of its rows.
+  void expect_one_copy();
 
   // The report keeps the first violation of each kind.
   void violation(const std::string& kind, const std::string& text);

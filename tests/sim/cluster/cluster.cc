@@ -137,6 +137,8 @@ void Cluster::replace_disk(HostIndex host) {
   own.manager_files = {};
   own.worker_files = {};
   own.containerd.containers.clear();
+  own.containerd.volumes = HostVolumes();
+  own.containerd.volumes.replaced = true;
   network_.host(host).certificate = {};
 }
 

@@ -272,7 +272,7 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
       {*disk_steps_, *this, manager_steps, *this}, context.process.world(), *role_timer_};
 
  private:
-  HostParts host_{machine_, context.process};
+  HostParts host_{machine_, context.network, context.process};
   std::deque<WorkerDaemon> workers_;  // Only the last one can run.
 };
 

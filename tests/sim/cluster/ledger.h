@@ -1,5 +1,6 @@
 // The ledger lists what users have asked of standalone containers and of networks, and the answers.
-// The judge reads it, as it reads the services' specs from the store.
+// The judge reads it, as it reads the services' specs from the store. It also has the database's
+// rows, which the judge enters and the operator knows.
 #pragma once
 
 #include <deque>
@@ -15,6 +16,7 @@
 #include "base/types/ip.h"
 #include "base/types/result.h"
 #include "tests/sim/cluster/engine/process.h"
+#include "tests/sim/cluster/fakes/volumes.h"
 #include "tests/sim/cluster/search/plan.h"
 
 namespace shoal::cluster_sim {
@@ -66,6 +68,15 @@ struct NetworkRequest {
   bool is_open() const { return ended == Instant::max(); }
 };
 
+// The data of the database, which it mounts at kRowsTarget.
+struct Rows {
+  std::string name;                // of its volume, or its path
+  FilesPtr latest;                 // The database has last written to these files. It may be null.
+  std::set<std::string> services;  // These have mounted the rows.
+  std::set<NodeId> nodes;          // These have had them, or were to get them.
+  bool released = false;           // The rows were lost, and the operator has said so.
+};
+
 struct Ledger {
   // Ends the requests whose daemons have exited.
   void end_abandoned(Instant now) {
@@ -85,6 +96,9 @@ struct Ledger {
   std::deque<NetworkRequest> network_requests;
   // The judge looks at the hosts in the moment in which the command returns.
   std::function<void(const NetworkRequest&)> on_network_answer;
+  Rows rows;
+  // The judge calls it for each step of a move; see kMaxMoveSteps.
+  std::function<void()> on_move_step = [] {};
 };
 
 }  // namespace shoal::cluster_sim

@@ -10,6 +10,7 @@
 
 #include "manager/orchestrator/recovery_wait.h"
 #include "model/settings/service_labels.h"
+#include "tests/sim/cluster/judge/data_lasts.h"
 #include "tests/sim/cluster/manager_calls.h"
 
 namespace shoal::cluster_sim {
@@ -352,7 +353,8 @@ class MembershipWorkload::Procedure {
   }
 
   // The operator runs the commands that the warnings name, but first makes sure that each task of
-  // the service that still runs is known to the managers.
+  // the service that still runs is known to the managers. The database may start empty only if its
+  // rows are lost.
   Status release_slots() {
     const ManagerDaemon* const leader = cluster_.leader();
     if (leader == nullptr) return unavailable("there is no leader");
@@ -372,9 +374,15 @@ class MembershipWorkload::Procedure {
       for (const manager::Task* task : store.tasks_of(service->id)) {
         if (task->desired <= manager::TaskState::kRunning) text += task->status.message + ' ';
       }
+      Rows& rows = owner_.run_.ledger.rows;
+      const bool has_rows = rows.services.contains(service->spec.name);
+      const bool keeps_data = has_rows && !judge::are_lost(rows, cluster_);
       std::string entries;
-      for (const std::string& each : released_by(text))
+      for (const std::string& each : released_by(text)) {
+        if (keeps_data && each != recovery_token(store)) continue;
         entries += (entries.empty() ? "" : ",") + each;
+        rows.released |= has_rows && !keeps_data;
+      }
       if (!entries.empty()) labels[service->spec.name] = entries;
     }
     Status status = not_found("no slot waits");

@@ -249,22 +249,50 @@ Operator::Outcome Operator::create(const manager::ServiceSpec& spec) {
   return ask_leader("create " + spec.name, api_call(rpc::kCreateService, message));
 }
 
-Operator::Outcome Operator::update(const std::string& service, const std::string& what,
-                                   const Edit& edit) {
-  const auto attempt = [service, edit](Assembly& leader, const Request& request, const Done& done) {
+Operator::Outcome Operator::change(const std::string& service, const std::string& what,
+                                   const Complete& complete) {
+  const auto attempt = [service, complete](Assembly& leader, const Request& request,
+                                           const Done& done) {
     leader.read([=, &leader](const Status& current) {
       if (!current) return done(current);
       const auto stored = leader.store().find_service(service);
       if (!stored) return done(stored.error());
-      manager::ServiceSpec spec = (*stored)->spec;
-      edit(spec);
       control::UpdateServiceRequest message;
       message.set_service(service);
-      *message.mutable_spec() = manager::wire::to_wire(spec);
+      complete((*stored)->spec, message);
       api_call(rpc::kUpdateService, message)(leader, request, done);
     });
   };
   return ask_leader(what + " " + service, attempt);
+}
+
+Operator::Outcome Operator::update(const std::string& service, const std::string& what,
+                                   const Edit& edit) {
+  return change(service, what,
+                [edit](manager::ServiceSpec spec, control::UpdateServiceRequest& message) {
+                  edit(spec);
+                  *message.mutable_spec() = manager::wire::to_wire(spec);
+                });
+}
+
+Operator::Outcome Operator::stop(const std::string& service) {
+  return change(service, "stop",
+                [](const manager::ServiceSpec& spec, control::UpdateServiceRequest& message) {
+                  *message.mutable_spec() = manager::wire::to_wire(spec);
+                  message.set_stopped(true);
+                });
+}
+
+Operator::Outcome Operator::use_copy(const std::string& service, HostIndex host) {
+  const auto complete = [node = cluster_.machine(host).node.id](
+                            manager::ServiceSpec spec, control::UpdateServiceRequest& message) {
+    ++spec.task.force;
+    copies::CopyChoice& choice = *message.mutable_use_copy();
+    choice.set_node(node.str());
+    choice.set_slot(1);
+    *choice.mutable_spec() = manager::wire::to_wire(spec);
+  };
+  return change(service, "use the copy on " + host_name(host) + " for", complete);
 }
 
 Operator::Outcome Operator::scale(const std::string& service, uint32_t replicas) {

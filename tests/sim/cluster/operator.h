@@ -15,6 +15,10 @@
 #include "manager/control/commands.h"
 #include "tests/sim/cluster/cluster.h"
 
+namespace shoal::control {
+class UpdateServiceRequest;
+}
+
 namespace shoal::cluster_sim {
 
 // A run could not reach the situation that it is about.
@@ -56,6 +60,10 @@ class Operator {
   Outcome create(const manager::ServiceSpec& spec);
   Outcome update(const std::string& service, const std::string& what, const Edit& edit);
   Outcome scale(const std::string& service, uint32_t replicas);
+  // The next update starts the service again.
+  Outcome stop(const std::string& service);
+  // Runs `shoal service use-copy` for the first slot.
+  Outcome use_copy(const std::string& service, HostIndex host);
   Outcome roll_back(const std::string& service);
   Outcome remove(const std::string& service);
   Outcome set_availability(HostIndex host, manager::Availability availability);
@@ -99,6 +107,7 @@ class Operator {
   // It is one attempt at a request, and runs on the leader's strand.
   using Attempt =
       std::function<void(manager::Assembly&, const manager::control::Request&, const Done&)>;
+  using Complete = std::function<void(manager::ServiceSpec, shoal::control::UpdateServiceRequest&)>;
   struct Standalone {
     std::string network;
     std::string name;
@@ -107,6 +116,8 @@ class Operator {
   // Records a request, and returns the function that ends it. Only its first call counts.
   Done begin(const std::string& what);
   Outcome ask_leader(const std::string& what, const Attempt& attempt);
+  // `complete` builds the request from the service's stored spec.
+  Outcome change(const std::string& service, const std::string& what, const Complete& complete);
   void try_leader(const Outcome& outcome, const manager::control::Request& request,
                   const Attempt& attempt, const Done& done);
   void init();

@@ -10,6 +10,7 @@
 #include "tests/sim/cluster/container_workload.h"
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/membership_workload.h"
+#include "tests/sim/cluster/move_workload.h"
 #include "tests/sim/cluster/network_workload.h"
 #include "tests/sim/cluster/workload.h"
 
@@ -43,7 +44,10 @@ class PlannedRun {
         workload_(run_, plan),
         containers_(run_, plan),
         membership_(run_, faults_),
-        networks_(run_, faults_) {
+        networks_(run_, faults_),
+        moves_(run_, [this](const Step& step, HostIndex host, HostIndex peer) {
+          carry_out(step, host, peer);
+        }) {
     for (HostIndex host = 0; host < run_.cluster.size(); ++host) {
       run_.cluster.machine(host).loses_unsynced_files = plan.loses_unsynced_files;
     }
@@ -62,9 +66,12 @@ class PlannedRun {
     run_.world.run_for(end + 1s);
     if (heals) {
       networks_.wait();
+      moves_.wait();
       membership_.wind_up();
       workload_.restore();
+      moves_.wind_up();
       if (run_.checker.expect_rest(kRestTimeout)) {
+        run_.checker.expect_one_copy();
         networks_.wind_up();
         containers_.wind_up();
       }
@@ -99,17 +106,22 @@ class PlannedRun {
     if (peer == host) peer = (host + 1) % plan_.hosts;
     run_.world.trace("step",
                      describe(step) + " host=" + host_name(host) + " peer=" + host_name(peer));
-    if (is_lasting(step.action)) return faults_.begin(step, host, peer);
-    if (concerns_network(step.action)) {
-      events_.emplace_back(&step, networks_.perform(step, host));
-      return;
+    if (Operator::Outcome outcome = carry_out(step, host, peer)) {
+      events_.emplace_back(&step, std::move(outcome));
     }
-    if (concerns_membership(step.action)) {
-      events_.emplace_back(&step, membership_.perform(step, host));
-      return;
+  }
+
+  // Returns null for a lasting fault.
+  Operator::Outcome carry_out(const Step& step, HostIndex host, HostIndex peer) {
+    if (is_lasting(step.action)) {
+      faults_.begin(step, host, peer);
+      return nullptr;
     }
-    events_.emplace_back(&step, concerns_container(step.action) ? containers_.perform(step, host)
-                                                                : workload_.perform(step, host));
+    if (step.action == Action::kMoveData) return moves_.perform(step, host);
+    if (concerns_network(step.action)) return networks_.perform(step, host);
+    if (concerns_membership(step.action)) return membership_.perform(step, host);
+    if (concerns_container(step.action)) return containers_.perform(step, host);
+    return workload_.perform(step, host);
   }
 
   // This is the run's control: before the first fault, nothing may fail.
@@ -133,6 +145,7 @@ class PlannedRun {
   ContainerWorkload containers_;
   MembershipWorkload membership_;
   NetworkWorkload networks_;
+  MoveWorkload moves_;
   std::map<Target, HostIndex> hosts_;
   std::vector<std::pair<const Step*, Operator::Outcome>> events_;
 };

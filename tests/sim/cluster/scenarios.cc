@@ -16,7 +16,7 @@ std::span<const Scenario> scenarios() {
              saved_plans_scenarios(), scale_scenarios(),           sessions_scenarios(),
              stalls_scenarios(),      placement_scenarios(),       schedule_scenarios(),
              waits_scenarios(),       whole_life_scenarios(),      withdrawal_scenarios(),
-             witness_scenarios(),     network_updates_scenarios(),
+             witness_scenarios(),     network_updates_scenarios(), moves_scenarios(),
          }) {
       all.insert(all.end(), group.begin(), group.end());
     }

@@ -57,16 +57,18 @@ class PresenceUntilExit final : public worker::dataplane::PresenceLink {
 
 }  // namespace
 
-HostParts::HostParts(Machine& machine, Process& process)
+HostParts::HostParts(Machine& machine, Network& network, Process& process)
     : process(process),
       resolvers(machine.kernel, machine.data_plane, process),
       sandboxes({resolvers, process.world(), process.world().rng(),
                  [&process](Job job) { process.post(std::move(job)); },
                  [&process] { return process.make_timer(); }}),
-      containers(machine.containerd, machine.disk, process, sandboxes, [this](std::set<Ip> fixed) {
-        fixed_addresses = std::move(fixed);
-        report_fixed_addresses();
-      }) {}
+      containers(machine.containerd, machine.disk, process, sandboxes,
+                 [this](std::set<Ip> fixed) {
+                   fixed_addresses = std::move(fixed);
+                   report_fixed_addresses();
+                 }),
+      moves(machine.containerd, machine.disk, network, process) {}
 
 void HostParts::finish_restoring() {
   resolvers.finish_restoring();
@@ -119,6 +121,10 @@ class WorkerDaemon::Host {
     out.make_host_probes = [this] {
       return make_fake_probes(machine_.containerd, machine_.disk, process_);
     };
+    out.list_copies = [this](const auto& done) {
+      const Job list = [this, done] { done(machine_.containerd.volumes.list()); };
+      machine_.disk.hung() ? machine_.disk.submit(process_, kFileLatency, list) : list();
+    };
     out.shutdown.is_under_way = [] { return false; };  // A simulated host only loses power.
     if (machine_.checks_paths) {
       out.path_probes = std::make_shared<FakeProbeTransport>(network, process_, machine_.kernel,
@@ -164,6 +170,7 @@ WorkerDaemon::WorkerDaemon(const node::Identity& identity, Machine& machine, Net
       assembly_.start(load_worker_config(identity, machine),
                       host_->ports(network, data_plane, parts), std::move(hooks));
   SHOAL_CHECK(started.ok(), "a simulated host has no watch that could fail");
+  assembly_.session().serve_calls(parts.moves);
   parts.assembly = &assembly_;
   if (!parts.fixed_addresses.empty()) parts.report_fixed_addresses();
 }

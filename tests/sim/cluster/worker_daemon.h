@@ -12,6 +12,7 @@
 #include "node/membership/identity.h"
 #include "tests/sim/cluster/data_plane.h"
 #include "tests/sim/cluster/fakes/containers.h"
+#include "tests/sim/cluster/fakes/move_service.h"
 #include "tests/sim/cluster/fakes/network.h"
 #include "tests/sim/cluster/fakes/resolvers.h"
 #include "tests/sim/cluster/machine.h"
@@ -22,7 +23,7 @@ namespace shoal::cluster_sim {
 
 // The parts of a daemon that also run while its host is in no cluster.
 struct HostParts {
-  HostParts(Machine& machine, Process& process);
+  HostParts(Machine& machine, Network& network, Process& process);
   void finish_restoring();
   void report_fixed_addresses() const;
 
@@ -32,6 +33,7 @@ struct HostParts {
   FakeResolvers resolvers;
   worker::Sandboxes sandboxes;
   FakeContainers containers;
+  FakeMoveService moves;
   std::optional<worker::InheritedNamesExpiry> inherited_names;
 };
 

@@ -17,6 +17,7 @@ constexpr char kCrashingImage[] = "crashing:1";
 constexpr Duration kChangeTimeout = 60s;
 
 const char* image_of(const PlannedService& service) {
+  if (service.has_rows()) return service.stops_slowly ? kSlowRowsImage : kRowsImage;
   if (service.stops_slowly) return kDatabaseImage;
   return service.is_job() ? kJobImage : kServerImage;
 }
@@ -36,11 +37,21 @@ void describe_container(const PlannedService& service, manager::ServiceSpec& spe
     mount.set_target("/srv");
     mount.set_read_only(true);
   }
+  if (service.has_rows()) {
+    const bool binds = service.storage == Storage::kRowsInBind;
+    containers::Mount& mount = *container.add_mounts();
+    mount.set_type(binds ? "bind" : "volume");
+    if (service.storage != Storage::kRowsInAnonymous)
+      mount.set_source(binds ? "/data/rows" : "rows");
+    mount.set_target(kRowsTarget);
+    mount.set_read_only(service.storage == Storage::kReadsRows);
+  }
   spec.task.container = container.SerializeAsString();
   if (service.storage == Storage::kAnonymous) add_mount(spec, "volume", "");
   if (service.storage == Storage::kVolume) add_mount(spec, "volume", spec.name + "-data");
   if (service.storage == Storage::kBind) add_mount(spec, "bind", "/srv");
   if (service.storage == Storage::kStable) spec.labels[manager::kStableLabel] = "true";
+  if (service.opts_out) spec.labels[manager::kStableLabel] = "false";
 }
 
 }  // namespace
@@ -50,6 +61,7 @@ Workload::Workload(Run& run, const RunPlan& plan) : run_(run), plan_(plan) {
     Containerd& containerd = run.cluster.machine(host).containerd;
     containerd.missing_images.insert(kMissingImage);
     containerd.programs[kDatabaseImage] = {.shuts_down_in = 8s};
+    containerd.programs[kSlowRowsImage] = {.shuts_down_in = 8s};
     containerd.programs[kJobImage] = {.exits_after = 25s};
     containerd.programs[kCrashingImage] = {.exits_after = 1s, .exit_code = 1};
   }

@@ -9,6 +9,10 @@
 
 namespace shoal::cluster_sim {
 
+// Only the database and its reader have these images.
+inline constexpr char kRowsImage[] = "rows:1";
+inline constexpr char kSlowRowsImage[] = "rows:slow";
+
 class Workload {
  public:
   Workload(Run& run, const RunPlan& plan);

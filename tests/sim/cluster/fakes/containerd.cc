@@ -1,5 +1,6 @@
 #include "tests/sim/cluster/fakes/containerd.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -12,6 +13,13 @@ constexpr int kKilledExitCode = 137;
 
 bool has_process(const Container& container) {
   return container.runs() || container.process.status == ProcessStatus::kCreated;
+}
+
+void write_to_mounts(const Container& container, Instant now) {
+  for (const Container::Mounted& mount : container.mounts) {
+    const bool holds_data = !mount.name.starts_with('/') || mount.target == kRowsTarget;
+    if (holds_data && !mount.read_only) mount.files->written = now;
+  }
 }
 
 }  // namespace
@@ -36,8 +44,31 @@ Container* Containerd::find(const std::string& id) {
   return found == containers.end() ? nullptr : &found->second;
 }
 
+std::vector<const Container*> Containerd::users_of(const std::string& name,
+                                                   bool only_writers) const {
+  const auto uses = [&](const Container::Mounted& mount) {
+    return mount.name == name && !(only_writers && mount.read_only);
+  };
+  std::vector<const Container*> all;
+  for (const auto& [id, container] : containers) {
+    if (has_process(container) && std::ranges::any_of(container.mounts, uses)) {
+      all.push_back(&container);
+    }
+  }
+  return all;
+}
+
 Status Containerd::create_process(Container& container) {
   if (container.process.status != ProcessStatus::kAbsent) return already_exists("the task exists");
+  const auto& spec = container.record.container.spec();
+  if (unstartable_images.contains(spec.image())) return invalid_argument("exec format error");
+  container.mounts.clear();
+  for (const auto& mount : spec.mounts()) {
+    const std::string& name = mount.source();
+    const FilesPtr files =
+        name.empty() ? std::make_shared<VolumeFiles>() : volumes.copies[name].files;
+    container.mounts.push_back({name, mount.target(), files, mount.read_only()});
+  }
   container.space = kernel.add_namespace(container.record.container.id());
   container.process = {ProcessStatus::kCreated, static_cast<uint32_t>(container.space.inode)};
   container.addresses.clear();
@@ -50,6 +81,7 @@ Status Containerd::start_process(Container& container) {
   container.ended_at = Instant::max();
   container.serves_from = world.now() + warm_up;
   observer.starting(container);
+  write_to_mounts(container, world.now());
   container.process.status = ProcessStatus::kRunning;
   container.process.started_at = world.wall();
   if (processes_fail) exit(container, 1);
@@ -93,6 +125,7 @@ void Containerd::exit(Container& container, int code) {
   if (!has_process(container)) return;
   if (container.runs()) {
     container.ended_at = world.now();
+    write_to_mounts(container, world.now());
     observer.exited(container, code);
   }
   container.process.status = ProcessStatus::kStopped;

@@ -14,10 +14,19 @@
 #include "model/objects.h"
 #include "tests/sim/cluster/fakes/device.h"
 #include "tests/sim/cluster/fakes/kernel_tables.h"
+#include "tests/sim/cluster/fakes/volumes.h"
 
 namespace shoal::cluster_sim {
 
 struct Container {
+  // A volume or a bind. A process writes to its volumes and to kRowsTarget as it starts and ends.
+  struct Mounted {
+    std::string name;
+    std::string target;
+    FilesPtr files;
+    bool read_only = false;
+  };
+
   worker::ContainerNews record;  // A daemon saved it, so its status may be outdated.
   manager::TaskId task;          // empty for a standalone container
   std::string service;
@@ -26,6 +35,7 @@ struct Container {
   worker::lifecycle::Task process;
   worker::NamespaceRef space;
   std::vector<Ip> addresses;  // at its latest start
+  std::vector<Mounted> mounts;
   Instant started_at = Instant::max();
   Instant ended_at = Instant::max();
   Instant serves_from;
@@ -53,6 +63,7 @@ struct Containerd {
     std::function<void(const Container&)> starting;  // The program is about to run.
     std::function<void(const Container&)> stopping;  // A daemon asks for a stop, which may fail.
     std::function<void(const Container&, int code)> exited;
+    std::function<void()> moving;  // A step of a move begins here, or has written to the disk.
   };
   using Done = std::function<void(Status)>;
 
@@ -65,6 +76,8 @@ struct Containerd {
             Done done);
 
   Container* find(const std::string& id);
+  // Returns the containers whose processes have the volume or the path mounted.
+  std::vector<const Container*> users_of(const std::string& name, bool only_writers) const;
   // These are containerd's operations on a container's process.
   Status create_process(Container& container);
   Status start_process(Container& container);
@@ -82,10 +95,12 @@ struct Containerd {
   bool absent = false;                   // containerd does not run, so every call is refused.
   Duration warm_up{};                    // A container's process listens this long after its start.
   std::set<std::string> missing_images;  // The host can get every other image.
-  std::map<std::string, Program> programs;  // by image; any other image serves until it is stopped
-  bool processes_fail = false;              // A container's process exits right after its start.
+  std::set<std::string> unstartable_images;  // No process can be created from these.
+  std::map<std::string, Program> programs;   // by image; any other image serves until it is stopped
+  bool processes_fail = false;               // A container's process exits right after its start.
   Observer observer;
   std::map<std::string, Container> containers;  // by ID
+  HostVolumes volumes;
   uint64_t changes = 0;
   WallTime booted_at;
   // The daemon that runs now sets it.

@@ -22,6 +22,7 @@ class DispatcherServer;
 namespace shoal::cluster_sim {
 
 class FakeGossipTransport;
+class FakeMoveService;
 class FakeProbeTransport;
 class FakeRaftTransport;
 class ManagerDaemon;
@@ -52,6 +53,7 @@ class Network {
     FakeGossipTransport* gossip = nullptr;
     FakeProbeTransport* probes = nullptr;
     FakeRaftTransport* raft = nullptr;
+    FakeMoveService* moves = nullptr;
     ManagerDaemon* manager = nullptr;
     manager::DispatcherServer* dispatcher = nullptr;
     uint64_t session_bytes = 0;  // The daemon has received these as the client of session streams.

@@ -2,8 +2,10 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "containers/containerd/containerd.h"
+#include "worker/tasks/anonymous_volumes.h"
 
 namespace shoal::cluster_sim {
 namespace {
@@ -43,7 +45,16 @@ class FakeRuntime final : public worker::TaskRuntime {
     fetch(std::move(image), std::move(done));
   }
 
-  void create(containers::ContainerSpec spec, Done done) override {
+  void create(containers::ContainerSpec spec, manager::CopyOrders orders, Done done) override {
+    if (spec.has_slot_volumes()) {
+      const containers::Container* const last =
+          containers_.find(spec.slot_volumes().last_container());
+      worker::name_slot_volumes(containers::ContainerSpec(spec),
+                                last != nullptr ? last->spec() : containers::ContainerSpec(), spec);
+    }
+    if (const Status admitted = admit(spec, orders, HostVolumes::Phase::kCreate); !admitted) {
+      return done(admitted.error());
+    }
     if (!spec.health().test().empty()) {
       containers::Health& health = *spec.mutable_health();
       if (health.interval() == 0) health.set_interval(Duration(30s).count());
@@ -53,8 +64,13 @@ class FakeRuntime final : public worker::TaskRuntime {
     containers_.create(id, std::move(spec), answering(std::move(done), id));
   }
 
-  void start(std::string id, ExpandFiles files, MayRun may_run, Done done) override {
+  void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
+             Done done) override {
     if (const auto expanded = files(); !expanded) return done(expanded.error());
+    if (const containers::Container* const record = containers_.find(id)) {
+      const Status admitted = admit(record->spec(), orders, HostVolumes::Phase::kStart);
+      if (!admitted) return done(admitted.error());
+    }
     containers_.request(id, lifecycle::Start{}, answering(std::move(done)), may_run);
   }
   void stop(std::string id, Done done) override { end(id, lifecycle::Stop{}, std::move(done)); }
@@ -71,6 +87,19 @@ class FakeRuntime final : public worker::TaskRuntime {
     return [done = std::move(done), value = std::move(value)](const Status& status) {
       done(status ? Result<std::string>(value) : status.error());
     };
+  }
+
+  Status admit(const containers::ContainerSpec& spec, const manager::CopyOrders& orders,
+               HostVolumes::Phase phase) {
+    std::vector<std::string> names;
+    for (const containers::Mount& mount : spec.mounts()) {
+      if (!mount.source().empty()) names.push_back(mount.source());
+    }
+    const auto user_of = [this](const std::string& name) {
+      const std::vector<const Container*> users = containerd_.users_of(name, false);
+      return users.empty() ? std::string() : users.front()->record.container.spec().name();
+    };
+    return containerd_.volumes.admit(names, orders, phase, user_of, process_.world().wall());
   }
 
   void end(const std::string& id, const lifecycle::Request::Command& command, Done done) {

@@ -164,7 +164,8 @@ void History::note(const manager::Service& service, bool removed) {
   if (service.revision != facts.stored.revision) facts.revised = world_.now();
   if (spec.replicas < facts.stored.spec.replicas) facts.shrunk = world_.now();
   facts.removed = removed;
-  facts.lasting_storage = has_lasting_storage(spec);
+  facts.lasting_storage = has_lasting_storage(spec) || waits_for_its_nodes(spec);
+  facts.stopped.set(service.stopped, world_.now());
   facts.movable.set(spec.replicas > 1 && !facts.lasting_storage, world_.now());
   facts.ever_start_first |= spec.update.order == kStartFirst || spec.rollback.order == kStartFirst;
   facts.stored = service;

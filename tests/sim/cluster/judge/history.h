@@ -58,6 +58,7 @@ struct ServiceFacts {
   Instant revised = kLongAgo;                        // its tasks' spec
   Instant shrunk = kLongAgo;
   Period movable;  // It has several replicas and no lasting storage.
+  Period stopped;  // by a user, or for a move
   bool removed = false;
   bool lasting_storage = false;
   bool ever_start_first = false;

@@ -24,7 +24,18 @@ bool never_rests(const Truth& truth, const ServiceFacts& service) {
          (service.stored.schedule || truth.lacks_image(service) || truth.exits_by_itself(service));
 }
 
-// Returns how many tasks the nodes have a place for. With stable slots or reservations, that
+// A recovered cluster may have no record of a sole replica whose volume has files on several hosts.
+bool may_await_a_choice(const Truth& truth, const manager::ServiceSpec& spec) {
+  if (spec.replicas != 1 || truth.history().last_recovery() == kLongAgo) return false;
+  size_t copies = 0;
+  for (HostIndex host = 0; host < truth.hosts().size(); ++host) {
+    const HostVolumes& volumes = truth.cluster().machine(host).containerd.volumes;
+    if (volumes.find(named_volume_of(spec)) != nullptr) ++copies;
+  }
+  return copies > 1 && waits_for_its_nodes(spec);
+}
+
+// Returns how many tasks the nodes have a place for. With waiting slots or reservations, that
 // depends on where earlier tasks ran, so the result is a lower bound.
 size_t places_for(const Truth& truth, const ServiceFacts& service) {
   const manager::ServiceSpec& spec = service.stored.spec;
@@ -32,11 +43,12 @@ size_t places_for(const Truth& truth, const ServiceFacts& service) {
   for (HostIndex host = 0; host < truth.hosts().size(); ++host) {
     if (truth.fits(service, host)) {
       ++nodes;
-    } else if (has_stable_slots(spec) && truth.host(host).node->changed != kLongAgo) {
+    } else if (waits_for_its_nodes(spec) && truth.host(host).node->changed != kLongAgo) {
       return 0;
     }
   }
   if (service.stored.is_global() || nodes == 0) return nodes;
+  if (may_await_a_choice(truth, spec)) return 0;
   const size_t each =
       spec.task.reserved == manager::Resources() ? spec.task.placement.most_per_node : 1;
   return each == 0 ? spec.replicas : std::min<size_t>(spec.replicas, nodes * each);

@@ -44,6 +44,25 @@ bool has_lasting_storage(const manager::ServiceSpec& spec) {
          std::any_of(container.mounts().begin(), container.mounts().end(), lasts);
 }
 
+bool waits_for_its_nodes(const manager::ServiceSpec& spec) {
+  if (spec.labels.contains("shoal.stable")) return has_stable_slots(spec);
+  if (spec.mode != manager::ServiceMode::kReplicated) return false;
+  const containers::ContainerSpec container = container_in(spec);
+  const auto holds_data = [&spec](const containers::Mount& mount) {
+    if (mount.type() == "volume" && !mount.source().empty()) return true;
+    return spec.replicas == 1 && mount.type() != "tmpfs" && !mount.read_only();
+  };
+  return std::any_of(container.mounts().begin(), container.mounts().end(), holds_data);
+}
+
+std::string named_volume_of(const manager::ServiceSpec& spec) {
+  const containers::ContainerSpec container = container_in(spec);
+  for (const containers::Mount& mount : container.mounts()) {
+    if (mount.type() == "volume" && !mount.source().empty()) return mount.source();
+  }
+  return "";
+}
+
 Duration stop_grace_period(const manager::ServiceSpec& spec) {
   return std::chrono::seconds(container_in(spec).stop_timeout());
 }

@@ -60,6 +60,7 @@ const char* StopsHaveReasons::plain_reason(const Life& life) const {
   if (task.stored.revision != service.stored.revision || service.revised > task.created)
     return "an update";
   if (service.removed || service.shrunk >= task.created) return "fewer replicas";
+  if (service.stopped.ended >= task.created) return "a move";
   if (node.drained.ended >= task.created) return "a drain";
   if (node.removed()) return "its node's removal";
   if (!meets_constraints(service.stored.spec, node.stored) ||

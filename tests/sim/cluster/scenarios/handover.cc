@@ -2,6 +2,7 @@
 #include <map>
 
 #include "model/node_conditions.h"
+#include "model/settings/service_labels.h"
 #include "tests/sim/cluster/scenarios/support.h"
 
 namespace shoal::cluster_sim {
@@ -20,6 +21,7 @@ Report drain_leaves_a_hung_node(World& world) {
   run.user.must(run.user.set_availability(0, manager::Availability::kPause));
   manager::ServiceSpec app = run.user.web_service("app", kAppPort, 1);
   add_mount(app, "bind", "/srv");
+  app.labels[manager::kStableLabel] = "false";
   deploy(run, app);
   deploy(run, run.user.web_service("web", kWebPort, 1));
   run.user.must(run.user.set_availability(0, manager::Availability::kActive));

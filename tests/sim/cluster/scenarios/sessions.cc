@@ -1,6 +1,7 @@
 // Scenarios in which a live node cannot reach the leader, or any manager, or gets a new leader.
 #include <iostream>
 
+#include "model/settings/service_labels.h"
 #include "tests/sim/cluster/scenarios/support.h"
 
 namespace shoal::cluster_sim {
@@ -64,6 +65,7 @@ Report stranded_node(World& world) {
   const Tasks pinned_tasks = deploy(run, pinned);
   manager::ServiceSpec db = run.user.web_service("db", kAppPort + 1, 1);
   add_mount(db, "volume", "data");
+  db.labels[manager::kStableLabel] = "false";
   const Tasks db_tasks = deploy(run, db);
   set_others(manager::Availability::kActive);
   world.run_for(world.between(5s, 10s));

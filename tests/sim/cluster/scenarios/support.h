@@ -41,6 +41,7 @@ std::vector<Scenario> eviction_scenarios();
 std::vector<Scenario> growth_scenarios();
 std::vector<Scenario> handover_scenarios();
 std::vector<Scenario> host_faults_scenarios();
+std::vector<Scenario> moves_scenarios();
 std::vector<Scenario> network_updates_scenarios();
 std::vector<Scenario> paths_scenarios();
 std::vector<Scenario> rejoin_scenarios();

@@ -1,6 +1,7 @@
 // Scenarios in which a task ends while its node lacks a manager or containerd.
 #include <algorithm>
 
+#include "model/settings/service_labels.h"
 #include "tests/sim/cluster/scenarios/support.h"
 
 namespace shoal::cluster_sim {
@@ -144,6 +145,7 @@ Report gossip_replaces_no_storage(World& world) {
   Run run(world, {.hosts = 4});
   manager::ServiceSpec data = run.user.web_service("data", kAppPort, 1);
   add_mount(data, "bind", "/srv");
+  data.labels[manager::kStableLabel] = "false";
   deploy_on_owner(run, data);
   deploy_on_owner(run, run.user.web_service("web", kWebPort, 1));
   run.cluster.network().block(0, kOwner);

@@ -7,6 +7,7 @@
 #include "tests/sim/cluster/search/container_generator.h"
 #include "tests/sim/cluster/search/dice.h"
 #include "tests/sim/cluster/search/membership_generator.h"
+#include "tests/sim/cluster/search/move_generator.h"
 #include "tests/sim/cluster/search/network_generator.h"
 
 namespace shoal::cluster_sim {
@@ -58,6 +59,7 @@ class PlanGenerator : private Dice {
     plan_.path_checks = one_in(8) || std::ranges::any_of(plan_.steps, breaks_paths, &Step::action);
     add_membership(seed_, plan_);
     add_network_updates(seed_, plan_);
+    add_moves(seed_, plan_);
     std::ranges::stable_sort(plan_.steps, {}, &Step::at);
     uint32_t position = 0;
     for (Step& step : plan_.steps) step.number = ++position;

@@ -8,7 +8,7 @@
 
 namespace shoal::cluster_sim {
 
-// Call it last, because it aims the updates at the other steps.
+// It aims the updates at the steps that the plan already has.
 void add_network_updates(uint64_t seed, RunPlan& plan);
 
 }  // namespace shoal::cluster_sim

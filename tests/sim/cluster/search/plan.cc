@@ -74,6 +74,7 @@ constexpr auto kActions = std::to_array<ActionInfo>({
     {Action::kReleaseSlots, "release the slots", "that wait"},
     {Action::kEncrypt, "encrypt", "NETWORK"},
     {Action::kDecrypt, "decrypt", "NETWORK"},
+    {Action::kMoveData, "move", "SERVICE to HOST"},
 });
 
 std::string seconds_text(Duration time) {
@@ -90,9 +91,17 @@ std::string target_text(const Target& target) {
 
 std::string service_text(const PlannedService& service) {
   constexpr std::array kModes = {"replicated", "global", "job", "global job", "scheduled job"};
-  constexpr std::array kStorage = {
-      "",         ", read-only bind", ", anonymous volume", ", named volume", ", writable bind",
-      ", device", ", stable"};
+  constexpr std::array kStorage = {"",
+                                   ", read-only bind",
+                                   ", anonymous volume",
+                                   ", named volume",
+                                   ", writable bind",
+                                   ", device",
+                                   ", stable",
+                                   ", rows in a volume",
+                                   ", rows in a bind",
+                                   ", rows in an anonymous volume",
+                                   ", reads the rows"};
   constexpr std::array kNodes = {"", ", on workers", ", pinned to the last host"};
   std::string text = kModes.at(static_cast<size_t>(service.mode));
   if (service.mode == PlannedService::Mode::kReplicated) {
@@ -105,6 +114,7 @@ std::string service_text(const PlannedService& service) {
   if (service.health_check) text += ", health check";
   if (!service.restarts) text += ", never restarts";
   if (service.stops_slowly) text += ", stops slowly";
+  if (service.opts_out) text += ", may leave its data";
   return text;
 }
 
@@ -137,6 +147,19 @@ void fill_in(std::string& text, std::string_view field, const std::string& value
   if (position != std::string::npos) text.replace(position, field.size(), value);
 }
 
+std::string move_text(const PlannedMove& move) {
+  constexpr std::array kVictims = {"the source", "the target", "the leader"};
+  std::string text = move.cannot_start ? ", where it cannot start" : "";
+  if (move.fault_after == 0) return text;
+  const ActionInfo& fault = info_of(move.fault);
+  text += "; after its step " + std::to_string(move.fault_after) + ": " + fault.name + " " +
+          fault.details;
+  fill_in(text, "HOST", kVictims.at(static_cast<size_t>(move.victim)));
+  fill_in(text, "PEER", move.victim == PlannedMove::Victim::kSource ? "the target" : "the source");
+  fill_in(text, "SERVICE", "it");
+  return text;
+}
+
 }  // namespace
 
 std::span<const ActionInfo> all_actions() { return kActions; }
@@ -149,7 +172,7 @@ std::string overlay_name(PlannedUpdate::Overlay network) {
 std::string describe(const Step& step) {
   const ActionInfo& info = info_of(step.action);
   std::string text = std::to_string(step.number) + ". at " + seconds_text(step.at) + ": " +
-                     info.name + " " + info.details;
+                     info.name + " " + info.details + move_text(step.move);
   fill_in(text, "NETWORK", update_text(step.update));
   fill_in(text, "HOST", target_text(step.host));
   fill_in(text, "PEER", target_text(step.peer));

@@ -84,6 +84,8 @@ enum class Action : uint8_t {
   // These run `network update`.
   kEncrypt,
   kDecrypt,
+  // This runs `service move`.
+  kMoveData,
 };
 
 struct ActionInfo {
@@ -103,9 +105,11 @@ inline const ActionInfo& info_of(Action action) {
   return all_actions()[static_cast<size_t>(action)];
 }
 inline bool is_lasting(Action action) { return action < Action::kTaskExit; }
-inline bool concerns_network(Action action) { return action >= Action::kEncrypt; }
+inline bool concerns_network(Action action) {
+  return action == Action::kEncrypt || action == Action::kDecrypt;
+}
 inline bool concerns_membership(Action action) {
-  return action >= Action::kLeave && !concerns_network(action);
+  return action >= Action::kLeave && action < Action::kEncrypt;
 }
 inline bool concerns_container(Action action) {
   return action >= Action::kRunContainer && action < Action::kLeave;
@@ -140,6 +144,24 @@ struct PlannedUpdate {
   friend bool operator==(const PlannedUpdate&, const PlannedUpdate&) = default;
 };
 
+// A move that succeeds has at most this many steps: the changes that the managers store, and the
+// moments before and after each change of a node's storage.
+inline constexpr uint32_t kMaxMoveSteps = 21;
+
+// The details of a `service move`, whose target is the step's host.
+struct PlannedMove {
+  enum class Victim : uint8_t { kSource, kTarget, kLeader };
+
+  bool cannot_start = false;  // The database's program cannot be run on the target.
+  // The fault follows this step of the move; 0: never. It has the step's duration and amount, and
+  // may also be a single event, such as a user's change of the database.
+  uint32_t fault_after = 0;
+  Action fault = Action::kDaemonCrash;
+  Victim victim = Victim::kSource;
+
+  friend bool operator==(const PlannedMove&, const PlannedMove&) = default;
+};
+
 struct Step {
   uint32_t number = 0;  // its position in the seed's whole plan, from 1
   Action action = Action::kDeploy;
@@ -154,13 +176,27 @@ struct Step {
   uint64_t variant = 0;   // It decides the remaining details, such as the sides of a partition.
   uint32_t fails_at = 0;  // The power fails before this part of the command; 0: never
   PlannedUpdate update{};
+  PlannedMove move{};
 
   friend bool operator==(const Step&, const Step&) = default;
 };
 
 struct PlannedService {
   enum class Mode : uint8_t { kReplicated, kGlobal, kJob, kGlobalJob, kScheduledJob };
-  enum class Storage : uint8_t { kNone, kReadOnly, kAnonymous, kVolume, kBind, kDevice, kStable };
+  enum class Storage : uint8_t {
+    kNone,
+    kReadOnly,
+    kAnonymous,
+    kVolume,
+    kBind,
+    kDevice,
+    kStable,
+    // The judge follows the data of these. A plan has at most one database that writes it.
+    kRowsInVolume,
+    kRowsInBind,
+    kRowsInAnonymous,
+    kReadsRows,
+  };
   enum class Nodes : uint8_t { kAny, kWorkers, kLastHost };
 
   Mode mode = Mode::kReplicated;
@@ -174,8 +210,10 @@ struct PlannedService {
   bool restarts = true;
   Duration restart_delay{};
   bool stops_slowly = false;
+  bool opts_out = false;  // It has the label shoal.stable=false.
 
   bool is_job() const { return mode >= Mode::kJob; }
+  bool has_rows() const { return storage >= Storage::kRowsInVolume; }
 };
 
 // The small network has this many addresses for containers.
