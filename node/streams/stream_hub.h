@@ -36,7 +36,10 @@ class StreamHub final : public NodeStreams {
   static constexpr double kHandshakesPerSecond = 500;
   static constexpr size_t kMaxHandshakes = 128;
   static constexpr size_t kMaxParked = 1024;
+  static constexpr size_t kMaxParkedPerNode = 128;
   static constexpr size_t kMaxRelays = 256;
+  // The number of threads for dials, beyond those for handshakes and relays.
+  static constexpr size_t kDialThreads = 2048;
 
   // They may block, and are called on any thread except the strand.
   struct Ports {
@@ -72,16 +75,17 @@ class StreamHub final : public NodeStreams {
     NodeId to;
     auto operator<=>(const Key&) const = default;
   };
-  struct Dialed {
-    TlsPtr stream;
-    NodeId node;  // the peer or a manager
-  };
+  struct Race;
+  using RacePtr = std::shared_ptr<Race>;
 
   // Without an address, it dials this node.
-  Result<Dialed> dial(const std::optional<HostPort>& address, const Key& key,
-                      const StreamRoutes& routes, const std::stop_token& stop);
-  Result<NodeStreamPtr> try_routes(const Key& key, const StreamRoutes& routes,
+  Result<TlsPtr> dial(Race& race, const std::optional<HostPort>& address);
+  // Runs one attempt of connect().
+  void try_route(Race& race, const std::optional<HostPort>& address);
+  Result<NodeStreamPtr> try_routes(const RacePtr& race, Duration head_start,
                                    const std::stop_token& stop);
+  // Keeps a connection of accept() parked at one manager, until the race is over.
+  void wait_at(Race& race, const HostPort& address);
   void begin_handshake(UniqueFd socket);
   Status serve(const TlsPtr& stream);
   // Returns the other end of the stream instead, if that is parked here.
@@ -93,12 +97,12 @@ class StreamHub final : public NodeStreams {
   const Ports ports_;
   const std::stop_token stopping_;
   std::atomic<size_t> relay_threads_ = 0;
-  std::mutex mutex_;  // guards the next four members
+  std::mutex mutex_;  // guards the next four members, and the races
   RateLimit handshake_rate_{kHandshakesPerSecond, kHandshakesPerSecond};
   std::deque<TlsPtr> handshakes_;  // the oldest first
   std::map<Key, TlsPtr> parked_;
-  std::condition_variable parked_changed_;
-  worker::Crew threads_{2 * kMaxHandshakes + 2 * kMaxRelays};
+  std::condition_variable changed_;
+  worker::Crew threads_{2 * kMaxHandshakes + 2 * kMaxRelays + kDialThreads};
 };
 
 }  // namespace shoal::node
