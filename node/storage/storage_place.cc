@@ -122,7 +122,6 @@ Result<agent::StorageReport> StoragePlace::describe(const std::stop_token& stop)
   report.set_has_files(has_files());
   report.set_bytes(is_file ? static_cast<uint64_t>(root.st_size) : tree.bytes);
   report.set_inodes(tree.inodes);
-  report.set_changed_at(is_file ? tree.changed : tree.modified);
   report.set_identity(tree.identity);
   report.set_fingerprint(format("{}-{}-{}-{}-{}", tree.fingerprint, root.st_mode, root.st_uid,
                                 root.st_gid, is_file ? tree.changed : 0));

@@ -104,11 +104,7 @@ Result<agent::StorageReport> StorageSteps::examine(const std::string& name,
   // A container that ends during the scan must still count.
   SHOAL_TRY(add_writers(place, report));
   report.MergeFrom(SHOAL_TRY(place.describe(stop)));
-  if (const auto found = SHOAL_TRY(volumes_.copies().mark_of(name))) {
-    report.set_outdated(true);
-    report.set_move_id(found->move);
-    report.set_moved_to(found->moved_to.str());
-  }
+  report.set_outdated(SHOAL_TRY(volumes_.copies().mark_of(name)).has_value());
   return report;
 }
 

@@ -92,6 +92,9 @@ struct StorageTestNode {
     return (steps.*work)(StorageSteps::Call{step, response, bytes, {}});
   }
   agent::StorageReport report() const { return steps.examine(step.items(0).name(), {}).value(); }
+  manager::OutdatedMark mark() {
+    return volumes.copies().mark_of("data").value().value_or(manager::OutdatedMark());
+  }
   std::string files() { return volumes.store().path_of("data"); }
   void write(const std::string& content) {
     ASSERT_TRUE(volumes.store().make("data", {{"owner", "shop"}}).ok());
@@ -157,13 +160,13 @@ TEST_F(StorageStepsTest, AtMostOneCopyIsLiveAfterEachStep) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     ASSERT_TRUE(to_.run(&StorageSteps::install).ok());
     EXPECT_EQ(read_file(to_.files() + "/rows").value(), "new");
-    EXPECT_EQ(to_.report().move_id(), "first");
+    EXPECT_EQ(to_.mark().move, "first");
   }
   EXPECT_EQ(to_.volumes.store().find("data").value().labels().at("owner"), "shop");
   EXPECT_FALSE(from_.report().outdated());
   ASSERT_TRUE(from_.run(&StorageSteps::mark).ok());
   ASSERT_TRUE(to_.run(&StorageSteps::unmark).ok());
-  EXPECT_EQ(from_.report().moved_to(), from_.step.peer_id());
+  EXPECT_EQ(from_.mark().moved_to.str(), from_.step.peer_id());
   EXPECT_FALSE(to_.report().outdated());
   EXPECT_FALSE(has_staging());
   EXPECT_FALSE(copy()) << "an outdated copy was sent";

@@ -143,10 +143,7 @@ void FakeMoveService::describe(const std::string& name, agent::StorageReport& re
   report.set_inodes(1);
   report.set_identity(process_.name() + name);
   report.set_fingerprint(std::to_string(copy.files->written.value_or(Instant()).nanoseconds));
-  if (!copy.mark) return;
-  report.set_outdated(true);
-  report.set_move_id(copy.mark->move);
-  report.set_moved_to(copy.mark->moved_to.str());
+  report.set_outdated(copy.mark.has_value());
 }
 
 Status FakeMoveService::check_unused(const std::string& name) const {
