@@ -2,13 +2,16 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <future>
+#include <thread>
 
 #include "base/rpc/listener.h"
 #include "base/runtime/files.h"
+#include "base/runtime/socket_address.h"
 #include "base/runtime/system_ports.h"
 #include "model/security/x509.h"
 
@@ -166,6 +169,45 @@ TEST_F(StreamHubTest, AManagerConnectsToANodeThatOnlyDials) {
   Host& b = add('b');
   b.is_reachable = false;
   expect_echo(open(m, b));
+}
+
+// A socket whose accept queue is full drops SYNs, as a firewall does.
+TEST_F(StreamHubTest, AddressesThatDropPacketsDelayNoOtherRoute) {
+  const UniqueFd full(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const UniqueFd filler(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  SocketAddress dropping = SocketAddress::of({Ip::v4(0x7f000001), 0});
+  ASSERT_EQ(bind(full.get(), dropping.get(), dropping.size), 0);
+  ASSERT_EQ(listen(full.get(), 0), 0);
+  ASSERT_EQ(getsockname(full.get(), dropping.get(), &dropping.size), 0);
+  ASSERT_EQ(connect(filler.get(), dropping.get(), dropping.size), 0);
+  add('l', manager::Role::kManager).address = dropping.host_port();
+  add('m', manager::Role::kManager);
+  Host& a = add('a');
+  Host& b = add('b');
+  b.address = dropping.host_port();
+  // One dial waits for two seconds.
+  expect_echo(open(a, b, std::chrono::milliseconds(1950)));
+}
+
+TEST_F(StreamHubTest, OneNodeCannotTakeAllPlacesForParkedConnections) {
+  Host& a = add('a');
+  Host& b = add('b');
+  Host& greedy = add('g');
+  std::deque<TlsStream> parked;
+  while (parked.size() <= StreamHub::kMaxParkedPerNode) {
+    TlsStream& stream = parked.emplace_back(
+        UniqueFd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), std::stop_token());
+    ASSERT_TRUE(stream.connect(b.address, kLong).ok());
+    ASSERT_TRUE(stream.handshake(greedy.tls->between_nodes(true).value(), kLong).ok());
+    ASSERT_TRUE(stream.send(b.id.str() + std::to_string(parked.size()), kLong).ok());
+  }
+  // The others stay parked for seconds.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(3);
+  while (std::ranges::none_of(parked, &TlsStream::is_readable)) {
+    ASSERT_TRUE(std::chrono::steady_clock::now() < deadline);
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_TRUE(open(a, b).accepted.ok());
 }
 
 TEST_F(StreamHubTest, AReaderThatPausesBlocksTheSender) {
