@@ -1,7 +1,9 @@
 #include "api/backend/exec_streams.h"
 
 #include <atomic>
+#include <condition_variable>
 #include <map>
+#include <mutex>
 
 #include "api/backend/parts.h"
 #include "base/types/error_reason.h"
@@ -58,23 +60,40 @@ class StreamedExec : public std::enable_shared_from_this<StreamedExec> {
     if (!followed_.exchange(true) && end()) stop_exec(cluster_, exec_);
   }
 
-  // This blocks while the task does not read. The reply comes first, because its deadline is short,
-  // and the lock keeps the client's next chunk behind this one.
+  // This blocks while the task does not read. The reply comes first, because its deadline is short.
+  // A chunk whose turn does not come in time is refused, and the client repeats it.
   void write(const agent::TaskExecRequest::Write& input, const ExecReply& reply) {
     const std::string bytes = input.SerializeAsString();
     agent::TaskExecResponse response;
-    std::unique_lock lock(input_mutex_, std::defer_lock);
-    if (!input.close_input()) {
-      if (!lock.try_lock_for(manager::kTaskExecWait)) return reply(response);
-      response.set_written(static_cast<uint32_t>(input.input().size()));
-      input_bytes_ += response.written();
+    if (input.close_input()) {
+      reply(response);
+      std::unique_lock lock(input_mutex_);
+      turn_.wait(lock, [this] { return !is_sending_; });
+      is_sending_ = true;
+    } else {
+      const bool has_turn = take_turn(input);
+      if (has_turn) response.set_written(static_cast<uint32_t>(input.input().size()));
+      reply(response);
+      if (!has_turn) return;
     }
-    reply(response);
-    if (!lock.owns_lock()) lock.lock();
     (void)stream_->send(bytes, std::nullopt);  // pass_output() reports a failure.
+    const std::lock_guard lock(input_mutex_);
+    is_sending_ = false;
+    turn_.notify_all();
   }
 
  private:
+  bool take_turn(const agent::TaskExecRequest::Write& input) {
+    std::unique_lock lock(input_mutex_);
+    const auto is_next = [&] {
+      return !is_sending_ && (!input.has_offset() || input.offset() == input_bytes_);
+    };
+    if (!turn_.wait_for(lock, manager::kTaskExecWait, is_next)) return false;
+    is_sending_ = true;
+    input_bytes_ += input.input().size();
+    return true;
+  }
+
   // Returns true the first time.
   bool end() {
     if (ended_.exchange(true)) return false;
@@ -133,7 +152,9 @@ class StreamedExec : public std::enable_shared_from_this<StreamedExec> {
   std::atomic<bool> followed_ = false;
   std::atomic<bool> ended_ = false;
   std::atomic<uint64_t> input_bytes_ = 0;
-  std::timed_mutex input_mutex_;  // It is held while a chunk of input is sent.
+  std::mutex input_mutex_;  // guards is_sending_
+  std::condition_variable turn_;
+  bool is_sending_ = false;
 };
 
 class StreamedExecs : public std::enable_shared_from_this<StreamedExecs> {
@@ -156,8 +177,9 @@ class StreamedExecs : public std::enable_shared_from_this<StreamedExecs> {
       return post(reply, [exec, &input, reply] { exec->write(input, reply); });
     }
     agent::TaskExecRequest step = request;
-    if (exec != nullptr && step.has_stop())
+    if (exec != nullptr && step.has_stop()) {
       step.mutable_stop()->set_input_bytes(exec->input_bytes());
+    }
     cluster_.call(rpc::kExecInTask, std::move(step), reply.deadline(), reply);
   }
 

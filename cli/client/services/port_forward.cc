@@ -17,6 +17,7 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/format.h"
 #include "base/types/number.h"
+#include "cli/client/services/exec_input.h"
 #include "cli/client/services/socket_owner.h"
 #include "model/task_exec_limits.h"
 #include "proto/agent_exec.pb.h"
@@ -111,19 +112,11 @@ class ForwardedConnection {
 
   // Returns false if the client has reset the connection.
   Result<bool> send_input() const {
-    std::string buffer(manager::kTaskExecChunk, '\0');
+    const bool is_complete =
+        SHOAL_TRY(copy_exec_input(socket_, exec_input_steps(client_, exec_), ended_));
+    if (!is_complete) return false;
     agent::TaskExecRequest request;
-    agent::TaskExecRequest::Write& write = *request.mutable_write();
-    ssize_t size = 0;
-    while ((size = recv(socket_.get(), buffer.data(), buffer.size(), 0)) > 0 && !ended_) {
-      write.set_input(buffer.data(), static_cast<size_t>(size));
-      while (!write.input().empty() && !ended_) {
-        const uint32_t written = SHOAL_TRY(step(request)).written();
-        write.mutable_input()->erase(0, written);
-      }
-    }
-    if (size < 0 || ended_) return false;
-    write.set_close_input(true);
+    request.mutable_write()->set_close_input(true);
     SHOAL_TRY(step(request));
     return true;
   }

@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "cli/client/containers/other_nodes.h"
+#include "cli/client/services/exec_input.h"
 #include "cli/client/terminal/session.h"
 #include "model/task_exec_limits.h"
 
@@ -92,19 +93,11 @@ class RemoteCommand {
   }
 
   Status send_input(const UniqueFd& in) const {
-    std::string buffer(manager::kTaskExecChunk, '\0');
+    const std::atomic<bool> never = false;
+    const bool has_ended = SHOAL_TRY(copy_exec_input(in, exec_input_steps(client_, exec_), never));
+    if (!has_ended || !input_complete_) return ok_status();
     agent::TaskExecRequest request;
-    agent::TaskExecRequest::Write& write = *request.mutable_write();
-    ssize_t size = 0;
-    while ((size = read(in.get(), buffer.data(), buffer.size())) > 0) {
-      write.set_input(buffer.data(), static_cast<size_t>(size));
-      while (!write.input().empty()) {
-        const uint32_t written = SHOAL_TRY(send(request)).written();
-        write.mutable_input()->erase(0, written);
-      }
-    }
-    if (!input_complete_) return ok_status();
-    write.set_close_input(true);
+    request.mutable_write()->set_close_input(true);
     SHOAL_TRY(send(request));
     return ok_status();
   }
