@@ -128,9 +128,10 @@ class Mounts(ContainerdTest):
         self.lab("start", "h1")
         wait_until(lambda: not self.volumes(), "the volume goes with the container")
 
-    def test_a_task_has_volumes_until_it_is_removed(self):
+    def test_a_task_that_opts_out_has_volumes_until_it_is_removed(self):
         device = self.directory("for-service")
         self.shoal("service", "create", "--name", "db", "--read-only", "--stop-signal", "KILL",
+                   "--label", "shoal.stable=false",
                    "--mount", "dst=/out,volume-opt=type=none,volume-opt=o=bind,"
                    f"volume-opt=device={device}", "--user", "root", "db",
                    "sh", "-c", "cp seed new && cp new /out/ && exec sleep 1000")

@@ -59,7 +59,7 @@ class FilesApp:
                    "--update-monitor", monitor,
                    "--rollback-monitor", "300ms", "-e", "WORD=a", *flags,
                    "--mount", f"type=bind,src={self.shared},dst=/shared",
-                   "busybox", "sh", "-c", SCRIPT)
+                   "--label", "shoal.stable=false", "busybox", "sh", "-c", SCRIPT)
         self.settled(name, "a site-1 key-1")
 
 
@@ -73,7 +73,8 @@ class FileUpdates(FilesApp, DockerTest):
                 "image": "busybox", "command": ["sh", "-c", SCRIPT.replace("$", "$$")],
                 "environment": {"WORD": word}, "stop_grace_period": "0s",
                 "volumes": [f"{self.shared}:/shared"], "configs": ["site"], "secrets": ["key"],
-                "deploy": {"update_config": quick, "rollback_config": quick}}},
+                "deploy": {"update_config": quick, "rollback_config": quick,
+                           "labels": {"shoal.stable": "false"}}}},
             "configs": {"site": {"file": str(self.write("site", site)), "labels": labels}},
             "secrets": {"key": {"file": str(self.write("key", key)), "labels": labels}}}
         return self.docker("stack", "deploy", "--resolve-image", "never", "-c",
