@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import search_path  # noqa: F401
-from advice import follow
+from advice import follow, remedy
 from containers import ContainerdTest, main, root_file_system
 from lab import wait_until
 
@@ -131,6 +131,10 @@ class StateFiles(ContainerdTest):
         self.lab.shoal("h1", "node", "rm", "--force", old)
         wait_until(lambda: "app" in self.lab.endpoint_names("h1", "shop"), "it is reconnected",
                    deadline=90)
+        # The slot waits for the former node, until the operator says that the host has its data.
+        advice = wait_until(lambda: re.search("a new node has that hostname.*", remedy(
+            self.lab, "h1", "slot-waiting")), "the slot sees h2")
+        follow(self.lab, "h1", advice[0])
         self.wait_for_service()
 
     def test_7_the_remedies_for_the_options_of_a_device(self):
