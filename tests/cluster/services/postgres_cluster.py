@@ -1,5 +1,6 @@
 """Three managers that run the manual's PostgreSQL stack: the server on h3, the writer on h2."""
 import os
+import re
 import signal
 import tempfile
 from pathlib import Path
@@ -57,8 +58,11 @@ class PostgresCluster(ContainerdTest):
             (host / name).symlink_to(cls.disk / name)
 
     @classmethod
-    def stack(cls):
-        return postgres.stack_of_the_manual()
+    def stack(cls, stable="true"):
+        """A server keeps its address only with shoal.stable=true."""
+        plain = re.sub(r" +deploy:\n.*\n.*shoal.stable.*\n", "", postgres.stack_of_the_manual())
+        return plain.replace(
+            "  db:\n", f'  db:\n    deploy: {{labels: {{shoal.stable: "{stable}"}}}}\n', 1)
 
     def setUp(self):
         """Replaces the cluster after a failed test, so that the next one does not fail too."""

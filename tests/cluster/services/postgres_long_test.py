@@ -26,9 +26,7 @@ class SharedStorage(PostgresCluster):
         shared = cls.files / "shared"
         shared.mkdir(mode=0o700)
         os.chown(shared, POSTGRES_UID, POSTGRES_UID)
-        movable = re.sub(r" +deploy:\n.*\n.*shoal.stable.*\n", "", super().stack())
-        movable = movable.replace(
-            "  db:\n", '  db:\n    deploy: {labels: {shoal.stable: "false"}}\n', 1)
+        movable = super().stack(stable="false")
         return movable + f"    driver_opts: {{type: none, o: bind, device: {shared}}}\n"
 
     def test_drain(self):
