@@ -5,7 +5,10 @@ SHOAL_RELEASE_BIN_DIR names the released programs. Without it they are built fro
 """
 import contextlib
 import filecmp
+import json
 import os
+import re
+import shlex
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +21,7 @@ from containers import ContainerdTest
 from lab import ClusterTest, main, run, wait_until
 from part import ECHO_PORT, wait_for
 from path_faults import PathFaults
+from projects import IDLE, ProjectTest, server
 from scenario import OVERLAYS, SECRET, SERVICE_PORT, Scenario, address
 from workload import finish
 
@@ -153,6 +157,94 @@ class DefaultEncryption(ReleasedLab, ClusterTest):
             self.assertFalse(encrypts("early"))
         wait_until(lambda: "encrypted by default" in shoal("status"), "the default changes", 60)
         self.assertTrue(encrypts("late"))
+
+
+class ServicesWithData(ReleasedLab, ProjectTest):
+    """The previous release leaves all data on h2, so that h1 is the emptier node."""
+    PLAIN = {"named": ("--mount", "src=rows,dst=/data", "box:1"),
+             "bound": ("--mount", "type=bind,src=/srv/bound,dst=/data", "box:1"),
+             "anonymous": ("store:1",)}
+    MOVED = ("shop_db", "shop_files")
+
+    def write(self, service, row):
+        self.inside(service, f"echo {row} >/data/rows")
+
+    def expect(self, service, host, row):
+        wait_for(lambda: [each for each, _ in self.containers(service)], [host],
+                 f"{service} runs on {host}")
+        self.assertEqual(self.inside(service, "cat /data/rows 2>/dev/null; true"), row, service)
+
+    def follow(self, service, start):
+        def find():
+            tasks = self.shoal("service", "ps", "--no-trunc", service)
+            return re.search(f"`shoal ({start}[^`]*)`", tasks)
+        self.shoal(*shlex.split(wait_until(find, f"a message names `{start}`")[1]), "--detach")
+
+    def move_project(self):
+        """The previous release does not mark the copies that stay on h1."""
+        self.shoal("node", "update", "--availability", "pause", "h2")
+        self.deploy("shop", db=server("rows:/data"), files=server("/srv/shop/files:/data"))
+        self.shoal("node", "update", "--availability", "active", "h2")
+        for service in self.MOVED:
+            self.write(service, "old")
+            self.shoal("service", "move", service, "h2")
+
+    def create_plain_services(self):
+        self.shoal("import", "-c", "VOLUME /data", self.files / "box.tar", "store:1")
+        self.shoal("save", "-o", self.files / "store.tar", "store:1")
+        self.shoal("load", "-i", self.files / "store.tar", host="h2")
+        for host in self.hosts:
+            (self.srv(host) / "bound").mkdir()
+        self.shoal("node", "update", "--availability", "pause", "h1")
+        for service, words in self.PLAIN.items():
+            self.shoal("service", "create", "-q", "--no-resolve-image", "--name", service,
+                       "--restart-delay", "100ms", "--update-monitor", "100ms", *words, *IDLE)
+        self.shoal("node", "update", "--availability", "active", "h1")
+
+    def upgrade(self):
+        def listed():
+            report = json.loads(self.lab.shoal("h1", "doctor", "--json", check=False).stdout)
+            return sorted(name for note in report["Findings"] if note["Code"] == "no-failover"
+                          for name in re.findall(r'Service "(\w+)"', " ".join(note["Evidence"])))
+        for host in ("h2", "h1"):
+            self.replace_daemon(host, BIN)
+        self.lab.environment["SHOAL_BIN_DIR"] = str(BIN)
+        expect_cluster_version(self.lab, "h1")
+        wait_for(listed, sorted(self.PLAIN), "doctor lists the services that now wait")
+
+    def check_releases(self):
+        self.follow("shop_db", "service update")
+        self.expect("shop_db", "h1", "")
+        self.assertEqual(self.shoal("run", "--rm", "--network", "none", "-v",
+                                    "shop_rows.set-aside:/data", "box:1", "cat", "/data/rows"),
+                         "old")
+        self.follow("shop_files", "service update")
+        self.expect_message("shop_files", "the slot is to start empty, but path /srv/shop/files")
+        self.assertEqual(self.containers("shop_files"), [])
+        self.follow("shop_files", "service use-copy")
+        self.expect("shop_files", "h1", "old")
+
+    def test_they_stay_with_their_data_and_take_no_older_copy(self):
+        self.move_project()
+        self.create_plain_services()
+        services = [*self.PLAIN, *self.MOVED]
+        for service in services:
+            self.write(service, "new")
+        before = [self.containers(service) for service in services]
+        self.upgrade()
+        self.assertEqual([self.containers(service) for service in services], before)
+        for service in services:
+            self.expect(service, "h2", "new")
+            self.crash(service)
+            self.expect(service, "h2", "new")
+
+        self.shoal("node", "update", "--availability", "drain", "h2")
+        for service in services:
+            self.expect_message(service, "slot waits for node h2")
+        self.check_releases()
+        self.shoal("node", "activate", "h2")
+        for service in self.PLAIN:
+            self.expect(service, "h2", "new")
 
 
 class ManagersFirst(Upgrade, ContainerdTest):
