@@ -1,8 +1,8 @@
-"""The parts of the scenario with the data of plain services, a moved database, and releases."""
+"""The parts of the scenario with the data of plain services, its copies, and releases."""
 import json
 
 from deploy_parts import ProjectPart
-from part import wait_for, write_image
+from part import HTTPD, WITH_BUSYBOX, Part, wait_for, write_image
 from containers import saved_image
 from lab import Refused, wait_until
 from service_parts import ON_WORKER, ServicePart
@@ -27,10 +27,19 @@ class PlainData(ServicePart):
             raise Refused(f"the data of {self.NAME} has lost its first line: {starts!r}")
 
     def check_traffic(self):
-        """After a power failure, 0.6.0 may start the next task on any node."""
         starts = wait_until(lambda: self.read("starts"), f"{self.NAME} answers")
-        if not self.scenario.loaded:
-            self.first_start(starts)
+        if self.knows_its_node() and set(starts.split()) != {self.worker}:
+            raise Refused(f"{self.NAME} has left the node with its data: {starts!r}")
+
+    def knows_its_node(self):
+        return True
+
+    def check_changes(self):
+        starts = wait_until(lambda: self.read("starts"), f"{self.NAME} answers")
+        host = starts.split()[-1]
+        self.shoal(host, "kill", self.shoal(host, f"ps -q --filter name={self.NAME}").strip())
+        wait_for(lambda: self.read("starts"), f"{starts}{host}\n",
+                 "after a crash, the next task has the same node and the same data")
 
 
 class NamedVolume(PlainData):
@@ -81,6 +90,10 @@ class ImageVolume(PlainData):
         if not (self._anonymous_volume() / "starts").exists():
             raise Refused(f"the task of {self.NAME} has not written to an anonymous volume")
 
+    def knows_its_node(self):
+        """The managers of 0.6.0 knew no image's volumes, and only a running task reports them."""
+        return not self.scenario.loaded or self.scenario.version > (0, 6, 0)
+
     def _anonymous_volume(self):
         container = self.shoal(self.worker, f"ps -q --filter name={self.NAME}").strip()
         mounts = json.loads(self.shoal(self.worker, "inspect", container))[0]["Mounts"]
@@ -89,6 +102,64 @@ class ImageVolume(PlainData):
 
     def queries(self):
         return [*super().queries(), f"{self.worker} GET /images/{self.IMAGE}/json"]
+
+
+class MarkedCopies(ServicePart):
+    """A service has moved to the worker, and has replaced the files that were there.
+
+    The manager's Raft log has the move, and its file copy-marks has the outdated copy.
+    """
+    SINCE = (0, 7, 0)
+    NAME = "marked"
+    COPIES = "volume ls --all-nodes --filter name=marked --format {{.Name}},{{.Node}},{{.State}}"
+
+    def _fill(self, host, row):
+        self.shoal(host, f"run --rm --network none -v marked:/www {WITH_BUSYBOX} tiny:1 sh -c",
+                   f"echo {row} >/www/rows")
+
+    def _expect(self, row):
+        wait_for(lambda: self.read("rows"), f"{row}\n", f"the task has the {row} copy")
+
+    def create(self):
+        self._fill(self.manager, "older")
+        self.create_service(f"--network plain --mount source=marked,target=/www {HTTPD}")
+        self._fill(self.worker, "replaced")
+        self.shoal(self.manager, f"service move --replace {self.NAME} {self.worker}")
+        self._fill(self.worker, "live")
+
+    def check_traffic(self):
+        self._expect("live")
+        wait_for(lambda: sorted(self.shoal(self.manager, self.COPIES).splitlines()),
+                 [f"marked,{self.manager},outdated", f"marked,{self.worker},live",
+                  f"marked.set-aside,{self.worker},set aside"], "each copy has its state")
+
+    def check_changes(self):
+        for choice, row in ((f"{self.worker} marked.set-aside", "replaced"),
+                            (self.manager, "older")):
+            self.shoal(self.manager, f"service use-copy -d {self.NAME} {choice}")
+            self._expect(row)
+
+
+class ReportedCopy(Part):
+    """No service uses the worker's volume, so the manager knows it only from a stored report."""
+    SINCE = (0, 7, 0)
+
+    def create(self):
+        self.shoal(self.worker, f"run --rm --network none -v unclaimed:/www {WITH_BUSYBOX} tiny:1 "
+                                "sh -c", "echo row >/www/rows")
+        self._claim("first-claimant")  # The leader stores a fresh report before it places a task.
+
+    def _claim(self, service):
+        """Each call needs a new name, because a slot's record outlasts its service."""
+        self.shoal(self.manager, f"service create -d --no-resolve-image --name {service} --mount "
+                                 f"source=unclaimed,target=/www {WITH_BUSYBOX} {HTTPD}")
+        wait_until(lambda: self.worker in self.shoal(
+            self.manager, "service ps --no-trunc --format", "{{.Node}} {{.Error}}",
+            service).split(), "the task goes to the worker, or waits for it")
+        self.shoal(self.manager, "service rm", service)
+
+    def check_without_worker(self):
+        self._claim("later-claimant")
 
 
 class ReleasesPart(ProjectPart):
@@ -148,7 +219,8 @@ class ReturnedProject(ReleasesPart):
         self.deploy(app=self.service("app", "first"), db=self.service("db", "first", "older"),
                     seed=seed)
         self.shoal(self.manager, "service rm forum_seed")
-        self.deploy(app=self.service("app", "second"), db=self.service("db", "second", "newer"),
+        self.deploy("--yes",  # The older volume stays behind.
+                    app=self.service("app", "second"), db=self.service("db", "second", "newer"),
                     extra=self.service("extra", "second"))
         (self.volume_directory(self.manager, "forum_newer") / "rows").write_text("newer\n")
         self.in_project("service rollback -q forum_db")

@@ -114,7 +114,7 @@ class ProjectPart(Part):
                            "rollback_config": {"monitor": "100ms"},
                            "restart_policy": {"delay": "100ms"}}}
 
-    def deploy(self, **services):
+    def deploy(self, flags="", **services):
         volumes = {mount["source"]: {"name": f"{self.NAME}_{mount['source']}"}
                    for service in services.values() for mount in service["volumes"][1:]}
         self._write_mock(services)
@@ -122,7 +122,7 @@ class ProjectPart(Part):
         (self.project / "compose.yaml").write_text(json.dumps({
             "name": self.NAME, "networks": {"default": {"name": f"{self.NAME}_default"}},
             "volumes": volumes, "services": services}))
-        self.in_project("deploy")
+        self.in_project(f"deploy {flags}")
 
     def expect(self, key, content, file="release"):
         wait_for(lambda: self.scenario.fetch(self.worker, self.PORTS[key], file), f"{content}\n",

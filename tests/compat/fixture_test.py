@@ -44,6 +44,8 @@ class FixtureChecks:
         """This is the documented way to upgrade a stopped cluster of any release."""
         fixture.lab("start", "h1")
         expect_cluster_version(fixture.lab, "h1", waits_for=["h2"])
+        for part in fixture.scenario.parts:
+            part.check_without_worker()
         fixture.lab("start", "h2")
 
     def check_first_start(self, fixture, release, answers, start):

@@ -178,3 +178,26 @@ class ClearOverlay(Part):
 class EncryptedOverlay(ClearOverlay):
     NAME, FLAGS = "sealed", "--subnet 10.27.0.0/24 --opt encrypted"
     CONTAINER_PORT, INGRESS_PORT, HOST_PORT = 8103, 8104, 8105
+
+
+class UpdatedOverlay(ClearOverlay):
+    """The overlay was encrypted while it was in use, and has gained a label."""
+    SINCE = (0, 7, 0)
+    NAME, FLAGS = "updated", "--subnet 10.28.0.0/24 --opt encrypted=false"
+    CONTAINER_PORT, INGRESS_PORT, HOST_PORT = 8106, 8107, 8108
+
+    def create(self):
+        super().create()
+        for change in ("--opt encrypted", "--label-add first=1"):
+            self.shoal(self.manager, f"network update {change} {self.NAME}")
+
+    def check_traffic(self):
+        super().check_traffic()
+        for host in (self.manager, self.worker):
+            wait_until(lambda: "encrypted between hosts" in
+                       self.shoal(host, "network inspect", self.NAME), f"{host} encrypts")
+
+    def check_changes(self):
+        self.shoal(self.manager, f"network update --label-add second=2 {self.NAME}")
+        wait_for(lambda: self.lab.json(self.worker, "network", "inspect", self.NAME)[0]["Labels"],
+                 {"first": "1", "second": "2"}, "the overlay takes another update")

@@ -106,5 +106,8 @@ class Part:
     def check_without_manager(self):
         """Checks the worker of a loaded fixture, before the manager's first start."""
 
+    def check_without_worker(self):
+        """Checks the manager of a loaded fixture, before the worker's first start."""
+
     def check_changes(self):
         """Changes or removes what create() made. It runs once, with the upgraded daemons."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fixtures that need another cluster than the scenario's: NAT, a Swarm, more hosts, or autolock.
+"""Fixtures that need another cluster than the scenario's, such as one with NAT or a Swarm.
 
 usage (as root): SHOAL_BIN_DIR=RELEASED_PROGRAMS side_fixtures.py data/COMMIT
 """
@@ -12,6 +12,7 @@ from pathlib import Path
 import releases  # noqa: F401 (puts tests/cluster on the module path)
 from dockerd import LabDockerd
 from fingerprints import fingerprint, identity
+from firewall_fixture import FirewallFixture
 from fixture import CERT_EXPIRY, FixtureLab, record
 from lab import wait_until
 from locked_fixture import LockedFixture
@@ -186,5 +187,6 @@ class MigrationFixture(FixtureLab):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    for kind in (NatFixture, MigrationFixture, OutageFixture, LockedFixture, RecoveryFixture):
+    for kind in (NatFixture, MigrationFixture, OutageFixture, LockedFixture, RecoveryFixture,
+                 FirewallFixture):
         record(kind, Path(sys.argv[1], kind.FOLDER))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build takes over a release's node behind NAT, migration, hold, lock and recovery."""
+"""This build takes over a release's node behind NAT, migration, hold, lock, recovery and ports."""
 import json
 import shutil
 import time
@@ -8,6 +8,7 @@ import unittest
 from releases import BIN, for_releases
 from advice import remedy, warnings
 from clocks import Clocks
+from firewall_fixture import FirewallFixture
 from lab import main, run, wait_until
 from locked_fixture import LockedFixture
 from outage_fixture import SLOTS, OutageFixture
@@ -212,6 +213,17 @@ class Recovery(SideTest):
         lab("start", "h3")
         wait_for(fixture.starts, 2, "the next task runs with the slot's volume")
         self.assertEqual(lab.endpoint_names("h1", "plain"), ["end-h1", "end-h2"])
+
+
+@for_releases(since=(0, 7, 0))
+class Firewall(SideTest):
+    def test_only_the_kept_port_stays_open(self):
+        fixture = self.load(FirewallFixture)
+        fixture.load_rules()
+        fixture.lab("start", "all")
+        fixture.expect_kept_port()
+        fixture.publish(fixture.CLOSED_PORT)
+        self.assertFalse(fixture.reaches("h1", fixture.CLOSED_PORT))
 
 
 if __name__ == "__main__":
