@@ -6,6 +6,7 @@
 #include "base/types/strings.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "model/copy_orders.h"
+#include "model/project_data.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -17,7 +18,8 @@ constexpr Duration kProposeMoveAgain = std::chrono::milliseconds(500);
 constexpr Duration kCleaningWait = std::chrono::seconds(5);
 
 bool is_passing(const Error& error) {
-  return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
+  return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded ||
+         error.code == ErrorClass::kResourceExhausted;
 }
 
 RelocateServices entering(DataMove move, DataMove::Stage stage) {
@@ -35,6 +37,27 @@ RelocateServices ending(const DataMove& move) { return entering(move, last_stage
 
 void add_failure(DataMove& move, const std::string& cause) {
   move.failure += (move.failure.empty() ? "" : "; ") + cause;
+}
+
+// A path is missing if its disk is not mounted, and the services would start empty on the new node.
+Status check_paths_remain(const Store& store, const DataMove& move, const MoveSide& from) {
+  for (size_t i = 0; i < move.storage.size(); ++i) {
+    const std::string& path = move.storage[i].source;
+    if (!path.starts_with('/') || is_scratch_path(path) || from.reports[i].exists) continue;
+    for (const MovedService& service : move.services) {
+      const auto has_used_it = [&](const SlotRecord* record) {
+        if (record->homes.empty()) return false;
+        const RecordedHome& home = record->homes.front();
+        return home.service == service.id && !home.declared && home.volumes.contains(path);
+      };
+      if (std::ranges::none_of(store.slot_records_of(service.name), has_used_it)) continue;
+      return conflict(format(
+          "path {} is missing on {}, and had the data of {}: mount or restore it there, or create "
+          "it to move without that data",
+          path, from.name, service.name));
+    }
+  }
+  return ok_status();
 }
 
 struct StartOutcome {
@@ -207,6 +230,7 @@ Result<MoveSteps::Step> MoveSteps::end_check(DataMove move) {
   for (const std::string& note : plan.notes) move.log.push_back("Warning: " + note);
   DataMove chosen = move;
   SHOAL_TRY(choose_storage(chosen, sides->first, sides->second));
+  SHOAL_TRY(check_paths_remain(store_, move, sides->first));
   move.log = std::move(chosen.log);
   return Step(move.dry_run ? ending(move) : stop_services(store_, std::move(move)));
 }
@@ -237,7 +261,14 @@ Result<MoveSteps::Step> MoveSteps::end_copy(DataMove move) {
   for (const auto* answer : {&received, &sent}) {
     if (!*answer && answer->error().code != ErrorClass::kDataLoss) return answer->error();
   }
-  if ((received && *received == nullptr) || (sent && *sent == nullptr)) return Step();
+  // A daemon that has restarted knows no cause, and would wait a minute for a new stream.
+  const bool is_awaited = (received && *received == nullptr) || (sent && *sent == nullptr);
+  const auto has_just_failed = [this](const auto& entry) {
+    return entry.second.error.has_value() && now_ < entry.second.ask_after;
+  };
+  if (is_awaited && std::ranges::any_of(watches_.at(move.id).questions, has_just_failed)) {
+    return Step();
+  }
   return (received ? sent : received).error();
 }
 
@@ -273,9 +304,16 @@ MoveSteps::Step MoveSteps::conclude(const DataMove& move) {
   if (move.stage == Stage::kStart) return end_start(move);
   if (move.stage == Stage::kAwait) {
     // If the operator has chosen another copy meanwhile, this one must stay outdated.
-    const bool done =
-        has_left_holder(store_, move, summarize_) || insist(move, Kind::kUnmark, move.holder());
-    return done ? Step(ending(move)) : Step();
+    if (has_left_holder(store_, move, summarize_)) return ending(move);
+    if (!insist(move, Kind::kUnmark, move.holder())) return std::nullopt;
+    // The mark may have rejected a task, which only a new start replaces under every policy.
+    DataMove ended = move;
+    ended.stage = last_stage(move);
+    RelocateServices op = start_services(store_, std::move(ended));
+    std::erase_if(op.services, [this](const ServiceRelocation& each) {
+      return store_.service(each.id)->stopped;
+    });
+    return op;
   }
   const bool sender = insist(move, Kind::kDiscard, move.from);
   const bool receiver = insist(move, Kind::kDiscard, move.to);

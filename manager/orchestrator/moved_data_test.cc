@@ -1,6 +1,7 @@
 // The steps of `shoal service move`, and what a rollback and a release do with a pinned server.
 #include "manager/control/kept_data.h"
 #include "manager/control/move_steps.h"
+#include "manager/control/slot_volumes.h"
 #include "manager/orchestrator/slot_homes_fixture.h"
 #include "manager/store/refound.h"
 #include "manager/wire/store_wire.h"
@@ -44,7 +45,7 @@ class MovedDataTest : public SlotHomesTest {
   Result<control::StorageAnswer> answer(const control::StorageCall& call) {
     if (const auto fault = faults_.find(call.kind); fault != faults_.end()) return fault->second;
     FakeCopy& copy = copies_[store_.node_name(call.node)];
-    control::StorageAnswer out;
+    control::StorageAnswer out{.pending = call.kind == endless_};
     if (call.kind == Kind::kExamine) {
       out.obstacles = obstacles_;
       out.reports.push_back({.exists = copy.exists,
@@ -97,6 +98,7 @@ class MovedDataTest : public SlotHomesTest {
   Instant instant_;
   std::map<std::string, FakeCopy> copies_{{"h3", FakeCopy{true, false, 0}}};
   std::map<Kind, Error> faults_;
+  std::optional<Kind> endless_;
   std::vector<std::string> obstacles_;
   int installs_ = 0;
 };
@@ -140,6 +142,83 @@ TEST_F(MovedDataTest, AFailedCopyNamesItsCauseAndRestartsTheService) {
   begin_and_reach(Stage::kClean);
   EXPECT_EQ(finish(), "h3: a bad sector; the data of web is on h3");
   EXPECT_EQ(running(), (Placed{{"h3", 1}}));
+}
+
+TEST_F(MovedDataTest, ABrokenStreamEndsTheMoveThoughTheOtherNodeStillWaits) {
+  faults_ = {{Kind::kReceive, data_loss("ended")}};
+  endless_ = Kind::kSend;
+  begin_and_reach(Stage::kCopy);
+  for (int i = 0; i < 10; ++i) step();
+  EXPECT_GE(stored().stage, Stage::kClean);
+  EXPECT_EQ(finish(), "h2: ended; the data of web is on h3");
+}
+
+TEST_F(MovedDataTest, ANodeWithTooManyCallsIsAskedAgain) {
+  faults_ = {{Kind::kSend, resource_exhausted("too many calls")}};
+  begin_and_reach(Stage::kCopy);
+  for (int i = 0; i < 10; ++i) step();
+  faults_.clear();
+  EXPECT_EQ(finish(), "");
+}
+
+TEST_F(MovedDataTest, AMissingDirectoryDoesNotMoveAsAnEmptyOne) {
+  db_.task.container = "/mnt/disk/data";
+  start(false);
+  apply(UpdateService{.id = service().id, .spec = db_, .run_state = RunState::kStop});
+  pass(3);
+  copies_["h3"].exists = false;
+  begin_move();
+  EXPECT_THAT(finish(), ::testing::StartsWith("path /mnt/disk/data is missing on h3"));
+}
+
+TEST_F(MovedDataTest, TwoMovesNeverFillOneVolume) {
+  begin_and_reach(Stage::kInstall);
+  DataMove other = stored();
+  other.id = id_of<TaskId>("other").str();
+  other.stage = Stage::kCheck;
+  other.version = 0;
+  other.from = id_of<NodeId>("h1");
+  other.services[0].id = id_of<ServiceId>("other");
+  EXPECT_THAT(refusal(RelocateServices{.services = {}, .move = other}),
+              ::testing::HasSubstr("uses the same storage on node h2"));
+  other.storage[0].target = "data-2";
+  EXPECT_EQ(refusal(RelocateServices{.services = {}, .move = other}), "");
+}
+
+TEST_F(MovedDataTest, APruneSparesBothCopiesUntilTheMoveHasEnded) {
+  const auto is_needed = [this](const char* node) {
+    return control::needed_volumes(store_, *store_.node(id_of<NodeId>(node)), summarize)
+        .contains("data");
+  };
+  begin_and_reach(Stage::kCopy);
+  EXPECT_TRUE(is_needed("h2"));
+  reach(Stage::kStart);
+  EXPECT_TRUE(is_needed("h3"));
+  finish();
+  EXPECT_FALSE(is_needed("h3"));
+}
+
+TEST_F(MovedDataTest, ATaskThatTheMarkHasRejectedIsReplacedWithoutARestartPolicy) {
+  db_.task.restart.condition = RestartCondition::kNone;
+  faults_ = {{Kind::kUnmark, internal_error("the disk is full")}};
+  rejecting_ = id_of<NodeId>("h2");
+  begin_and_reach(Stage::kAwait);
+  pass(5);
+  rejecting_ = {};
+  faults_.clear();
+  finish();
+  EXPECT_EQ(running(), (Placed{{"h2", 1}}));
+}
+
+TEST_F(MovedDataTest, AServiceThatWasStoppedWhileItWaitedStaysStopped) {
+  begin_and_reach(Stage::kOpen);
+  set_state("h2", NodeState::kDown);
+  reach(Stage::kAwait);
+  apply(UpdateService{.id = service().id, .spec = db_, .run_state = RunState::kStop});
+  set_state("h2", NodeState::kReady);
+  finish();
+  EXPECT_TRUE(service().stopped);
+  EXPECT_EQ(live(), "h2");
 }
 
 TEST_F(MovedDataTest, AWriteAfterTheCopyGivesTheMoveUp) {

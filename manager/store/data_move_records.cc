@@ -4,8 +4,26 @@
 
 #include "base/types/format.h"
 #include "manager/store/store.h"
+#include "model/project_data.h"
 
 namespace shoal::manager {
+namespace {
+
+// A copy that one move has installed looks outdated to the other, which would replace it.
+bool use_same_storage(const DataMove& one, const DataMove& other, const NodeId& node) {
+  if (node != other.from && node != other.to) return false;
+  for (const MovedStorage& ours : one.storage) {
+    const std::string& name = node == one.to ? ours.target : ours.source;
+    for (const MovedStorage& theirs : other.storage) {
+      if (ours.read_only && theirs.read_only) continue;
+      const std::string& their_name = node == other.to ? theirs.target : theirs.source;
+      if (is_below(name, their_name) || is_below(their_name, name)) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
 
 const DataMove* Store::move_of(const ServiceId& service) const {
   for (const auto& [id, move] : moves_) {
@@ -31,6 +49,16 @@ Status Store::plan_data_move(DataMove move, const Context& context, Plan& plan) 
   for (const MovedService& service : move.services) {
     if (!is_new || move_of(service.id) == nullptr) continue;
     return conflict(format("service {} is already moving", service.name));
+  }
+  for (const auto& [id, other] : moves_) {
+    if (!is_new || !other.is_under_way()) continue;
+    for (const NodeId& node : {move.from, move.to}) {
+      if (!use_same_storage(move, other, node)) continue;
+      return conflict(
+          format("the move of service {} uses the same storage on node {}: try again when that "
+                 "move has ended",
+                 other.services.front().name, node_name(node)));
+    }
   }
   if (is_new && moves_.size() >= kMaxDataMoves) {
     const auto age = [](const auto& entry) {

@@ -384,7 +384,8 @@ Result<Store::Plan> Store::plan(const RelocateServices& op, const Context& conte
     SHOAL_TRY(
         check_sequence(wanted.version, before->version, "service \"" + before->spec.name + "\""));
     Service after = *before;
-    if (wanted.stopped != after.stopped) {
+    // A move may start a service again, so that its slots without a task get one.
+    if (wanted.stopped != after.stopped || (op.move && !wanted.stopped)) {
       const RunState state = wanted.stopped ? RunState::kStop : RunState::kStart;
       after = with_run_state(*this, std::move(after), state, context.now);
     }

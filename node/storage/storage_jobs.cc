@@ -81,8 +81,9 @@ void StorageJobs::execute(Entry& entry) {
   if (!result && stopping_.stop_requested()) {
     result = storage_jobs_stopped();
   } else if (!result && (result.error().code == ErrorClass::kUnavailable ||
-                         result.error().code == ErrorClass::kDeadlineExceeded)) {
-    result = conflict(result.error().message);  // The leader would repeat the call for ever.
+                         result.error().code == ErrorClass::kDeadlineExceeded ||
+                         result.error().code == ErrorClass::kResourceExhausted)) {
+    result = conflict(result.error().message);  // The leader would repeat the call.
   }
   const std::lock_guard lock(mutex_);
   entry.result = std::move(result);

@@ -89,6 +89,11 @@ TEST_F(StorageJobsTest, OnlyAStoppingDaemonAsksForAnotherCall) {
     return unavailable("no peer");
   };
   EXPECT_EQ(answer(failing), "conflict");
+  failing.step = "install";
+  failing.work = [](std::atomic<uint64_t>&, const std::stop_token&) -> Result<std::string> {
+    return resource_exhausted("too many copies");
+  };
+  EXPECT_EQ(answer(failing), "conflict");
   EXPECT_EQ(answer(endless("m", "receive"), kNoWait), "pending");
   stopping_.request_stop();
   EXPECT_EQ(answer(endless("m", "receive")), "unavailable");
