@@ -29,6 +29,7 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
       gossip_keys_(ports_.clock, *this, dispatcher_.core(), ports_.life_signs),
       network_updater_(ports_.strand, ports_.clock, *this, dispatcher_.core()),
       data_mover_(ports_.strand, ports_.clock, *this, dispatcher_),
+      copy_marker_(ports_.strand, ports_.clock, *this, dispatcher_),
       inviter_(ports_.store, dispatcher_.core(), self_, ports_.life_signs),
       orchestrator_(
           ports_.strand, ports_.clock, *this, LeaderTime{[this](WallTime) {
@@ -72,6 +73,7 @@ void Assembly::stop() {
   housekeeping_timer_->cancel();
   network_updater_.stop();
   data_mover_.stop();
+  copy_marker_.stop();
   orchestrator_.stop();
   log_calls_.stop();
   dispatcher_.stop();
@@ -106,6 +108,7 @@ void Assembly::applied(const std::vector<Change>& changes) {
   dispatcher_.applied(changes);
   network_updater_.store_changed();
   data_mover_.store_changed();
+  copy_marker_.applied(changes);
   orchestrator_.applied(changes);
 }
 
@@ -144,6 +147,7 @@ void Assembly::on_leader_change(raft::RaftId leader, raft::Term term, bool is_se
     gossip_keys_.leader_changed();
     network_updater_.leader_changed();
     data_mover_.leader_changed();
+    copy_marker_.leader_changed();
     orchestrator_.leader_changed();
     calls_.leader_changed();
     log_calls_.leader_changed();

@@ -13,6 +13,7 @@
 
 #include "base/types/lifetime.h"
 #include "manager/api/cluster_api.h"
+#include "manager/copy_marker.h"
 #include "manager/data_mover.h"
 #include "manager/dispatcher/inviter.h"
 #include "manager/dispatcher/server.h"
@@ -137,6 +138,7 @@ class Assembly final : public Replica, private raft::Observer {
   GossipKeyRotation gossip_keys_;
   NetworkUpdater network_updater_;
   DataMover data_mover_;
+  CopyMarker copy_marker_;
   Inviter inviter_;
   OrchestratorLoop orchestrator_;
   LogCalls log_calls_;

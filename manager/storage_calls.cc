@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/types/format.h"
+#include "manager/control/left_copies.h"
 #include "model/registry.h"
 #include "model/settings/service_labels.h"
 #include "model/wire/registry_wire.h"
@@ -83,7 +84,8 @@ control::StorageReport read_storage_report(const agent::StorageReport& report) {
                              .fingerprint = report.fingerprint(),
                              .problem = report.problem(),
                              .is_mount_point = report.is_mount_point(),
-                             .outdated = report.outdated()};
+                             .outdated = report.outdated(),
+                             .diverged = report.move_id().starts_with(control::kLeftMarkPrefix)};
   for (const agent::StorageReport::Writer& writer : report.writers()) {
     out.writers.push_back({writer.container(), writer.service()});
   }

@@ -111,6 +111,13 @@ enum class RunState : uint8_t {
   kStartAndUpdate,
   kStopAndUpdate,
 };
+struct ServiceRelocation {
+  ServiceId id;
+  uint64_t version = 0;  // The command is refused if the service has another.
+  Labels labels{};
+  std::vector<std::string> constraints{};
+  bool stopped = false;
+};
 struct UpdateService {
   ServiceId id;
   uint64_t spec_version = 0;  // that the new spec was made from; 0: any
@@ -135,6 +142,8 @@ struct UpdateService {
   bool to_earlier = false;     // The rollback returns to that spec.
   // The rollback goes to `spec`, which is its target with the present data.
   bool adapted = false;
+  // They go to the same copy of the data as this service. All but the jobs replace their tasks.
+  std::vector<ServiceRelocation> followers{};
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
@@ -292,13 +301,6 @@ struct RecordRelease {
   Release release{};
 };
 
-struct ServiceRelocation {
-  ServiceId id;
-  uint64_t version = 0;  // The command is refused if the service has another.
-  Labels labels{};
-  std::vector<std::string> constraints{};
-  bool stopped = false;
-};
 // Changes services that share data in one step, so that they never run on different copies. It is
 // no update that a rollback could undo.
 struct RelocateServices {

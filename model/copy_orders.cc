@@ -1,10 +1,12 @@
 #include "model/copy_orders.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/codec/shell_word.h"
 #include "base/types/error_reason.h"
 #include "base/types/format.h"
+#include "model/cluster_version.h"
 
 namespace shoal::manager {
 namespace {
@@ -19,10 +21,15 @@ std::string place_of_copy(const CopyOrders& task, const std::string& name) {
 Error outdated_copy_error(const CopyOrders& task, const std::string& name, const CopyFacts& facts) {
   const OutdatedMark& mark = *facts.mark;
   const std::string& there = mark.moved_to_name.empty() ? mark.moved_to.str() : mark.moved_to_name;
-  std::string message = format(
-      "{} is outdated, because the data moved to node {} at {}: start from that copy with {}",
-      place_of_copy(task, name), there, to_rfc3339(mark.at),
-      use_copy_command(task.service, task.slot, there));
+  std::string message =
+      format("{} is outdated, because the data moved to node {} at {}: ", place_of_copy(task, name),
+             there, to_rfc3339(mark.at));
+  if (task.slot == 0) {
+    return conflict(
+        format("{}keep the tasks off this node with `shoal service update --constraint-add {} {}`",
+               message, as_shell_word("node.hostname!=" + task.node), task.service));
+  }
+  message += "start from that copy with " + use_copy_command(task.service, task.slot, there);
   if (facts.has_files) {
     message +=
         ", or from this older one with " + use_copy_command(task.service, task.slot, task.node);
@@ -70,6 +77,10 @@ Result<CopyStep> judge_copy(const CopyOrders& task, const std::string& name,
   // The old copy was removed, and its name is free for new data.
   if (order.kind == Kind::kAny && !facts.has_files) return CopyStep::kAdopt;
   return outdated_copy_error(task, name, facts);
+}
+
+bool ignores_copy_orders(const Node& node) {
+  return node.description.state_version == std::to_underlying(ClusterVersion::k0_6);
 }
 
 std::string storage_title(const std::string& name) {

@@ -63,7 +63,7 @@ struct CopyOrders {
   std::vector<CopyOrder> orders{};
   // These three serve the error messages.
   std::string service{};
-  uint32_t slot = 0;
+  uint32_t slot = 0;  // 0 for a job or a global service, which cannot choose a copy
   std::string node{};
 
   // Returns an order of the kind kAny if there is none for `name`.
@@ -74,6 +74,9 @@ struct CopyOrders {
 // the task, unless it has the reason kSecondWriter: the task then waits for a container to stop.
 Result<CopyStep> judge_copy(const CopyOrders& task, const std::string& name,
                             const CopyFacts& facts);
+
+// Returns true for a node of 0.6.0, which starts a task on whatever files it has.
+bool ignores_copy_orders(const Node& node);
 
 // Returns "volume NAME" or "path NAME".
 std::string storage_title(const std::string& name);

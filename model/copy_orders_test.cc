@@ -35,6 +35,15 @@ TEST_F(JudgeCopyTest, OnlyAChoiceStartsATaskOnAnOutdatedCopy) {
   EXPECT_EQ(judge(Kind::kChosen).value(), CopyStep::kAdopt);
 }
 
+TEST_F(JudgeCopyTest, AJobIsAdvisedAConstraint) {
+  mark();
+  const Result<CopyStep> step = judge_copy({{}, "backup", 0, "h1"}, name_, facts_);
+  ASSERT_FALSE(step.ok());
+  EXPECT_THAT(step.error().message,
+              ::testing::ContainsRegex("--constraint-add .?node.hostname!=h1"));
+  EXPECT_THAT(step.error().message, ::testing::Not(::testing::HasSubstr("use-copy")));
+}
+
 TEST_F(JudgeCopyTest, AChoiceDoesNotOverrideALaterMove) {
   mark(30);
   EXPECT_THAT(refusal(Kind::kChosen), ::testing::HasSubstr("is outdated"));

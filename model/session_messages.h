@@ -75,6 +75,7 @@ struct AssignedTask {
   std::string last_container{};  // of the slot's last task that has run, if that was on this node
   // The node must have these paths on a network file system. They travel as `hostname` does.
   std::vector<std::string> shared_paths{};
+  bool of_job = false;
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

@@ -14,6 +14,8 @@ namespace shoal::manager {
 
 // A slot that moves to a further node forgets its oldest home.
 inline constexpr size_t kMaxHomesOfSlot = 16;
+// It bounds SlotRecord::left in the same way.
+inline constexpr size_t kMaxLeftHomes = 4;
 // The default task history is five tasks. See SlotRecord::counted_before.
 inline constexpr size_t kMaxCountedTasks = 32;
 // Above this number, the store forgets records of removed services. A record takes about 1 KiB.
@@ -34,7 +36,7 @@ struct RecordedHome {
   // An operator has named the copy on this node, which then counts even if it is outdated.
   WallTime chosen_at{};
   std::vector<std::string> chosen_copies{};  // They were set aside, and are to come back.
-  std::vector<std::string> shared_paths{};  // as in TaskStatus; they are not in `volumes`
+  std::vector<std::string> shared_paths{};   // as in TaskStatus; they are not in `volumes`
 
   friend bool operator==(const RecordedHome&, const RecordedHome&) = default;
 };
@@ -56,6 +58,9 @@ struct SlotRecord {
   std::string task_hostname;
   std::string image;
   std::string image_name;
+  // The slot has left these copies at the time `since`, by a release or for a chosen copy. Each
+  // stays here until its node has marked it as outdated (manager/control/left_copies.h).
+  std::vector<RecordedHome> left{};
 
   // The store erases an empty record.
   bool empty() const { return homes.empty() && counted.empty(); }

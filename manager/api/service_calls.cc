@@ -210,8 +210,13 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
   };
   const auto answer = [this, call, done](const Result<Answer>& made) {
     if (!made) return done(made.error());
-    *response_of<shoal::control::CreateServiceResponse>(*call).mutable_service() =
-        wire::to_wire(service_in(*made));
+    auto& response = response_of<shoal::control::CreateServiceResponse>(*call);
+    const Service& service = service_in(*made);
+    *response.mutable_service() = wire::to_wire(service);
+    for (const std::string& warning :
+         control::inherited_volume_warnings(replica_.store(), service, summarize_container)) {
+      response.add_warnings(warning);
+    }
     done(ok_status());
   };
   const auto propose = now.retried_since == 0 ? change : change_again;

@@ -97,6 +97,80 @@ Status check_chosen_copies(const Store& store, const Node& node, const CopyChoic
              host, storage_title(printable(names.front())), kList));
 }
 
+// A slot that shares the chosen storage follows if the choice names all of its data.
+bool can_follow(const Store& store, const SlotRecord& other, const std::vector<std::string>& names,
+                const Node& node) {
+  const ServiceSpec& spec = store.service_named(other.service)->spec;
+  const auto is_named = [&](const auto& storage) {
+    return std::ranges::any_of(
+        names, [&](const std::string& name) { return is_below(storage.second, name); });
+  };
+  TaskSpec task = spec.task;
+  task.placement.constraints = repinned(task.placement.constraints, node);
+  // Other replicas each use their node's own copy.
+  return spec.mode == ServiceMode::kReplicated && (spec.replicas <= 1 || is_project_server(spec)) &&
+         !opts_out_of_data_rules(spec) &&
+         std::ranges::all_of(other.homes.front().volumes, is_named) &&
+         !Scheduler::excludes(node, task);
+}
+
+// The other slots that share the data of the choice's slot, and that the choice concerns.
+struct SharingSlots {
+  std::vector<const SlotRecord*> following;
+  std::vector<const SlotRecord*> staying;
+};
+
+SharingSlots slots_of_choice(const Store& store, const SlotRecord& record, const CopyChoice& choice,
+                             const Node& node) {
+  SharingSlots out;
+  if (record.homes.empty()) return out;
+  const RecordedHome& home = record.homes.front();
+  if (home.node == node.id && choice.copies.empty()) return out;
+  const std::vector<std::string> names = storage_names_of(home);
+  for (const SlotRecord* other : slots_sharing(store, record, home.node, names)) {
+    // The files cannot come back while any task uses their place.
+    const bool follows = home.node == node.id || can_follow(store, *other, names, node);
+    (follows ? out.following : out.staying).push_back(other);
+  }
+  return out;
+}
+
+// The old task would wait for the new one, which waits for the files.
+Status check_stops_first(const Store& store, const ServiceId& id, const ServiceSpec& spec,
+                         const Node& node) {
+  const auto runs_there = [&](const Task* task) {
+    return task->node_id == node.id && !task->is_over() &&
+           task->status.state >= TaskState::kStarting;
+  };
+  if (spec.update.order != UpdateOrder::kStartFirst ||
+      std::ranges::none_of(store.tasks_of(id), runs_there)) {
+    return ok_status();
+  }
+  return conflict(
+      format("service {} starts a new task beside the one that uses the files: first "
+             "run `shoal service update --update-order stop-first {}`",
+             spec.name, spec.name));
+}
+
+// Only its pin ties a job to the data. Returns the jobs that would stay with the copy on `from`.
+std::vector<const Service*> jobs_pinned_to(const Store& store, const RecordedHome& from,
+                                           const SummarizeContainer& summarize) {
+  std::vector<const Service*> out;
+  const auto is_named = [&](const std::string& name) {
+    return std::ranges::any_of(from.volumes,
+                               [&](const auto& each) { return is_below(name, each.second); });
+  };
+  for (const Service* job : store.services()) {
+    if (!job->is_job() || pin_in(job->spec.task.placement.constraints) != from.node.str()) continue;
+    ContainerSummary container = summarize(job->spec.task);
+    container.local_volumes.merge(container.data_paths);
+    container.local_volumes.merge(container.read_only_paths);
+    const std::set<std::string>& names = container.local_volumes;
+    if (!names.empty() && std::ranges::all_of(names, is_named)) out.push_back(job);
+  }
+  return out;
+}
+
 std::vector<CopyOrder> chosen_orders(const Store& store, const RecordedHome& home,
                                      const ContainerSummary& container) {
   std::set<std::string> names = container.data_paths;
@@ -156,25 +230,20 @@ Result<std::vector<std::string>> prepare_copy_choice(const Store& store, const S
   if (!names.empty() || !choice.copies.empty()) {
     SHOAL_TRY(check_chosen_copies(store, node, choice, names));
   }
-  const auto runs_there = [&](const Task* task) {
-    return task->node_id == node.id && !task->is_over() &&
-           task->status.state >= TaskState::kStarting;
-  };
-  // The old task would wait for the new one, which waits for the files.
-  if (!choice.copies.empty() && next.update.order == UpdateOrder::kStartFirst &&
-      std::ranges::any_of(store.tasks_of(before.id), runs_there)) {
-    return conflict(
-        format("service {} starts a new task beside the one that uses the files: first "
-               "run `shoal service update --update-order stop-first {}`",
-               name, name));
+  const SharingSlots sharing = slots_of_choice(store, record, choice, node);
+  if (!choice.copies.empty()) SHOAL_TRY(check_stops_first(store, before.id, next, node));
+  for (const SlotRecord* other : sharing.following) {
+    const Service& service = *store.service_named(other->service);
+    if (!choice.copies.empty()) SHOAL_TRY(check_stops_first(store, service.id, service.spec, node));
+    if (service.id == before.id || warnings.size() >= kMaxSlotsInWarning) continue;
+    warnings.push_back(format("task {}.{} shares this data, and also starts from that copy",
+                              other->service, other->slot));
   }
-  if (record.homes.empty() || record.homes.front().node == node.id) return warnings;
-  const RecordedHome& left = record.homes.front();
-  for (const SlotRecord* other : slots_sharing(store, record, left.node, storage_names_of(left))) {
+  for (const SlotRecord* other : sharing.staying) {
     if (warnings.size() >= kMaxSlotsInWarning) break;
     warnings.push_back(format(
         "task {}.{} shares this data, and stays with the copy on node {}: to let it follow, run {}",
-        other->service, other->slot, printable(left.hostname),
+        other->service, other->slot, printable(other->homes.front().hostname),
         use_copy_command(other->service, other->slot, node_argument(store, node))));
   }
   return warnings;
@@ -189,13 +258,38 @@ Status record_copy_choice(const Store& store, const CopyChoice& choice,
   std::array<uint8_t, 16> random{};
   SeededRng(~command.seed).fill(random);  // The seed itself generates the IDs of the VIPs.
   const Node* const node = SHOAL_TRY(store.find_node(choice.node));
-  SlotRecord record =
-      SlotHistory(store, service, summarize)
-          .declare(choice.slot, node->id, TaskId::from_random(random), command.proposed_at);
-  set_chosen(store, command.proposed_at, record);
-  record.homes.front().chosen_copies = choice.copies;
-  update.slots = {std::move(record)};
-  return ok_status();
+  const SlotRecord stored = SlotHistory(store, service, summarize).stored(choice.slot);
+  std::set<ServiceId> changed{update.id};
+  const auto add_follower = [&](const Service& other) {
+    if (!changed.insert(other.id).second) return;
+    update.followers.push_back({other.id, other.version, other.spec.labels,
+                                repinned(other.spec.task.placement.constraints, *node),
+                                other.stopped});
+  };
+  // All slots get the same order, so that the node carries it out once.
+  const auto add_slot = [&](const Service& owner, uint32_t slot) {
+    SlotRecord record =
+        SlotHistory(store, owner, summarize)
+            .declare(slot, node->id, TaskId::from_random(random), command.proposed_at);
+    set_chosen(store, owner.spec, command.proposed_at, record);
+    record.homes.front().chosen_copies = choice.copies;
+    update.slots.push_back(std::move(record));
+  };
+  add_slot(service, choice.slot);
+  const SharingSlots sharing = slots_of_choice(store, stored, choice, *node);
+  for (const SlotRecord* other : sharing.following) {
+    const Service& owner = *store.service_named(other->service);
+    add_slot(owner, other->slot);
+    add_follower(owner);
+  }
+  if (!stored.homes.empty() && stored.homes.front().node != node->id) {
+    for (const Service* job : jobs_pinned_to(store, stored.homes.front(), summarize)) {
+      add_follower(*job);
+    }
+  }
+  if (records_that_fit(update.slots).size() == update.slots.size()) return ok_status();
+  return conflict(
+      format("too many replicas share the data of service {} for one command", update.spec.name));
 }
 
 void repin_declared(const Store& store, const Service& before, bool repeats_label,
@@ -208,7 +302,11 @@ void repin_declared(const Store& store, const Service& before, bool repeats_labe
   if (node != nullptr) constraints = repinned(constraints, *node);
 }
 
-void set_chosen(const Store& store, WallTime now, SlotRecord& record) {
+void set_chosen(const Store& store, const ServiceSpec& spec, WallTime now, SlotRecord& record) {
+  const auto stored = store.slot_records().find({record.service, record.slot});
+  if (stored != store.slot_records().end() && !stored->second.homes.empty()) {
+    note_left_home(store, spec, stored->second.homes.front(), record);
+  }
   RecordedHome& home = record.homes.front();
   home.chosen_at = now;
   const auto report = store.node_copies().find(home.node);

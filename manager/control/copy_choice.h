@@ -24,15 +24,17 @@ Result<std::vector<std::string>> prepare_copy_choice(const Store& store, const S
                                                      const CopyChoice& choice,
                                                      const SummarizeContainer& summarize,
                                                      ServiceSpec& next);
-// Adds the slot's record to the UpdateService with that spec.
+// Adds the slot's record to the UpdateService with that spec, and the services that follow it
+// because they have no other data.
 Status record_copy_choice(const Store& store, const CopyChoice& choice,
                           const SummarizeContainer& summarize, Command& command);
 
 // Moves the pin of a deployment to the node that the label shoal.data-nodes now names.
 void repin_declared(const Store& store, const Service& before, bool repeats_label,
                     ServiceSpec& next);
-// Lets the declared home of `record` override the marks that its node has by now.
-void set_chosen(const Store& store, WallTime now, SlotRecord& record);
+// Lets the declared home of `record` override the marks that its node has by now. The copy that the
+// slot leaves becomes outdated.
+void set_chosen(const Store& store, const ServiceSpec& spec, WallTime now, SlotRecord& record);
 
 // Returns what the task expects of its storage, or nothing if it has already started.
 std::vector<CopyOrder> orders_for_task(const Store& store, const Service& service, const Task& task,

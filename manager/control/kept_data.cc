@@ -7,6 +7,7 @@
 #include "manager/orchestrator/slot_homes.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/release_records.h"
+#include "model/copy_orders.h"
 #include "model/data_ties.h"
 #include "model/project_data.h"
 #include "model/project_services.h"
@@ -100,7 +101,7 @@ void repin_released(const Store& store, const Service& before, const SummarizeCo
   const Node* const namesake = homes.rejoined(*given_up);
   const auto rank = [&](const Node* node) {
     return std::tuple(!companions.contains(node->id.str()), node != namesake,
-                      !host_port_conflict(store, before, *node).empty(),
+                      ignores_copy_orders(*node), !host_port_conflict(store, before, *node).empty(),
                       store.tasks_of_node(node->id).size());
   };
   std::vector<const Node*> nodes = store.nodes();

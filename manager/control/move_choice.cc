@@ -120,7 +120,7 @@ Status choose_storage(DataMove& move, const MoveSide& from, const MoveSide& to) 
       notes.push_back(format("Copying {} ({})", what, rough_size(source.bytes)));
     }
     if (!storage.copies || !target.has_files) continue;
-    if (!target.outdated) in_the_way.push_back(storage_title(storage.target));
+    if (!target.outdated || target.diverged) in_the_way.push_back(storage_title(storage.target));
     notes.push_back(format("{} has {} in {}, which will be set aside", to.name,
                            target.outdated ? "an outdated copy" : "other files",
                            storage_title(storage.target)));

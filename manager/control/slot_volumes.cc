@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/types/format.h"
 #include "manager/control/copy_choice.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
@@ -10,6 +11,7 @@
 #include "model/container/project.h"
 #include "model/project_data.h"
 #include "model/project_services.h"
+#include "model/rules/rules.h"
 #include "model/slot_volumes.h"
 #include "model/task_conditions.h"
 
@@ -42,7 +44,7 @@ Result<std::vector<SlotRecord>> declared_records(const Store& store, const Servi
     rng.fill(random);
     out.push_back(history.declare(slot, node, TaskId::from_random(random), command.proposed_at));
     // The label of a new service comes from a file, which may be older than a move.
-    if (before != nullptr && knows_marks) set_chosen(store, command.proposed_at, out.back());
+    if (before != nullptr && knows_marks) set_chosen(store, spec, command.proposed_at, out.back());
   }
   return out;
 }
@@ -154,6 +156,27 @@ std::vector<const SlotRecord*> project_records(const Store& store, const std::st
   }
   std::ranges::stable_sort(out, {}, &SlotRecord::slot);
   out.resize(std::min(out.size(), kMaxRecords));
+  return out;
+}
+
+std::vector<std::string> inherited_volume_warnings(const Store& store, const Service& service,
+                                                   const SummarizeContainer& summarize) {
+  std::vector<std::string> out;
+  if (!keeps_anonymous_volumes(service.spec)) return out;
+  const auto record = store.slot_records().find({service.spec.name, 1});
+  if (record == store.slot_records().end()) return out;
+  std::set<std::string> covered = summarize(service.spec.task).sourced_targets;
+  for (const RecordedHome& home : record->second.homes) {
+    for (const auto& [key, name] : home.volumes) {
+      if (home.service == service.id || !is_anonymous_key(key)) continue;
+      const std::string target = key.substr(kAnonymousKeyPrefix.size());
+      if (!covered.insert(target).second) continue;
+      out.push_back(format(
+          "service {} keeps the anonymous volume {} at {} on node {}, from an earlier service of "
+          "that name: to start empty, create it under another name",
+          service.spec.name, printable(name), printable(target), printable(home.hostname)));
+    }
+  }
   return out;
 }
 

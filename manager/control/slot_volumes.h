@@ -31,6 +31,10 @@ std::map<std::string, NodeId> locate_volumes(const Store& store,
 // fit into one answer, those of the highest slots are left out.
 std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project);
 
+// A slot outlasts its service. Names the anonymous volumes that a new service takes over.
+std::vector<std::string> inherited_volume_warnings(const Store& store, const Service& service,
+                                                   const SummarizeContainer& summarize);
+
 // Returns whether the anonymous volumes of the service's tasks belong to their slot by now.
 bool slots_keep_volumes(const Store& store, const Service& service);
 

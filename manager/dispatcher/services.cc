@@ -232,6 +232,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
     if (!is_long_policy_label(key, value)) out.service_labels.emplace(key, value);
   }
   out.host_ports = ports_of(*service, PublishMode::kHost);
+  out.of_job = service->is_job();
   control::add_slot_settings(store_, *service, out);
   if (summarize_) out.copy_orders = control::orders_for_task(store_, *service, task, summarize_);
   out.may_recover =

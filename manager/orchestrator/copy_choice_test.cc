@@ -2,9 +2,11 @@
 
 #include <gmock/gmock.h>
 
+#include "manager/control/left_copies.h"
 #include "manager/control/slot_volumes.h"
 #include "manager/orchestrator/slot_homes_fixture.h"
 #include "manager/wire/store_wire.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -48,6 +50,27 @@ class CopyChoiceTest : public SlotHomesTest {
     EXPECT_TRUE(control::declare_data_nodes(store_, summarize, command, repeats_label).ok());
     commit(command);
   }
+
+  void report_files(const std::string& node) {
+    apply(RecordCopies{id_of<NodeId>(node), {{"data"}}});
+  }
+  // Starts a further service with the same volume.
+  void add_reader(std::vector<std::string> constraints = {}) {
+    ServiceSpec reader = spec(1);
+    reader.name = "reader";
+    reader.task.container = "data";
+    reader.task.placement.constraints = std::move(constraints);
+    apply(CreateService{id_of<ServiceId>("reader"), reader});
+    pass(3);
+  }
+  std::string node_of_reader() const {
+    for (const Task* task : store_.tasks_of(id_of<ServiceId>("reader"))) {
+      const bool runs = task->status.state == TaskState::kRunning && is_wanted(*task);
+      if (runs) return store_.node_name(task->node_id);
+    }
+    return "";
+  }
+  std::vector<control::LeftCopy> due() const { return control::due_left_copies(store_, summarize); }
 
   const WallTime marked_at_ = now_ + std::chrono::hours(1);
 };
@@ -110,6 +133,80 @@ TEST_F(CopyChoiceTest, TheLabelNamesACopyAgainOnlyWhenTheOperatorRepeatsIt) {
   EXPECT_EQ(kind_on("h1"), Kind::kEmpty);
   declare(true);
   EXPECT_EQ(kind_on("h1"), Kind::kChosen);
+}
+
+TEST_F(CopyChoiceTest, ANewServiceIsToldOfTheAnonymousVolumeThatItTakesOver) {
+  db_.task.container = "anonymous";
+  start(false);
+  Task task = current().task;
+  task.status.anonymous_volumes = {{"/data", "web_data.1"}};
+  apply(ReportTasks{task.node_id, {{task.id, task.status}}});
+  propose();
+  EXPECT_TRUE(control::inherited_volume_warnings(store_, service(), summarize).empty());
+  const Service next{.id = id_of<ServiceId>("next"), .spec = db_};
+  EXPECT_THAT(control::inherited_volume_warnings(store_, next, summarize),
+              ::testing::ElementsAre(::testing::HasSubstr("web_data.1 at /data on node h3")));
+}
+
+TEST_F(CopyChoiceTest, TheCopyThatAReleaseLeavesIsMarkedWhenItsNodeReturns) {
+  start(false);
+  report_files("h3");
+  set_state("h3", NodeState::kDown);
+  pass(10);
+  follow(current().task.status.message);
+  const NodeId present = current().task.node_id;
+  EXPECT_TRUE(due().empty());
+  add_reader();
+  EXPECT_EQ(node_of_reader(), store_.node_name(present)) << "the files on h3 no longer count";
+
+  set_state("h3", NodeState::kReady);
+  const std::vector<control::LeftCopy> copies = due();
+  ASSERT_EQ(copies.size(), 1U);
+  EXPECT_EQ(copies[0].home.node, id_of<NodeId>("h3"));
+  EXPECT_EQ(copies[0].successor, present);
+  EXPECT_THAT(copies[0].names, ::testing::ElementsAre("data"));
+  commit({now_, 0, control::forget_left_copy(store_, copies[0])});
+  pass(3);
+  EXPECT_TRUE(due().empty());
+}
+
+TEST_F(CopyChoiceTest, AServiceWithTheSameDataFollowsAChoice) {
+  start(false);
+  add_reader({"node.hostname==h3"});
+  report_files("h1");
+  ASSERT_EQ(choose({"h1"}), "");
+  pass(25);
+  EXPECT_THAT(running(), ::testing::ElementsAre(::testing::Pair("h1", 1U)));
+  EXPECT_EQ(node_of_reader(), "h1");
+  ASSERT_FALSE(due().empty());
+  EXPECT_THAT(due()[0].names, ::testing::ElementsAre("data"));
+}
+
+TEST_F(CopyChoiceTest, ACopyStaysLiveForAServiceThatCannotFollow) {
+  start(false);
+  add_reader({"node.hostname!=h1"});
+  report_files("h1");
+  ASSERT_EQ(choose({"h1"}), "");
+  pass(25);
+  EXPECT_EQ(node_of_reader(), "h3");
+  ASSERT_EQ(due().size(), 1U);
+  EXPECT_THAT(due()[0].names, ::testing::IsEmpty());
+}
+
+TEST_F(CopyChoiceTest, ATaskThatNeverRanLeavesTheChoiceOpen) {
+  start(false);
+  const DataCopy copy{"data.set-aside", CopyState::kSetAside, now_, {}, "data"};
+  apply(RecordCopies{id_of<NodeId>("h1"), {copy}});
+  frozen_ = id_of<NodeId>("h1");
+  ASSERT_EQ(choose({"h1", 1, {"data.set-aside"}}), "");
+  pass(3);
+  const std::vector<const Task*> tasks = store_.tasks_of_node(frozen_);
+  ASSERT_FALSE(tasks.empty());
+  TaskStatus failed{TaskState::kFailed, now_};
+  failed.container = "waited";
+  apply(ReportTasks{frozen_, {{tasks.front()->id, failed}}});
+  pass(3);
+  EXPECT_EQ(orders_on("h1").at(0).source, "data.set-aside");
 }
 
 }  // namespace

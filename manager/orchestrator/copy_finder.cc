@@ -132,6 +132,9 @@ CopyFinder::Users CopyFinder::users_of(const std::string& volume, const Service&
     };
     for (const SlotRecord* record : store_.slot_records_of(other.spec.name)) {
       if (record->homes.empty()) continue;
+      for (const RecordedHome& left : record->left) {
+        if (left.volumes.contains(volume)) out.left.insert(left.node);
+      }
       const RecordedHome& home = record->homes.front();
       if (!home.released && home.volumes.contains(volume)) add(record->slot, home.node, &home);
     }
@@ -163,6 +166,7 @@ void CopyFinder::search_volume(const std::string& volume, const Service& service
     const DataCopy* copy = copy_on(store_.node(node));
     if (copy == nullptr || copy->only_mark) continue;
     if (copy->state != CopyState::kOutdated) {
+      if (users.left.contains(node) && !users.all.contains(node)) continue;
       if (is_eligible(service, node, "")) with_files.emplace(node, store_.node_name(node));
       continue;
     }

@@ -67,6 +67,7 @@ class CopyFinder {
     Places all;
     Places silent;  // of the recorded ones
     Places of_project;
+    std::set<NodeId> left;  // Their copies are yet to be marked as outdated.
     std::set<std::string> constraints;
   };
 

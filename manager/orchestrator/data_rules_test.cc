@@ -57,6 +57,22 @@ class DataRulesTest : public SlotHomesTest {
   }
 };
 
+TEST_F(DataRulesTest, AReleasedSlotStartsOnlyOnANodeThatCanStartItEmpty) {
+  start_with("data");
+  for (const char* name : {"h1", "h2"}) {
+    UpdateNode op{.id = id_of<NodeId>(name)};
+    op.description = store_.node(op.id)->description;
+    op.description->state_version = std::to_underlying(ClusterVersion::k0_6);
+    apply(op);
+  }
+  lose_h3();
+  follow(current().task.status.message);
+  EXPECT_THAT(current().task.status.message, ::testing::HasSubstr("upgrade a node"));
+  report_version("h2");
+  pass(5);
+  expect_on("h2");
+}
+
 TEST_F(DataRulesTest, ANamedVolumeWaitsThroughARebootAndADrain) {
   start_with("data");
   const Task task = current().task;

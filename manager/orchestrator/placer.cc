@@ -7,6 +7,8 @@
 
 #include "base/types/format.h"
 #include "manager/orchestrator/service_warnings.h"
+#include "manager/store/cluster_version.h"
+#include "model/copy_orders.h"
 #include "model/health_report.h"
 #include "model/node_conditions.h"
 #include "model/released_sentences.h"
@@ -157,6 +159,31 @@ void Placer::choose_by_copies(const Earlier& earlier, PlacedTask& task) {
                        warning.remedy});
 }
 
+void Placer::choose_upgraded_node(const Earlier& earlier, PlacedTask& task) {
+  const auto has_data = [](const Home& home) { return !home.volume.empty(); };
+  if (!context_.homes.waits() || std::ranges::none_of(context_.homes.of(task.slot), has_data) ||
+      cluster_version(context_.store) >= std::to_underlying(ClusterVersion::k0_7)) {
+    return;
+  }
+  TaskSpec spec = service_.spec.task;
+  for (const Node* node : context_.store.nodes()) {
+    if (!ignores_copy_orders(*node)) continue;
+    spec.placement.constraints.push_back("node.id!=" + node->id.str());
+  }
+  if (spec == service_.spec.task) return;
+  Scheduler& scheduler = context_.scheduler;
+  const std::array avoided{avoided_by(earlier, task)};
+  const Scheduler::Placed placed = scheduler.place(service_, spec, 1, context_.now, avoided);
+  if (!placed.nodes.empty()) {
+    task.node = placed.nodes.front();
+    scheduler.remove_task(task.node, service_, spec);
+  } else if (scheduler.has_room(service_, service_.spec.task, context_.now)) {
+    task.message =
+        "the slot is to start empty, which a node with Shoal 0.6.0 cannot ensure: upgrade a node "
+        "that can run the service";
+  }
+}
+
 void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   if (service_.is_global()) {
     const std::string reason = context_.scheduler.refuses(task.node, service_, service_.spec.task);
@@ -169,9 +196,9 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   const bool moves = moved != nullptr && !moved->move_to.empty();
   if (!moves || !take(moved->move_to, task)) choose_home(earlier, task);
   const bool is_open = task.node.empty() && task.message.empty();
-  if (is_open && context_.homes.of(task.slot).empty() && context_.finder.searches(service_.id)) {
-    choose_by_copies(earlier, task);
-  }
+  if (!is_open) return;
+  if (!context_.homes.of(task.slot).empty()) return choose_upgraded_node(earlier, task);
+  if (context_.finder.searches(service_.id)) choose_by_copies(earlier, task);
 }
 
 NodeId Placer::absent_node(const Earlier& earlier) const {

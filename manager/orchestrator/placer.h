@@ -69,6 +69,8 @@ class Placer {
   // These two place the task of a slot without a home, or set the message with which it waits.
   void choose_by_copies(const Earlier& earlier, PlacedTask& task);
   void choose_first_user(const Earlier& earlier, const CopySearch& found, PlacedTask& task);
+  // Keeps a released slot off the nodes of 0.6.0, which would start it on any files that they have.
+  void choose_upgraded_node(const Earlier& earlier, PlacedTask& task);
   // Keeps the task on the node of its slot's writers. Returns false if they do not restrict it.
   bool follow_writers(const Earlier& earlier, PlacedTask& task);
   // Returns PlacedTask::stands_in_for for the slot's next task.

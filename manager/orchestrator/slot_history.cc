@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/orchestrator/slots.h"
+#include "manager/store/cluster_version.h"
 #include "model/project_data.h"
 #include "model/slot_volumes.h"
 
@@ -13,6 +14,19 @@ namespace {
 constexpr size_t kMaxVolumeBytesOfHome = size_t{16} << 10;
 constexpr size_t kRecordBytesOfCommand = size_t{128} << 10;
 constexpr size_t kBytesOfEntry = 32;  // an ID, or the framing of a volume
+
+size_t bytes_of_home(const RecordedHome& home) {
+  size_t bytes = home.hostname.size() + 4 * kBytesOfEntry;
+  for (const std::string& path : home.shared_paths) bytes += path.size() + kBytesOfEntry;
+  for (const auto& [key, name] : home.volumes) bytes += key.size() + name.size() + kBytesOfEntry;
+  return bytes;
+}
+
+// A task that ends before it runs may not have brought back the copies that an operator chose.
+bool leaves_choice_open(const SlotRecord& record, const Task& task) {
+  return task.is_over() && task.status.running_at == WallTime() && !record.homes.empty() &&
+         !record.homes.front().chosen_copies.empty();
+}
 
 bool has_certainly_run(const Task* task) {
   return task->is_over() || task->status.running_at != WallTime();
@@ -104,6 +118,20 @@ std::vector<std::string> shared_paths_of(const SlotRecord& record, const Service
   return record.homes.front().shared_paths;
 }
 
+void note_left_home(const Store& store, const ServiceSpec& spec, RecordedHome home,
+                    SlotRecord& record) {
+  const RecordedHome& present = record.homes.front();
+  const bool has_one_copy = spec.replicas <= 1 || is_project_server(spec);
+  if (home.node == present.node || home.volumes.empty() || !has_one_copy ||
+      opts_out_of_data_rules(spec) || !require_version(store, ClusterVersion::k0_7, "").ok()) {
+    return;
+  }
+  home.since = present.since;
+  std::erase_if(record.left, [&](const RecordedHome& each) { return each.node == present.node; });
+  record.left.insert(record.left.begin(), std::move(home));
+  if (record.left.size() > kMaxLeftHomes) record.left.pop_back();
+}
+
 std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
   std::vector<SlotRecord> out;
   size_t bytes = 0;
@@ -112,13 +140,8 @@ std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
     out.push_back(record);
     bytes += record.service.size() + (1 + record.counted.size()) * kBytesOfEntry;
     bytes += record.task_hostname.size() + record.image.size() + record.image_name.size();
-    for (const RecordedHome& home : record.homes) {
-      bytes += home.hostname.size() + 4 * kBytesOfEntry;
-      for (const std::string& path : home.shared_paths) bytes += path.size() + kBytesOfEntry;
-      for (const auto& [key, name] : home.volumes) {
-        bytes += key.size() + name.size() + kBytesOfEntry;
-      }
-    }
+    for (const RecordedHome& home : record.homes) bytes += bytes_of_home(home);
+    for (const RecordedHome& home : record.left) bytes += bytes_of_home(home);
   }
   return out;
 }
@@ -236,7 +259,7 @@ SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* con
     if (is_counted(record, *task)) {
       succeeded = true;
       counted.push_back(task);
-    } else if (!may_have_run(*task, waits)) {
+    } else if (!may_have_run(*task, waits) || leaves_choice_open(record, *task)) {
       continue;
     } else if (counted.empty() && !has_certainly_run(task)) {
       uncertain.push_back(task);

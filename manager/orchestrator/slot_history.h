@@ -29,6 +29,11 @@ std::map<std::string, std::string> volumes_on_node(const ContainerSummary& conta
 // Returns the paths that the slot's last task had on a network file system.
 std::vector<std::string> shared_paths_of(const SlotRecord& record, const Service& service);
 
+// Adds `home` to SlotRecord::left, unless it is on the node of the record's newest home, or the
+// service's replicas each use their node's own copy.
+void note_left_home(const Store& store, const ServiceSpec& spec, RecordedHome home,
+                    SlotRecord& record);
+
 // Returns the first of the records, as many as one command can carry.
 std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records);
 

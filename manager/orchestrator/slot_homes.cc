@@ -151,6 +151,9 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
     const auto has_ended = [&abandoned](const RecordedHome& home) {
       return home.released && abandoned.contains(home.node);
     };
+    for (const RecordedHome& home : update.record.homes) {
+      if (has_ended(home)) note_left_home(store_, service_.spec, home, update.record);
+    }
     std::erase_if(update.record.homes, has_ended);
     std::erase_if(update.presumed, has_ended);
     // An uncertain task can still end without having run, and these tasks then count again.

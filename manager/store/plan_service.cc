@@ -142,6 +142,38 @@ UpdateStatus first_status(const UpdateService& op, const Service& after, bool ou
   return {UpdateState::kRolledBack, now, now, "rollback completed", {}};
 }
 
+enum class Relocation { kPlain, kOfMove, kOfFollower };
+
+Result<Service> relocated_service(const Store& store, const ServiceRelocation& wanted,
+                                  Relocation kind, WallTime now) {
+  const Service* before = store.service(wanted.id);
+  if (before == nullptr) return not_found("no such service: " + printable(wanted.id.str()));
+  SHOAL_TRY(
+      check_sequence(wanted.version, before->version, "service \"" + before->spec.name + "\""));
+  Service after = *before;
+  // A move may start a service again, so that its slots without a task get one.
+  if (wanted.stopped != after.stopped || (kind == Relocation::kOfMove && !wanted.stopped)) {
+    const RunState state = wanted.stopped ? RunState::kStop : RunState::kStart;
+    after = with_run_state(store, std::move(after), state, now);
+  }
+  TaskSpec task = after.spec.task;
+  task.placement.constraints = wanted.constraints;
+  if (kind == Relocation::kOfFollower && !after.is_job()) {
+    ++task.force;
+    after.previous = before->spec;
+    after.update = {};
+    if (!std::ranges::all_of(store.tasks_of(after.id), &Task::is_over)) {
+      after.update = {UpdateState::kUpdating, now, {}, "update in progress", {}};
+    }
+  }
+  set_task(after, task, false);
+  after.spec.task = std::move(task);
+  after.spec.labels = wanted.labels;
+  SHOAL_TRY(check_service_spec(after.spec));
+  after.spec_version_before_files = 0;
+  return after;
+}
+
 }  // namespace
 
 Status Store::check_networks(const ServiceSpec& spec) const {
@@ -366,6 +398,13 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(after, ingress_) : after, context, result));
   plan_slots(op.slots, context, result);
+  for (const ServiceRelocation& wanted : op.followers) {
+    Service follower =
+        SHOAL_TRY(relocated_service(*this, wanted, Relocation::kOfFollower, context.now));
+    SHOAL_TRY(check_not_moving(follower));
+    follower.version = follower.spec_version = context.index;
+    result.changes.push_back({std::move(follower), false});
+  }
   if (auto forgotten = forget_replaced_secrets(*this, before->spec, spec, context.index)) {
     result.changes.push_back(*std::move(forgotten));
   }
@@ -379,23 +418,8 @@ Result<Store::Plan> Store::plan(const RelocateServices& op, const Context& conte
   plan_slots(op.slots, context, result);
   if (op.move) SHOAL_TRY(plan_data_move(*op.move, context, result));
   for (const ServiceRelocation& wanted : op.services) {
-    const Service* before = service(wanted.id);
-    if (before == nullptr) return not_found("no such service: " + printable(wanted.id.str()));
-    SHOAL_TRY(
-        check_sequence(wanted.version, before->version, "service \"" + before->spec.name + "\""));
-    Service after = *before;
-    // A move may start a service again, so that its slots without a task get one.
-    if (wanted.stopped != after.stopped || (op.move && !wanted.stopped)) {
-      const RunState state = wanted.stopped ? RunState::kStop : RunState::kStart;
-      after = with_run_state(*this, std::move(after), state, context.now);
-    }
-    TaskSpec task = after.spec.task;
-    task.placement.constraints = wanted.constraints;
-    set_task(after, task, false);
-    after.spec.task = std::move(task);
-    after.spec.labels = wanted.labels;
-    SHOAL_TRY(check_service_spec(after.spec));
-    after.spec_version_before_files = 0;
+    const Relocation kind = op.move ? Relocation::kOfMove : Relocation::kPlain;
+    Service after = SHOAL_TRY(relocated_service(*this, wanted, kind, context.now));
     after.version = after.spec_version = context.index;
     result.changes.push_back({std::move(after), false});
   }

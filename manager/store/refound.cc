@@ -73,11 +73,13 @@ void await_nodes(std::vector<Object>& objects, WallTime now) {
   }
 }
 
-// A move may have gone on after this state was saved, so none of its steps is safe to repeat. The
-// marks on the nodes tell which copy is live.
+// A move may have gone on after this state was saved, so none of its steps is safe to repeat. A
+// slot may also have returned to a copy that it had left. The marks on the nodes tell which copy is
+// live.
 void abandon_moves(std::vector<Object>& objects, const Refounding& how) {
   std::set<ServiceId> stopped;
   for (Object& object : objects) {
+    if (auto* record = std::get_if<SlotRecord>(&object)) record->left.clear();
     auto* move = std::get_if<DataMove>(&object);
     if (move == nullptr || move->stage >= DataMove::Stage::kClean) continue;
     for (const MovedService& service : move->services) {

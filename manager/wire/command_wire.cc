@@ -153,8 +153,19 @@ Result<Operation> read(const store::CreateService& message) {
   return Operation(std::move(op));
 }
 
+Result<ServiceRelocation> read_relocation(const store::RelocateServices::Service& service) {
+  ServiceRelocation out{SHOAL_TRY(ServiceId::parse(service.id())), service.version()};
+  out.labels.insert(service.labels().begin(), service.labels().end());
+  out.constraints.assign(service.constraints().begin(), service.constraints().end());
+  out.stopped = service.stopped();
+  return out;
+}
+
 Result<Operation> read(const store::UpdateService& message) {
   UpdateService op;
+  for (const store::RelocateServices::Service& service : message.followers()) {
+    op.followers.push_back(SHOAL_TRY(read_relocation(service)));
+  }
   op.id = SHOAL_TRY(ServiceId::parse(message.id()));
   op.spec_version = message.spec_version();
   op.rollback = message.rollback();
@@ -185,11 +196,7 @@ Result<Operation> read(const store::UpdateService& message) {
 Result<Operation> read(const store::RelocateServices& message) {
   RelocateServices op;
   for (const store::RelocateServices::Service& service : message.services()) {
-    ServiceRelocation out{SHOAL_TRY(ServiceId::parse(service.id())), service.version()};
-    out.labels.insert(service.labels().begin(), service.labels().end());
-    out.constraints.assign(service.constraints().begin(), service.constraints().end());
-    out.stopped = service.stopped();
-    op.services.push_back(std::move(out));
+    op.services.push_back(SHOAL_TRY(read_relocation(service)));
   }
   if (message.has_move()) op.move = SHOAL_TRY(from_wire(message.move()));
   op.slots = SHOAL_TRY(from_wire(message.slots()));

@@ -112,8 +112,18 @@ void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_scheduled(op.scheduled);
   out.mutable_create_service()->set_stopped(op.stopped);
 }
+void put_relocation(store::RelocateServices::Service& out, const ServiceRelocation& service) {
+  out.set_id(service.id.str());
+  out.set_version(service.version);
+  out.mutable_labels()->insert(service.labels.begin(), service.labels.end());
+  out.mutable_constraints()->Assign(service.constraints.begin(), service.constraints.end());
+  out.set_stopped(service.stopped);
+}
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
+  for (const ServiceRelocation& each : op.followers) {
+    put_relocation(*message->add_followers(), each);
+  }
   message->set_id(op.id.str());
   message->set_spec_version(op.spec_version);
   message->set_rollback(op.rollback);
@@ -138,14 +148,7 @@ void put(store::Command& out, const RemoveService& op) {
 }
 void put(store::Command& out, const RelocateServices& op) {
   auto* message = out.mutable_relocate_services();
-  for (const ServiceRelocation& service : op.services) {
-    auto* added = message->add_services();
-    added->set_id(service.id.str());
-    added->set_version(service.version);
-    added->mutable_labels()->insert(service.labels.begin(), service.labels.end());
-    added->mutable_constraints()->Assign(service.constraints.begin(), service.constraints.end());
-    added->set_stopped(service.stopped);
-  }
+  for (const ServiceRelocation& each : op.services) put_relocation(*message->add_services(), each);
   if (op.move) *message->mutable_move() = to_wire(*op.move);
   *message->mutable_slots() = to_wire(op.slots);
 }

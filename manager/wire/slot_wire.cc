@@ -23,26 +23,28 @@ Result<RecordedHome> read_home(const store::SlotRecord::Home& home) {
   return out;
 }
 
+void write_home(const RecordedHome& home, store::SlotRecord::Home& out) {
+  out.set_node_id(home.node.str());
+  out.set_hostname(home.hostname);
+  out.set_service_id(home.service.str());
+  out.set_task_id(home.task.str());
+  out.set_since(home.since.nanoseconds);
+  out.mutable_volumes()->insert(home.volumes.begin(), home.volumes.end());
+  out.set_released(home.released);
+  out.set_declared(home.declared);
+  out.set_chosen_at(home.chosen_at.nanoseconds);
+  out.mutable_chosen_copies()->Assign(home.chosen_copies.begin(), home.chosen_copies.end());
+  out.mutable_shared_paths()->Assign(home.shared_paths.begin(), home.shared_paths.end());
+}
+
 }  // namespace
 
 store::SlotRecord to_wire(const SlotRecord& record) {
   store::SlotRecord out;
   out.set_service(record.service);
   out.set_slot(record.slot);
-  for (const RecordedHome& home : record.homes) {
-    store::SlotRecord::Home& added = *out.add_homes();
-    added.set_node_id(home.node.str());
-    added.set_hostname(home.hostname);
-    added.set_service_id(home.service.str());
-    added.set_task_id(home.task.str());
-    added.set_since(home.since.nanoseconds);
-    added.mutable_volumes()->insert(home.volumes.begin(), home.volumes.end());
-    added.set_released(home.released);
-    added.set_declared(home.declared);
-    added.set_chosen_at(home.chosen_at.nanoseconds);
-    added.mutable_chosen_copies()->Assign(home.chosen_copies.begin(), home.chosen_copies.end());
-    added.mutable_shared_paths()->Assign(home.shared_paths.begin(), home.shared_paths.end());
-  }
+  for (const RecordedHome& home : record.homes) write_home(home, *out.add_homes());
+  for (const RecordedHome& home : record.left) write_home(home, *out.add_left());
   for (const TaskId& id : record.counted) out.add_counted(id.str());
   out.set_counted_before(record.counted_before.nanoseconds);
   out.set_version(record.version);
@@ -58,6 +60,7 @@ Result<SlotRecord> from_wire(const store::SlotRecord& record) {
   out.service = SHOAL_TRY(text(record.service(), "a service's name", kMaxText));
   out.slot = record.slot();
   out.homes = SHOAL_TRY(list<RecordedHome>(record.homes(), "a slot's nodes", kMaxList, read_home));
+  out.left = SHOAL_TRY(list<RecordedHome>(record.left(), "a slot's nodes", kMaxList, read_home));
   out.counted = SHOAL_TRY(list<TaskId>(record.counted(), "a slot's tasks", kMaxList,
                                        [](const std::string& id) { return TaskId::parse(id); }));
   out.counted_before = {record.counted_before()};

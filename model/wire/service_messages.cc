@@ -81,6 +81,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
     added.set_chosen_at(order.chosen_at.nanoseconds);
     added.set_source(order.source);
   }
+  out.set_of_job(task.of_job);
   out.set_keeps_volumes(task.keeps_volumes);
   out.mutable_slot_volumes()->insert(task.slot_volumes.begin(), task.slot_volumes.end());
   out.set_last_container(task.last_container);
@@ -106,6 +107,7 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
     out.copy_orders.push_back(
         {order.name(), kind, order.id(), WallTime{order.chosen_at()}, order.source()});
   }
+  out.of_job = task.of_job();
   out.keeps_volumes = task.keeps_volumes();
   out.slot_volumes = {task.slot_volumes().begin(), task.slot_volumes().end()};
   out.last_container = SHOAL_TRY(text(task.last_container(), "the last container", kMaxText));

@@ -45,7 +45,8 @@ std::string enclosing_item(const agent::StorageStep& step, const std::string& na
 }
 
 manager::OutdatedMark mark_of_step(const agent::StorageStep& step) {
-  return {NodeId(step.peer_id()), step.peer_name(), step.move_id(), WallTime{worker::wall_now()}};
+  const WallTime at{step.left_at() != 0 ? step.left_at() : worker::wall_now()};
+  return {NodeId(step.peer_id()), step.peer_name(), step.move_id(), at};
 }
 
 Status check_no_writer(const agent::StorageReport& report) {

@@ -42,7 +42,7 @@ std::set<TaskId> listed_tasks(const Catalogue& catalogue, const NodeId& self) {
 }
 
 manager::CopyOrders copy_orders_of(const AssignedTask& task, const TaskPlace& place) {
-  return {task.copy_orders, task.service_name, task.task.slot, place.hostname};
+  return {task.copy_orders, task.service_name, task.of_job ? 0 : task.task.slot, place.hostname};
 }
 
 }  // namespace

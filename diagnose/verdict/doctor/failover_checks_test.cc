@@ -51,6 +51,13 @@ TEST_F(FailoverTest, OneNoteListsTheServicesThatWaitAndTheLabelThatEndsIt) {
   EXPECT_THAT(found[0].remedy(), HasSubstr("--label-add shoal.stable=false SERVICE"));
 }
 
+TEST_F(FailoverTest, StartFirstOnAnAnonymousVolumeIsNamed) {
+  add("cache", "type: 'tmpfs'").mutable_update()->set_start_first(true);
+  (*add_task("cache").mutable_anonymous_volumes())["/data"] = "cache_data.1";
+  EXPECT_THAT(judge_failover(services_, tasks_).at(0).evidence(),
+              ::testing::ElementsAre(::testing::HasSubstr("update runs two tasks")));
+}
+
 TEST_F(FailoverTest, OtherServicesAreNotListed) {
   (*add("cache", "type: 'volume' source: 'a'").mutable_labels())["shoal.stable"] = "false";
   (*add("db", "type: 'volume' source: 'b'").mutable_labels())["shoal.stable"] = "true";

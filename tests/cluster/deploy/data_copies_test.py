@@ -47,6 +47,9 @@ class DataCopies(ProjectTest):
         self.assertEqual((self.srv("h1") / "shop/data.set-aside-2/a").read_text(), "third\n")
 
         self.shoal("node", "activate", "h2")
+        listing = ("volume", "ls", "--all-nodes", "-f", "name=shop_rows", "--format",
+                   "{{.Node}} {{.State}} {{.MovedTo}}")
+        wait_until(lambda: "h2 outdated h1" in self.shoal(*listing), "the left copy is marked")
         self.assertIn("--replace", self.lab.shoal("h1", "service", "move", "--dry-run", "shop_db",
                                                   "h2", check=False).stderr)
         self.shoal("service", "use-copy", "shop_db", "h2")

@@ -42,7 +42,8 @@ struct FakeMoveService::Operation {
   bool forgotten = false;      // The next call begins the step again.
 
   manager::OutdatedMark mark(WallTime now) const {
-    return {NodeId(step.peer_id()), step.peer_name(), step.move_id(), now};
+    const WallTime at = step.left_at() != 0 ? WallTime{step.left_at()} : now;
+    return {NodeId(step.peer_id()), step.peer_name(), step.move_id(), at};
   }
   void answer(rpc::Call& call) {
     forgotten = result.has_value() && method >= rpc::MethodId::kMarkStorage;
