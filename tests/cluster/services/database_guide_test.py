@@ -66,10 +66,12 @@ class DatabaseGuide(ContainerdTest, TranscriptTest):
         self.assertNotIn("Add a node", remedy)
         return re.findall("`shoal (.*?)`", remedy)
 
-    def move(self):
+    def move(self, before_cleaning=lambda: None):
         """Moves the database from h3 to h2, and then follows the first remedy for a drained h2."""
         move, clean = postgres.blocks_of_the_manual("Move a database to another node")
-        self.follow(move + clean)
+        self.follow(move)
+        before_cleaning()
+        self.follow(clean)
         self.assertNotRegex(self.shoal("status"), "slot-waiting|volume-left-behind")
         self.assertEqual(self.node(), "h2")
         remedy = self.drain("h2")[0]
@@ -78,6 +80,16 @@ class DatabaseGuide(ContainerdTest, TranscriptTest):
         self.shoal("node activate h2")
         self.assertEqual((self.node(), self.rows()), (remedy[-2:], 1000))
         self.follow([replace(step, host="h2") for step in clean])
+
+    def try_the_old_copy(self):
+        """Starts from the copy on h3, and then returns to the newer one on h2."""
+        self.sql("insert into receipts values (0)")
+        use_copy, = postgres.blocks_of_the_manual("Start from another copy")
+        self.follow(use_copy)
+        self.assertEqual((self.node(), self.rows()), ("h3", 1000))
+        self.shoal(f"service use-copy {SERVICE} h2")
+        self.assertEqual((self.node(), self.rows()), ("h2", 1001))
+        self.sql("delete from receipts where id::int = 0")
 
     def node(self):
         return self.shoal("service ps --filter desired-state=running --format {{.Node}} "
@@ -106,9 +118,9 @@ class DatabaseStack(DatabaseGuide):
         self.assertEqual(self.rows(), 100)
         self.follow([save, restore, count])
 
-        self.move()
+        self.move(self.try_the_old_copy)
         self.deploy()
-        # The released slot then goes to h2, where an outdated copy would otherwise be reused.
+        # The released slot then goes to h2.
         self.shoal("node drain " + ("h1" if self.node() == "h3" else "h3"))
         release, = (command for command in self.drain(self.node())[1:]
                     if "shoal.release" in command)

@@ -1,6 +1,5 @@
 """Three managers that run the manual's PostgreSQL stack: the server on h3, the writer on h2."""
 import os
-import re
 import signal
 import tempfile
 from pathlib import Path
@@ -60,8 +59,7 @@ class PostgresCluster(ContainerdTest):
     @classmethod
     def stack(cls, stable="true"):
         """A server keeps its address only with shoal.stable=true."""
-        plain = re.sub(r" +deploy:\n.*\n.*shoal.stable.*\n", "", postgres.stack_of_the_manual())
-        return plain.replace(
+        return postgres.stack_of_the_manual().replace(
             "  db:\n", f'  db:\n    deploy: {{labels: {{shoal.stable: "{stable}"}}}}\n', 1)
 
     def setUp(self):
