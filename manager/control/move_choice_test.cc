@@ -48,6 +48,8 @@ TEST_F(MoveChoiceTest, FilesThatMayBeNewerGiveWayOnlyOnRequest) {
   move_.replace = false;
   targets_[0].outdated = true;
   EXPECT_THAT(choose(), ::testing::HasSubstr("h2 has an outdated copy"));
+  targets_[0].diverged = true;
+  EXPECT_THAT(choose(), ::testing::HasSubstr("add --replace"));
 }
 
 TEST_F(MoveChoiceTest, NeitherAnEmptyNorAnOutdatedCopyReplacesFiles) {

@@ -170,6 +170,14 @@ TEST_F(CopyChoiceTest, TheCopyThatAReleaseLeavesIsMarkedWhenItsNodeReturns) {
   EXPECT_TRUE(due().empty());
 }
 
+TEST_F(CopyChoiceTest, AVolumeThatTheServiceNoLongerMountsStaysLive) {
+  start(false);
+  db_.task.container = "other";
+  db_.labels[kDataNodesLabel] = "1=" + id_of<NodeId>("h1").str();
+  declare(false);
+  EXPECT_TRUE(due().empty());
+}
+
 TEST_F(CopyChoiceTest, AServiceWithTheSameDataFollowsAChoice) {
   start(false);
   add_reader({"node.hostname==h3"});

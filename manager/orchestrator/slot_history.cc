@@ -121,6 +121,9 @@ std::vector<std::string> shared_paths_of(const SlotRecord& record, const Service
 void note_left_home(const Store& store, const ServiceSpec& spec, RecordedHome home,
                     SlotRecord& record) {
   const RecordedHome& present = record.homes.front();
+  // Storage that the service no longer mounts has no newer copy.
+  std::erase_if(home.volumes,
+                [&](const auto& storage) { return !present.volumes.contains(storage.first); });
   const bool has_one_copy = spec.replicas <= 1 || is_project_server(spec);
   if (home.node == present.node || home.volumes.empty() || !has_one_copy ||
       opts_out_of_data_rules(spec) || !require_version(store, ClusterVersion::k0_7, "").ok()) {

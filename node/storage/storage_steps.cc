@@ -236,6 +236,8 @@ Status StorageSteps::install(const Call& call) const {
 Status StorageSteps::mark(const Call& call) const {
   return for_each_item(call.step, "mark", [&](const Item& item) -> Status {
     if (item.read_only()) return ok_status();
+    // A slot that has left an empty place has no older data there.
+    if (call.step.left_at() != 0 && !volumes_.copies().has_files(item.name())) return ok_status();
     const auto earlier = SHOAL_TRY(volumes_.copies().mark_of(item.name()));
     if (earlier) return ok_status();
     return volumes_.copies().mark_outdated(item.name(), mark_of_step(call.step));

@@ -221,6 +221,15 @@ TEST_F(StorageStepsTest, ABoundFileMoves) {
   EXPECT_EQ(read_file(root_ + "/new/directory/file").value(), "new");
 }
 
+TEST_F(StorageStepsTest, ALeftCopyGetsTheLeadersTimeUnlessItIsEmpty) {
+  for (StorageTestNode* node : {&from_, &to_}) {
+    node->step.set_left_at(7);
+    ASSERT_TRUE(node->run(&StorageSteps::mark).ok());
+  }
+  EXPECT_EQ(from_.mark().at, WallTime{7});
+  EXPECT_EQ(to_.mark().move, "");
+}
+
 TEST_F(StorageStepsTest, DataInAReadOnlyDirectoryTravelsWithItAndIsMarked) {
   for (StorageTestNode* node : {&from_, &to_}) {
     const std::string outer = node == &from_ ? from_.files() : root_ + "/project";

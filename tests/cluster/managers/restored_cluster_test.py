@@ -7,7 +7,7 @@ import time
 
 import search_path  # noqa: F401
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from slots import SlotsTest
 from workload import Workload
 
@@ -78,6 +78,22 @@ class MovedData(RestoredTest):
         self.assertEqual(self.shoal("volume", "ls", "--all-nodes", "--format",
                                     "{{.Name}} {{.Node}} {{.State}}").splitlines()[0],
                          "data h2 outdated")
+
+
+class ReleasedData(RestoredTest):
+    @slow
+    def test_the_record_follows_a_release_that_the_backup_lacks(self):
+        self.shoal("node", "update", "--availability", "pause", "h3")
+        self.database(linger=0)
+        self.shoal("service", "exec", "db", "touch", "/data/old")
+        self.back_up()
+        self.move_to_h3()
+        self.shoal("service", "exec", "db", "touch", "/data/new")
+        wait_until(lambda: "outdated" in self.shoal("volume", "ls", "--all-nodes"), "h2 has a mark")
+        self.restore()
+        self.remove_the_former_manager()
+        self.availability("h3", "active")
+        self.wait_for_journal(MOVED + " h3-closes h3-opens")
 
 
 class NewerHost(RestoredTest):
