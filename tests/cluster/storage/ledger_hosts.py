@@ -1,4 +1,7 @@
 """The three hosts of the ledger search: a terminal on each, and a view of what runs there."""
+import contextlib
+import hashlib
+import os
 import shlex
 import signal
 import time
@@ -15,6 +18,11 @@ WAIT_SECONDS = 120  # Several labs share the machine.
 COMMAND_SECONDS = 2 * WAIT_SECONDS
 
 
+def place_of(storage):
+    """Returns the directory of a volume or a bound path, relative to its host's directory."""
+    return storage[1:] if storage.startswith("/") else f"containers/volumes/{storage}/_data"
+
+
 @dataclass
 class Server:
     """A container of the ledger server. Its pid is 0 unless it runs."""
@@ -26,6 +34,9 @@ class Server:
     service: str
     is_task: bool
     directory: str  # in which Compose has created it
+    id: str
+    hostname: str
+    storage: str  # the name of its volume, or the bound path
 
     @property
     def deployed_name(self):
@@ -47,9 +58,11 @@ class Server:
 
 
 class Hosts:
-    def __init__(self, lab, transcript, project):
+    def __init__(self, lab, transcript, project, managers):
         self.lab, self.transcript, self.project = lab, transcript, project
-        self.control("up", len(HOSTS), "--managers", len(MANAGERS), "--own-srv")
+        self.managers = managers
+        self.powered_off = set()
+        self.control("up", len(HOSTS), "--managers", len(managers), "--own-srv")
         self.env = {host: lab.env(host) for host in HOSTS}
         self.apis = {host: Api(self.env[host]["DOCKER_SOCKET"]) for host in HOSTS}
         self.root = Path(self.env["h1"]["SRV"]).parents[1]
@@ -64,7 +77,7 @@ class Hosts:
         lab.environment.update(PATH=f"{tools}:{lab.environment['PATH']}", DOCKER_CONFIG=str(tools),
                                DOCKER_HOST="unix:///run/shoal/docker.sock")
         image = write_image(tools)
-        for host in MANAGERS:
+        for host in managers:
             lab.shoal(host, "load", "-i", image)
         self.keeps_releases = "shoal project" in lab.shoal("h1", "project", "--help").stdout
         self.save_project()
@@ -76,25 +89,25 @@ class Hosts:
         self.transcript.append("$ deploy/lab " + " ".join(map(str, words)))
         self.lab(*words)
 
-    def save_project(self):
-        """Both managers have a checkout of the project."""
-        text = self.project.compose_file()
-        self.transcript.append(f"{','.join(MANAGERS)}$ echo {shlex.quote(text)} "
+    def save_project(self, text=None):
+        """Each manager has a checkout of the project."""
+        text = text or self.project.compose_file()
+        self.transcript.append(f"{','.join(self.managers)}$ echo {shlex.quote(text)} "
                                f">{self.project.directory}/compose.yaml")
-        for host in MANAGERS:
+        for host in self.managers:
             directory = Path(self.env[host]["SRV"]) / Path(self.project.directory).name
             directory.mkdir(exist_ok=True)
             (directory / "compose.yaml").write_text(text)
             (directory / "model.json").write_text(self.project.model())
             (directory / "all_profiles.json").write_text(self.project.model(all_profiles=True))
 
-    def type(self, host, command, interrupt_after=None, interrupt=None, check=False):
+    def type(self, host, command, interrupt_after=None, interrupt=None, kill=False, check=False):
         """Runs a command in the project's directory, and returns its exit code and its output.
 
-        `interrupt_after` counts the seconds from the first line of output to Ctrl-C, or to the call
-        of `interrupt`.
+        `interrupt_after` counts the seconds from the first line of output to Ctrl-C, to SIGKILL
+        with `kill`, or to the call of `interrupt`.
         """
-        directory = self.project.directory if host in MANAGERS else "/"
+        directory = self.project.directory if host in self.managers else "/"
         line = len(self.transcript)
         self.transcript.append(f"{host}:{directory}$ {command}")
         with self.lab.start(host, "env", "-C", directory, "timeout", "-k", 30, COMMAND_SECONDS,
@@ -105,6 +118,9 @@ class Hosts:
                 time.sleep(interrupt_after)
                 if interrupt:
                     interrupt()
+                elif kill:
+                    self.transcript[line] += " SIGKILL"
+                    os.killpg(process.pid, signal.SIGKILL)  # `timeout` leads its own group.
                 else:
                     self.transcript[line] += " Ctrl-C"
                     process.send_signal(signal.SIGINT)
@@ -123,8 +139,26 @@ class Hosts:
             self.control(command, host)
         self.await_nodes()
 
+    def power_off(self, host):
+        self.control("kill", host)
+        self.note(f"the containers of {host} are killed")
+        digest = hashlib.sha256(bytes(self.root / host / "containers")).hexdigest()
+        ctr = ("ctr", "-a", self.env[host]["CONTAINERD"], "-n", f"shoal-{digest[:12]}", "tasks")
+        for container in run(*ctr, "ls", "-q").stdout.split():
+            run(*ctr, "rm", "-f", container)
+        self.control("reset", host)
+        self.powered_off.add(host)
+
+    def power_on(self, host):
+        self.control("start", host)
+        self.powered_off.remove(host)
+
+    def node_id(self, host):
+        (node,) = [node for node in self.get("/nodes") if node["Description"]["Hostname"] == host]
+        return node["ID"]
+
     def await_nodes(self):
-        for manager in MANAGERS:
+        for manager in self.managers:
             wait_until(lambda: all(node["Status"]["State"] == "ready"
                                    for node in self.get("/nodes", manager)),
                        "all nodes are ready", WAIT_SECONDS)
@@ -157,21 +191,44 @@ class Hosts:
     def servers(self, stopped=False):
         """Leaves out Compose's one-off containers, which do not have the service's name."""
         found = []
-        for host in HOSTS:
+        for host in sorted(set(HOSTS) - self.powered_off):
             for listed in self.get("/containers/json", host, all=int(stopped)):
                 labels = listed["Labels"]
                 if "ledger" not in labels or labels.get("com.docker.compose.oneoff") == "True":
                     continue
                 task_of = labels.get("com.docker.swarm.service.name")
+                if not task_of and "com.docker.compose.service" not in labels:
+                    continue  # A restore keeps the container of a task that its backup lacks.
                 names = task_of.split("_") if task_of else [
                     labels[f"com.docker.compose.{key}"] for key in ("project", "service")]
                 if details := self.get(f"/containers/{listed['Id']}/json", host):
+                    (mount,) = [each for each in details["Mounts"]
+                                if each["Destination"] == "/data"]
                     found.append(Server(host, details["Name"].lstrip("/"), details["State"]["Pid"],
                                         labels["ledger"], *names, bool(task_of),
-                                        labels.get("com.docker.compose.project.working_dir")))
+                                        labels.get("com.docker.compose.project.working_dir"),
+                                        details["Id"], details["Config"]["Hostname"],
+                                        mount.get("Name") or mount["Source"]))
+        return found
+
+    def data_files(self, name):
+        """Returns the file of that name in every copy on every disk."""
+        return [path for place in ("srv/*/data*", place_of("*")) for host in HOSTS
+                for path in self.root.glob(f"{host}/{place}/{name}")]
+
+    def rows_on_disk(self, host, storage):
+        path = self.root / host / place_of(storage) / "rows"
+        return path.read_text().split() if path.exists() else []
+
+    def starts(self):
+        """Returns the line that each start has recorded, and the hosts whose disks have it."""
+        found = {}
+        for path in self.data_files("starts"):
+            with contextlib.suppress(FileNotFoundError):  # A move has renamed the directory.
+                for line in path.read_text().split("\n")[:-1]:
+                    found.setdefault(line, set()).add(path.relative_to(self.root).parts[0])
         return found
 
     def second_writers(self):
         """Returns the files in which a server has recorded that it found its data locked."""
-        return [path.relative_to(self.root) for data in ("srv/*/data", "containers/volumes/*/_data")
-                for host in HOSTS for path in self.root.glob(f"{host}/{data}/second-writer")]
+        return [path.relative_to(self.root) for path in self.data_files("second-writer")]

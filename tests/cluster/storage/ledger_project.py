@@ -1,4 +1,4 @@
-"""The ledger server's image, and the Compose project that runs it."""
+"""The ledger server's image, and the files and flags that run it."""
 import json
 import shutil
 import tarfile
@@ -11,12 +11,15 @@ IMAGE = "localhost/ledger:1"
 MIGRATION = "migration-"  # begins the row of a migration, and the release follows
 PROGRAMS = {
     # The kernel's lock reveals a second copy, however briefly it runs. Like a database, the server
-    # keeps its data open for a while after it has stopped answering.
+    # keeps its data open for a while after it has stopped answering. It records the rows that it
+    # finds at each start.
     "bin/ledger": """\
 #!/bin/sh
 exec 9>>/data/rows
 flock -n 9 || hostname >>/data/second-writer
 [ -z "$EXIT_AT_ONCE" ] || exit 0
+read -r now idle </proc/uptime
+echo $now $(hostname) $LEDGER $(cat /data/rows) >>/data/starts
 trap 'touch /dev/shm/closing; kill $!; sleep 3; exit 0' TERM
 rm -f /dev/shm/closing
 httpd -f -h /ledger &
@@ -66,6 +69,8 @@ class Project:
     directory: str = "/srv/shop"
     name: str = "shop"
     service: str = "db"
+    volume: str = "data"  # the name of the volume, or of the bound directory
+    ledger_suffix: str = ""  # is new if the operator has agreed to start on other storage
     constraint: str = ""
     release: int = 1
     has_application: bool = False  # a migration, and two services that need it
@@ -78,18 +83,24 @@ class Project:
     @property
     def ledger(self):
         """Names the data that the file means. As in Compose, a new name can mean a new volume."""
-        return {"named": self.name, "anonymous": self.deployed_name, "bind": "data"}[self.storage]
+        names = {"named": self.name, "anonymous": self.deployed_name, "bind": "data"}
+        return names[self.storage] + self.ledger_suffix
+
+    @property
+    def volumes(self):
+        return {self.volume: {}} if self.storage == "named" else {}
 
     def server(self):
-        source = {"named": "data:", "anonymous": "", "bind": "./data:"}[self.storage]
+        source = {"named": f"{self.volume}:", "anonymous": "",
+                  "bind": f"./{self.volume}:"}[self.storage]
         deploy = {"update_config": {"monitor": "200ms"}, "rollback_config": {"monitor": "200ms"}}
         if self.constraint:
             deploy["placement"] = {"constraints": [self.constraint]}
         # Beside a changed database, a broken application would get a minute to recover.
         release = self.release - 1 if self.is_broken else self.release
         return {"image": IMAGE, "restart": self.restart, "volumes": [source + "/data"],
-                "labels": {"ledger": self.ledger}, "environment": {"RELEASE": str(release)},
-                "deploy": deploy}
+                "labels": {"ledger": self.ledger}, "deploy": deploy,
+                "environment": {"RELEASE": str(release), "LEDGER": self.ledger}}
 
     def application(self):
         """Each run of the migration adds a row that names its release."""
@@ -113,18 +124,33 @@ class Project:
                "depends_on": [self.service]}
         name = {} if self.directory == f"/srv/{self.name}" else {"name": self.name}
         services = {self.service: self.server(), "app": app, **self.application()}
-        return json.dumps({**name, "services": services,
-                           "volumes": {"data": {}} if self.storage == "named" else {}})
+        return json.dumps({**name, "services": services, "volumes": self.volumes})
+
+    def stack_file(self):
+        server = self.server()
+        del server["restart"]
+        server["deploy"]["restart_policy"] = {"delay": "1s"}
+        return json.dumps({"version": "3.8", "services": {self.service: server},
+                           "volumes": self.volumes})
+
+    def create_command(self):
+        source = {"named": f"src={self.name}_{self.volume},", "anonymous": "",
+                  "bind": f"type=bind,src={self.directory}/{self.volume},"}[self.storage]
+        constraint = f"--constraint '{self.constraint}' " if self.constraint else ""
+        return (f"shoal service create --detach --no-resolve-image --name {self.deployed_name} "
+                f"--mount {source}dst=/data --container-label ledger={self.ledger} {constraint}"
+                f"-e LEDGER={self.ledger} -e RELEASE={self.release} --restart-delay 1s "
+                f"--update-monitor 200ms --rollback-monitor 200ms {IMAGE}")
 
     def model(self, all_profiles=False):
         """Returns what `compose config --format json` prints, without the application."""
-        mount = {"named": {"type": "volume", "source": "data", "volume": {}},
+        mount = {"named": {"type": "volume", "source": self.volume, "volume": {}},
                  "anonymous": {"type": "volume", "volume": {}},
-                 "bind": {"type": "bind", "source": f"{self.directory}/data",
+                 "bind": {"type": "bind", "source": f"{self.directory}/{self.volume}",
                           "bind": {"create_host_path": True}}}[self.storage]
         server = {**self.server(), "volumes": [{**mount, "target": "/data"}],
                   "networks": {"default": None}}
-        volumes = {"data": {"name": f"{self.name}_data"}} if self.storage == "named" else {}
+        volumes = {key: {"name": f"{self.name}_{key}"} for key in self.volumes}
         app = {"image": IMAGE, "command": ["true"], "depends_on": {self.service: {}},
                "networks": {"default": None}}
         tools = {"app": app} if all_profiles else {}

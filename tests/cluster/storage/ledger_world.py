@@ -1,12 +1,14 @@
 """The steps of the ledger search. Each do_NAME method is one thing that an operator does.
 
-No step asks to delete data, and none does what would also harm the data on Docker without Swarm.
+No step deletes data, and none does what would also harm the data on Docker without Swarm. A step
+that asks for an empty start or for another copy says so in Ledger.asked.
 """
 import itertools
 import json
+import time
 
 from lab import wait_until
-from ledger_advice import first_remedy
+from ledger_advice import EMPTY_WITH_YES, first_remedy
 from ledger_client import Client
 from ledger_hosts import HOSTS, MANAGERS, WAIT_SECONDS, Hosts
 from ledger_project import Project
@@ -16,6 +18,7 @@ from search import Violation
 MAX_REMEDIES = 6  # A deployment can have several obstacles, and each attempt removes one.
 DEPLOY_WAIT_SECONDS = WAIT_SECONDS // MAX_REMEDIES  # After a timeout, the next attempt waits on.
 DRAINED_WAIT_SECONDS = 3  # for a deployment whose task is expected to find no node
+RETRY_SECONDS = 3
 
 
 def is_blocked(status):
@@ -24,10 +27,11 @@ def is_blocked(status):
 
 class World:
     HOSTS = HOSTS
+    MANAGERS = MANAGERS
 
     def __init__(self, lab, transcript, storage, restart, services="database"):
         self.project = Project(storage, restart, has_application=services == "application")
-        self.hosts = Hosts(lab, transcript, self.project)
+        self.hosts = Hosts(lab, transcript, self.project, self.MANAGERS)
         self.client = Client(self.hosts, self.project)
         self.releases = Releases(self.hosts, self.client)
         self.type = self.hosts.type
@@ -37,6 +41,7 @@ class World:
         getattr(self, "do_" + name.replace("-", "_"))(*arguments)
         if self.settle():
             self.releases.check_migrations(may_repeat=name in ("start", "restart"))
+        self.client.end_step()
 
     def finish(self):
         """Whatever has happened, a deployment must bring back every row."""
@@ -94,13 +99,23 @@ class World:
                    f"{self.project.deployed_name} answers", WAIT_SECONDS, pause=1)
 
     def insist(self, host, command):
-        """If a move is refused with a command as its remedy, runs that, and moves again."""
-        code, output = self.type(host, command)
-        remedy = code and "service move" in command and first_remedy(output)
-        if remedy and remedy[0] == "command":
-            self.type(host, remedy[1])
+        """Follows the remedies of a move that is refused. Also returns the command's last form."""
+        followed = []
+        for _ in range(MAX_REMEDIES):
             code, output = self.type(host, command)
-        return code, output
+            if code == 0 or "service move" not in command:
+                break
+            remedy = first_remedy(output, self.ledger.host)
+            if "add --replace" in output and "--replace" not in command:
+                command += " --replace"  # It names the files to set aside, and none to start from.
+            elif "try again when the move has ended" in output:
+                time.sleep(RETRY_SECONDS)
+            elif remedy and remedy[0] == "command" and remedy not in followed:
+                followed.append(remedy)
+                self.type(host, remedy[1])
+            else:
+                break
+        return code, output, command
 
     def follow(self, host, kind, argument, there):
         if kind == "command":
@@ -127,7 +142,11 @@ class World:
             if code == 0:
                 return self.expect_service()
             self.client.check()
-            remedy = first_remedy(output)
+            if EMPTY_WITH_YES in output and "--yes" not in flags and self.means_other_data():
+                flags.append("--yes")
+                self.ledger.asked.append([])
+                continue
+            remedy = first_remedy(output, self.ledger.host)
             if not remedy:
                 break
             if remedy[0] == "prune":
@@ -141,6 +160,12 @@ class World:
             else:
                 self.follow(host, *remedy)
         raise Violation("dead end", f"the advice does not bring the service back:\n{output}")
+
+    def means_other_data(self):
+        """Returns whether the operator has changed the file to leave the deployed ledger."""
+        service = self.hosts.services().get(self.project.deployed_name)
+        return service and self.project.ledger != (
+            service["Spec"]["TaskTemplate"]["ContainerSpec"]["Labels"]["ledger"])
 
     def do_release(self, host):
         self.project.release += 1
@@ -157,7 +182,7 @@ class World:
             if not any(name in json.dumps(finding) for name in self.hosts.services()):
                 continue
             self.hosts.transcript.append(f"    {finding['Summary']} {finding['Remedy']}")
-            if remedy := first_remedy(finding["Remedy"]):
+            if remedy := first_remedy(finding["Remedy"], self.ledger.host):
                 self.follow(host, *remedy)
 
     def start_with_compose(self, host, words, **options):
