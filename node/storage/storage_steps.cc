@@ -16,6 +16,7 @@
 #include "containers/table/container_record.h"
 #include "containers/volumes/container_volumes.h"
 #include "containers/volumes/copy_marks.h"
+#include "manager/control/left_copies.h"
 #include "node/storage/storage_archive.h"
 #include "node/storage/storage_place.h"
 
@@ -105,7 +106,12 @@ Result<agent::StorageReport> StorageSteps::examine(const std::string& name,
   // A container that ends during the scan must still count.
   SHOAL_TRY(add_writers(place, report));
   report.MergeFrom(SHOAL_TRY(place.describe(stop)));
-  report.set_outdated(SHOAL_TRY(volumes_.copies().mark_of(name)).has_value());
+  const auto found = SHOAL_TRY(volumes_.copies().mark_of(name));
+  report.set_outdated(found.has_value());
+  // The prefix tells the leader that no other copy has the data of this one.
+  if (found && found->move.starts_with(manager::control::kLeftMarkPrefix)) {
+    report.mutable_identity()->insert(0, manager::control::kLeftMarkPrefix);
+  }
   return report;
 }
 

@@ -14,6 +14,7 @@
 #include "base/runtime/program.h"
 #include "containers/table/container.h"
 #include "containers/volumes/container_volumes.h"
+#include "manager/control/left_copies.h"
 #include "node/storage/storage_archive.h"
 
 namespace shoal::node {
@@ -224,9 +225,11 @@ TEST_F(StorageStepsTest, ABoundFileMoves) {
 TEST_F(StorageStepsTest, ALeftCopyGetsTheLeadersTimeUnlessItIsEmpty) {
   for (StorageTestNode* node : {&from_, &to_}) {
     node->step.set_left_at(7);
+    node->step.set_move_id(std::string(manager::control::kLeftMarkPrefix) + "task");
     ASSERT_TRUE(node->run(&StorageSteps::mark).ok());
   }
   EXPECT_EQ(from_.mark().at, WallTime{7});
+  EXPECT_TRUE(from_.report().identity().starts_with(manager::control::kLeftMarkPrefix));
   EXPECT_EQ(to_.mark().move, "");
 }
 
