@@ -40,6 +40,16 @@ class MigrationCommands : public testing::Test {
     const Status done = fleet_.execute(command);
     return std::string(done ? "ok" : to_string(done.error().code));
   }
+  void redeploy_in_swarm(const char* name, const char* path, const Value& value) {
+    Value& service = *fleet_.old_cluster.find("services", name);
+    Value spec = at(service, "Spec");
+    put(spec, path, value);
+    fleet_.old_cluster.update(service, spec);
+    fleet_.old_cluster.let_time_pass();
+  }
+  std::string declared_nodes(const char* name) {
+    return entry_at(*fleet_.new_cluster.find("services", name), "Spec.Labels", "shoal.data-nodes");
+  }
   static bool runs_on(const FakeDaemon& daemon) {
     return daemon.containers.size() == 1 && !daemon.containers[0].stopping;
   }
@@ -82,6 +92,52 @@ TEST_F(MigrationCommands, AVolumeIsCopiedAfterATaskThatWasStillStarting) {
   };
   ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
   EXPECT_EQ(read_file(shoal_.files("data") / "rows").value(), "2");
+}
+
+TEST_F(MigrationCommands, ASecondMigrationDoesNotWaitForTheNodeOfTheFirst) {
+  fleet_.new_cluster.keeps_homes = true;
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  ASSERT_EQ(outcome({Verb::kRollback}), "ok") << fleet_.printed;
+  const FakeDaemon& old_h3 = fleet_.old_cluster.daemons[2];
+  redeploy_in_swarm("db", kConstraintsPath, Value::array({"node.id==" + old_h3.node}));
+  ASSERT_TRUE(runs_on(old_h3));
+  std::ofstream(old_h3.files("data") / "rows") << "2";
+
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  const FakeDaemon& new_h3 = fleet_.new_cluster.daemons[2];
+  EXPECT_TRUE(runs_on(new_h3));
+  EXPECT_EQ(read_file(new_h3.files("data") / "rows").value(), "2");
+}
+
+TEST_F(MigrationCommands, EachReplicaStartsOnItsPresentNodeWhateverShoalHasRecorded) {
+  deploy("shards", {{kMountsPath, volume_mount("shard{{.Task.Slot}}")}, {kReplicasPath, "3"}});
+  FakeCluster& cluster = fleet_.new_cluster;
+  cluster.keeps_homes = true;
+  for (uint64_t slot = 1; slot <= 3; ++slot) cluster.homes["shards"][slot] = shoal_.node;
+  const auto places_in = [](const FakeCluster& each) {
+    std::map<std::string, size_t> hosts;  // by volume
+    for (size_t host = 0; host < FakeCluster::kHosts; ++host) {
+      for (const FakeContainer& task : each.daemons[host].containers) hosts[task.volume] = host;
+    }
+    return hosts;
+  };
+  const auto before = places_in(fleet_.old_cluster);
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  EXPECT_EQ(places_in(cluster), before);
+}
+
+TEST_F(MigrationCommands, ASoleReplicaIsDeclaredEvenIfItsSpecShowsNoData) {
+  const std::string on_h2 = Value::array({"node.id==" + docker_.node}).json();
+  const Value mount = Value::object({{"Type", "bind"},
+                                     {"Source", (fleet_.root / "site").string()},
+                                     {"Target", "/srv"},
+                                     {"ReadOnly", true}});
+  const std::string read_only = Value::array({mount}).json();
+  deploy("sole", {{kMountsPath, read_only}, {kConstraintsPath, on_h2}});
+  deploy("pair", {{kMountsPath, read_only}, {kReplicasPath, "2"}});
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  EXPECT_EQ(declared_nodes("sole"), "1=" + shoal_.node);
+  EXPECT_EQ(declared_nodes("pair"), "");
 }
 
 TEST(MigrationSurvey, AContainerThatIsBeingRemovedHasStopped) {

@@ -30,22 +30,34 @@ Status stop_in_swarm(Migration& migration, const Service& before, const Service&
   });
 }
 
-// Replicas that run are placed with constraints. For the others, Shoal records the data's node.
+// Only a node knows the volumes of an image, so any sole replica may have data.
+bool may_wait_for_node(const Value& spec) {
+  return keeps_local_data(spec) || number_at(spec, kReplicasPath) <= 1 ||
+         !entry_at(spec, "Labels", manager::kStableLabel).empty();
+}
+
+// Shoal records the node of each slot's data. The record of an earlier trial outlasts its service,
+// and the slot would otherwise wait for that node, or start on its files.
 void place_on_data(const Situation& situation, const Service& service, Start& start) {
   for (const std::string& node : starting_nodes(service, situation, service.nodes.size())) {
     start.nodes.push_back(situation.host_in_swarm(node)->shoal_node);
   }
   start.running = std::min<uint64_t>(service.running, start.nodes.size());
   const std::vector<std::string> located = locate_data(service, situation);
-  std::vector<std::string> idle;
-  // A stable slot would otherwise wait for its node of an earlier trial.
-  const bool stable = !entry_at(service.spec, "Labels", manager::kStableLabel).empty();
-  const size_t first = stable ? 0 : service.nodes.size();
-  for (size_t slot = first; slot < std::min(located.size(), first + kMaxDeclaredSlots); ++slot) {
-    if (located[slot].empty() || !is_replicated(service.spec)) continue;
-    idle.push_back(format("{}={}", slot + 1, situation.host_in_swarm(located[slot])->shoal_node));
+  std::vector<std::string> slots;
+  const auto declare = [&slots](size_t index, const std::string& node) {
+    if (slots.size() < kMaxDeclaredSlots) slots.push_back(format("{}={}", index + 1, node));
+  };
+  // The idle slots come first, because no constraint places them if the label is full.
+  for (size_t slot = service.nodes.size(); slot < located.size(); ++slot) {
+    if (!located[slot].empty()) declare(slot, situation.host_in_swarm(located[slot])->shoal_node);
   }
-  if (!idle.empty()) put_entry(start.spec, "Labels", manager::kDataNodesLabel, join(idle, ","));
+  if (may_wait_for_node(service.spec)) {
+    for (size_t slot = 0; slot < start.nodes.size(); ++slot) declare(slot, start.nodes[slot]);
+  }
+  if (!slots.empty() && is_replicated(service.spec)) {
+    put_entry(start.spec, "Labels", manager::kDataNodesLabel, join(slots, ","));
+  }
   start.placing_spec = start.spec;
 }
 

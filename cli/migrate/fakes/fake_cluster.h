@@ -69,16 +69,18 @@ class FakeCluster {
   const bool is_shoal;
   std::array<FakeDaemon, kHosts> daemons;
   std::map<std::string, Documents> objects;  // by route
-  // Only Shoal returns a slot to its node. This fake forgets that with the service.
+  // Only Shoal returns a slot to its node.
   std::map<std::string, std::map<uint64_t, std::string>> homes;
+  // If true, a slot waits for its home, which outlasts the service, as with a bind in Shoal.
+  bool keeps_homes = false;
   std::function<void(size_t host, const FakeContainer&)> on_start, on_stop;
 
  private:
   void read_homes(const Value& spec) {
     const std::string label = "," + entry_at(spec, "Labels", "shoal.data-nodes");
     for (uint64_t slot = 1; slot <= kHosts; ++slot) {
-      homes[text_at(spec, "Name")][slot] =
-          text_between(label, "," + std::to_string(slot) + "=", ",");
+      const std::string node = text_between(label, "," + std::to_string(slot) + "=", ",");
+      if (!node.empty() || !keeps_homes) homes[text_at(spec, "Name")][slot] = node;
     }
   }
 
@@ -114,7 +116,9 @@ class FakeCluster {
     for (size_t host = 0; host < kHosts; ++host) {
       const FakeDaemon& daemon = daemons[host];
       if (!takes_tasks(objects["nodes"][daemon.node]) || !allows(spec, daemon.node)) continue;
-      ranking.emplace(is_shoal && homes[service][slot] != daemon.node,
+      const std::string& home = homes[service][slot];
+      if (keeps_homes && !home.empty() && home != daemon.node) continue;
+      ranking.emplace(is_shoal && home != daemon.node,
                       std::ranges::count(daemon.containers, service, &FakeContainer::service),
                       random_(), host);
     }
