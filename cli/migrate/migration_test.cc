@@ -5,6 +5,7 @@
 
 #include "cli/migrate/fakes/fake_fleet.h"
 #include "cli/migrate/node/survey.h"
+#include "model/slot_volumes.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -167,6 +168,18 @@ TEST_F(MigrationCommands, OnlySmallPidAndLockFilesOfAnAnonymousVolumeGoWithoutAF
     }
     ASSERT_EQ(outcome({verb}), "ok") << fleet_.printed;
   }
+}
+
+TEST_F(MigrationCommands, FilesThatAnEarlierTrialHasLeftInAnAnonymousVolumeAreRefused) {
+  fs::create_directories(docker_.files(docker_.containers.at(0).anonymous_volume.assign(64, 'a')));
+  const std::string left = manager::name_for_path("db", "/tmp/kafka-logs") + ".1";
+  fs::create_directories(shoal_.files(left));
+  std::ofstream(shoal_.files(left) / "0.log") << "1";
+  EXPECT_EQ(outcome({.action = Verb::kRun, .discard_anonymous = {"db"}}), "internal");
+  EXPECT_THAT(fleet_.printed, HasSubstr("`shoal volume rm " + left + "` on h2"));
+  EXPECT_TRUE(runs_on(docker_));
+  fs::remove(shoal_.files(left) / "0.log");
+  EXPECT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
 }
 
 TEST_F(MigrationCommands, ABindOfAVolumesFilesIsRefusedThroughALink) {

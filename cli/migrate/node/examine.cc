@@ -53,6 +53,30 @@ Result<Value> anonymous_data(Engine& engine, const std::vector<std::string>& ser
   return found;
 }
 
+// A slot's anonymous volumes outlast a rollback, and the slot would mount them again. Returns
+// the Service, Target, Name and Path of those that have data.
+Result<Value> leftover_slot_volumes(Engine& docker, Engine& shoal,
+                                    const std::vector<std::string>& services) {
+  Value found = Value::array();
+  for (const std::string& service : services) {
+    const Value::Array containers = SHOAL_TRY(containers_of_service(docker, service));
+    for (const Value& container : containers) {
+      for (const Value& mount : items_at(container, "Mounts")) {
+        if (!is_anonymous_volume(text_at(mount, "Name"))) continue;
+        const std::string target = clean_path(text_at(mount, "Destination"));
+        const std::string name = manager::name_for_path(service, target) + ".1";
+        const std::optional<Value> volume = SHOAL_TRY(shoal.find("/volumes/" + name));
+        if (!volume || !is_plain_volume(*volume)) continue;
+        const std::string path = text_at(*volume, "Mountpoint");
+        if (const auto tree = scan_tree(path); tree && !tree->has_content) continue;
+        found.push(Value::object(
+            {{"Service", service}, {"Target", target}, {"Name", name}, {"Path", path}}));
+      }
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 Result<Value> examine_host(Engine& docker, Engine& shoal, VolumeMover& volumes,
@@ -77,6 +101,9 @@ Result<Value> examine_host(Engine& docker, Engine& shoal, VolumeMover& volumes,
       if (const auto part = part_below(root, path)) put_entry(report, "Paths", path, *part);
     }
   }
+  const Value leftovers =
+      SHOAL_TRY(leftover_slot_volumes(docker, shoal, texts_at(wanted, "Services")));
+  put(report, "Leftovers", leftovers);
   if (flag_at(wanted, "Images")) put(report, "Images", SHOAL_TRY(missing_images(docker, shoal)));
   return report;
 }

@@ -1,6 +1,7 @@
 // The part of the review that judges one service.
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/plan/copies.h"
 #include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
@@ -145,9 +146,24 @@ void review_anonymous_volumes(const Service& service, const Situation& situation
       if (text_at(container, "Service") != service.name) continue;
       for (const std::string& target : texts_at(container, "AnonymousMounts")) {
         remarks.differences.push_back("Its files in " + target +
-                                      " are in an anonymous volume, and are lost as in any "
-                                      "update. Copy them out first if you need them.");
+                                      " are in an anonymous volume, which is not copied. Copy "
+                                      "them out first if you need them.");
       }
+    }
+  }
+}
+
+void review_leftovers(const Service& service, const Situation& situation, Remarks& remarks) {
+  if (!is_replicated(service.spec) || !situation.shoal) return;
+  // That service may be using the volumes.
+  if (situation.shoal->service(service.name) != nullptr) return;
+  for (const Host& host : situation.hosts) {
+    for (const Value& volume : items_at(host.facts, "Leftovers")) {
+      if (text_at(volume, "Service") != service.name) continue;
+      remarks.refusals.push_back(format(
+          "It would start with the files that an earlier service of this name has left in "
+          "{}. If you need them, copy {} first. Then run `shoal volume rm {}` on {}.",
+          text_at(volume, "Target"), text_at(volume, "Path"), text_at(volume, "Name"), host.name));
     }
   }
 }
@@ -232,6 +248,7 @@ Remarks review_service(const Service& service, const Situation& situation, const
   review_placement(service, situation, remarks);
   if (situation.shoal) review_ports(service, *situation.shoal, "Shoal", remarks);
   if (!service.finished) review_anonymous_volumes(service, situation, remarks);
+  review_leftovers(service, situation, remarks);
   review_shared_volumes(service, situation, scope, remarks);
   remove_repeats(remarks.differences);
   remove_repeats(remarks.refusals);

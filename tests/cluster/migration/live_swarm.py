@@ -41,6 +41,14 @@ def newer_programs():
     return fetched.stdout.splitlines()[-1]
 
 
+def box(volume=None, **deploy):
+    """Returns a service whose tasks append their slot to /data/starts."""
+    return {"image": "box", "stop_signal": "SIGKILL", "environment": {"SLOT": "{{.Task.Slot}}"},
+            "command": ["sh", "-c", "mkdir -p /data; echo $$SLOT >>/data/starts; sleep 100000"],
+            "volumes": [f"{volume}:/data"] if volume else [],
+            "deploy": {"endpoint_mode": "dnsrr", **deploy}}
+
+
 class Cluster:
     """Swarm or Shoal, through its Docker API. `socket` is the API's path inside a host."""
 

@@ -16,7 +16,7 @@ import search_path  # noqa: F401
 import dockerd
 import postgres
 from lab import SKIPPED, wait_until
-from live_swarm import LiveSwarm
+from live_swarm import LiveSwarm, box
 from registry import Registry
 from swarm_shop import PAGE, PLACES, START_SECONDS, Downtime, Shop
 
@@ -25,14 +25,6 @@ SLOW_STOP_SECONDS = 8  # longer than `docker service scale` waits
 # The progress lines, with the longer of two similar beginnings first.
 STEP = re.compile(r"^(Copying volume|Copying|Stopping|Starting|Removing)\b.*\n", re.MULTILINE)
 ON_H2 = {"constraints": ["node.hostname==h2"]}
-
-
-def box(volume=None, **deploy):
-    """Returns a service whose tasks append their slot to /data/starts."""
-    return {"image": "box", "stop_signal": "SIGKILL", "environment": {"SLOT": "{{.Task.Slot}}"},
-            "command": ["sh", "-c", "mkdir -p /data; echo $$SLOT >>/data/starts; sleep 100000"],
-            "volumes": [f"{volume}:/data"] if volume else [],
-            "deploy": {"endpoint_mode": "dnsrr", **deploy}}
 
 
 class Migration(LiveSwarm):
@@ -326,6 +318,38 @@ class Migration(LiveSwarm):
         self.starts(self.shoal, "slip")
         self.assertIn("--discard-anonymous", self.assert_stops_nothing("rollback", "slip", "--yes"))
         self.follow_refusal("--use-docker secret:token", "rollback", *words)
+
+    def test_8b2_a_second_run_does_not_start_on_the_anonymous_volume_of_the_first(self):
+        self.prepare_short_case()
+        self.deploy("twice", {**box(placement=ON_H2), "volumes": ["/data"]})
+        words = ("twice", "--discard-anonymous", "twice_app", "--yes")
+        for verb, cluster in (("run", self.shoal), ("rollback", self.swarm)):
+            self.migrate(verb, *words)
+            self.assertEqual(self.starts(cluster, "twice"), {1: ["1"]})
+
+        refusal = self.assert_stops_nothing("run", *words)
+        command, host = re.search(r"run `(shoal volume rm \S+)` on (\w+)", refusal).groups()
+        self.remove_later("volumes", command.split()[-1])
+        self.addCleanup(self.remove, "twice")
+        self.lab.on(host, *command.split())
+        self.migrate("run", *words)
+        self.assertEqual(self.starts(self.shoal, "twice"), {1: ["1"]})
+
+    def test_8b3_a_second_run_follows_a_bind_to_its_present_node(self):
+        self.prepare_short_case()
+        directory = self.files / "roaming"
+        directory.mkdir()
+        self.deploy("roaming", box(directory, placement=ON_H2))
+        self.migrate("run", "roaming", "--yes")
+        self.migrate("rollback", "roaming", "--yes")
+        self.swarm.docker("service", "update", "--detach", "--constraint-rm", "node.hostname==h2",
+                          "--constraint-add", "node.hostname==h3", "roaming_app")
+        wait_until(lambda: [host for *_, host in self.swarm.tasks("roaming_")] == ["h3"]
+                   and self.swarm.api("GET", "/services/roaming_app")
+                   .get("UpdateStatus", {}).get("State") == "completed",
+                   "the service has moved in Swarm", START_SECONDS)
+        self.migrate("run", "roaming", "--yes")
+        self.assertEqual([host for *_, host in self.shoal.tasks("roaming_")], ["h3"])
 
     def test_8c_an_encrypted_network_does_not_become_cleartext(self):
         self.prepare_short_case()
