@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "manager/control/left_copies.h"
 #include "proto/agent_storage.pb.h"
 
 namespace shoal::cluster_sim {
@@ -145,6 +146,9 @@ void FakeMoveService::describe(const std::string& name, agent::StorageReport& re
   report.set_identity(process_.name() + name);
   report.set_fingerprint(std::to_string(copy.files->written.value_or(Instant()).nanoseconds));
   report.set_outdated(copy.mark.has_value());
+  if (copy.mark && copy.mark->move.starts_with(manager::control::kLeftMarkPrefix)) {
+    report.mutable_identity()->insert(0, manager::control::kLeftMarkPrefix);
+  }
 }
 
 Status FakeMoveService::check_unused(const std::string& name) const {
@@ -168,7 +172,8 @@ void FakeMoveService::write_in_turn(const OperationPtr& operation, std::vector<W
                [this, operation, writes = std::move(writes), done]() mutable {
                  if (operation->result) return;
                  if (const Status written = writes.front()(); !written) {
-                   return finish(*operation, written);
+                   // The leader would repeat the call after the error of a full disk.
+                   return finish(*operation, conflict(written.error().message));
                  }
                  containerd_.observer.moving();
                  writes.erase(writes.begin());
@@ -186,6 +191,10 @@ std::vector<FakeMoveService::Write> FakeMoveService::writes_of(const Operation& 
     const bool marks = operation.method == kMarkStorage;
     if (item.read_only() || (!marks && operation.method != kUnmarkStorage)) continue;
     writes.emplace_back([this, &operation, &item, marks]() -> Status {
+      // A slot that has left an empty place has no older data there.
+      if (operation.step.left_at() != 0 && volumes_.find(item.name()) == nullptr) {
+        return ok_status();
+      }
       std::optional<manager::OutdatedMark>& mark = volumes_.copies[item.name()].mark;
       const bool is_own = mark && mark->move == operation.step.move_id();
       if (marks ? mark.has_value() : !is_own) return ok_status();
