@@ -43,7 +43,11 @@ TEST_F(ComposeSecondServer, ABindIsFollowedThroughARename) {
   EXPECT_TRUE(asks(shop_, "/shop/data"));
   EXPECT_THAT(plan_text(plan_of("store", renamed_, "/store/data"), false),
               testing::HasSubstr("`shoal deploy -p shop`"));
+  EXPECT_EQ(plan_of("shop", renamed_, "/store/data").risks.size(), 1U) << "the files may be left";
+  put_entry(facts_.project_surveys[node_id(1)], "Storage", "/shop/data",
+            Value::object({{"Content", "missing"}}));
   EXPECT_TRUE(plan_of("shop", renamed_, "/store/data").risks.empty());
+  facts_.project_surveys.clear();
   EXPECT_FALSE(asks(other_, "/store/data"));
   EXPECT_FALSE(asks(shop_, "/shop/staging"));
   read_only_ = true;
