@@ -202,6 +202,7 @@ CopySearch CopyFinder::search(const Service& service, uint32_t slot) const {
 HealthWarning waiting_copy_warning(const Store& store, const Service& service, uint32_t slot,
                                    const CopySearch& found, const std::string& obstacle) {
   std::vector<std::string> volumes;
+  volumes.reserve(found.volumes.size());
   for (const std::string& volume : found.volumes) volumes.push_back(printable(volume));
   const std::string what = format("volume{} {}", volumes.size() > 1 ? "s" : "",
                                   abbreviated_list(volumes, kMaxNamedCopies));

@@ -131,6 +131,8 @@ class StreamHubTest : public ::testing::Test {
       const Result<std::string> got = (*ends.dialed)->receive(kLong);
       EXPECT_TRUE(got.ok() && *got == message(i)) << i;
     }
+    sender.wait();
+    echo.wait();
     const Result<std::string> end = (*ends.dialed)->receive(kLong);
     ASSERT_FALSE(end.ok());
     EXPECT_EQ(end.error().code, ErrorClass::kUnavailable);

@@ -113,7 +113,7 @@ Report stopped_service_stays_stopped(World& world) {
 Report restore_finds_a_database_that_moved(World& world) {
   RunPlan plan{.hosts = 3, .services = {any_database(world)}};
   plan.services.front().nodes = PlannedService::Nodes::kWorkers;
-  const auto backup_after = static_cast<uint32_t>(world.rng().below(2 * kMaxMoveSteps));
+  const auto backup_after = static_cast<uint32_t>(world.rng().below(uint64_t{2} * kMaxMoveSteps));
   plan.steps = {{.number = 1, .action = Action::kDeploy},
                 {.number = 2, .action = Action::kBackup, .at = 9s},
                 {.number = 3,
