@@ -40,6 +40,13 @@ Status admit_to_images(const Store& store, const Caller& caller,
     const Service* const service = task->is_over() ? nullptr : store.service(task->service_id);
     if (service != nullptr) specs.insert(service->task_of(task->revision));
   }
+  // A move fetches the images before it stops a task.
+  for (const auto& [id, move] : store.moves()) {
+    if (move.to != caller.node || move.stage >= DataMove::Stage::kClean) continue;
+    for (const MovedService& moved : move.services) {
+      if (const Service* const service = store.service(moved.id)) specs.insert(&service->spec.task);
+    }
+  }
   std::set<std::string> own;
   for (const TaskSpec* spec : specs) {
     if (spec != nullptr) own.insert(image_key(*spec));

@@ -41,6 +41,21 @@ TEST_F(ImageAccessTest, AWorkerGetsOnlyTheImagesOfItsOwnTasks) {
   EXPECT_FALSE(admits(certificate_of("h2"), {"localhost/web:1", "localhost/db:1"}));
 }
 
+TEST_F(ImageAccessTest, TheNewNodeOfAMoveGetsTheImagesBeforeItHasATask) {
+  add_task_on("h2", "db");
+  add_task_on("h2", "web");
+  DataMove move{.id = "move", .from = id_of<NodeId>("h2"), .to = id_of<NodeId>("h3")};
+  move.services.push_back({.id = id_of<ServiceId>("db"), .name = "db"});
+  ASSERT_EQ(refusal(RelocateServices{.services = {}, .move = move}), "");
+  EXPECT_TRUE(admits(certificate_of("h3"), {"localhost/db:1"}));
+  EXPECT_FALSE(admits(certificate_of("h3"), {"localhost/web:1"}));
+
+  move = store_.moves().at("move");
+  move.stage = DataMove::Stage::kEnded;
+  ASSERT_EQ(refusal(RelocateServices{.services = {}, .move = move}), "");
+  EXPECT_FALSE(admits(certificate_of("h3"), {"localhost/db:1"}));
+}
+
 TEST_F(ImageAccessTest, ATaskThatHasEndedGivesNoAccessAndKeepsNoImage) {
   add_task_on("h2", "web");
   for (const char* image : {"localhost/web:2", "localhost/web:3"}) {
