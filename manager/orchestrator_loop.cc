@@ -43,6 +43,8 @@ void OrchestratorLoop::leader_changed() {
 void OrchestratorLoop::catch_up() {
   replica_.read([this, alive = lifetime_.watch()](const Status& status) {
     if (alive.ended() || stopped_ || !replica_.is_leader()) return;
+    // After a recovery, the first plan should know the marks that the nodes have reported so far.
+    if (status) run_survey();
     if (status &&
         (clock_.now() >= reports_due_ || !awaits_reports(replica_.store(), replica_.wall()))) {
       core_.become_leader();

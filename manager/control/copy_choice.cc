@@ -334,6 +334,9 @@ std::vector<CopyOrder> orders_for_task(const Store& store, const Service& servic
       volumes_on_node(container, service, task.slot, *node);
   // The record may not show a release yet.
   const ServiceLabels labels = parse_slot_labels(service.spec);
+  // The record has named another node since the task was placed, so nobody wants an empty start.
+  const bool is_overtaken = !record.homes.empty() && record.homes.front().declared &&
+                            std::ranges::count(record.counted, task.id) != 0;
   std::set<std::string> seen;  // The newest home with a volume or a path has its data.
   for (const RecordedHome& home : record.homes) {
     if (&home == record.homes.data() && home.node == node->id && home.chosen_at != WallTime()) {
@@ -346,7 +349,7 @@ std::vector<CopyOrder> orders_for_task(const Store& store, const Service& servic
       const bool is_data = !key.starts_with('/') || container.data_paths.contains(key);
       if (!is_data || !seen.insert(key).second) continue;
       const std::string& name = here.contains(key) ? here.at(key) : recorded;
-      if (home.node == node->id) {
+      if (home.node == node->id || is_overtaken) {
         out.push_back({name, CopyOrder::Kind::kRecorded});
       } else if (starts_empty && slots_sharing(store, record, node->id, {name}).empty()) {
         out.push_back({name, CopyOrder::Kind::kEmpty, home.task.str()});

@@ -82,6 +82,16 @@ TEST_F(CopyChoiceTest, ASlotStartsEmptyOutsideItsNode) {
   EXPECT_EQ(kind_on("h1", 2), Kind::kAny);
 }
 
+TEST_F(CopyChoiceTest, ATaskThatWasPlacedBeforeTheRecordChangedDoesNotStartEmpty) {
+  start(false);
+  Task task = current().task;
+  task.status.state = TaskState::kAssigned;
+  report_files("h1");
+  ASSERT_EQ(choose({"h1"}), "");
+  const auto orders = control::orders_for_task(store_, service(), task, summarize);
+  EXPECT_EQ(orders.at(0).kind, Kind::kRecorded);
+}
+
 TEST_F(CopyChoiceTest, AServiceThatOptsOutUsesTheFilesOfAnyNode) {
   db_.labels[kStableLabel] = "false";
   start(false);
