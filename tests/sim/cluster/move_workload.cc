@@ -27,6 +27,20 @@ bool has_open_move(const ManagerDaemon* leader) {
          });
 }
 
+// The operator accepts the newest copy that a member still has, as the rejected task advises.
+void fall_back_to_older_rows(Run& run) {
+  Rows& rows = run.ledger.rows;
+  const ManagerDaemon* const leader = run.cluster.leader();
+  FilesPtr newest;
+  for (HostIndex host = 0; leader != nullptr && host < run.cluster.size(); ++host) {
+    const Machine& machine = run.cluster.machine(host);
+    const HostVolumes::Copy* const copy = machine.containerd.volumes.find(rows.name);
+    if (copy == nullptr || leader->store().node(machine.node.id) == nullptr) continue;
+    if (!newest || copy->files->written > newest->written) newest = copy->files;
+  }
+  if (newest) rows.latest = newest;
+}
+
 }  // namespace
 
 MoveWorkload::MoveWorkload(Run& run, Strike strike) : run_(run), strike_(std::move(strike)) {
@@ -169,6 +183,7 @@ void MoveWorkload::wind_up() {
                            [&] { return std::ranges::none_of(rows.services, is_down); })) {
     return;
   }
+  if (judge::are_lost(rows, cluster)) fall_back_to_older_rows(run_);
   const std::vector<HostIndex> holders = judge::holders_of(rows, cluster);
   if (holders.empty() || !may_be_unknown(holders.front())) return;
   for (const std::string& service : rows.services) {
