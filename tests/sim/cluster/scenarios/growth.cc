@@ -155,7 +155,11 @@ struct GrowthEvent {
   Duration time;
   std::string_view with_nodes;
   std::string_view with_objects;
+  uint64_t missed_messages = 0;  // The small cluster may lack so many by chance.
 };
+
+// Only some peers measure the loss on their path to a daemon that has just started.
+constexpr uint64_t kLossMeasurement = 90;
 
 constexpr auto kEvents = std::to_array<GrowthEvent>({
     {"idle", &GrowingCluster::idle, 5s, "N--", "---"},
@@ -166,10 +170,10 @@ constexpr auto kEvents = std::to_array<GrowthEvent>({
     {"task without a network", &GrowingCluster::replace_task_without_network, 2s, "-N-", "---"},
     {"first published port", &GrowingCluster::publish_port, 5s, "NNN", "---"},
     {"task with a port", &GrowingCluster::replace_task, 2s, "NN+", "---"},
-    {"daemon restart", &GrowingCluster::restart_daemon, 4s, "NN-", "-N-"},
+    {"daemon restart", &GrowingCluster::restart_daemon, 4s, "NN-", "-N-", kLossMeasurement},
     {"stalled daemon", &GrowingCluster::stall_daemon, 6s, "N+-", "---"},
     {"node death", &GrowingCluster::lose_node, 16s, "N--", "---"},
-    {"node return", &GrowingCluster::return_node, 5s, "NN-", "-N-"},
+    {"node return", &GrowingCluster::return_node, 5s, "NN-", "-N-", kLossMeasurement},
     {"join", &GrowingCluster::join, 4s, "NNN", "NN-"},
     {"key rotation", &GrowingCluster::rotate_keys, 6s, "NNN", "---"},
     {"election", &GrowingCluster::elect, 4s, "NNN", "N--"},
@@ -192,7 +196,7 @@ EventCounts count_events(uint64_t seed, const GrowthSize& size) {
 
 // Prints the counts of one event, and returns those that have grown too much.
 std::string compare_counts(const WorkMeter::Counts& small, const WorkMeter::Counts& large,
-                           std::string_view expected) {
+                           std::string_view expected, uint64_t missed_messages) {
   // Gossip's probes and exchanges fall into a short time by chance.
   constexpr std::array<uint64_t, WorkMeter::kUnits.size()> kChance = {100'000, 20, 4'000};
   std::string excess;
@@ -204,7 +208,8 @@ std::string compare_counts(const WorkMeter::Counts& small, const WorkMeter::Coun
       const std::string text = ' ' + std::to_string(before) + " -> " + std::to_string(after) + ' ' +
                                std::string(WorkMeter::kUnits.at(unit));
       if (after != 0) std::cout << text;
-      if (after <= before * allowed_growth(expected.at(role)) + kChance.at(unit)) continue;
+      const uint64_t base = before + (unit == 1 ? missed_messages : 0);
+      if (after <= base * allowed_growth(expected.at(role)) + kChance.at(unit)) continue;
       excess.append("; ").append(WorkMeter::kRoles.at(role)).append(text);
     }
     std::cout << '\n';
@@ -226,7 +231,8 @@ Report growth(World& world) {
           std::string(event.name) + (nodes ? ", more nodes" : ", more objects");
       std::cout << what << '\n';
       const std::string excess =
-          compare_counts(small.at(i), large.at(i), nodes ? event.with_nodes : event.with_objects);
+          compare_counts(small.at(i), large.at(i), nodes ? event.with_nodes : event.with_objects,
+                         event.missed_messages);
       if (!excess.empty()) report.violations.push_back({"growth/too-fast", what + excess});
     }
   }
