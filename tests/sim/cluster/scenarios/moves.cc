@@ -102,6 +102,7 @@ Report stopped_service_stays_stopped(World& world) {
   require(runs_within(db.run, 30s, name, 0), "the database does not stop");
   expect(db.run, db.move(first, {}).ok(), "the move of a stopped service fails");
   expect(db.run, !runs_within(db.run, 30s, name, 1), "the move starts a stopped service");
+  expect(db.run, db.run.cluster.leader()->process().warnings().empty(), "a warning remains");
   db.run.user.must(db.run.user.update(name, "start", [](manager::ServiceSpec&) {}));
   db.expect_recovery();
   expect(db.run, db.host() != first, "the database starts on its old node");
