@@ -49,6 +49,15 @@ bool may_be_running(const Store& store, const Task& task) {
   return task.desired != TaskState::kRemove || state >= TaskState::kStarting;
 }
 
+// Such a task does not say where its slot is, because the slot has been given its node since.
+bool has_ended_before_a_move(const Store& store, const Service& service, const Task& task) {
+  if (!task.is_over()) return false;
+  const auto found = store.slot_records().find({service.spec.name, task.slot});
+  if (found == store.slot_records().end() || found->second.homes.empty()) return false;
+  const RecordedHome& home = found->second.homes.front();
+  return home.declared && home.node != task.node_id;
+}
+
 }  // namespace
 
 bool has_slot_records(const Store& store, const Service& service) {
@@ -139,7 +148,8 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
   }
   for (const Task* task : newest_first) {
     const bool placed = !task->is_over() && !is_pending(*task);
-    if ((placed || may_have_run(*task, waits())) && task->desired != TaskState::kRemove) {
+    if ((placed || may_have_run(*task, waits())) && task->desired != TaskState::kRemove &&
+        !has_ended_before_a_move(store_, service_, *task)) {
       current_nodes_.try_emplace(task->slot, task->node_id);
     }
     if (records_ || slots.contains(task->slot)) slots[task->slot].push_back(task);
