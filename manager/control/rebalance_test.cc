@@ -72,6 +72,7 @@ TEST_F(RebalanceTest, LeavesTasksWithTheirVolumesAndMovesOthersInstead) {
   ServiceSpec database = spec(1);
   database.task.container = "data";
   start("a", database);
+  database.task.container = "other";  // Services that name one volume share a node.
   start("b", database);
   start("c", spec(1));
   activate();
