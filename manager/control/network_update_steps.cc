@@ -144,6 +144,8 @@ std::optional<NetworkUpdate> NetworkUpdateSteps::next_stage(const Network& netwo
     NetworkUpdate ended;
     ended.id = update.id;
     ended.refusal = update.refusal;
+    // A node's late report to a recovered cluster must not undo this.
+    if (update.refusal.empty() && update.edit.encrypted == false) ended.edit.encrypted = false;
     if (!update.edit.needs_nodes()) return ended;
     ended.unconfirmed = found.awaited;
     ended.unconfirmed.insert(ended.unconfirmed.end(), found.away.begin(), found.away.end());

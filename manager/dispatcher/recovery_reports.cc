@@ -61,6 +61,14 @@ UpdateNetwork encrypted_again(const NetworkId& network, OverlayTransport transpo
   return op;
 }
 
+// A node that reports late, or for a second time, may not have heard of a decryption since the
+// recovery.
+bool is_outdated_encryption(const Network& network, const Node& node) {
+  const WallTime recovery = node.recovery.awaited_since;
+  return recovery == WallTime() ||
+         (network.update.edit.encrypted == false && network.updated_at > recovery);
+}
+
 }  // namespace
 
 std::vector<Command> plan_holdings(const Store& store, const Node& node, const Holdings& holdings,
@@ -87,6 +95,7 @@ std::vector<Command> plan_holdings(const Store& store, const Node& node, const H
   for (const auto& [id, transport] : holdings.encrypted) {
     const Network* network = store.network(id);
     if (network == nullptr || is_encrypted(network->spec)) continue;
+    if (is_outdated_encryption(*network, node)) continue;
     out.push_back({draw.now, 0, encrypted_again(id, transport)});
   }
   out.reserve(out.size() + reports.size());

@@ -180,6 +180,22 @@ TEST_F(RecoveryReportsTest, AnOverlayThatANodeHasAsEncryptedIsEncryptedAgain) {
   EXPECT_EQ(*store_.network(network_), encrypted);
 }
 
+TEST_F(RecoveryReportsTest, ALateReportDoesNotUndoADecryptionSinceTheRecovery) {
+  UpdateNetwork decrypt{network_};
+  decrypt.update.stage = NetworkUpdate::Stage::kFinish;
+  decrypt.update.edit.encrypted = false;
+  apply(Command{draw().now, 0, decrypt});
+  const WallTime decrypted_at = store_.network(network_)->updated_at;
+  Holdings holdings;
+  holdings.encrypted = {{network_, OverlayTransport::kTunnel}};
+  for (const bool is_newer : {true, false}) {
+    const WallTime recovery{decrypted_at.nanoseconds + (is_newer ? -1 : 1)};
+    run(RecoverNode{node_id('a'), NodeRecovery{.awaited_since = recovery}});
+    hold(holdings);
+    EXPECT_EQ(is_encrypted(store_.network(network_)->spec), !is_newer);
+  }
+}
+
 TEST_F(RecoveryReportsTest, AnEndpointIsAdoptedIfItsNetworkExistsAndItsNameAndAddressAreFree) {
   EndpointSpec rival{.name = "taken", .addresses = {address(network_, 50).ip}};
   apply(control::attach_endpoint(store_, {}, "back", node_id('b'), rival, draw()));
