@@ -324,8 +324,12 @@ bool Truth::are_strangers(HostIndex a, HostIndex b) const {
     if (daemon == nullptr) return manager::GossipKeyRing();
     return daemon->assembly().worker().cluster().value_or(worker::ClusterInfo()).gossip_keys;
   };
-  // A backup has earlier keys, and a node gets those only when it has found the new managers.
-  const bool rewound = history_.last_recovery() >= now() - kTimeToLearn && keys_of(a) != keys_of(b);
+  // A backup has earlier keys, which a node gets only when it is back and has found the managers.
+  const auto searches = [this, recovery = history_.last_recovery()](const HostTruth& own) {
+    const bool was_away = !own.session.holds() && own.session.ended < recovery;
+    return (was_away ? std::max(recovery, own.changed) : recovery) >= now() - kTimeToLearn;
+  };
+  const bool rewound = (searches(host(a)) || searches(host(b))) && keys_of(a) != keys_of(b);
   return lacks(a, b) || lacks(b, a) || rewound || missed_removal(a) != missed_removal(b);
 }
 
