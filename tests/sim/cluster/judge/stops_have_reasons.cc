@@ -56,6 +56,8 @@ const char* StopsHaveReasons::plain_reason(const Life& life) const {
   const TaskFacts& task = *life.task;
   const ServiceFacts& service = truth_.history().service_of(task);
   const NodeFacts& node = *life.node;
+  // A host that leaves while its containerd is away stops its tasks only later.
+  if (truth_.cluster().machine(life.host).node.id != node.stored.id) return "its host's leave";
   if (task.wanted()) return nullptr;
   if (task.stored.revision != service.stored.revision || service.revised > task.created)
     return "an update";
