@@ -43,7 +43,7 @@ bool opts_out_of_data_rules(const ServiceSpec& spec) {
 }
 
 bool is_guarded_sole_replica(const ServiceSpec& spec) {
-  return spec.mode == ServiceMode::kReplicated && spec.replicas == 1 &&
+  return spec.mode == ServiceMode::kReplicated && spec.replicas <= 1 &&
          !opts_out_of_data_rules(spec);
 }
 

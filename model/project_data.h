@@ -25,7 +25,8 @@ bool is_scratch_path(const std::string& path);
 bool is_project_server(const ServiceSpec& spec);
 // Returns true if the service has the label shoal.stable=false.
 bool opts_out_of_data_rules(const ServiceSpec& spec);
-// Returns true for a replicated service with one replica that has not opted out.
+// Returns true for a replicated service with one replica that has not opted out. A service that is
+// scaled to 0 counts, because its replica may return.
 bool is_guarded_sole_replica(const ServiceSpec& spec);
 // Returns true if the writable binds of the service tie its slots to their nodes. Several replicas
 // share such paths, except in a Compose project, which was written for one host.

@@ -102,6 +102,20 @@ TEST_F(DataRulesTest, ASoleReplicaStaysWithItsBind) {
   expect_elsewhere();
 }
 
+TEST_F(DataRulesTest, ABindTiesItsSlotAgainAfterScaling) {
+  start_with("/srv/db");
+  for (const uint32_t replicas : {0U, 1U, 2U, 0U}) {
+    db_.replicas = replicas;
+    change();
+  }
+  lose_h3();
+  EXPECT_THAT(codes(), ::testing::IsEmpty());
+  db_.replicas = 1;
+  change();
+  expect_wait();
+  expect_return();
+}
+
 TEST_F(DataRulesTest, SeveralReplicasLeaveTheirBind) {
   db_.replicas = 2;
   start_with("/srv/web");
@@ -212,6 +226,18 @@ TEST_F(DataRulesTest, NeitherTimeNorAnElectionProvesTheEndOfAWriterButAReleaseDo
   expect_wait();
   follow(current().task.status.message);
   expect_elsewhere();
+}
+
+TEST_F(DataRulesTest, ScalingToZeroDoesNotProveTheEndOfAWriter) {
+  start_with("nfs");
+  lose_h3();
+  db_.replicas = 0;
+  change();
+  now_ = now_ + kOrphanedAfter;
+  pass(3);
+  db_.replicas = 1;
+  change();
+  expect_wait();
 }
 
 TEST_F(DataRulesTest, TheNodeOfAWriterIsRemovedOnlyByForce) {
