@@ -8,6 +8,7 @@
 
 #include "base/types/format.h"
 #include "base/types/strings.h"
+#include "manager/control/data_moves.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/scheduler/scheduler.h"
@@ -201,7 +202,7 @@ Result<std::vector<std::string>> prepare_copy_choice(const Store& store, const S
         "choose the nodes with a constraint, or remove the outdated copy",
         name));
   }
-  if (choice.slot == 0 || choice.slot > std::max(next.replicas, 1U)) {
+  if (!present_slots(store, before).contains(choice.slot)) {
     return invalid_argument(
         format("service {} has no slot {}: see `shoal service ps {}`", name, choice.slot, name));
   }
@@ -337,6 +338,8 @@ std::vector<CopyOrder> orders_for_task(const Store& store, const Service& servic
   // The record has named another node since the task was placed, so nobody wants an empty start.
   const bool is_overtaken = !record.homes.empty() && record.homes.front().declared &&
                             std::ranges::count(record.counted, task.id) != 0;
+  // Several replicas use the files that each node has in a bound path.
+  const bool owns_paths = service.spec.replicas <= 1 || is_project_server(service.spec);
   std::set<std::string> seen;  // The newest home with a volume or a path has its data.
   for (const RecordedHome& home : record.homes) {
     if (&home == record.homes.data() && home.node == node->id && home.chosen_at != WallTime()) {
@@ -351,7 +354,8 @@ std::vector<CopyOrder> orders_for_task(const Store& store, const Service& servic
       const std::string& name = here.contains(key) ? here.at(key) : recorded;
       if (home.node == node->id || is_overtaken) {
         out.push_back({name, CopyOrder::Kind::kRecorded});
-      } else if (starts_empty && slots_sharing(store, record, node->id, {name}).empty()) {
+      } else if (starts_empty && (owns_paths || !key.starts_with('/')) &&
+                 slots_sharing(store, record, node->id, {name}).empty()) {
         out.push_back({name, CopyOrder::Kind::kEmpty, home.task.str()});
       }
     }

@@ -44,8 +44,9 @@ std::set<NodeId> nodes_of_data(const Store& store, const Service& service,
                                const SummarizeContainer& summarize) {
   std::set<NodeId> nodes;
   const SlotHomes homes(store, service, summarize);
+  const std::set<uint32_t> present = present_slots(store, service);
   for (const auto& [slot, own] : homes.all()) {
-    if (slot <= std::max(service.spec.replicas, 1U)) nodes.insert(own.front().node);
+    if (present.contains(slot)) nodes.insert(own.front().node);
   }
   const NodeId pin(pin_in(service.spec.task.placement.constraints));
   if (nodes.empty() && !pin.empty()) nodes.insert(pin);
@@ -133,13 +134,13 @@ Status check_can_leave(const Store& store, const Service& service,
 
 std::vector<uint32_t> slots_to_move(const Store& store, const Service& service, const Node& from) {
   std::vector<uint32_t> slots;
-  const uint32_t replicas = std::max(service.spec.replicas, 1U);
-  for (uint32_t slot = 1; slot <= std::min<size_t>(replicas, kMaxMovedStorage + 1); ++slot) {
-    slots.push_back(slot);
+  const std::set<uint32_t> present = present_slots(store, service);
+  for (const uint32_t slot : present) {
+    if (slots.size() <= kMaxMovedStorage) slots.push_back(slot);
   }
   // The data of a replica that was scaled away moves too, or that replica could never return.
   for (const SlotRecord* record : store.slot_records_of(service.spec.name)) {
-    if (record->slot <= replicas || record->homes.empty()) continue;
+    if (present.contains(record->slot) || record->homes.empty()) continue;
     if (record->homes.front().node == from.id) slots.push_back(record->slot);
   }
   return slots;
@@ -198,14 +199,25 @@ Result<std::vector<MovedStorage>> storage_to_move(const Store& store, const Move
 }
 
 // Returns the services that move with this one, and their present node in both `from` and `to`.
-Result<MovePlan> find_companions(const Store& store, std::string_view service,
+// `move` is their move that is under way, or null.
+Result<MovePlan> find_companions(const Store& store, std::string_view service, const DataMove* move,
                                  const SummarizeContainer& summarize) {
+  const auto nodes_of = [&](const Service& each) {
+    std::set<NodeId> found = nodes_of_data(store, each, summarize);
+    // Without a record, only the tasks name the node, and they may be forgotten once they stop.
+    if (found.empty() && move != nullptr &&
+        std::ranges::contains(move->services, each.id, &MovedService::id)) {
+      found.insert(move->from);
+    }
+    return found;
+  };
   const Service& named = *SHOAL_TRY(store.find_service(service));
   if (named.is_global()) return cannot_move(named, "it runs on every node");
   const ContainerSummary container = summarize(named.spec.task);
-  const std::set<NodeId> nodes = nodes_of_data(store, named, summarize);
+  const std::set<NodeId> nodes = nodes_of(named);
+  const uint32_t first = *present_slots(store, named).begin();
   const bool has_anonymous =
-      !nodes.empty() && !anonymous_volumes_on(store, named, 1, *nodes.begin()).empty();
+      !nodes.empty() && !anonymous_volumes_on(store, named, first, *nodes.begin()).empty();
   const bool is_tied = !container.local_volumes.empty() || !container.data_paths.empty() ||
                        has_anonymous || !pin_in(named.spec.task.placement.constraints).empty();
   if (!is_tied || nodes.empty()) {
@@ -230,7 +242,7 @@ Result<MovePlan> find_companions(const Store& store, std::string_view service,
                                    project_of_service(member) == project_of_service(other.spec) &&
                                    !pin_in(other.spec.task.placement.constraints).empty();
       if (!share_storage(own, entry.second, pinned_together)) return false;
-      if (nodes_of_data(store, other, summarize) == nodes) plan.services.push_back(&other);
+      if (nodes_of(other) == nodes) plan.services.push_back(&other);
       return true;
     });
   }
@@ -249,6 +261,21 @@ ServiceRelocation relocation_of(const Service& service) {
 }
 
 }  // namespace
+
+std::set<uint32_t> present_slots(const Store& store, const Service& service) {
+  constexpr size_t kMaxSlotsWithoutTask = 1024;
+  const size_t count = std::max(service.spec.replicas, 1U);
+  std::set<uint32_t> slots;
+  if (service.spec.mode == ServiceMode::kReplicated && service.spec.replicas != 0) {
+    for (const Task* task : store.tasks_of(service.id)) {
+      if (task->desired != TaskState::kRemove) slots.insert(task->slot);
+    }
+  }
+  while (slots.size() > count) slots.erase(*slots.rbegin());
+  const size_t filled = std::min(count, slots.size() + kMaxSlotsWithoutTask);
+  for (uint32_t slot = 1; slots.size() < filled; ++slot) slots.insert(slot);
+  return slots;
+}
 
 bool share_storage(const ContainerSummary& one, const ContainerSummary& other, bool read_only_too) {
   return has_common_name(one.local_volumes, other.local_volumes) ||
@@ -277,7 +304,7 @@ std::string host_port_conflict(const Store& store, const Service& service, const
 
 Result<MovePlan> plan_move(const Store& store, std::string_view service, std::string_view node,
                            const SummarizeContainer& summarize) {
-  MovePlan plan = SHOAL_TRY(find_companions(store, service, summarize));
+  MovePlan plan = SHOAL_TRY(find_companions(store, service, nullptr, summarize));
   plan.to = SHOAL_TRY(store.find_node(node));
   if (plan.to == plan.from) return plan;
   SHOAL_TRY(check_nodes_of_move(store, plan));
@@ -351,7 +378,7 @@ RelocateServices stop_services(const Store& store, DataMove move) {
 
 Result<RelocateServices> switch_services(const Store& store, DataMove move,
                                          const SummarizeContainer& summarize, Draw draw) {
-  MovePlan plan = SHOAL_TRY(find_companions(store, move.services.front().name, summarize));
+  MovePlan plan = SHOAL_TRY(find_companions(store, move.services.front().name, &move, summarize));
   plan.to = store.node(move.to);
   plan.storage = SHOAL_TRY(storage_to_move(store, plan, summarize));
   SHOAL_TRY(check_same_plan(move, plan));

@@ -3,6 +3,7 @@
 // Pure.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,10 @@ struct MovePlan {
   std::vector<MovedStorage> storage{};
   std::vector<std::string> notes{};
 };
+
+// Returns the numbers of the service's slots, which can have gaps after a scale-down. A service
+// that is scaled to 0 has slot 1.
+std::set<uint32_t> present_slots(const Store& store, const Service& service);
 
 // With `read_only_too`, a path that both only read counts.
 bool share_storage(const ContainerSummary& one, const ContainerSummary& other, bool read_only_too);

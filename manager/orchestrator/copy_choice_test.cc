@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "manager/control/data_moves.h"
 #include "manager/control/left_copies.h"
 #include "manager/control/slot_volumes.h"
 #include "manager/orchestrator/slot_homes_fixture.h"
@@ -96,6 +97,43 @@ TEST_F(CopyChoiceTest, AServiceThatOptsOutUsesTheFilesOfAnyNode) {
   db_.labels[kStableLabel] = "false";
   start(false);
   EXPECT_EQ(kind_on("h1"), Kind::kAny);
+}
+
+TEST_F(CopyChoiceTest, AServiceThatIsScaledUpUsesTheBoundFilesOfAnyNode) {
+  db_.task.container = "/srv/web";
+  start(false);
+  EXPECT_EQ(kind_on("h1"), Kind::kEmpty);
+  db_.replicas = 2;
+  change();
+  EXPECT_EQ(kind_on("h1"), Kind::kAny);
+  EXPECT_EQ(kind_on("h2"), Kind::kAny);
+}
+
+TEST_F(CopyChoiceTest, ASetAsidePathCanBeChosenWhileTheServiceIsScaledToZero) {
+  db_.task.container = "/srv/db";
+  start(false);
+  db_.replicas = 0;
+  change();
+  ASSERT_EQ(choose({"h2", 1, {"/srv/db.set-aside"}}), "");
+  EXPECT_EQ(orders_on("h2").at(0).source, "/srv/db.set-aside");
+  EXPECT_EQ(store_.slot_records_of("web").at(0)->left.size(), 1U);
+}
+
+TEST_F(CopyChoiceTest, AChoiceAndAMoveConcernTheSlotThatAScaleDownHasKept) {
+  start(false);
+  db_.replicas = 2;
+  change();
+  set_availability("h3", Availability::kDrain);
+  pass(10);
+  db_.replicas = 1;
+  change();
+  const NodeId kept = current(2).task.node_id;
+  ASSERT_FALSE(kept.empty());
+  set_availability("h3", Availability::kActive);
+  EXPECT_EQ(control::plan_move(store_, "web", "h3", summarize).value().from->id, kept);
+  report_files("h3");
+  EXPECT_THAT(choose({"h3"}), ::testing::HasSubstr("has no slot 1"));
+  EXPECT_EQ(choose({"h3", 2}), "");
 }
 
 TEST_F(CopyChoiceTest, AnotherSlotsVolumeIsNeverSetAside) {

@@ -284,6 +284,34 @@ TEST_F(MovedDataTest, AStoppedServiceStaysStoppedAndCannotStartDuringTheMove) {
   EXPECT_EQ(live(), "h2");
 }
 
+TEST_F(MovedDataTest, ABindMovesWhileItsServiceIsScaledToZero) {
+  db_.task.container = "/srv/db";
+  start(false);
+  db_.replicas = 0;
+  change();
+  begin_move();
+  EXPECT_EQ(finish(), "");
+  db_.replicas = 1;
+  change();
+  EXPECT_EQ(running(), (Placed{{"h2", 1}}));
+  EXPECT_THAT(codes(), ::testing::IsEmpty());
+}
+
+TEST_F(MovedDataTest, AMoveOutlastsTheTasksOfAServiceWithoutRecords) {
+  opt_out();
+  db_.task.container = "/srv/db";
+  start(false);
+  db_.replicas = 0;
+  update(db_);
+  begin_move();
+  reach(Stage::kMark);
+  ASSERT_THAT(store_.tasks_of(service().id), ::testing::IsEmpty());
+  EXPECT_EQ(finish(), "");
+  db_.replicas = 1;
+  change();
+  EXPECT_EQ(running(), (Placed{{"h2", 1}}));
+}
+
 TEST_F(MovedDataTest, AMoveThatAnOlderCommandHasLeftStartsItsService) {
   db_.labels[kMovingLabel] = "true";
   start(false);
