@@ -152,9 +152,13 @@ class FailureWorld(MoveWorld):
         _, output = self.type(host, "shoal deploy")
         self.client.check()
         if answer == "yes" and EMPTY_WITH_YES in output:
+            ledgers, left = self.client.ledgers, self.ledger
             self.project.ledger_suffix = f"-{self.project.volume}"
             self.hosts.save_project()
             self.do_deploy(host)
+            self.client.check_starts()
+            # A rollback restores the earlier name of the ledger, but must keep the new storage.
+            ledgers.update({name: self.ledger for name, each in ledgers.items() if each is left})
         else:
             self.project.volume = before
             self.hosts.save_project()

@@ -164,8 +164,8 @@ class World:
     def means_other_data(self):
         """Returns whether the operator has changed the file to leave the deployed ledger."""
         service = self.hosts.services().get(self.project.deployed_name)
-        return service and self.project.ledger != (
-            service["Spec"]["TaskTemplate"]["ContainerSpec"]["Labels"]["ledger"])
+        return service and self.ledger is not self.client.ledgers[
+            service["Spec"]["TaskTemplate"]["ContainerSpec"]["Labels"]["ledger"]]
 
     def do_release(self, host):
         self.project.release += 1
