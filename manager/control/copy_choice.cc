@@ -296,7 +296,10 @@ Status record_copy_choice(const Store& store, const CopyChoice& choice,
 void repin_declared(const Store& store, const Service& before, bool repeats_label,
                     ServiceSpec& next) {
   std::vector<std::string>& constraints = next.task.placement.constraints;
-  if (!is_project_server(next) || next.replicas > 1 || pin_in(constraints).empty()) return;
+  const std::string pin = pin_in(constraints);
+  if (next.mode != ServiceMode::kReplicated || next.replicas > 1 || pin.empty()) return;
+  // A move pins other services too, but a pin that this update sets is the operator's.
+  if (!is_project_server(next) && pin != pin_in(before.spec.task.placement.constraints)) return;
   const std::map<uint32_t, NodeId> nodes = parse_service_labels(next).data_nodes;
   if (!repeats_label && nodes == parse_service_labels(before.spec).data_nodes) return;
   const Node* const node = nodes.contains(1) ? store.node(nodes.at(1)) : nullptr;

@@ -29,7 +29,7 @@ Result<std::vector<std::string>> prepare_copy_choice(const Store& store, const S
 Status record_copy_choice(const Store& store, const CopyChoice& choice,
                           const SummarizeContainer& summarize, Command& command);
 
-// Moves the pin of a deployment to the node that the label shoal.data-nodes now names.
+// Moves the pin of a sole replica to the node that the label shoal.data-nodes now names.
 void repin_declared(const Store& store, const Service& before, bool repeats_label,
                     ServiceSpec& next);
 // Lets the declared home of `record` override the marks that its node has by now. The copy that the

@@ -136,6 +136,18 @@ TEST_F(CopyChoiceTest, AChoiceAndAMoveConcernTheSlotThatAScaleDownHasKept) {
   EXPECT_EQ(choose({"h3", 2}), "");
 }
 
+TEST_F(CopyChoiceTest, TheLabelMovesAPinThatTheUpdateDoesNotSet) {
+  const auto pin = [](const char* node) { return "node.id==" + id_of<NodeId>(node).str(); };
+  db_.task.placement.constraints = {pin("h3")};
+  start(false);
+  db_.labels[kDataNodesLabel] = "1=" + id_of<NodeId>("h2").str();
+  control::repin_declared(store_, service(), true, db_);
+  EXPECT_THAT(db_.task.placement.constraints, ::testing::ElementsAre(pin("h2")));
+  db_.task.placement.constraints = {pin("h1")};
+  control::repin_declared(store_, service(), true, db_);
+  EXPECT_THAT(db_.task.placement.constraints, ::testing::ElementsAre(pin("h1")));
+}
+
 TEST_F(CopyChoiceTest, AnotherSlotsVolumeIsNeverSetAside) {
   db_.replicas = 2;
   create(db_);
