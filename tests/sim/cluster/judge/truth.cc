@@ -141,7 +141,8 @@ void Truth::examine(HostIndex index) {
   own.node = node;
   own.address = sockets.address;
   own.session.set(cluster_.has_session(index), now());
-  if (own.session.holds()) own.registered = {own.address, machine.boots};
+  // A node that is cut off takes some seconds to notice that its session has ended.
+  if (own.session.holds() && !own.cut_off.holds()) own.registered = {own.address, machine.boots};
   own.unproven = own.registered && own.registered->first != own.address &&
                  own.registered->second != machine.boots;
   own.powered = sockets.powered && (machine.identity || cluster_.worker(index) != nullptr);
