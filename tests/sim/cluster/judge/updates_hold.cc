@@ -68,6 +68,15 @@ void UpdatesHold::applied(const std::vector<manager::Change>& changes) {
     if (network.removed || !network.was_updated()) continue;
     Watch& watch = watches_[stored->id];
     note_silent(watch);
+    // After a recovery, a node's report encrypts an overlay in one step, so that no node goes back
+    // to cleartext. The nodes then switch in their own time.
+    const manager::NetworkUpdate& update = stored->update;
+    if (update.id == stored->version && update.from != update.to &&
+        update.stage == manager::NetworkUpdate::Stage::kFinish) {
+      for (HostIndex host = 0; host < truth_.hosts().size(); ++host) {
+        watch.silent.insert(node_of(host));
+      }
+    }
     note_running();
     if (watch.promise && is_undone(network, *watch.promise)) watch.promise.reset();
     if (stored->update.is_running()) continue;
