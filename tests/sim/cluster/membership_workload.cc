@@ -83,8 +83,11 @@ class MembershipWorkload::Procedure {
 
   // The judge finds out afterwards whether these commands have had their effect.
   void wind_up() {
-    if (!wait_for_leader() && owner_.managers_lost_ && !force_new_cluster()) {
-      std::ignore = restore(0);
+    if (!wait_for_leader() && owner_.managers_lost_ && !force_new_cluster() && !restore(0)) {
+      // A former manager that the cluster has rejected refuses a restore until it has left.
+      for (const HostIndex host : hosts_where(&Procedure::lacks_state)) {
+        if (cluster_.leader() == nullptr && leave(host)) std::ignore = restore(host);
+      }
     }
     if (!wait_for_leader()) return;
     if (!thread_.poll(kPatience, 1s, [this] { return !former_leader(); }) && !settle_split()) {
