@@ -243,18 +243,18 @@ Contact Truth::contact_of(HostIndex index, HostIndex hub) const {
 }
 
 bool Truth::has_witness(HostIndex index, HostIndex hub) const {
-  const auto gossips = [this](HostIndex each) {
-    return can_gossip(host(each), cluster_.machine(each));
-  };
   if (cluster_.machine(hub).kernel.taken_ports.contains(kGossipPort)) return false;
-  if (passes(index, hub, kGossipPort)) return true;
-  for (HostIndex other = 0; other < hosts_.size(); ++other) {
-    if (other != index && gossips(other) && passes(index, other, kGossipPort) &&
-        passes(other, hub, kGossipPort)) {
-      return true;
-    }
+  // A host without a daemon has the keys for beacons only to the nodes that it knew.
+  bool known = host(index).daemon_works;
+  bool heard = passes(index, hub, kGossipPort);
+  for (HostIndex other = 0; other < hosts_.size() && (!known || !heard); ++other) {
+    if (other == index) continue;
+    const Period& member = host(other).node->member;
+    known = known || (member.holds() && member.began <= host(index).session.ended);
+    heard = heard || (can_gossip(host(other), cluster_.machine(other)) &&
+                      passes(index, other, kGossipPort) && passes(other, hub, kGossipPort));
   }
-  return false;
+  return known && heard;
 }
 
 // A host knows the nodes of its last assignments, and the managers that it was ever told of.
