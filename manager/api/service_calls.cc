@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/types/format.h"
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
 #include "manager/control/copy_choice.h"
@@ -11,6 +12,8 @@
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "manager/control/slot_volumes.h"
+#include "model/data_ties.h"
+#include "model/rules/rules.h"
 #include "model/settings/service_table.h"
 #include "model/spec/limits.h"
 #include "model/spec/runtime.h"
@@ -255,7 +258,14 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
           control::prepare_copy_choice(store, *stored, choice, summarize_container, *wanted.spec));
     } else if (wanted.spec) {
       control::repin_released(store, *stored, summarize_container, *wanted.spec);
+      const std::vector<std::string>& constraints = wanted.spec->task.placement.constraints;
+      const std::vector<std::string> requested = constraints;
       control::repin_declared(store, *stored, asked.sets_data_nodes(), *wanted.spec);
+      for (const std::string& text : requested) {
+        if (text.starts_with(kPinPrefix) || std::ranges::contains(constraints, text)) continue;
+        warnings.push_back(format("{} loses the constraint {}: change it in your files too",
+                                  stored->spec.name, printable(text)));
+      }
     } else {
       warnings = SHOAL_TRY(adapt_rollback(store, *stored, asked.old_secrets(), wanted));
     }

@@ -297,9 +297,13 @@ void repin_declared(const Store& store, const Service& before, bool repeats_labe
                     ServiceSpec& next) {
   std::vector<std::string>& constraints = next.task.placement.constraints;
   const std::string pin = pin_in(constraints);
-  if (next.mode != ServiceMode::kReplicated || next.replicas > 1 || pin.empty()) return;
-  // A move pins other services too, but a pin that this update sets is the operator's.
-  if (!is_project_server(next) && pin != pin_in(before.spec.task.placement.constraints)) return;
+  if (next.mode != ServiceMode::kReplicated || next.replicas > 1) return;
+  // A node that this update's constraints name is the operator's choice, except in a project's pin.
+  const std::vector<std::string>& earlier = before.spec.task.placement.constraints;
+  const auto is_new = [&earlier](const std::string& text) {
+    return names_one_node(text) && !std::ranges::contains(earlier, text);
+  };
+  if ((pin.empty() || !is_project_server(next)) && std::ranges::any_of(constraints, is_new)) return;
   const std::map<uint32_t, NodeId> nodes = parse_service_labels(next).data_nodes;
   if (!repeats_label && nodes == parse_service_labels(before.spec).data_nodes) return;
   const Node* const node = nodes.contains(1) ? store.node(nodes.at(1)) : nullptr;

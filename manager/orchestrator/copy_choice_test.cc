@@ -148,6 +148,15 @@ TEST_F(CopyChoiceTest, TheLabelMovesAPinThatTheUpdateDoesNotSet) {
   EXPECT_THAT(db_.task.placement.constraints, ::testing::ElementsAre(pin("h1")));
 }
 
+TEST_F(CopyChoiceTest, TheLabelReplacesAnEarlierConstraintThatNamesAnotherNode) {
+  db_.task.placement.constraints = {"node.hostname==h3"};
+  start(false);
+  const std::string node = id_of<NodeId>("h2").str();
+  db_.labels[kDataNodesLabel] = "1=" + node;
+  control::repin_declared(store_, service(), true, db_);
+  EXPECT_THAT(db_.task.placement.constraints, ::testing::ElementsAre("node.id==" + node));
+}
+
 TEST_F(CopyChoiceTest, AnotherSlotsVolumeIsNeverSetAside) {
   db_.replicas = 2;
   create(db_);
