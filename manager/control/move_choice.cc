@@ -106,7 +106,7 @@ Status choose_storage(DataMove& move, const MoveSide& from, const MoveSide& to) 
     const StorageReport& source = from.reports[i];
     const StorageReport& target = to.reports[i];
     const bool needed = SHOAL_TRY(needs_copy(move, i, from, to, notes));
-    // On the way back, the original serves again if neither copy has changed.
+    // When a move is reversed, the original is used again if neither copy has changed.
     const bool is_same = needed && changes_hands(storage) &&
                          source.fingerprint == storage.source_fingerprint &&
                          target.fingerprint == storage.target_fingerprint;

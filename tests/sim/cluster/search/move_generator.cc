@@ -82,7 +82,7 @@ class MoveGenerator : private Dice {
               .variant = bits()};
     step.move.cannot_start = one_in(5);
     if (one_in(5)) return step;
-    // The way back takes about as many steps again.
+    // Reversing a move takes about as many steps again.
     step.move.fault_after = number(1, step.move.cannot_start ? 2 * kMaxMoveSteps : kMaxMoveSteps);
     step.move.victim = pick<Victim>({Victim::kSource, Victim::kTarget, Victim::kLeader});
     if (recovers_ && one_in(2)) {
