@@ -5,7 +5,7 @@ Each machine has a second tap, its control wire: it is on no bridge, and nothing
 import subprocess
 from pathlib import Path
 
-RULES = Path(__file__).parents[1] / "fabric.nft"
+RULES = Path(__file__).parents[1] / "common/fabric.nft"
 TABLE = "bridge shoal_lab"
 
 
