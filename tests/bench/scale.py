@@ -318,7 +318,7 @@ def in_large_lab(hosts, scenarios, peers, logs):
         if containerd:
             stack.callback(containerd.stop)
             # It does the work of every host's containerd, so it needs the CPU time of many hosts.
-            run(REPO / "deploy/prioritize", containerd.process.pid, -20)
+            run(REPO / "deploy/namespaces/prioritize", containerd.process.pid, -20)
         lab = stack.enter_context(ScaleLab(containerd and containerd.socket, logs).up(hosts))
         bench = Bench(lab, containerd, peers)
         try:

@@ -62,11 +62,11 @@ def own_containerd():
 def prioritized() -> Iterator[None]:
     """The commands of all hosts otherwise share the CPU time of a single host."""
     nice = os.getpriority(os.PRIO_PROCESS, 0)
-    run(REPO / "deploy/prioritize", os.getpid(), -15)
+    run(REPO / "deploy/namespaces/prioritize", os.getpid(), -15)
     try:
         yield
     finally:
-        run(REPO / "deploy/prioritize", os.getpid(), nice)
+        run(REPO / "deploy/namespaces/prioritize", os.getpid(), nice)
 
 
 @contextlib.contextmanager
@@ -198,7 +198,7 @@ def measure(hosts, managers, seconds, logs, profile=None):
     begun = time.monotonic()
     with own_containerd() as (containerd, archive):
         # It does the work of every host's containerd, so it needs the CPU time of many hosts.
-        run(REPO / "deploy/prioritize", containerd.process.pid, -20)
+        run(REPO / "deploy/namespaces/prioritize", containerd.process.pid, -20)
         with ScaleLab(containerd.socket, logs).up(hosts) as lab, prioritized():
             set_up = time.monotonic() - begun
             say(f"the hosts are up after {set_up:.0f} s")
