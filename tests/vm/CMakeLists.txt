@@ -18,6 +18,19 @@ set_tests_properties(vm_servers PROPERTIES LABELS systemd)
 set_tests_properties(vm vm_short vm_migration vm_guide vm_kernels vm_light vm_servers
   PROPERTIES RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+# The same suites run on both tools. CI leaves out their @slow cases.
+foreach(name IN ITEMS verbs etcd)
+  set(suite ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tool/${name}_test.py)
+  add_test(NAME cluster_lab_${name} COMMAND ${suite} OnTheLab)
+  add_test(NAME slow_lab_${name} COMMAND ${suite} OnTheLab)
+  add_test(NAME vm_${name} COMMAND ${suite} OnMachines)
+  set_tests_properties(cluster_lab_${name} PROPERTIES LABELS cluster TIMEOUT 900
+    ENVIRONMENT_MODIFICATION SHOAL_QUICK=set:1)
+  set_tests_properties(slow_lab_${name} PROPERTIES LABELS slow TIMEOUT 900)
+  set_tests_properties(vm_${name} PROPERTIES LABELS vm TIMEOUT 5400 RUN_SERIAL TRUE)
+  set_tests_properties(cluster_lab_${name} slow_lab_${name} vm_${name} PROPERTIES SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endforeach()
 add_test(NAME vm_arguments COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tool/arguments_test.py)
 add_test(NAME vm_discovery COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/discovery.py)
 set_tests_properties(vm_arguments vm_discovery PROPERTIES LABELS unit TIMEOUT 60)

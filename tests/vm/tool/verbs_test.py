@@ -15,7 +15,7 @@ from pathlib import Path
 
 from outer import SOURCE, marked_processes
 from containers import root_file_system, saved_image
-from lab import Lab, main, run, wait_until
+from lab import Lab, main, run, slow, wait_until
 from lab_test import traces
 from machines import Machines, lacking
 
@@ -40,17 +40,20 @@ class Verbs:
         self.files = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(self.tool.down)
         self.ids = []  # of the probes
+        self.forwarded = None
 
+    @slow
     def test_the_verbs(self):
-        for step in self.steps():
+        self.run_steps(self.start_the_probes, self.the_table_is_followed, self.files_and_shells,
+                       self.forwarded_ports, self.cuts_end_one_by_one, self.groups_are_split,
+                       self.one_way_cut, self.impairment, self.daemon_crash, self.pause,
+                       self.power_cut, self.clean_reboot, self.commands_at_once,
+                       self.down_ends_all_faults)
+
+    def run_steps(self, *steps):
+        for step in steps:
             print(step.__name__, file=sys.stderr, flush=True)
             step()
-
-    def steps(self):
-        return [self.start_the_probes, self.the_table_is_followed, self.files_and_shells,
-                self.forwarded_ports, self.cuts_end_one_by_one, self.groups_are_split,
-                self.one_way_cut, self.impairment, self.pause, self.power_cut, self.clean_reboot,
-                *self.own_steps(), self.commands_at_once, self.down_ends_all_faults]
 
     def wait(self, condition, what):
         return wait_until(condition, what, 2 * self.tool.COMMAND_SECONDS)
@@ -216,6 +219,14 @@ class Verbs:
             self.await_path("h1", "h2")
         self.assert_faults()
 
+    def daemon_crash(self):
+        self.tool("kill", "--daemon-only", "h2")
+        self.assertEqual([self.status()["Hosts"][1][key] for key in ("State", "PID")],
+                         ["stopped", None])
+        self.await_path("h1", "h2")
+        self.tool("start", "h2")
+        self.tool("wait", "h2")
+
     def ticks(self, host):
         return int(self.inside(host, "wc -l </memory/ticks").stdout)
 
@@ -277,13 +288,13 @@ class Verbs:
         self.await_path("h1", "h3")
 
     def down_ends_all_faults(self):
-        for line in "cut h1", "cut --one-way h2", "pause h1 h2", "power h2 off":
+        for line in "cut h1", "cut --one-way h2", "cut h1,h2 h3", "pause h1 h2", "power h2 off":
             self.tool(*line.split())
-        self.assert_faults("cut h1", "cut-one-way h2 h1", "cut-one-way h2 h3", "pause h1",
-                           "power-off h2")
+        self.assert_faults("cut h1", "cut-one-way h2 h1", "cut-one-way h2 h3", "cut h1 h3",
+                           "cut h2 h3", "pause h1", "power-off h2")
         self.tool("down")
         self.assertEqual(self.leftovers(), [])
-        self.assertEqual(self.page(), "")
+        self.assertFalse(self.forwarded and self.page())
         self.assertFalse(Path("/root", self.copy).exists())
         self.assertNotIn(f"-{self.tool.name}-", run("ip", "netns").stdout)
 
@@ -297,8 +308,30 @@ class OnTheLab(Verbs, unittest.TestCase):
         self.tool = Lab()
         super().setUp()
 
-    def own_steps(self):
-        return [self.shared_files_are_not_replaced]
+    def test_the_verbs_that_need_no_container(self):
+        self.tool.up(3, join=False, own_srv=True)
+        self.run_steps(self.the_table_is_followed, self.files_and_shells,
+                       self.shared_files_are_not_replaced, self.links_are_impaired_at_both_ends,
+                       self.a_boot_keeps_the_link, self.down_ends_all_faults)
+
+    def links_are_impaired_at_both_ends(self):
+        """A stand-in for tc, because the kernel may lack netem."""
+        (self.files / "tc").write_text(f'#!/bin/sh\necho "$*" >>{self.files}/calls\n')
+        (self.files / "tc").chmod(0o755)
+        self.tool.environment["PATH"] = f"{self.files}:{self.tool.environment['PATH']}"
+        self.tool("impair", "h1", "h2", "--delay=1.5s", "--rate", "10mbit")
+        self.tool("heal", "h1")
+        self.assert_faults("impair h2 delay 1.5s rate 10mbit")
+        self.tool("heal")
+        calls = (self.files / "calls").read_text()
+        for namespace, device in ("fabric", "h2"), ("h2", "eth0"):
+            self.assertRegex(calls, f"(?s)-{namespace} qdisc replace dev {device} root netem delay "
+                                    f"1.5s rate 10mbit.*-{namespace} qdisc del dev {device} root")
+
+    def a_boot_keeps_the_link(self):
+        self.tool.environment["SHOAL_LAB_MTU"] = "1300"
+        self.tool("reboot", "h3")
+        self.assertEqual(self.tool.on("h3", "cat", "/sys/class/net/eth0/mtu").stdout, "1500\n")
 
     def shared_files_are_not_replaced(self):
         outer, other = self.files / "outer", self.files / "other"
@@ -333,9 +366,6 @@ class OnMachines(Verbs, unittest.TestCase):
         self.tool = Machines()
         self.tool.guard()
         super().setUp()
-
-    def own_steps(self):
-        return []
 
     def leftovers(self):
         directory = Path("/var/lib/shoal-vm", self.tool.name)
