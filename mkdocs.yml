@@ -30,6 +30,7 @@ nav:
       - install.md
       - getting-started.md
       - guides/test-clusters.md
+      - guides/hypervisors.md
       - guides/deploy.md
       - guides/remote.md
       - guides/migrating-from-swarm.md

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Types the commands of the guide "Test clusters", except those of other hypervisors.
+"""Types the commands of the guide "Test clusters".
 
 They run in a directory that looks like a built clone. "$ COMMAND" is typed on the outer machine,
 and "root@hI:~# COMMAND" into the shell that the previous step has opened.
@@ -13,7 +13,7 @@ from machines import Refused, check_output
 from transcripts import OTHER_CODE, SUDO
 
 GUIDE = (SOURCE / "docs/guides/test-clusters.md").read_text(encoding="utf-8")
-OWN_PART, _, OTHER_HYPERVISORS = GUIDE.partition("\n## Your own hypervisor\n")
+EXCERPT = re.compile(r"^```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 BLOCK = re.compile(r"^```console\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 IN_SHELL = re.compile(r"^root@h\d:~# (.*)\n", re.MULTILINE)
 # The test types faster than a person, so it repeats these until the cluster has caught up.
@@ -22,7 +22,7 @@ QUERY = re.compile(r"\b(curl|ls)\b")
 
 def steps():
     """Yields each command with its input and its output."""
-    for block in BLOCK.findall(OWN_PART):
+    for block in BLOCK.findall(GUIDE):
         for step in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
             command, _, rest = step.partition("\n")
             yield command, "\n".join(IN_SHELL.findall(rest)), IN_SHELL.sub("", rest)
@@ -30,9 +30,16 @@ def steps():
 
 class Coverage(unittest.TestCase):
     def test_no_command_is_overlooked(self):
-        self.assertTrue(all(block.startswith("$ ") for block in BLOCK.findall(OWN_PART)))
-        self.assertEqual(list(filter(OTHER_CODE.match, BLOCK.sub("", OWN_PART).splitlines())), [])
-        self.assertNotRegex(OTHER_HYPERVISORS, "deploy/(vm|lab)")
+        self.assertTrue(all(block.startswith("$ ") for block in BLOCK.findall(GUIDE)))
+        prose = EXCERPT.sub("", BLOCK.sub("", GUIDE))
+        self.assertEqual(list(filter(OTHER_CODE.match, prose.splitlines())), [])
+
+    def test_the_excerpt_is_from_the_example(self):
+        excerpt, = EXCERPT.findall(GUIDE)
+        self.assertIn(excerpt, (SOURCE / "deploy/etcd/run").read_text(encoding="utf-8"))
+
+    def test_the_guide_is_short(self):
+        self.assertLess(len(GUIDE.split()), 1500)
 
 
 class Guide(OuterTest):
@@ -42,6 +49,7 @@ class Guide(OuterTest):
         (self.files / "build/release/bin").symlink_to(BIN)
         (self.files / "docker").symlink_to(DOCKER)
         self.environment = {**self.vm.environment, "SHOAL_LAB": self.vm.name,
+                            "LOG_DIR": str(self.files / "logs"),
                             "no_proxy": "127.0.0.1", "DOCKER_CONFIG": str(self.files)}
         self.environment["PATH"] = f"{self.files}:{self.environment['PATH']}"
         self.addCleanup(run, SOURCE / "deploy/lab", "down", env=self.environment)
