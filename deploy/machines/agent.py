@@ -24,8 +24,9 @@ from frames import CHUNK, Frames, frame
 from splice import splice
 
 CLONE_NEWNET = 0x40000000
+MNT_DETACH = 2
 PORT = 1
-DAEMON_SECONDS = 120  # for the daemon to listen, or to obey SIGTERM, on an emulated processor
+DAEMON_SECONDS = 500  # for the daemon to listen, or to obey SIGTERM, on an emulated processor
 LISTENS = " 00010000 "  # __SO_ACCEPTCON, in /proc/net/unix
 SOCKET = "/run/shoal/shoal.sock"
 CONTAINERD = "/run/containerd/containerd.sock"
@@ -34,24 +35,37 @@ KILL_SETTING = "/run/systemd/system/shoald.service.d/deploy-vm.conf"
 DATA_PLANE = "/run/shoal/dataplane.pid"
 
 
-def listen(card, address):
-    """A listening socket in a new namespace that has the card; this process stays where it is."""
+def socket_in(enter):
+    """Returns a socket of the network namespace that enter(libc) leads to, and that namespace."""
     libc = ctypes.CDLL(None, use_errno=True)
-    home = os.open("/proc/self/ns/net", os.O_RDONLY)
-    if libc.unshare(CLONE_NEWNET):
-        raise OSError(ctypes.get_errno(), "unshare")
-    away = os.open("/proc/self/ns/net", os.O_RDONLY)
-    server = socket.socket()
-    if libc.setns(home, CLONE_NEWNET):
-        raise OSError(ctypes.get_errno(), "setns")
-    there = f"/proc/{os.getpid()}/fd/{away}"
-    subprocess.run(["ip", "link", "set", card, "netns", there], check=True)
-    subprocess.run(["nsenter", f"--net={there}", "ip", "-batch", "-"], check=True, text=True,
-                   input=f"addr add {address} dev {card}\nlink set {card} up\n")
-    server.bind(("", PORT))
-    server.listen(64)
-    os.close(home)
-    os.close(away)
+    with open("/proc/self/ns/net", "rb") as home:
+        if enter(libc):
+            raise OSError(ctypes.get_errno(), "cannot enter the agent's network namespace")
+        away = open("/proc/self/ns/net", "rb")
+        server = socket.socket()
+        if libc.setns(home.fileno(), CLONE_NEWNET):
+            raise OSError(ctypes.get_errno(), "setns")
+    return server, away
+
+
+def take_card(card, address):
+    """A socket in a new namespace that has the card; this process stays where it is."""
+    server, away = socket_in(lambda libc: libc.unshare(CLONE_NEWNET))
+    with away:
+        there = f"/proc/{os.getpid()}/fd/{away.fileno()}"
+        subprocess.run(["ip", "link", "set", card, "netns", there], check=True)
+        subprocess.run(["nsenter", f"--net={there}", "ip", "-batch", "-"], check=True, text=True,
+                       input=f"addr add {address} dev {card}\nlink set {card} up\n")
+    return server
+
+
+def take_namespace(path):
+    """A socket in the namespace that a light machine's `init` has left. It then has no name."""
+    with open(path, "rb") as there:
+        server, away = socket_in(lambda libc: libc.setns(there.fileno(), CLONE_NEWNET))
+        away.close()
+    ctypes.CDLL(None).umount2(path.encode(), MNT_DETACH)
+    os.unlink(path)
     return server
 
 
@@ -91,7 +105,6 @@ class Daemon:
                     raise RuntimeError(f"shoald exited with code {self.process.returncode}")
                 if time.monotonic() > end:
                     raise RuntimeError(f"shoald did not open its socket within {DAEMON_SECONDS} s")
-                time.sleep(0.05)
 
     def end(self, number):
         with self.lock:
@@ -105,7 +118,6 @@ class Daemon:
             if time.monotonic() > end:
                 raise RuntimeError(f"containerd did not open its socket within {DAEMON_SECONDS} s: "
                                    "see /var/log/containerd.log in the machine")
-            time.sleep(0.1)
 
     def power_off(self):
         """Does what the package's units do at a shutdown. init then ends the rest, and syncs."""
@@ -115,16 +127,19 @@ class Daemon:
 
     @staticmethod
     def _listens(path):
+        """Pauses before it says no, so that polling leaves a slow CPU to the awaited program."""
+        begun = time.thread_time()
         with open("/proc/net/unix", encoding="ascii", errors="replace") as sockets:
-            return any(LISTENS in line and line.rstrip().endswith(path) for line in sockets)
+            if any(LISTENS in line and line.rstrip().endswith(path) for line in sockets):
+                return True
+        time.sleep(min(max(0.1, 30 * (time.thread_time() - begun)), 1))
+        return False
 
     def obey(self, verb):
         if verb in ("stop", "restart"):
             self.end(signal.SIGTERM)
         if verb == "kill":
             self.end(signal.SIGKILL)
-        if verb in ("stop", "kill"):  # As in deploy/lab, the host then counts as failed.
-            kill_data_plane()
         if verb in ("start", "restart"):
             self.start()
         if verb == "poweroff":
@@ -166,7 +181,6 @@ class Unit:
                 self.systemctl("daemon-reload")
         if verb in ("stop", "kill"):
             self.systemctl("stop", "shoald")
-            kill_data_plane()
         if verb in ("start", "restart"):
             self.systemctl(verb, "shoald")
         return str(self.pid() or "")
@@ -334,7 +348,10 @@ def serve(connection, daemon):
             return
         try:
             if "daemon" in request:
-                answer = daemon.obey(request["daemon"])
+                verb, _, option = request["daemon"].partition(" ")
+                answer = daemon.obey(verb)
+                if verb in ("stop", "kill") and option != "--daemon-only":
+                    kill_data_plane()  # As in deploy/lab, the host then counts as failed.
                 connection.sendall(frame(b"o", answer.encode()) + frame(b"x", b"0"))
             else:
                 Command(connection, frames, request).run()
@@ -351,11 +368,13 @@ def log_of_the_daemon():
 
 
 def main():
-    card, address, *options = sys.argv[1:]
-    daemon = (Unit if "--systemd" in options else Daemon)(log_of_the_daemon())
-    server = listen(card, address)
-    if "--systemd" not in options:
+    if sys.argv[-1] == "--systemd":
+        daemon, server = Unit(log_of_the_daemon()), take_card(*sys.argv[1:3])
+    else:
+        daemon, server = Daemon(log_of_the_daemon()), take_namespace(sys.argv[1])
         threading.Thread(target=daemon.obey, args=("start",), daemon=True).start()
+    server.bind(("", PORT))
+    server.listen(64)
     while True:
         connection, _ = server.accept()
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

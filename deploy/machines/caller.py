@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from failure import Failure
 from frames import CHUNK, Frames, frame
@@ -20,7 +21,7 @@ KEEPALIVE = {socket.TCP_KEEPIDLE: 5, socket.TCP_KEEPINTVL: 5, socket.TCP_KEEPCNT
 GONE = 255  # exit code of a command whose machine went off, as ssh's
 
 
-def socket_in(netns):
+def socket_in(netns: Path) -> socket.socket:
     """A TCP socket of another network namespace; this thread comes back from there."""
     libc = ctypes.CDLL(None, use_errno=True)
     with open(netns, "rb") as there, open("/proc/thread-self/ns/net", "rb") as home:

@@ -2,11 +2,16 @@
 
 Each machine has a second tap, its control wire: it is on no bridge, and nothing is dropped there.
 """
+import json
 import subprocess
+from collections.abc import Iterable
 from pathlib import Path
 
 RULES = Path(__file__).parents[1] / "common/fabric.nft"
 TABLE = "bridge shoal_lab"
+OUTER_MAC = "52:54:00:90:ff:00"  # of every control tap, so that a restored machine still knows it
+# A cut is an element of one of the table's sets: the set's name, and then one or two machines.
+Cut = tuple[str, ...]
 
 
 def _ip(namespace, lines):
@@ -23,7 +28,7 @@ class Fabric:
         """The command line that runs a command in the fabric's network namespace."""
         return ["nsenter", f"--net={self.path}", "--", *map(str, command)]
 
-    def is_made(self):
+    def is_made(self) -> bool:
         return self.path.exists() and not subprocess.run(
             self.inside("nft", f"list table {TABLE}"), capture_output=True, check=False).returncode
 
@@ -40,35 +45,41 @@ class Fabric:
         """Keeps a complete pair of taps, and with it what a test has set on them."""
         known = subprocess.run(["ip", "-n", self.name, "neigh", "show", "dev", machine.wire, "nud",
                                 "permanent"], capture_output=True, check=False)
-        if known.stdout:
+        if known.stdout and OUTER_MAC in self._link(machine.wire):
             return
         self.unplug(machine)
         _ip(self.name, [f"tuntap add {machine.name} mode tap",
                         f"link set {machine.name} master fabric up",
                         f"tuntap add {machine.wire} mode tap",
                         f"addr add {machine.caller_address}/30 dev {machine.wire}",
-                        f"link set {machine.wire} up",
+                        f"link set {machine.wire} address {OUTER_MAC} mtu 65000 up",
                         f"neigh replace {machine.control_address} lladdr {machine.mac(1)} "
                         f"dev {machine.wire} nud permanent"])
+
+    def _link(self, name):
+        return subprocess.run(["ip", "-n", self.name, "link", "show", name], capture_output=True,
+                              text=True, check=False).stdout
 
     def unplug(self, machine):
         for tap in (machine.name, machine.wire):
             subprocess.run(["ip", "-n", self.name, "link", "del", tap], check=False,
                            stderr=subprocess.DEVNULL)
 
-    def cut(self, name: str, others: list[str]) -> None:
-        if others:
-            pairs = ", ".join(f"{name} . {other}, {other} . {name}" for other in others)
-            self._rules(f"add element {TABLE} apart {{ {pairs} }}")
-        else:
-            self._rules(f"add element {TABLE} alone {{ {name} }}")
+    def cuts(self) -> set[Cut]:
+        listed = subprocess.run(self.inside("nft", "-j", f"list table {TABLE}"), check=False,
+                                capture_output=True).stdout
+        sets = [entry["set"] for entry in json.loads(listed or "{}").get("nftables", [])
+                if "set" in entry]
+        return {(each["name"], *([element] if isinstance(element, str) else element["concat"]))
+                for each in sets for element in each.get("elem", [])}
 
-    def heal(self) -> None:
-        self._rules(f"flush set {TABLE} alone\nflush set {TABLE} apart")
+    def set_cuts(self, cuts: Iterable[Cut]) -> None:
+        """Replaces all cuts in one step. It also renews the rules of an earlier release."""
+        lines = [f"delete table {TABLE}", RULES.read_text()]
+        lines += [f"add element {TABLE} {kind} {{ {' . '.join(names)} }}" for kind, *names in cuts]
+        subprocess.run(self.inside("nft", "-f", "-"), input="\n".join(lines) + "\n", text=True,
+                       check=True)
 
-    def _rules(self, text):
-        subprocess.run(self.inside("nft", "-f", "-"), input=text, text=True, check=True)
-
-    def remove(self):
+    def remove(self) -> None:
         if self.path.exists():
             subprocess.run(["ip", "netns", "del", self.name], check=True)

@@ -7,14 +7,12 @@ import os
 import socket
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from failure import Failure
 from helper import Helper
+from settings import Settings
 from tools import say
-
-if TYPE_CHECKING:
-    from machine import Machine
+from workspace import Workspace
 
 SOCKETS = ("shoal.sock", "docker.sock")
 LOOPBACK = "127.0.0.1"
@@ -22,10 +20,11 @@ MAX_PORTS = 32  # of one machine; each has a process
 
 
 class Forwards:
-    def __init__(self, machine: "Machine") -> None:
-        self.machine = machine
-        self.dir: Path = machine.dir / "forwards"
-        self.sockets = Helper(machine.cluster, machine.dir / "sockets")
+    def __init__(self, workspace: Workspace, name: str) -> None:
+        self.workspace, self.name = workspace, name
+        self.home = workspace.root / name
+        self.dir = self.home / "forwards"
+        self.sockets = Helper(workspace, self.home / "sockets")
 
     def ports(self) -> dict[int, int]:
         """The machine's port for each port of the outer machine."""
@@ -38,7 +37,7 @@ class Forwards:
     def add(self, outer: int, inner: int) -> int:
         """Returns the outer port, which the kernel picks if `outer` is 0."""
         if outer not in self.ports() and len(self.ports()) >= MAX_PORTS:
-            raise Failure(f"{self.machine.name} already has {MAX_PORTS} forwarded ports: close one "
+            raise Failure(f"{self.name} already has {MAX_PORTS} forwarded ports: close one "
                           "with forward --rm")
         if self.is_open(outer):
             return outer
@@ -46,8 +45,8 @@ class Forwards:
             listener = socket.create_server((LOOPBACK, outer), backlog=socket.SOMAXCONN)
         except OSError as error:
             raise Failure(f"cannot listen on {LOOPBACK}:{outer}: {os.strerror(error.errno or 0)}; "
-                          f"let the kernel pick a port: {self.machine.cluster.command} forward "
-                          f"{self.machine.name} 0:{inner}") from None
+                          f"let the kernel pick a port: {self.workspace.command} forward "
+                          f"{self.name} 0:{inner}") from None
         with listener:
             outer = listener.getsockname()[1]
             self.dir.mkdir(exist_ok=True)
@@ -77,20 +76,20 @@ class Forwards:
             helper.stop()
 
     def _helper(self, outer: int) -> Helper:
-        return Helper(self.machine.cluster, self.dir / str(outer))
+        return Helper(self.workspace, self.dir / str(outer))
 
     def _listen(self, name: str) -> socket.socket:
-        path = self.machine.dir / name
+        path = self.home / name
         path.unlink(missing_ok=True)
         listener = socket.socket(socket.AF_UNIX)
         os.fchmod(listener.fileno(), 0o600)  # The file is created with this mode.
         listener.bind(str(path))
-        os.chown(path, self.machine.settings.owner, -1)
+        os.chown(path, Settings.read(self.home).owner, -1)
         listener.listen(socket.SOMAXCONN)
         return listener
 
     def _relay(self, helper: Helper, routes: dict[socket.socket, str]) -> None:
         helper.start([sys.executable, "-ESB", Path(__file__).with_name("relay.py"),
-                      self.machine.cluster.name, self.machine.name,
+                      self.workspace.name, self.name,
                       *(f"{listener.fileno()}={target}" for listener, target in routes.items())],
                      [listener.fileno() for listener in routes])

@@ -5,8 +5,7 @@ packets pass through an ifb device, before the filters of Shoal's fast path see 
 """
 import re
 
-from failure import Failure, Misuse
-from machine import Machine
+from failure import Misuse
 
 DECIMAL = r"(\d{1,6}(?:\.\d{1,3})?)"
 # The units of each option, its range in the base unit, and that range in words.
@@ -43,21 +42,3 @@ def netem_arguments(values: dict[str, str]) -> list[str]:
             raise Misuse(f'invalid {option} "{text}": expected {expected}')
         words += [option.removeprefix("--"), text]
     return words
-
-
-def impair(machine: Machine, netem: list[str]) -> None:
-    """Replaces an earlier impairment."""
-    heal(machine)
-    (machine.dir / "impaired").touch()
-    try:
-        machine.must("sh", "-ec", IMPAIR, "sh", *netem)
-    except Failure:
-        heal(machine)
-        raise
-
-
-def heal(machine: Machine) -> None:
-    marker = machine.dir / "impaired"
-    if marker.exists() and machine.pid():
-        machine.must("sh", "-ec", HEAL)
-    marker.unlink(missing_ok=True)

@@ -11,7 +11,7 @@ from kernels import Kernel
 INIT = Path(__file__).with_name("init")
 SYSTEMD_INIT = Path(__file__).with_name("systemd-init")
 # To reach the disk, the network and what machines/share serves. Others are loaded from there.
-MODULES = ("virtio_pci", "virtiofs", "overlay", "virtio_net", "virtio_blk", "virtio_console",
+MODULES = ("virtio_pci", "nfsv3", "overlay", "virtio_net", "virtio_blk", "virtio_console",
            "virtio_rng", "crc32c_generic", "ext4")
 DIRECTORY, EXECUTABLE, FILE = 0o040755, 0o100755, 0o100644
 

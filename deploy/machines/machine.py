@@ -1,50 +1,47 @@
-"""One virtual machine: its files, its two processes (QEMU and machines/share), its power."""
+"""One virtual machine: its files, its processes (QEMU and machines/share), its power."""
+import json
 import os
 import select
-import shlex
 import shutil
 import socket
 import subprocess
 import time
 from pathlib import Path
-from typing import IO, TYPE_CHECKING
+from typing import IO
 
 import initramfs
 import kernels
+import qemu
 import systemd_root
 from caller import PORT, Call, answer, socket_in
+from fabric import OUTER_MAC
 from failure import Failure
 from forwards import Forwards
 from settings import Settings
+from sharing import Sharing
 from tools import run
-from uplink import GATEWAY, NAME_SERVER
-
-if TYPE_CHECKING:
-    from cluster import Cluster
+from uplink import GATEWAY, NAME_SERVER, Uplink
+from workspace import Workspace, kill
 
 HERE = Path(__file__).parent
 COMMAND_SECONDS = 600    # for a command of deploy/vm's own, and for a shutdown
-BOOT_SECONDS = 180    # three seconds when nothing else runs, with emulated processors
-SYSTEMD_BOOT_SECONDS = 600
-ACCELERATORS = {"tcg": ["-accel", "tcg,tb-size=256", "-cpu", "qemu64"],
-                "kvm": ["-accel", "kvm", "-cpu", "host"]}
-# norandmaps: QEMU finds what it has translated by its address, so that a program which lies
-# elsewhere at each start would be translated anew each time.
-KERNEL_ARGUMENTS = "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests norandmaps"
+BOOT_SECONDS = 600    # for the agent to answer; emulation on a busy host can take minutes
 
 
 class Machine:
-    def __init__(self, cluster: "Cluster", name: str) -> None:
-        self.cluster, self.name = cluster, name
+    def __init__(self, workspace: Workspace, name: str) -> None:
+        self.workspace, self.name = workspace, name
         self.number = int(name[1:])
-        self.dir: Path = cluster.root / name
+        self.dir: Path = workspace.root / name
         self.address = f"192.168.90.{10 + self.number}"
         self.address6 = f"fd90::{10 + self.number}"
         self.wire = f"control{self.number}"
         self.caller_address = f"169.254.{self.number}.1"
         self.control_address = f"169.254.{self.number}.2"
         self.log = self.dir / "log"
-        self.forwards = Forwards(self)
+        self.forwards = Forwards(workspace, name)
+        self.sharing = Sharing(workspace, self.dir)
+        self.monitor = self.dir / "monitor.sock"
 
     @property
     def settings(self) -> Settings:
@@ -61,7 +58,14 @@ class Machine:
         except (OSError, ValueError):
             return None
         # After a reboot of the outer machine, the number can be that of another of our processes.
-        return pid if self.cluster.owns(pid) and f"={self.dir}/disk,".encode() in command else None
+        has_our_disk = f"={self.dir}/disk,".encode() in command
+        return pid if has_our_disk and self.workspace.owns(pid) else None
+
+    def is_paused(self) -> bool:
+        try:
+            return "State:\tT" in Path(f"/proc/{self.pid()}/status").read_text()
+        except OSError:
+            return False
 
     def make(self, settings: Settings, root: Path | None = None) -> None:
         """A machine with systemd gets a copy of `root` on its disk."""
@@ -84,27 +88,38 @@ class Machine:
 
     def remove(self) -> None:
         self.power_off()
-        self.cluster.fabric.unplug(self)
-        self.cluster.delete(self.dir)
+        self.workspace.fabric.unplug(self)
+        self.workspace.delete(self.dir)
 
     # --- power ---
 
     def power_on(self) -> None:
         """Starts it; call() returns when it answers."""
         if not self.pid():
-            self._start_qemu()
+            if not self.settings.systemd:
+                kernel = kernels.find(self.settings.kernel)
+                self._copy_kernel(kernel, initramfs.INIT)
+                self.sharing.prepare_boot(self._settings(kernel))
+            (self.dir / "command").write_text(json.dumps(list(map(str, self._qemu()))))
+            self.start_qemu()
         self.forwards.open()
 
-    def _start_qemu(self):
-        self.cluster.fabric.plug(self)
-        (self.dir / "impaired").unlink(missing_ok=True)
+    def start_qemu(self, *options: str) -> None:
+        """Starts the processes that the files `command`, `machine` and `handles` describe."""
+        fabric = self.workspace.fabric
+        fabric.plug(self)
         if not self.settings.systemd:
-            kernel = kernels.find(self.settings.kernel)
-            self._copy_kernel(kernel, initramfs.INIT)
-            self._share(kernel)
-        with open(self.dir / "qemu.log", "ab") as errors:
+            self.sharing.start(self.wire, self.caller_address)
+        command = json.loads((self.dir / "command").read_text())
+        self.monitor.unlink(missing_ok=True)
+        with open(self.dir / "qemu.log", "ab") as errors, socket.socket(socket.AF_UNIX) as monitor:
+            os.fchmod(monitor.fileno(), 0o600)
+            monitor.bind(str(self.monitor))
+            monitor.listen()
             process = subprocess.Popen(
-                self.cluster.fabric.inside(*self._qemu()), env=self.cluster.marked_environment(),
+                fabric.inside(*command, *options, "-mon", "monitor,mode=control", "-chardev",
+                              f"socket,id=monitor,fd={monitor.fileno()},server=on,wait=off"),
+                env=self.workspace.marked_environment(), pass_fds=[monitor.fileno()],
                 stdin=subprocess.DEVNULL, stdout=errors, stderr=errors, start_new_session=True)
         (self.dir / "pid").write_text(str(process.pid))
         # While a program takes the place of another the process has no environment, by which
@@ -117,9 +132,10 @@ class Machine:
         """At once, as when the plug is pulled."""
         pid = self.pid()
         if pid:
-            self.cluster.kill([pid])
+            kill([pid])
         (self.dir / "pid").unlink(missing_ok=True)
         self.forwards.close()
+        self.sharing.server.stop()
 
     def shut_down(self) -> None:
         """Returns when its containers and daemons have stopped, and its disk is written."""
@@ -133,7 +149,7 @@ class Machine:
                     reason, patience = str(failure).strip(), 30
                 if not select.select([process], [], [], patience)[0]:
                     raise Failure(f"cannot shut down {self.name}: {reason}\nTo cut its power, run: "
-                                  f"{self.cluster.command} power {self.name} off")
+                                  f"{self.workspace.command} power {self.name} off")
         self.power_off()
         with open(self.dir / "disk", "rb") as disk:
             os.fsync(disk.fileno())
@@ -141,48 +157,28 @@ class Machine:
     def _settings(self, kernel):
         values = {
             "HOST": self.name, "ADDRESS": f"{self.address}/24", "ADDRESS6": f"{self.address6}/64",
-            "CONTROL": f"{self.control_address}/30", "HERE": HERE, "BIN": self.cluster.bin_dir(),
-            "SHARED": "\n".join(map(str, [*self.cluster.shared(), kernel.modules])),
+            "HERE": HERE, "BIN": self.workspace.bin_dir(),
+            "SHARED": "\n".join(map(str, [*self.workspace.shared(), kernel.modules])),
             "MODULES": kernel.modules, "MACHINE_ID": self.settings.machine_id}
-        if self.cluster.uplink.is_wanted():
+        if Uplink(self.workspace).is_wanted():
             values.update(GATEWAY=GATEWAY, NAME_SERVER=NAME_SERVER)
-        return "".join(f"{key}={shlex.quote(str(value))}\n" for key, value in values.items())
-
-    def _share(self, kernel):
-        (self.dir / "shared").mkdir(exist_ok=True)
-        served = self.dir / "shared.sock"
-        served.unlink(missing_ok=True)
-        (self.dir / "machine").write_text(self._settings(kernel))
-        log = self.dir / "share.log"
-        with open(log, "wb") as errors:
-            process = subprocess.Popen(
-                ["unshare", "--mount", "--propagation", "private", HERE / "share", self.dir],
-                env=self.cluster.marked_environment(), stdin=subprocess.DEVNULL, stdout=errors,
-                stderr=errors, start_new_session=True)
-        end = time.monotonic() + BOOT_SECONDS
-        while not served.exists():
-            if process.poll() is not None or time.monotonic() > end:
-                raise Failure(f"cannot start virtiofsd for {self.name}: {log.read_text()}")
-            time.sleep(0.01)
+        return values
 
     def _root_arguments(self):
         """The arguments of QEMU that depend on where the root file system comes from."""
         extra = os.environ.get("SHOAL_VM_BOOT", "")
         if self.settings.systemd:  # It can reboot by itself, and a panic stays on its console.
-            return ["-append", f"{KERNEL_ARGUMENTS} panic=0 net.ifnames=0 {extra}"]
-        return ["-append", f"{KERNEL_ARGUMENTS} {extra}", "-no-reboot",
-                "-chardev", f"socket,id=shared,path={self.dir}/shared.sock",
-                "-device", "vhost-user-fs-pci,chardev=shared,tag=shared"]
+            return ["-append", f"{qemu.KERNEL_ARGUMENTS} panic=0 net.ifnames=0 {extra}"]
+        control = f"shoal_control=169.254.{self.number} shoal_outer_mac={OUTER_MAC}"
+        return ["-append", f"{qemu.KERNEL_ARGUMENTS} {control} {extra}", "-no-reboot"]
 
     def _qemu(self):
         settings = self.settings
         # What a light machine wrote outlives its power, not that of the machine it runs on.
         cache = "writeback" if settings.systemd else "unsafe"
         command = [
-            "qemu-system-x86_64", *ACCELERATORS[self.cluster.accelerator()], "-smp", settings.cpus,
-            "-m", f"{settings.memory}M", "-nodefaults", "-no-user-config", "-display", "none",
-            "-object", f"memory-backend-memfd,id=memory,size={settings.memory}M,share=on",
-            "-machine", "q35,memory-backend=memory",
+            *qemu.PROGRAM, *qemu.ACCELERATORS[self.workspace.accelerator()], "-machine", "q35",
+            "-smp", settings.cpus, "-m", f"{settings.memory}M",
             "-kernel", self.dir / "kernel", "-initrd", self.dir / "initramfs",
             *self._root_arguments(),
             "-chardev", f"file,id=console,path={self.dir}/console", "-serial", "chardev:console",
@@ -198,19 +194,23 @@ class Machine:
 
     # --- commands ---
 
-    def require_power(self) -> int:
-        if pid := self.pid():
-            return pid
-        raise Failure(f"{self.name} is powered off; try: {self.cluster.command} power "
-                      f"{self.name} on")
+    def require_power(self, if_paused: bool = False) -> int:
+        """Returns the PID of its QEMU."""
+        if not (pid := self.pid()):
+            raise Failure(f"{self.name} is powered off; try: {self.workspace.command} power "
+                          f"{self.name} on")
+        if not if_paused and self.is_paused():
+            raise Failure(f"{self.name} is paused; try: {self.workspace.command} resume "
+                          f"{self.name}")
+        return pid
 
-    def call(self, timeout: int | None = None) -> Call:
+    def call(self, timeout: float | None = None, if_paused: bool = False) -> Call:
         """A connection to its agent, once that answers."""
-        pid = self.require_power()
-        timeout = timeout or (SYSTEMD_BOOT_SECONDS if self.settings.systemd else BOOT_SECONDS)
+        pid = self.require_power(if_paused)
+        timeout = timeout or BOOT_SECONDS
         end = time.monotonic() + timeout
         while True:
-            connection = socket_in(self.cluster.fabric.path)
+            connection = socket_in(self.workspace.fabric.path)
             connection.settimeout(0.3)
             try:
                 connection.connect((self.control_address, PORT))
@@ -219,15 +219,15 @@ class Machine:
             except OSError as error:
                 connection.close()
                 if not self.pid():
-                    raise Failure(f"{self.name} powered off; {self._last_words()}") from None
+                    raise Failure(f"{self.name} powered off; {self.last_words()}") from None
                 if time.monotonic() > end:
                     raise Failure(f"{self.name} did not respond within {timeout} s: {error}; "
-                                  f"{self._last_words()}") from None
+                                  f"{self.last_words()}") from None
                 if not isinstance(error, socket.timeout):
                     time.sleep(0.05)
 
     def _answer(self, request, seconds=COMMAND_SECONDS, **files):
-        call = self.call()
+        call = self.call(min(seconds, BOOT_SECONDS))
         try:
             return answer(call, request, seconds, **files)
         except (Failure, ConnectionError) as error:
@@ -244,10 +244,10 @@ class Machine:
             raise Failure(f"{self.name}: {errors.strip() or f'{command[0]} exited with {code}'}")
         return output
 
-    def daemon(self, verb: str) -> str:
+    def daemon(self, verb: str, seconds: int = COMMAND_SECONDS) -> str:
         """start, stop, kill, restart: returns when done, with the daemon's process id there.
         poweroff returns when the machine has begun to shut down."""
-        code, output, errors = self._answer({"daemon": verb})
+        code, output, errors = self._answer({"daemon": verb}, seconds)
         if code:
             raise Failure(f"{self.name}: {errors.strip()}\n{self.log_end()}")
         return output
@@ -258,10 +258,10 @@ class Machine:
         except FileNotFoundError:
             return ""
 
-    def _last_words(self):
+    def last_words(self) -> str:
         words = ""
         for name in ("console", "qemu.log", "share.log"):
             path = self.dir / name
             if path.exists():
                 words += path.read_text(errors="replace")[-1500:]
-        return f"the last output of its console, QEMU and virtiofsd:\n{words}"
+        return f"the last output of its console, QEMU and file server:\n{words}"

@@ -11,7 +11,8 @@ from cluster import MAX_MACHINES, Cluster
 from failure import Failure, Misuse
 from settings import SYSTEMD_DISK_MIB, Settings
 
-SWITCHES = ("--no-join", "--kvm", "--systemd", "--internet")
+SWITCHES = ("--no-join", "--kvm", "--systemd", "--internet",
+            "--own-containerd", "--own-srv")  # Machines always have their own.
 VALUED = ("--managers", "--cpus", "--memory", "--disk", "--kernel", "--package")
 MAX_CPUS = 32
 MIN_MEMORY_MIB = 512  # for a kernel, containerd and shoald

@@ -6,10 +6,10 @@ import socket
 import sys
 import threading
 
-from cluster import Cluster
 from failure import Failure
 from machine import Machine
 from splice import splice
+from workspace import Workspace
 
 MAX_CONNECTIONS = 200  # Each takes three descriptors. Further clients wait in the backlog.
 CONNECT_SECONDS = 30
@@ -17,7 +17,7 @@ CONNECT_SECONDS = 30
 
 def carry(client: socket.socket, machine: Machine, target: str, slots: threading.Semaphore) -> None:
     try:
-        call = machine.call(CONNECT_SECONDS)
+        call = machine.call(CONNECT_SECONDS, if_paused=True)
         try:
             call.begin({"connect": target, "address": machine.address})
             splice(client, call.connection)
@@ -38,7 +38,7 @@ def serve(listener: socket.socket, machine: Machine, target: str,
 
 
 def main(cluster: str, name: str, *routes: str) -> None:
-    machine = Machine(Cluster(cluster), name)
+    machine = Machine(Workspace(cluster), name)
     slots = threading.Semaphore(MAX_CONNECTIONS)
     threads = []
     for route in routes:

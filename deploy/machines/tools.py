@@ -1,8 +1,12 @@
 """Runs programs of the outer machine, and work on several machines at the same time."""
+import contextlib
+import fcntl
+import os
+import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,6 +23,18 @@ def say(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
+def exit_on_signals() -> None:
+    """From now on, SIGTERM and SIGHUP unwind the stack, so that a command can clean up."""
+    def interrupt(*_: object) -> None:
+        for number in numbers:  # `timeout` sends two, and the second would end the cleanup.
+            signal.signal(number, lambda *_: None)
+        sys.exit("vm: interrupted")
+
+    numbers = (signal.SIGTERM, signal.SIGHUP)
+    for number in numbers:
+        signal.signal(number, interrupt)
+
+
 def run(*command: object, **options: Any) -> str:
     """Returns the output of a command that must succeed."""
     words = [str(word) for word in command]
@@ -31,6 +47,17 @@ def run(*command: object, **options: Any) -> str:
         last_lines = "\n".join((done.stdout + done.stderr).splitlines()[-20:])
         raise Failure(f"{' '.join(words)} exited with code {done.returncode}:\n{last_lines}")
     return str(done.stdout)
+
+
+@contextlib.contextmanager
+def locked(path: Path) -> Iterator[None]:
+    """Excludes the other commands that lock this file or directory."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
 
 
 def in_parallel(work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:

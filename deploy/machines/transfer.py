@@ -24,6 +24,7 @@ mkdir "$work/files"
 tar --extract --file=- --directory="$work/files" --no-same-owner --no-same-permissions \\
   --warning=no-timestamp
 cp -R --preserve=mode,timestamps -- "$work/files/$(basename -- "$2")" "$1"
+[ "$3" != /var/lib ] || sync  # The copy survives a power cut.
 """
 
 
@@ -58,6 +59,6 @@ def copy(cluster: Cluster, arguments: list[str]) -> None:
     with tempfile.TemporaryFile(dir="/var/tmp") as archive:
         run_script(origin, PACK, source, sink=archive)
         archive.seek(0)
-        # In a light machine, only /var/lib is on the disk.
+        # In a light machine, only /var/lib and /root are on the disk.
         run_script(target, UNPACK, destination, source, "/var/lib" if target else "/var/tmp",
                    source=archive)

@@ -1,8 +1,6 @@
 """`deploy/vm up`: from a fresh clone, or from stopped machines, to a running cluster."""
 import os
 import shutil
-import signal
-import sys
 import tempfile
 import time
 from pathlib import Path
@@ -16,7 +14,7 @@ from failure import Failure
 from machine import Machine
 from plan import Plan
 from settings import Settings
-from tools import SOURCE, in_parallel, run, say
+from tools import SOURCE, exit_on_signals, in_parallel, locked, run, say
 
 JOIN_SECONDS = 180
 TRY_AGAIN = (9, 10)  # exit codes of shoal: unavailable, deadline exceeded
@@ -62,7 +60,7 @@ def join_all(machines: list[Machine], managers: int) -> None:
         if ((machine.dir / "joined").read_text() == "worker" and
                 machine.must("shoal", "status", "--format", "{{.Role}}").strip() == "worker"):
             say(f"{machine.name} has joined as a worker, and keeps its role. To change that, run: "
-                f"{first.cluster.command} exec h1 -- shoal node promote {machine.name}")
+                f"{first.workspace.command} exec h1 -- shoal node promote {machine.name}")
     in_parallel(lambda machine: join_as("worker", machine), others[managers - 1:])
 
 
@@ -94,9 +92,8 @@ def start(cluster: Cluster, plan: Plan, new: list[Machine], scratch: Path) -> No
     if off := [machine for machine in machines if not machine.pid()]:
         say(f"Booting {names(off)}")
     power.switch_on(cluster, machines)
-    in_parallel(power.await_boot, [machine for machine in cluster.machines() + new
-                                   if machine.name in plan.names or
-                                   (plan.internet and machine.pid())])
+    power.await_boot(cluster, [machine for machine in cluster.machines() + new
+                               if machine.name in plan.names or (plan.internet and machine.pid())])
     if new:
         say("Importing the image busybox")
         run(SOURCE / "deploy/shop/image", scratch / "busybox.tar")
@@ -110,8 +107,8 @@ def start(cluster: Cluster, plan: Plan, new: list[Machine], scratch: Path) -> No
 def choose_accelerator(cluster: Cluster, plan: Plan, settings: Settings) -> None:
     if plan.kvm and cluster.accelerator() != "kvm":
         say("Checking whether KVM works")
-        if not cluster.try_kvm(kernels.find(settings.kernel)):
-            say("KVM does not work on this machine, so the CPUs are emulated.")
+        if problem := cluster.try_kvm(kernels.find(settings.kernel)):
+            say(f"The CPUs are emulated, because KVM does not work: {problem}")
         elif any(machine.pid() for machine in cluster.machines()):
             say(f"The running machines use KVM after: {cluster.command} reboot all")
     elif not (cluster.root / "accelerator").exists() and os.access("/dev/kvm", os.R_OK | os.W_OK):
@@ -135,8 +132,7 @@ def print_next_steps(cluster: Cluster) -> None:
 
 def up(cluster: Cluster, arguments: list[str]) -> None:
     plan = Plan(cluster, arguments)
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit("vm: interrupted"))
+    exit_on_signals()
     # Downloads and builds come before the lock, so that they never hold up `down`.
     new = plan.new_machines()
     wanted = [new.get(name) or Machine(cluster, name).settings for name in plan.names]
@@ -146,17 +142,19 @@ def up(cluster: Cluster, arguments: list[str]) -> None:
     requirements.check_toolchain(cluster, needs_programs, needs_package)
     if plan.package:
         requirements.check_package(plan.package)
-    if any(settings.systemd for settings in wanted):
-        requirements.install_packages(systemd=True)
-    if needs_programs:
-        requirements.install_packages(systemd=False)
-    for settings in new.values():
-        kernels.find(settings.kernel)
-    programs = requirements.programs(cluster) if needs_programs else None
+    with locked(SOURCE / "deploy/machines"):  # All clusters share the packages and the build.
+        if any(settings.systemd for settings in wanted):
+            requirements.install_packages(systemd=True)
+        if needs_programs:
+            requirements.install_packages(systemd=False)
+        for settings in new.values():
+            kernels.find(settings.kernel)
+        programs = requirements.programs(cluster) if needs_programs else None
     with tempfile.TemporaryDirectory() as name:
         scratch, package = Path(name), plan.package
         if needs_package:
-            package = requirements.make_package(scratch)
+            with locked(SOURCE / "deploy/machines"):
+                package = requirements.make_package(scratch)
         with cluster.lock():
             there, made = cluster.machines(), []
             try:
