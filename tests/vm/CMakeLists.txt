@@ -10,12 +10,12 @@ set_tests_properties(vm_short PROPERTIES LABELS vm-short TIMEOUT 900)
 add_test(NAME vm_migration COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/migration_test.py)
 set_tests_properties(vm_migration PROPERTIES LABELS vm TIMEOUT 2400)
 # These test deploy/vm itself, each on machines of its own.
-foreach(name IN ITEMS guide kernels light servers)
+foreach(name IN ITEMS guide kernels light servers state)
   add_test(NAME vm_${name} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tool/${name}_test.py)
   set_tests_properties(vm_${name} PROPERTIES LABELS vm TIMEOUT 3600)
 endforeach()
 set_tests_properties(vm_servers PROPERTIES LABELS systemd)
-set_tests_properties(vm vm_short vm_migration vm_guide vm_kernels vm_light vm_servers
+set_tests_properties(vm vm_short vm_migration vm_guide vm_kernels vm_light vm_servers vm_state
   PROPERTIES RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The same suites run on both tools. CI leaves out their @slow cases.
@@ -32,5 +32,6 @@ foreach(name IN ITEMS verbs etcd)
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 add_test(NAME vm_arguments COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tool/arguments_test.py)
+add_test(NAME vm_parts COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tool/parts_test.py)
 add_test(NAME vm_discovery COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/discovery.py)
-set_tests_properties(vm_arguments vm_discovery PROPERTIES LABELS unit TIMEOUT 60)
+set_tests_properties(vm_arguments vm_parts vm_discovery PROPERTIES LABELS unit TIMEOUT 60)

@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "deploy/machines"))
 
 import cluster  # noqa: E402
 import commands  # noqa: E402
+import workspace  # noqa: E402
 from failure import Failure, Misuse  # noqa: E402
 from plan import Plan  # noqa: E402
 from settings import Settings  # noqa: E402
@@ -19,7 +20,7 @@ from settings import Settings  # noqa: E402
 class Arguments(unittest.TestCase):
     def setUp(self):
         self.base = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.enterContext(mock.patch.object(cluster, "BASE", self.base))
+        self.enterContext(mock.patch.object(workspace, "BASE", self.base))
         self.enterContext(mock.patch.dict(os.environ, SUDO_UID="1234"))
         self.cluster = cluster.Cluster("args")
 
@@ -53,7 +54,13 @@ class Arguments(unittest.TestCase):
                 "impair h1": "--delay, --loss or --rate", "impair h1 --delay 5": "such as 100ms",
                 "impair h1 --loss 101%": "a percentage", "impair h1 --rate 0kbit": "from 1kbit",
                 "impair h1 --delay 1s;id": "invalid --delay", "reboot": "machine names",
-                "shutdown h2": "h2 does not exist", "down h1": "no arguments"}.items():
+                "shutdown h2": "h2 does not exist", "down h1": "no arguments",
+                "clock h1": "OFFSET", "clock h1 5m": "a sign", "clock h1 +3651d": "3650 days",
+                "clock h1 -5m": "powered off", "disk h1": "fill|free",
+                "snapshot a b": "--rm NAME", "snapshot ../a": "invalid snapshot name",
+                "snapshot --rm a": "does not exist", "restore": "restore NAME",
+                "restore a": "does not exist", "heal h2": "h2 does not exist",
+                "cut h1,h1": "there are none", "wait --timeout 0": "h1 is powered off"}.items():
             verb, *words = line.split()
             with self.subTest(line), self.assertRaisesRegex((Misuse, Failure), message):
                 commands.VERBS[verb](self.cluster, words)

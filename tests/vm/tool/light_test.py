@@ -46,8 +46,10 @@ class Light(OuterTest):
         self.assertIn("/etc/passwd", seen)
         self.assertEqual(private, [])
         # root in a machine can mount everything that is served to it.
-        served = self.sh("h1", "mkdir /tmp/all; mount -t virtiofs shared /tmp/all; ls /tmp/all/etc")
-        self.assertEqual({"apt", "shadow", "ssh", "environment"} & set(served.split()), set())
+        server = (self.directory / "h1/share.pid").read_text()
+        served = os.listdir(f"/proc/{server}/root/etc")
+        self.assertIn("passwd", served)
+        self.assertEqual({"apt", "shadow", "ssh", "environment"} & set(served), set())
         self.assertNotEqual(*(self.sh(host, "cat /etc/machine-id") for host in ("h1", "h2")))
 
     def step_shell(self):
