@@ -90,6 +90,9 @@ TEST(PortForwardParse, TakesOneTcpPort) {
   };
   EXPECT_EQ(local("port-forward db 5432"), "127.0.0.1:5432");
   EXPECT_EQ(local("port-forward --address ::1 db.2 9000:80"), "[::1]:9000");
+  EXPECT_EQ(
+      std::get<PortForwardCommand>(invocation_for("port-forward --node h2 db 80").command).node,
+      "h2");
   for (const std::string ports : {"0", "65536", "80:", "1:2:3", "53/udp", "http"}) {
     EXPECT_THAT(printed_for("port-forward db " + ports), HasSubstr("invalid ports"));
   }

@@ -178,6 +178,7 @@ struct PortForwardCommand {
   std::string target;
   HostPort local;  // Port 0 stands for a free one.
   uint16_t port = 0;
+  std::string node{};  // If it is set, `target` is a container of this node.
 };
 
 using Command =

@@ -34,17 +34,21 @@ void add_port_forward_command(CLI::App& root, Invocation& invocation) {
     std::string target;
     std::string ports;
     std::string address = "127.0.0.1";
+    std::string node;
   };
   const auto typed = std::make_shared<Typed>();
   CLI::App* const app = root.add_subcommand(
-      "port-forward", "Forward a local TCP port to a task of a service, on any node");
-  app->add_option("SERVICE", typed->target, "Service name or ID, or SERVICE.SLOT")->required();
+      "port-forward", "Forward a local TCP port to a service or a container, on any node");
+  app->add_option("TARGET", typed->target, "Service name or ID, SERVICE.SLOT, or container name")
+      ->required();
   app->add_option("PORTS", typed->ports, "[LOCAL:]PORT; the local port 0 chooses a free one")
       ->required();
   app->add_option("--address", typed->address, "IP address to listen on")->capture_default_str();
+  app->add_option("--node", typed->node, "Hostname or ID of the node that has the container");
   app->callback([&invocation, typed] {
-    const auto command = port_forward_of(typed->target, typed->ports, typed->address);
+    auto command = port_forward_of(typed->target, typed->ports, typed->address);
     if (!command) throw CLI::ValidationError(command.error().message);
+    command->node = typed->node;
     invocation.command = *command;
   });
 }

@@ -65,8 +65,8 @@ Result<agent::TaskExec> TaskExecRelay::choose_task(const std::string& target) {
 
 Result<agent::TaskExec> TaskExecRelay::choose_node(const agent::TaskExecRequest::Start& start,
                                                    const NodeId& manager) const {
-  if (!start.target().empty() || start.port() != 0) {
-    return invalid_argument("a request that names a node cannot name a service or a port");
+  if (!start.target().empty()) {
+    return invalid_argument("a request that names a node cannot name a service");
   }
   if (start.container().size() > kMaxContainerReference) {
     return invalid_argument("the container's name exceeds " +

@@ -65,15 +65,11 @@ TEST_F(TaskExecAccessTest, CallNodeCannotBypassTheEvents) {
   }
 }
 
-TEST_F(TaskExecAccessTest, ANodeExcludesAServiceAndAPort) {
-  std::vector<agent::TaskExecRequest> starts(2);
-  starts[0].mutable_start()->set_target("web");
-  starts[1].mutable_start()->set_port(80);
-  for (auto& request : starts) {
-    request.mutable_start()->set_node(hosts_[0]->id.str());
-    EXPECT_EQ(send(*hosts_[0], *hosts_[0], request).error_code(),
-              grpc::StatusCode::INVALID_ARGUMENT);
-  }
+TEST_F(TaskExecAccessTest, ANodeExcludesAService) {
+  agent::TaskExecRequest request;
+  request.mutable_start()->set_target("web");
+  request.mutable_start()->set_node(hosts_[0]->id.str());
+  EXPECT_EQ(send(*hosts_[0], *hosts_[0], request).error_code(), grpc::StatusCode::INVALID_ARGUMENT);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <cstdlib>
@@ -15,8 +16,11 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/error_reason.h"
 #include "base/types/format.h"
 #include "base/types/number.h"
+#include "base/types/strings.h"
+#include "cli/client/containers/other_nodes.h"
 #include "cli/client/services/exec_input.h"
 #include "cli/client/services/socket_owner.h"
 #include "model/task_exec_limits.h"
@@ -39,10 +43,59 @@ void set_socket_option(const UniqueFd& socket, int level, int name, Value value)
 Result<agent::TaskExec> open_in_task(Client client, const PortForwardCommand& command,
                                      bool only_check) {
   agent::TaskExecRequest request;
-  request.mutable_start()->set_target(command.target);
-  request.mutable_start()->set_port(command.port);
-  request.mutable_start()->set_only_check(only_check);
-  return SHOAL_TRY(client.call(kExecInTask, request, kForwardStepSeconds)).exec();
+  agent::TaskExecRequest::Start& start = *request.mutable_start();
+  start.set_node(command.node);
+  *(command.node.empty() ? start.mutable_target() : start.mutable_container()) = command.target;
+  start.set_port(command.port);
+  start.set_only_check(only_check);
+  const auto started = client.call(kExecInTask, request, kForwardStepSeconds);
+  if (started) return started->exec();
+  return command.node.empty() ? started.error() : error_on_node(started.error(), command.node);
+}
+
+// Returns the node whose running container has this name. The daemon's own node comes first.
+Result<std::string> node_of_container(Client& client, const std::string& name) {
+  containers::InspectRequest own;
+  own.set_container(name);
+  const auto local = client.call(kInspectContainer, own);
+  if (local && local->container().spec().name() == name && local->container().status().pid() != 0) {
+    return std::string("self");
+  }
+  resources::FindContainersRequest request;
+  resources::Filter& filter = *request.add_filters();
+  filter.set_key("name");
+  filter.set_value("\\Q" + name + "\\E");
+  const ClusterContainers listed = SHOAL_TRY(list_on_all_nodes(client, request));
+  std::vector<std::string> nodes;
+  for (const ClusterContainers::Entry& each : listed.entries) {
+    if (each.container.spec().name() == name) nodes.push_back(each.hostname);
+  }
+  if (nodes.size() == 1) return nodes.front();
+  if (nodes.size() > 1) {
+    std::ranges::sort(nodes);
+    return invalid_argument(format("the nodes {} each run a container {}: choose one with --node",
+                                   join(nodes, ", "), name));
+  }
+  const std::string failure = "no such service or running container: " + name;
+  return listed.complete ? not_found(failure) : listed.complete.error().wrap(failure);
+}
+
+// A service comes before a container of the same name. An ID's prefix must not hide a container.
+Result<PortForwardCommand> resolve_forward_target(Client& client, PortForwardCommand command) {
+  Result<agent::TaskExec> exec = open_in_task(client, command, true);
+  const bool is_unknown = !exec && exec.error().reason == ErrorReason::kNoSuchService;
+  const bool is_prefix = exec && !command.target.starts_with(exec->service_name()) &&
+                         command.target != exec->service_id();
+  if (command.node.empty() && (is_unknown || is_prefix)) {
+    const Result<std::string> node = node_of_container(client, command.target);
+    if (!node && is_unknown) return node.error();
+    if (node) {
+      command.node = *node;
+      exec = open_in_task(client, command, true);
+    }
+  }
+  if (!exec) return exec.error();
+  return command;
 }
 
 // After sudo, the port also serves the user who typed the command.
@@ -180,13 +233,13 @@ Result<UniqueFd> listen_for_clients(HostPort& local) {
 
 }  // namespace
 
-Status forward_port(Client& client, const PortForwardCommand& command) {
-  SHOAL_TRY(open_in_task(client, command, true));
+Status forward_port(Client& client, const PortForwardCommand& typed) {
+  const PortForwardCommand command = SHOAL_TRY(resolve_forward_target(client, typed));
   HostPort local = command.local;
   const UniqueFd listener = SHOAL_TRY(listen_for_clients(local));
   for (const int signal : {SIGINT, SIGTERM}) (void)std::signal(signal, [](int) { std::_Exit(0); });
   if (!local.ip.is_loopback()) {
-    std::fprintf(stderr, "WARNING: every host that reaches %s can now connect to the task\n",
+    std::fprintf(stderr, "WARNING: every host that reaches %s can now connect to the container\n",
                  local.str().c_str());
   }
   std::printf("Forwarding %s to %s:%u\n", local.str().c_str(), escape_line(command.target).c_str(),

@@ -86,8 +86,8 @@ class PortForward(SitesTest):
         self.addCleanup(process.kill)
         return process
 
-    def forward(self, target, port):
-        self.forwarder = self.start("shoal", "port-forward", target, f"0:{port}")
+    def forward(self, target, port, *flags):
+        self.forwarder = self.start("shoal", "port-forward", *flags, target, f"0:{port}")
         line = self.forwarder.stdout.readline() or self.forwarder.stderr.read()
         self.assertRegex(line, rf"^Forwarding 127\.0\.0\.1:\d+ to {target}:{port}\n")
         return re.search(r":(\d+)", line)[1]
@@ -148,6 +148,28 @@ class PortForward(SitesTest):
         first = self.lab.on("h2", "curl", "-fsS", url).stdout
         self.lab.shoal("h3", "kill", first.strip())
         self.assertNotIn(self.lab.on("h2", "curl", "-fsS", url).stdout, ("", first))
+
+    def test_a_standalone_container_on_another_node(self):
+        def serve(host, name):
+            self.addCleanup(self.lab.shoal, host, "rm", "-f", name)
+            self.lab.shoal(host, "run", "-d", "--name", name, "--network", "none", "busybox", "sh",
+                           "-c", f"echo {host} >/www/index.html; exec httpd -f -h /www")
+
+        def page(port):
+            return self.lab.on("h2", "curl", "-fsS", f"http://127.0.0.1:{port}").stdout
+
+        serve("h3", "solo")
+        port = self.forward("solo", 80)
+        self.assertEqual(page(port), "h3\n")
+        self.lab.shoal("h3", "restart", "-t0", "solo")
+        self.assertEqual(page(port), "h3\n")
+        self.assertIn("object=h3,solo,80/tcp result=ok", self.lab.log("h2", 500))
+
+        self.lab.shoal("h1", "import", self.files / "busybox.tar", "busybox")
+        serve("h1", "solo")
+        self.assertIn("h1, h3 each run a container solo: choose one with --node",
+                      self.lab.shoal("h2", "port-forward", "solo", "0:80", check=False).stderr)
+        self.assertEqual(page(self.forward("solo", 80, "--node", "h1")), "h1\n")
 
     @slow
     def test_z_a_lost_daemon_resets_the_connections(self):
