@@ -8,7 +8,8 @@ file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOU
   ${CMAKE_SOURCE_DIR}/model/project_services.cc ${CMAKE_SOURCE_DIR}/model/releases.cc
   ${CMAKE_SOURCE_DIR}/model/cluster_version.cc ${CMAKE_SOURCE_DIR}/model/version.cc
   ${CMAKE_SOURCE_DIR}/model/needed_images.cc ${CMAKE_SOURCE_DIR}/model/container/image_name.cc
-  ${CMAKE_SOURCE_DIR}/model/data_copy.cc ${CMAKE_SOURCE_DIR}/model/project_data.cc)
+  ${CMAKE_SOURCE_DIR}/model/data_copy.cc ${CMAKE_SOURCE_DIR}/model/project_data.cc
+  ${CMAKE_SOURCE_DIR}/model/container_summary.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 add_library(counted_store OBJECT)
 shoal_add_units(counted_store ${counted_sources})
