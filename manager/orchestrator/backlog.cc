@@ -25,7 +25,8 @@ std::vector<Census> take_census(const Service& service, const std::vector<const 
     if (task->slot > kMostReplicas) continue;
     if (task->slot >= slots.size()) slots.resize(task->slot + 1);
     Census& slot = slots[task->slot];
-    const bool waits = is_pending(*task) && task->desired == TaskState::kRunning;
+    const bool waits = is_pending(*task) && task->desired == TaskState::kRunning &&
+                       task->status.reason != TaskReason::kSlotWaits;
     slot.lone = !std::exchange(slot.used, true) && waits ? task : nullptr;
     slot.outdated = task->revision != service.revision;
     const bool goes = task->desired == TaskState::kRemove ||
@@ -43,6 +44,7 @@ std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
   const Task& task = *tasks.front();
   if (!is_pending(task) || task.desired != TaskState::kRunning ||
       task.revision != service.revision || !task.move_to.empty() ||
+      task.status.reason == TaskReason::kSlotWaits ||
       store.slot_records().contains({service.spec.name, task.slot})) {
     return std::nullopt;
   }
@@ -55,7 +57,7 @@ Standing backlog_standing(const Service& service, uint32_t slot) {
 }
 
 // This follows plan_tasks(): the highest numbers go first, and pending tasks go before others
-// unless the slots are stable.
+// unless the slots are stable. It leaves the slots that wait for their data to that function.
 std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks) {
   if (service.is_global()) return {};
   const std::vector<Census> slots = take_census(service, tasks);

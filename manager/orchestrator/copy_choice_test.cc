@@ -126,6 +126,9 @@ TEST_F(CopyChoiceTest, AChoiceAndAMoveConcernTheSlotThatAScaleDownHasKept) {
   set_availability("h3", Availability::kDrain);
   pass(10);
   db_.replicas = 1;
+  opt_out();  // Only then does a waiting slot go before a higher one.
+  change();
+  db_.labels.clear();
   change();
   const NodeId kept = current(2).task.node_id;
   ASSERT_FALSE(kept.empty());

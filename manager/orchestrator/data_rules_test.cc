@@ -92,6 +92,17 @@ TEST_F(DataRulesTest, EachReplicaWaitsForItsNamedVolume) {
   EXPECT_EQ(running(), Running());
 }
 
+TEST_F(DataRulesTest, AScaleDownKeepsTheFirstSlotThoughItWaits) {
+  start_with("data");
+  db_.replicas = 2;
+  change();
+  drain_h3();
+  db_.replicas = 1;
+  change();
+  expect_wait();
+  expect_return();
+}
+
 TEST_F(DataRulesTest, ASoleReplicaStaysWithItsBind) {
   start_with("/srv/db");
   crash();

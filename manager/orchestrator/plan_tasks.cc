@@ -33,6 +33,13 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
 Standing standing_of(const Surroundings& around, uint32_t number, const Slot& slot, bool stable) {
   // Stable slots differ by their data, so users must be able to predict which ones go.
   if (stable) return {number};
+  // So do slots that stay with their data, once they have any. The others go first.
+  if (around.stays_on_node) {
+    const auto has_data = [](const Task* task) {
+      return !is_pending(*task) || task->status.reason == TaskReason::kSlotWaits;
+    };
+    return {number, kWorthOfUnstarted + (std::ranges::any_of(slot.tasks, has_data) ? 1 : 0)};
+  }
   return {number, worth_of(around, slot), slot.is_inhabited() ? slot.current()->node_id : NodeId()};
 }
 
