@@ -8,6 +8,8 @@
 #include "base/codec/shell_word.h"
 #include "base/types/format.h"
 #include "base/types/strings.h"
+#include "manager/orchestrator/forgotten_moves.h"
+#include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
@@ -130,6 +132,20 @@ Status check_can_leave(const Store& store, const Service& service,
                                     "; first follow the warning in `shoal status`");
   }
   return ok_status();
+}
+
+// A move to the recorded node asks no node, but a restored record may precede another move.
+Status check_record_holds(const Store& store, const Service& service) {
+  if (const auto waits = recovery_warning(store, service)) {
+    return cannot_move(service, "its data may have moved since the backup; " + waits->remedy);
+  }
+  const auto is_outdated = [&store](const SlotRecord* record) {
+    return has_outdated_home(store, *record);
+  };
+  if (std::ranges::none_of(store.slot_records_of(service.spec.name), is_outdated)) {
+    return ok_status();
+  }
+  return cannot_move(service, "its copy on that node is outdated; see `shoal status`");
 }
 
 std::vector<uint32_t> slots_to_move(const Store& store, const Service& service, const Node& from) {
@@ -306,7 +322,10 @@ Result<MovePlan> plan_move(const Store& store, std::string_view service, std::st
                            const SummarizeContainer& summarize) {
   MovePlan plan = SHOAL_TRY(find_companions(store, service, nullptr, summarize));
   plan.to = SHOAL_TRY(store.find_node(node));
-  if (plan.to == plan.from) return plan;
+  if (plan.to == plan.from) {
+    for (const Service* member : plan.services) SHOAL_TRY(check_record_holds(store, *member));
+    return plan;
+  }
   SHOAL_TRY(check_nodes_of_move(store, plan));
   for (const Service* member : plan.services) {
     SHOAL_TRY(check_can_run(store, *member, *plan.to, summarize(member->spec.task)));

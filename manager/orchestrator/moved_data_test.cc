@@ -334,6 +334,22 @@ TEST_F(MovedDataTest, ARestoredClusterRepeatsNoStep) {
   EXPECT_FALSE(restored.service(service().id)->stopped);
 }
 
+TEST_F(MovedDataTest, TheRecordedNodeIsNoAnswerWhileAMarkOrARestoreCastsDoubtOnIt) {
+  start(false);
+  EXPECT_TRUE(plan("h3").ok());
+  const Refounding how{
+      .self = *store_.node(id_of<NodeId>("h1")), .raft_id = 2, .now = now_, .index = 1000};
+  Store restored;
+  const std::vector<Object> objects = refounded(store_.objects(), how).value();
+  for (const Object& object : objects) restored.load(object);
+  ASSERT_TRUE(restored.finish_load(1000).ok());
+  EXPECT_FALSE(control::plan_move(restored, "web", "h3", summarize).ok());
+
+  apply(RecordCopies{id_of<NodeId>("h3"),
+                     {{"data", CopyState::kOutdated, now_, id_of<NodeId>("h2"), "", false}}});
+  EXPECT_FALSE(plan("h3").ok());
+}
+
 TEST_F(MovedDataTest, AServiceThatSharesTheVolumeOnThatNodeMovesToo) {
   start(true);
   ServiceSpec other = db_;
