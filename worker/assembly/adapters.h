@@ -70,6 +70,9 @@ class ResolversAdapter final : public Resolvers {
   void set_defaults(NameDefaults defaults) { defaults_ = std::move(defaults); }
   void stop(const std::string& sandbox) override;
   dns::NameTable& names() override { return server_.names(); }
+  std::string client_records(const NetworkId& network) override {
+    return server_.client_records(network);
+  }
 
  private:
   dataplane::ResolverClient& server_;

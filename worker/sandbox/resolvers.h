@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "worker/dns/names/client_zone.h"
 #include "worker/dns/names/name_table.h"
 #include "worker/sandbox/endpoint_table.h"
 #include "worker/sandbox/naming/space_names.h"
@@ -35,6 +36,10 @@ class Resolvers {
                         bool may_forward) = 0;
   virtual void stop(const std::string& sandbox) = 0;
   virtual dns::NameTable& names() = 0;
+  // As dns::client_records(), for all the names that the server answers.
+  virtual std::string client_records(const NetworkId& network) {
+    return dns::client_records(names(), network);
+  }
   // What the endpoints in there want of names, for one that is served.
   virtual Status configure(const std::string& sandbox, SpaceNames names) = 0;
 };
@@ -68,6 +73,9 @@ class SandboxResolvers {
   // Tells whether a network of this scope needs the resolver. Any thread may call it.
   bool serves(Scope scope, const NamespaceRef& space) const;
   dns::NameTable& names() { return server_.names(); }
+  std::string client_records(const NetworkId& network) const {
+    return server_.client_records(network);
+  }
 
  private:
   struct Resolver {

@@ -9,6 +9,7 @@
 
 #include "base/runtime/log.h"
 #include "base/runtime/socket_address.h"
+#include "worker/dns/names/client_zone.h"
 #include "worker/dns/server/counter_math.h"
 #include "worker/dns/server/socket_stock.h"
 
@@ -164,7 +165,20 @@ void ResolverClient::stop(const std::string& key) {
   flush_soon();
 }
 
+std::string ResolverClient::client_records(const NetworkId& network) {
+  const auto [cached, is_new] = client_records_.try_emplace(network);
+  if (!is_new) return cached->second;
+  dns::NameTable merged;
+  for (dns::NameChange& change : inherited_.contents()) merged.apply(std::move(change));
+  const bool has_adopted = !merged.network_key(network).empty();
+  if (has_adopted) {
+    for (dns::NameChange& change : names_.contents()) merged.apply(std::move(change));
+  }
+  return cached->second = dns::client_records(has_adopted ? merged : names_, network);
+}
+
 void ResolverClient::on_name(dns::NameChange change) {
+  client_records_.clear();
   std::vector<dns::NameChange> removals;
   inherited_.follow(change, removals);
   if (!fed_ || frozen_) return;
@@ -226,6 +240,7 @@ void ResolverClient::finish_restoring() {
 }
 
 void ResolverClient::drop_inherited_names(const std::set<NodeId>& awaited) {
+  client_records_.clear();
   std::ranges::move(inherited_.take_removals(awaited), std::back_inserter(pending_.names));
   flush_soon();
 }

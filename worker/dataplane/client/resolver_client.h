@@ -45,6 +45,8 @@ class ResolverClient {
   Status configure(const std::string& key, dns::SpaceSettings settings);
   void stop(const std::string& key);
   dns::NameTable& names() { return names_; }
+  // As dns::client_records(), with the adopted names. It is cheap while no name changes.
+  std::string client_records(const NetworkId& network);
   void set_upstreams(std::vector<ZonedIp> servers);
   void follow_resolv_conf(std::string path);
 
@@ -97,6 +99,7 @@ class ResolverClient {
 
   dns::NameTable names_;
   dns::InheritedNames inherited_;
+  std::map<NetworkId, std::string> client_records_;  // a cache
   std::map<std::string, Sandbox> sandboxes_;
   ResolverUpstreams upstreams_;
   std::optional<dns::ResolvConfFollower> follower_;

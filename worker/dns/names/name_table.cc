@@ -5,6 +5,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/strings.h"
+#include "worker/dns/names/address_set.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -17,46 +18,6 @@ struct TextHash {
 };
 template <typename Value>
 using TextMap = std::unordered_map<std::string, Value, TextHash, std::equal_to<>>;
-
-// A set of addresses that counts how many entries bring each; sorted, so that what is answered does
-// not depend on the order in which events arrived.
-class AddressSet {
- public:
-  void add(const Ip& ip) {
-    const auto at = place(ip);
-    if (at != items_.end() && at->ip == ip) {
-      ++at->count;
-    } else {
-      items_.insert(at, {ip, 1});
-    }
-  }
-  void remove(const Ip& ip) {
-    const auto at = place(ip);
-    if (--at->count == 0) items_.erase(at);
-  }
-  bool empty() const { return items_.empty(); }
-  // Up to `room` addresses, beginning at a random one.
-  void append_to(std::vector<Ip>& out, size_t room, uint64_t random) const {
-    const size_t count = std::min(items_.size(), room);
-    size_t at = items_.empty() ? 0 : random % items_.size();
-    for (size_t i = 0; i < count; ++i) {
-      out.push_back(items_[at].ip);
-      if (++at == items_.size()) at = 0;
-    }
-  }
-
- private:
-  struct Item {
-    Ip ip;
-    uint32_t count;
-  };
-  std::vector<Item>::iterator place(const Ip& ip) {
-    return std::lower_bound(items_.begin(), items_.end(), ip,
-                            [](const Item& item, const Ip& wanted) { return item.ip < wanted; });
-  }
-
-  std::vector<Item> items_;
-};
 
 struct Bucket {
   AddressSet v4;
@@ -362,6 +323,19 @@ std::vector<NameChange> NameTable::contents() const {
       for (const auto& [network, name] : names) reserved.names[network].push_back(name);
       out.emplace_back(std::move(reserved));
     }
+  }
+  return out;
+}
+
+std::string_view NameTable::network_key(const NetworkId& id) const {
+  const Network* const network = visible(id);
+  return network == nullptr ? std::string_view() : network->key;
+}
+
+std::vector<std::string_view> NameTable::names_on(const NetworkId& id) const {
+  std::vector<std::string_view> out;
+  if (const Network* const network = visible(id)) {
+    for (const auto& [name, bucket] : network->by_name) out.push_back(name);
   }
   return out;
 }

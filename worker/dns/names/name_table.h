@@ -119,6 +119,11 @@ class NameTable {
   // Returns the changes that turn an empty table into this one.
   std::vector<NameChange> contents() const;
 
+  // These return lowercase text that is valid until the next change, and nothing for a network
+  // without visible entries.
+  std::string_view network_key(const NetworkId& id) const;
+  std::vector<std::string_view> names_on(const NetworkId& id) const;
+
   // Addresses of `name`: `want_v4`, `want_v6` or both, in an order drawn from `random`. `out` is
   // replaced.
   Found lookup(std::span<const NetworkId> networks, const Name& name, bool want_v4, bool want_v6,

@@ -1,6 +1,7 @@
 #include "worker/dns/policy/resolver.h"
 
 #include "worker/dns/codec/build.h"
+#include "worker/dns/names/client_zone.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -69,8 +70,15 @@ Found Resolver::local(const Query& query, const View& view) {
     }
   }
   const bool any = type == rr::kAny;
-  return names_.lookup(view.networks, query.question.name, any || type == rr::kA,
-                       any || type == rr::kAaaa, order_.next(), answer_, settings.project);
+  const auto lookup = [&](std::span<const NetworkId> networks, const Name& name) {
+    return names_.lookup(networks, name, any || type == rr::kA, any || type == rr::kAaaa,
+                         order_.next(), answer_, settings.project);
+  };
+  const Found found = lookup(view.networks, query.question.name);
+  if (found != Found::kUnknown) return found;
+  const std::optional<ZoneName> zone = in_client_zone(names_, view.networks, query.question.name);
+  if (!zone) return found;
+  return zone->host.is_root() ? Found::kNoData : lookup({&zone->network, 1}, zone->host);
 }
 
 Disposition Resolver::handle(ByteView packet, Transport transport, const View& view,
@@ -91,6 +99,12 @@ Disposition Resolver::handle(ByteView packet, Transport transport, const View& v
   if (is_meta_type(query.question.type)) return refuse(Rcode::kNotImp);
 
   if (local(query, view) == Found::kUnknown) {
+    // The host's resolver may send the queries for this zone here, so forwarding them could loop.
+    if (in_client_zone(names_, view.networks, query.question.name)) {
+      ++counters_.local;
+      size = build_empty_reply(out, query, Rcode::kNxDomain, true);
+      return Disposition::kReply;
+    }
     if (view.settings.keeps_single_labels && is_single_label(query.question)) {
       ++counters_.kept;
       size = build_empty_reply(out, query, Rcode::kNoError);
