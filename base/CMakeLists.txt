@@ -8,8 +8,9 @@ add_custom_target(version_source BYPRODUCTS ${version_source} COMMENT "Reading t
           -DOUTPUT=${version_source} -P ${CMAKE_SOURCE_DIR}/cmake/ShoalVersion.cmake)
 # The part of the runtime that the command line needs.
 shoal_library(base_process SHELL
-  SOURCES runtime/duration.cc runtime/file_tree.cc runtime/files.cc runtime/program.cc
-          runtime/prompt.cc runtime/spawn.cc runtime/standard_streams.cc runtime/until.cc
+  SOURCES runtime/client_names.cc runtime/duration.cc runtime/file_tree.cc runtime/files.cc
+          runtime/hosts_file.cc runtime/program.cc runtime/prompt.cc runtime/spawn.cc
+          runtime/standard_streams.cc runtime/until.cc
   ALONE ${version_source}
   DEPS base_types)
 add_dependencies(base_process version_source)

@@ -10,6 +10,7 @@
 #include "base/codec/unicode.h"
 #include "cli/client/error_text.h"
 #include "cli/client/execute.h"
+#include "cli/client/remote/name_cleaner.h"
 #include "cli/client/remote/ssh_relay.h"
 #include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/services/service_hint.h"
@@ -56,6 +57,9 @@ int run(int argc, char** argv) {
   reserve_standard_streams();
   if (argc > 1 && argv[1] == std::string(cli::kSshRelayCommand)) {
     return cli::serve_ssh_relay({argv + 2, argv + argc});
+  }
+  if (argc == 3 && argv[1] == std::string(cli::kNameCleanerCommand)) {
+    return cli::serve_name_cleaner(argv[2]);
   }
   const cli::EscapedWarnings escaped_warnings;
   const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
