@@ -26,6 +26,7 @@
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
+#include "worker/kernel/nat_exemptions.h"
 #include "worker/service/balance/engine.h"
 #include "worker/service/ingress/ingress_plane.h"
 
@@ -148,6 +149,10 @@ Status remove_port_filter() {
   return vxlan::remove_table(host, vxlan::kFirewallTable);
 }
 
+Status remove_nat_exemptions() {
+  return worker::NatExemptions::remove_tables(SHOAL_TRY(vxlan::NamespaceFd::open_own()));
+}
+
 // Each attached namespace has a directory RUN_DIR/names/DEVICE-INODE; see NameFileStore.
 std::vector<worker::NamespaceRef> attached_namespaces(const Paths& paths) {
   std::vector<worker::NamespaceRef> found;
@@ -247,6 +252,7 @@ Status clean_up(const Paths& paths) {
   if (errors.errors().size() == earlier_errors) {
     collect(leave_forwarding_to_others(paths, errors), "cannot release IP forwarding", errors);
     collect(remove_port_filter(), "cannot remove the table shoal-firewall", errors);
+    collect(remove_nat_exemptions(), "cannot remove the tables shoal-no-nat", errors);
   }
   collect(worker::apply_docker_forward(paths.run_dir, {}), "cannot remove the chain SHOAL-FORWARD",
           errors);

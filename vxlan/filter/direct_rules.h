@@ -23,7 +23,7 @@ std::vector<OpenPorts> merged_ports(std::vector<OpenPorts> all);
 void add_direct_sets(const HostTable& table, std::vector<nft::Set>& out);
 // In chain forward, before what keeps bridges apart.
 void add_direct_rules(const HostTable& table, std::vector<nft::Rule>& out);
-// In chain postrouting, before what masquerades.
+// In chain outgoing, before what masquerades.
 void add_source_rules(const HostTable& table, std::vector<nft::Rule>& out);
 
 }  // namespace shoal::vxlan

@@ -401,6 +401,11 @@ bool has_legacy_firewall() {
   return foreign::has_legacy_table(Family::kV4) || foreign::has_legacy_table(Family::kV6);
 }
 
+bool has_legacy_nat() {
+  return foreign::has_legacy_table(Family::kV4, "nat") ||
+         foreign::has_legacy_table(Family::kV6, "nat");
+}
+
 Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds& needs) {
   std::optional<HealthWarning> out;
   if (needs.empty()) return out;
@@ -468,6 +473,22 @@ Result<InputVerdict> read_input_verdict(const std::vector<HostInlet>& inlets) {
   std::optional<InputVerdict> verdict = InputVerdict::parse(text);
   if (!verdict) return internal_error("the process that reads the rules gave a damaged answer");
   return *std::move(verdict);
+}
+
+Result<Bytes> read_nat_exemptions() {
+  NetlinkSocket names = SHOAL_TRY(NetlinkSocket::open_here(NETLINK_NETFILTER));
+  if (SHOAL_TRY(foreign::nftables_nat_chains(names)).empty() && !has_legacy_nat()) return Bytes();
+  const ChildWork work = []() -> Result<std::string> {
+    NetlinkSocket socket = SHOAL_TRY(NetlinkSocket::open_here(NETLINK_NETFILTER));
+    std::vector<foreign::NatChain> chains = SHOAL_TRY(foreign::nftables_nat_chains(socket));
+    for (const Family family : {Family::kV4, Family::kV6}) {
+      chains.append_range(SHOAL_TRY(foreign::legacy_nat_chains(family)));
+    }
+    const Bytes batch = SHOAL_TRY(foreign::encode_nat_exemptions(chains));
+    return std::string(as_text(batch));
+  };
+  const std::string text = SHOAL_TRY(ask_child(work, kChildSeconds));
+  return Bytes(text.begin(), text.end());
 }
 
 }  // namespace shoal::vxlan

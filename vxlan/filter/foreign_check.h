@@ -7,6 +7,7 @@
 
 #include <optional>
 
+#include "base/codec/bytes.h"
 #include "base/types/result.h"
 #include "vxlan/filter/foreign_advice.h"
 #include "vxlan/filter/input_verdict.h"
@@ -18,6 +19,7 @@ namespace shoal::vxlan {
 Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds& needs);
 // The kernel sends no notification when such a firewall changes.
 bool has_legacy_firewall();
+bool has_legacy_nat();
 
 // Returns an answer for each query, which is empty if the packet passes. It reads nftables,
 // iptables-nft and iptables-legacy in the calling thread's network namespace. Of Shoal's tables, it
@@ -30,5 +32,7 @@ Result<std::vector<std::optional<FirewallDrop>>> find_firewall_drops(
 Result<std::vector<HostInlet>> find_inlets(std::span<const std::string> own);
 // It blocks for some milliseconds, and for at most ten seconds.
 Result<InputVerdict> read_input_verdict(const std::vector<HostInlet>& inlets);
+// Returns the result of encode_nat_exemptions() (foreign_nat.h), and blocks in the same way.
+Result<Bytes> read_nat_exemptions();
 
 }  // namespace shoal::vxlan

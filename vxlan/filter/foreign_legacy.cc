@@ -5,17 +5,21 @@
 #include <sys/socket.h>
 //
 #include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables_compat.h>
 #include <linux/netfilter_ipv4/ip_tables.h>
 #include <linux/netfilter_ipv6/ip6_tables.h>
 
 #include <array>
 #include <cerrno>
 #include <memory>
+#include <utility>
 
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/number.h"
 #include "vxlan/filter/foreign_probe.h"
+#include "vxlan/filter/netfilter_writer.h"
+#include "vxlan/filter/nft_expressions.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan::foreign {
@@ -32,6 +36,8 @@ struct V4 {
   static constexpr int kFamily = AF_INET, kLevel = SOL_IP, kGoto = IPT_F_GOTO;
   static constexpr int kInfo = IPT_SO_GET_INFO, kEntries = IPT_SO_GET_ENTRIES;
   static constexpr const char* kName = "ip";
+  static constexpr TableFamily kTableFamily = TableFamily::kIp;
+  static constexpr uint32_t kSourceOffset = 12;
   static const ipt_ip& header(const Entry& entry) { return entry.ip; }
 };
 
@@ -42,6 +48,8 @@ struct V6 {
   static constexpr int kFamily = AF_INET6, kLevel = SOL_IPV6, kGoto = IP6T_F_GOTO;
   static constexpr int kInfo = IP6T_SO_GET_INFO, kEntries = IP6T_SO_GET_ENTRIES;
   static constexpr const char* kName = "ip6";
+  static constexpr TableFamily kTableFamily = TableFamily::kIp6;
+  static constexpr uint32_t kSourceOffset = 8;
   static const ip6t_ip6& header(const Entry& entry) { return entry.ipv6; }
 };
 
@@ -175,9 +183,8 @@ std::string user_chain_at(ByteView entries, size_t offset) {
 }
 
 template <typename V>
-Result<std::vector<BaseChain>> read_chains(const std::string& table) {
+Result<std::shared_ptr<Bytes>> read_entries(const std::string& table, typename V::Info& info) {
   const UniqueFd fd(socket(V::kFamily, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW));
-  typename V::Info info{};
   table.copy(info.name, sizeof info.name - 1);
   socklen_t size = sizeof info;
   if (!fd.valid() || getsockopt(fd.get(), V::kLevel, V::kInfo, &info, &size) != 0) {
@@ -186,13 +193,20 @@ Result<std::vector<BaseChain>> read_chains(const std::string& table) {
   typename V::Entries request{};
   table.copy(request.name, sizeof request.name - 1);
   request.size = info.size;
-  const auto entries = std::make_shared<Bytes>(sizeof request + info.size);
+  auto entries = std::make_shared<Bytes>(sizeof request + info.size);
   std::memcpy(entries->data(), &request, sizeof request);
   size = static_cast<socklen_t>(entries->size());
   if (getsockopt(fd.get(), V::kLevel, V::kEntries, entries->data(), &size) != 0) {
     return errno_error(errno, "list iptables-legacy rules");
   }
   entries->erase(entries->begin(), entries->begin() + sizeof request);
+  return entries;
+}
+
+template <typename V>
+Result<std::vector<BaseChain>> read_chains(const std::string& table) {
+  typename V::Info info{};
+  const std::shared_ptr<Bytes> entries = SHOAL_TRY(read_entries<V>(table, info));
   // The table stores the name of each chain as text.
   const std::string_view text(reinterpret_cast<const char*>(entries->data()), entries->size());
   ForeignDrop about{.family = V::kName, .table = table, .legacy = true};
@@ -227,6 +241,132 @@ Result<std::vector<BaseChain>> read_chains(const std::string& table) {
   return out;
 }
 
+template <typename Field>
+ByteView view_of(const Field& field) {
+  return {reinterpret_cast<const uint8_t*>(&field), sizeof field};
+}
+
+void put_comparison(ByteView value, bool inverted, NetfilterWriter& out) {
+  out.put_expression("cmp", [&] {
+    out.put_number(NFTA_CMP_SREG, NFT_REG_1);
+    out.put_number(NFTA_CMP_OP, inverted ? NFT_CMP_NEQ : NFT_CMP_EQ);
+    out.put_data(NFTA_CMP_DATA, value);
+  });
+}
+
+// Writes nothing for an empty value.
+void put_meta_match(uint32_t key, ByteView value, bool inverted, NetfilterWriter& out) {
+  if (value.empty()) return;
+  out.put_expression("meta", [&] {
+    out.put_number(NFTA_META_KEY, key);
+    out.put_number(NFTA_META_DREG, NFT_REG_1);
+  });
+  put_comparison(value, inverted, out);
+}
+
+void put_address_match(uint32_t offset, ByteView address, ByteView mask, bool inverted,
+                       NetfilterWriter& out) {
+  const Bytes zero(mask.size());
+  if (std::ranges::equal(mask, zero)) return;
+  const auto size = static_cast<uint32_t>(mask.size());
+  out.put_expression("payload", [&] {
+    out.put_number(NFTA_PAYLOAD_DREG, NFT_REG_1);
+    out.put_number(NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+    out.put_number(NFTA_PAYLOAD_OFFSET, offset);
+    out.put_number(NFTA_PAYLOAD_LEN, size);
+  });
+  out.put_expression("bitwise", [&] {
+    out.put_number(NFTA_BITWISE_SREG, NFT_REG_1);
+    out.put_number(NFTA_BITWISE_DREG, NFT_REG_1);
+    out.put_number(NFTA_BITWISE_LEN, size);
+    out.put_data(NFTA_BITWISE_MASK, mask);
+    out.put_data(NFTA_BITWISE_XOR, zero);
+  });
+  put_comparison(address, inverted, out);
+}
+
+// Returns the nftables expressions for an entry that has a verdict, and nothing for any other.
+template <typename V>
+Bytes expressions_of(ByteView rule, size_t next) {
+  const auto entry = read_at<typename V::Entry>(rule);
+  const auto& header = V::header(entry);
+  const auto inverted = [&](int bit) { return (header.invflags & bit) != 0; };
+  const auto target = read_at<Extension>(rule, entry.target_offset);
+  const int code = read_at<int>(rule, entry.target_offset + sizeof target);
+  // Connection tracking has reassembled the packet, so a rule for fragments never matches.
+  const bool for_fragments = V::kFamily == AF_INET && (header.flags & IPT_F_FRAG) != 0;
+  if (!target.text().empty() || std::cmp_equal(code, next)) return {};
+  if (for_fragments && !inverted(IPT_INV_FRAG)) return {};
+
+  NetfilterWriter out;
+  const auto link = [](ByteView name, ByteView mask) {
+    return name.first(static_cast<size_t>(std::ranges::count(mask, 0xff)));
+  };
+  put_meta_match(NFT_META_IIFNAME, link(view_of(header.iniface), view_of(header.iniface_mask)),
+                 inverted(IPT_INV_VIA_IN), out);
+  put_meta_match(NFT_META_OIFNAME, link(view_of(header.outiface), view_of(header.outiface_mask)),
+                 inverted(IPT_INV_VIA_OUT), out);
+  const auto protocol = static_cast<uint8_t>(header.proto);
+  if (protocol != 0) {
+    put_meta_match(NFT_META_L4PROTO, view_of(protocol), inverted(XT_INV_PROTO), out);
+  }
+  put_address_match(V::kSourceOffset, view_of(header.src), view_of(header.smsk),
+                    inverted(IPT_INV_SRCIP), out);
+  put_address_match(V::kSourceOffset + uint32_t{sizeof header.src}, view_of(header.dst),
+                    view_of(header.dmsk), inverted(IPT_INV_DSTIP), out);
+  for (size_t at = sizeof entry; at < entry.target_offset;) {
+    const auto match = read_at<Extension>(rule, at);
+    if (match.size < sizeof match || at + match.size > rule.size()) return {};
+    out.put_expression("match", [&] {
+      out.put_string(NFTA_MATCH_NAME, match.text());
+      out.put_number(NFTA_MATCH_REV, match.revision);
+      out.put(NFTA_MATCH_INFO, rule.data() + at + sizeof match, match.size - sizeof match);
+    });
+    at += match.size;
+  }
+  int verdict = (header.flags & V::kGoto) != 0 ? NFT_GOTO : NFT_JUMP;
+  if (code < 0) verdict = code == XT_RETURN ? NFT_RETURN : -code - 1;
+  out.put_expression("immediate", [&] {
+    out.put_number(NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
+    nft::put_verdict(out, NFTA_IMMEDIATE_DATA, verdict, code < 0 ? "" : std::to_string(code));
+  });
+  return out.take();
+}
+
+// A base chain ends at its policy, and any other at the entry that names the next chain.
+template <typename V>
+std::vector<Bytes> nat_rules_at(ByteView entries, size_t at, size_t policy) {
+  std::vector<Bytes> out;
+  while (at != policy) {
+    const auto entry = read_at<typename V::Entry>(entries, at);
+    const size_t next = at + entry.next_offset;
+    if (next == at || next > entries.size()) break;
+    if (read_at<Extension>(entries, at + entry.target_offset).text() == XT_ERROR_TARGET) break;
+    out.push_back(expressions_of<V>(entries.subspan(at, entry.next_offset), next));
+    at = next;
+  }
+  return out;
+}
+
+template <typename V>
+Result<std::vector<NatChain>> read_nat_chains() {
+  typename V::Info info{};
+  const std::shared_ptr<Bytes> entries = SHOAL_TRY(read_entries<V>("nat", info));
+  std::vector<NatChain> out;
+  for (const nf_inet_hooks hook : {NF_INET_PRE_ROUTING, NF_INET_POST_ROUTING}) {
+    const auto read_rules = [entries, policy = info.underflow[hook]](
+                                const std::string& chain) -> Result<std::vector<Bytes>> {
+      return nat_rules_at<V>(*entries, offset_of_chain(chain), policy);
+    };
+    out.push_back({.family = V::kTableFamily,
+                   .postrouting = hook == NF_INET_POST_ROUTING,
+                   .return_exempts = hook == NF_INET_POST_ROUTING,
+                   .name = std::to_string(info.hook_entry[hook]),
+                   .read_rules = read_rules});
+  }
+  return out;
+}
+
 }  // namespace
 
 bool has_legacy_table(Family family, const std::string& table) {
@@ -240,6 +380,11 @@ bool has_legacy_table(Family family, const std::string& table) {
 Result<std::vector<BaseChain>> legacy_chains(Family family, const std::string& table) {
   if (!has_legacy_table(family, table)) return std::vector<BaseChain>();
   return family == Family::kV4 ? read_chains<V4>(table) : read_chains<V6>(table);
+}
+
+Result<std::vector<NatChain>> legacy_nat_chains(Family family) {
+  if (!has_legacy_table(family, "nat")) return std::vector<NatChain>();
+  return family == Family::kV4 ? read_nat_chains<V4>() : read_nat_chains<V6>();
 }
 
 }  // namespace shoal::vxlan::foreign

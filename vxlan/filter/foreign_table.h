@@ -1,5 +1,5 @@
-// Reads another program's nftables table by netlink. Only foreign_nftables.cc and the child process
-// of foreign_check.h use it.
+// Reads another program's nftables table by netlink. Only the child process of foreign_check.h
+// reads rules and sets.
 #pragma once
 
 // The C library's headers come first, so that the kernel's leave out what is already defined.
@@ -100,16 +100,21 @@ class Table {
     return listed ? &(rules_[chain] = std::move(*listed)) : nullptr;
   }
 
+  // Returns the set's attributes.
+  Result<Bytes> definition(const std::string& set) {
+    Message request = nftables_request(NFT_MSG_GETSET, family_);
+    request.put_string(NFTA_SET_TABLE, name_);
+    request.put_string(NFTA_SET_NAME, set);
+    return get(request);
+  }
+
   struct SetInfo {
     uint32_t key_size = 0;  // 0: The set cannot be read.
     uint32_t flags = 0;
   };
   SetInfo info(const std::string& set) {
     if (const auto known = infos_.find(set); known != infos_.end()) return known->second;
-    Message request = nftables_request(NFT_MSG_GETSET, family_);
-    request.put_string(NFTA_SET_TABLE, name_);
-    request.put_string(NFTA_SET_NAME, set);
-    const Result<Bytes> answer = get(request);
+    const Result<Bytes> answer = definition(set);
     const Nest found(answer ? ByteView(*answer) : ByteView());
     return infos_[set] = {found.number(NFTA_SET_KEY_LEN), found.number(NFTA_SET_FLAGS)};
   }

@@ -101,11 +101,11 @@ void admit_guests(const HostTable& table, Rules& out) {
 }
 
 // A guest would answer the client of a published port directly, or through the LAN's router.
-void masquerade_guests(const HostTable& table, Rules& out) {
+void masquerade_guests(const HostTable& table, Rules& inbound, Rules& out) {
   using namespace nft;
   if (table.guests.empty()) return;
   for (const Family family : kGuestFamilies) {
-    out.push_back(to_guest(Rule().has(kCtStatus, kDnatted), family).masquerade());
+    inbound.push_back(to_guest(Rule().has(kCtStatus, kDnatted), family).masquerade());
     out.push_back(Rule()
                       .in({saddr(family)}, guest_nat_set(family))
                       .not_in({kOifname, saddr(family)}, guest_set(family))
@@ -222,12 +222,17 @@ void add_postrouting_chains(const HostTable& table, std::vector<nft::Chain>& out
                  {Rule().in({kOifname, kIpSaddr}, "home4").masquerade(),
                   Rule().in({kOifname, kIp6Saddr}, "home6").masquerade(),
                   Rule().is(kSaddrType, kLocal).masquerade()}});
-  Rules rules = {Rule().has(kCtStatus, kDnatted).in({kOifname}, "bridges").go_to("led")};
-  masquerade_guests(table, rules);
+  Rules inbound = {Rule().has(kCtStatus, kDnatted).in({kOifname}, "bridges").go_to("led"),
+                   Rule().is(kOifname, kIngressLink).go_to("outgoing")};
+  Rules rules;
+  masquerade_guests(table, inbound, rules);
   add_source_rules(table, rules);
   rules.push_back(Rule().in({kIpSaddr}, "masquerade4").not_in({kOifname}, "bridges").masquerade());
   rules.push_back(Rule().in({kIp6Saddr}, "masquerade6").not_in({kOifname}, "bridges").masquerade());
-  out.push_back({"postrouting", Hook{kNat, kPostrouting, kSrcnat}, rules});
+  out.push_back({"outgoing", {}, rules});
+  // The replies of a published port depend on these translations, so no other rule may come first.
+  out.push_back({"return_path", Hook{kNat, kPostrouting, kSrcnat - 1}, inbound});
+  out.push_back({"postrouting", Hook{kNat, kPostrouting, kLastNat}, {Rule().go_to("outgoing")}});
 }
 
 // Keeps one entry of each family in the endpoints' sets. The rules depend only on whether a set is

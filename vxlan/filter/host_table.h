@@ -5,9 +5,10 @@
 //                   bridge: accepted; else from a bridge to the same or another, or from outside
 //                   to a bridge: dropped, but for what the gateway mode of the bridge lets in
 //                   (direct_rules.h). Its rules are in another order: what most packets are first
-//     postrouting   what leaves the host from a bridge's subnet takes the host's own address; so
-//                   does what a published port leads back into the bridge it came from, and what
-//                   the host itself sends to one: the endpoint would answer past the translation
+//     return_path   before other programs' NAT chains, masquerades the clients of a published port
+//                   whose replies would miss the translation: those on the same bridge, the host
+//                   itself, and the endpoints of bridges that use the routing mesh
+//     postrouting   after those chains, masquerades what leaves the host from a bridge's subnet
 //     mss, clamp    a forwarded SYN from or to a bridge or the routing mesh gets an MSS that fits
 //                   the routes in both directions, so TCP needs no ICMP behind a narrow uplink
 //     loopback      nothing from a bridge is from or to 127.0.0.0/8, which a bridge with published

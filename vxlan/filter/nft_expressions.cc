@@ -32,7 +32,9 @@ size_t whole_prefix_bytes(const Bytes& mask) {
 class ExpressionWriter {
  public:
   ExpressionWriter(TableFamily family, std::vector<Set>& anonymous)
-      : family_(family), anonymous_(anonymous), knows_ip_version_(family == TableFamily::kIp) {}
+      : family_(family),
+        anonymous_(anonymous),
+        knows_ip_version_(family == TableFamily::kIp || family == TableFamily::kIp6) {}
 
   Bytes take() { return out_.take(); }
 

@@ -9,6 +9,7 @@ namespace shoal::vxlan {
 std::string TableId::str() const {
   const char* prefix = "inet ";
   if (family == TableFamily::kIp) prefix = "ip ";
+  if (family == TableFamily::kIp6) prefix = "ip6 ";
   if (family == TableFamily::kNetdev) prefix = "netdev ";
   if (family == TableFamily::kBridge) prefix = "bridge ";
   return prefix + std::string(name);

@@ -24,7 +24,7 @@
 namespace shoal::vxlan {
 
 // The kernel's numbers.
-enum class TableFamily : uint8_t { kInet = 1, kIp = 2, kNetdev = 5, kBridge = 7 };
+enum class TableFamily : uint8_t { kInet = 1, kIp = 2, kNetdev = 5, kBridge = 7, kIp6 = 10 };
 
 struct TableId {
   TableFamily family = TableFamily::kInet;
@@ -112,6 +112,9 @@ enum HookPoint : uint8_t {
 };
 // The priorities that nft calls raw, mangle, dstnat and srcnat. "filter" is 0.
 inline constexpr int32_t kRaw = -300, kMangle = -150, kDstnat = -100, kSrcnat = 100;
+// The kernel runs all NAT chains of a hook together, until one of them translates the packet. Their
+// priorities only order them among themselves, and this one follows those of other programs.
+inline constexpr int32_t kLastNat = 10'000;
 
 // Where the kernel calls a base chain. The policy is always accept.
 struct Hook {

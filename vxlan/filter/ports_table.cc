@@ -65,8 +65,8 @@ std::vector<nft::Chain> published_port_hooks(std::string_view chain) {
   const Rule relayed = Rule().is(kIp6Daddr, Ip::from_number(Family::kV6, 1)).leave();
   const Rule local =
       Rule().one_of(kL4proto, {kTcp, kUdp, kSctp}).is(kDaddrType, kLocal).go_to(chain);
-  return {{"prerouting", Hook{kNat, kPrerouting, kDstnat}, {forged, local}},
-          {"output", Hook{kNat, kOutput, kDstnat}, {relayed, local}}};
+  return {{"prerouting", Hook{kNat, kPrerouting, kLastNat}, {forged, local}},
+          {"output", Hook{kNat, kOutput, kLastNat}, {relayed, local}}};
 }
 
 nft::Table render_ports_table(std::span<const PortForward> forwards) {

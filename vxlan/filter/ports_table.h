@@ -51,6 +51,7 @@ std::vector<MapElement> elements_of(const PortForward& forward);
 nft::Table render_ports_table(std::span<const PortForward> forwards);
 
 // Returns the base chains that send each new connection to an address of the host on to `chain`.
+// They follow the NAT chains of other programs.
 std::vector<nft::Chain> published_port_hooks(std::string_view chain);
 
 }  // namespace shoal::vxlan

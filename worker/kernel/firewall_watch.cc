@@ -13,10 +13,12 @@
 #include "base/runtime/namespaces.h"
 #include "base/types/backoff.h"
 #include "vxlan/filter/foreign_check.h"
+#include "vxlan/filter/foreign_nat.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/kernel/docker_forward.h"
+#include "worker/kernel/nat_exemptions.h"
 #include "worker/kernel/port_filter.h"
 
 namespace shoal::worker {
@@ -41,6 +43,7 @@ HealthWarning check_failed(const Error& error) {
 struct FirewallChanges {
   bool foreign = false;
   bool port_filter = false;  // Another process has changed the PortFilter's table.
+  bool no_nat = false;
 };
 
 // Every attach changes Shoal's own tables, which the check ignores.
@@ -51,18 +54,21 @@ FirewallChanges read_rule_changes(vxlan::NetlinkMonitor& rules, const PortFilter
     const bool own =
         table == "shoal" || (table.starts_with("shoal-") && table != vxlan::kUserTable);
     out.foreign = out.foreign || !(table.empty() || own);
+    out.no_nat = out.no_nat || table == vxlan::kNoNatTable;
     out.port_filter =
         out.port_filter || (filter != nullptr && table == vxlan::kFirewallTable.name &&
                             message->nlmsg_pid != filter->port_id());
   });
-  return whole ? out : FirewallChanges{true, true};
+  return whole ? out : FirewallChanges{true, true, true};
 }
 
 // Returns whether another firewall has changed. `tick` counts from 0.
-bool follow_input_rules(Result<vxlan::NetlinkMonitor>& rules, int tick) {
+bool follow_rules(Result<vxlan::NetlinkMonitor>& rules, NatExemptions& exemptions, int tick) {
   const std::shared_ptr<PortFilter> filter = PortFilter::current();
   const FirewallChanges changes =
       rules ? read_rule_changes(*rules, filter.get()) : FirewallChanges();
+  exemptions.tick(changes.foreign || changes.no_nat || tick == 0 ||
+                  (tick % kLegacyCheckTicks == 0 && vxlan::has_legacy_nat()));
   const bool due = tick == 0 || (tick % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
   if (filter != nullptr) filter->tick(changes.foreign || due, changes.port_filter);
   return changes.foreign;
@@ -201,6 +207,9 @@ void FirewallWatch::run(UniqueFd fd) {
     return warning.raise(check_failed(vxlan::errno_error(errno, "enter the host's namespace")));
   }
   Result<vxlan::NetlinkMonitor> rules = vxlan::NetlinkMonitor::open_rules_here();
+  // After a reboot, the first containers start before the first tick.
+  NatExemptions exemptions(*host);
+  exemptions.tick(true);
   int ticks = 0;
   int input_ticks = 0;
   int failures = 0;
@@ -209,7 +218,7 @@ void FirewallWatch::run(UniqueFd fd) {
   std::unique_lock lock(mutex_);
   while (!stop_.wait_for(lock, kFirewallTick, [this] { return stopping_; })) {
     lock.unlock();
-    const bool moved = follow_input_rules(rules, input_ticks++ % kFullCheckTicks);
+    const bool moved = follow_rules(rules, exemptions, input_ticks++ % kFullCheckTicks);
     lock.lock();
     ++ticks;
     if (failures > 0 && ticks * kFirewallTick < pause) continue;

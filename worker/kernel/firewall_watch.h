@@ -1,6 +1,6 @@
 // FirewallWatch keeps the health warning about other firewalls up to date
 // (vxlan/filter/foreign_check.h). The reconcilers of local networks and of overlays share one watch
-// for each host, so that one warning covers the traffic of both.
+// for each host, so that one warning covers the traffic of both. It also drives NatExemptions.
 //
 // The checks run on the watch's own thread, and no attach waits for them. All methods are
 // thread-safe.
