@@ -56,16 +56,6 @@ Duration hold_of(const Config& config) {
   return std::chrono::seconds(*config.data_plane_hold);
 }
 
-// A host that has only volumes may never get a containerd.
-bool has_containers(const std::string& directory) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    if (worker::is_container_id(at->path().filename().string())) return true;
-  }
-  return false;
-}
-
 std::string data_plane_program() {
   std::error_code error;
   return std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "shoal-dataplane";
@@ -110,7 +100,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   part->sandboxes_ = std::make_unique<worker::Sandboxes>(
       worker::Sandboxes::Ports{*part->resolvers_, clock, rng, post, make_timer,
                                std::make_shared<worker::MountWatch>(strand)});
-  if (has_containers(paths.containers_dir)) part->sandboxes_->leases().await_containers();
+  if (worker::has_containers(paths.containers_dir)) part->sandboxes_->leases().await_containers();
 
   worker::HostPlaneOptions options;
   options.run_dir = paths.run_dir;

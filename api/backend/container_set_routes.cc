@@ -12,6 +12,7 @@
 #include "base/runtime/events.h"
 #include "containers/engine/containers.h"
 #include "containers/host/host_files.h"
+#include "proto/agent_host.pb.h"
 
 namespace shoal::api {
 namespace {
@@ -36,6 +37,14 @@ Result<Filters> resolve_container_filters(worker::Containers& runtime, Filters f
     }
   }
   return filters;
+}
+
+Result<agent::ListUsedNetworksResponse> list_used_networks(
+    worker::Containers& runtime, const agent::ListUsedNetworksRequest& /*request*/) {
+  const std::set<std::string> used = SHOAL_TRY(runtime.used_networks());
+  agent::ListUsedNetworksResponse response;
+  response.mutable_networks()->Add(used.begin(), used.end());
+  return response;
 }
 
 Result<containers::ListResponse> find_containers(worker::Containers& runtime,
@@ -152,6 +161,7 @@ class ContainerPrune : public std::enable_shared_from_this<ContainerPrune> {
 void add_container_set_routes(Routes& routes, worker::Containers& runtime) {
   const RuntimeCalls calls(routes, runtime);
   calls.add(rpc::kFindContainers, find_containers);
+  calls.add(rpc::kListUsedNetworks, list_used_networks);
   calls.add(rpc::kRestartContainer, restart_container);
   calls.add(rpc::kMeasureContainers, runtime.files(), &worker::FileAccess::measure);
   routes.add_stream(rpc::kPruneContainers, [&runtime](const auto& request, const auto& stream) {

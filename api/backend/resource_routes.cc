@@ -10,6 +10,7 @@
 #include "api/backend/filters.h"
 #include "api/backend/routes.h"
 #include "api/backend/task_search.h"
+#include "api/backend/unused_networks.h"
 #include "base/runtime/events.h"
 #include "model/network_options.h"
 
@@ -187,22 +188,30 @@ void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamP
       "network", stream,
       remover(backend, rpc::kRemoveNetwork,
               [](auto& request, const std::string& id) { request.set_network(id); }));
+  const auto remove_all = [prune, stream](const Result<std::vector<common::Network>>& unused,
+                                          const std::string& notice) {
+    if (!unused) return stream->finish(unused.error());
+    prune->note(notice);
+    for (const common::Network& network : *unused) prune->add(network.id(), network.spec().name());
+    prune->next();
+  };
   resources::FindNetworksRequest request;
   *request.mutable_filters() = filters;
-  backend.call(
-      rpc::kFindNetworks, std::move(request), rpc::kNoDeadline,
-      [prune, stream, filters](const Result<control::ListNetworksResponse>& found, const auto&) {
-        if (!found) return stream->finish(found.error());
-        for (const common::Network& network : found->networks()) {
-          const common::NetworkSpec& spec = network.spec();
-          if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
-          // The managers do not know the containers that use it on other nodes.
-          if (spec.swarm_scope() && spec.attachable()) continue;
-          if (plain_name_matches(filters, spec.name()) == std::set{false}) continue;
-          prune->add(network.id(), spec.name());
-        }
-        prune->next();
-      });
+  backend.call(rpc::kFindNetworks, std::move(request), rpc::kNoDeadline,
+               [&backend, remove_all, stream, filters](
+                   const Result<control::ListNetworksResponse>& found, const auto&) {
+                 if (!found) return stream->finish(found.error());
+                 std::vector<common::Network> candidates;
+                 for (const common::Network& network : found->networks()) {
+                   const common::NetworkSpec& spec = network.spec();
+                   if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
+                   // The managers do not know the endpoints that it has on other nodes.
+                   if (spec.swarm_scope() && spec.attachable()) continue;
+                   if (plain_name_matches(filters, spec.name()) == std::set{false}) continue;
+                   candidates.push_back(network);
+                 }
+                 find_unused_networks(backend, std::move(candidates), remove_all);
+               });
 }
 
 // Replaces the filter "all" with the filter that selects anonymous volumes, unless it is true.

@@ -8,6 +8,8 @@
 
 #include "api/backend/filters.h"
 #include "api/backend/routes.h"
+#include "proto/agent_host.pb.h"
+#include "proto/control_cluster.pb.h"
 
 namespace shoal::api {
 namespace {
@@ -50,6 +52,29 @@ class ResourceRoutes : public testing::Test, public rpc::Handler {
       *created.mutable_network()->mutable_spec() = request.spec();
       reply(created);
     });
+    routes_.add(rpc::kListUsedNetworks,
+                [this](const auto&, const auto& reply) { reply(used_here_); });
+    routes_.add(rpc::kListNodes, [this](const auto&, const auto& reply) { reply(nodes_); });
+    routes_.add(rpc::kCallNode, [this](const auto& request, const auto& reply) {
+      const auto error = errors_.find(request.node_id());
+      if (error != errors_.end()) return reply(error->second);
+      control::CallNodeResponse answer;
+      answer.set_response(used_on_[request.node_id()].SerializeAsString());
+      reply(answer);
+    });
+  }
+
+  common::Node& add_node(const std::string& name) {
+    common::Node& node = *nodes_.add_nodes();
+    node.set_id(name);
+    node.mutable_description()->set_hostname(name);
+    return node;
+  }
+
+  void add_overlay(const std::string& name, bool attachable = true) {
+    common::NetworkSpec& spec = add_network(name);
+    spec.set_driver("overlay");
+    spec.set_attachable(attachable);
   }
 
   void handle(std::shared_ptr<rpc::Call> call) override { routes_[call->method].unary(call); }
@@ -92,7 +117,10 @@ class ResourceRoutes : public testing::Test, public rpc::Handler {
   Routes routes_;
   control::ListNetworksResponse networks_;
   std::string notice_;
-  std::map<std::string, Error> errors_;  // of removals, by id
+  std::map<std::string, Error> errors_;  // by the ID of a network or a node
+  control::ListNodesResponse nodes_;
+  agent::ListUsedNetworksResponse used_here_;
+  std::map<std::string, agent::ListUsedNetworksResponse> used_on_;  // by node
   Names asked_to_remove_;
   resources::PruneRequest prune_;
   const std::shared_ptr<PruneReader> reader_ = std::make_shared<PruneReader>();
@@ -142,6 +170,48 @@ TEST_F(ResourceRoutes, PruneSparesProtectedAndUsedNetworks) {
   EXPECT_THAT(asked_to_remove_, ElementsAre("id-used", "id-gone", "id-spare"));
   EXPECT_THAT(reader_->names, ElementsAre("spare"));
   EXPECT_TRUE(reader_->end.value_or(internal_error("not finished")).ok());
+}
+
+TEST_F(ResourceRoutes, PruneSparesTheNetworksOfStoppedContainersOnEveryNode) {
+  for (const char* name : {"near", "spare"}) add_network(name);
+  for (const char* name : {"far", "new", "idle"}) add_overlay(name);
+  for (int i = 0; i < 100; ++i) add_node(std::to_string(i));
+  used_here_.add_networks("id-near");
+  used_on_["7"].add_networks("new");
+  used_on_["99"].add_networks("id-far");
+  prune();
+  EXPECT_THAT(reader_->names, ElementsAre("spare", "idle"));
+  EXPECT_THAT(reader_->notices, ElementsAre());
+}
+
+TEST_F(ResourceRoutes, PruneSparesAttachableOverlaysWhileANodeIsDown) {
+  add_network("local");
+  add_overlay("open");
+  add_overlay("closed", false);
+  add_node("h1");
+  add_node("h2").mutable_status()->set_state(common::NODE_STATE_DOWN);
+  prune();
+  EXPECT_THAT(reader_->names, ElementsAre("local", "closed"));
+  EXPECT_THAT(reader_->notices, ElementsAre(HasSubstr("node \"h2\": it is down")));
+  EXPECT_TRUE(reader_->end.value_or(internal_error("not finished")).ok());
+}
+
+TEST_F(ResourceRoutes, PruneSparesAttachableOverlaysWhileANodeIsTooOldToAnswer) {
+  add_overlay("open");
+  add_node("h1");
+  errors_ = {{"h1", unimplemented("no such method")}};
+  prune();
+  EXPECT_THAT(asked_to_remove_, ElementsAre());
+  EXPECT_THAT(reader_->notices, ElementsAre(HasSubstr("no such method")));
+}
+
+TEST_F(ResourceRoutes, PruneRemovesNothingIfThisHostCannotReadItsContainers) {
+  add_network("near");
+  routes_.add(rpc::kListUsedNetworks,
+              [](const auto&, const auto& reply) { reply(unavailable("no containerd")); });
+  prune();
+  EXPECT_THAT(asked_to_remove_, ElementsAre());
+  EXPECT_EQ(reader_->end.value_or(ok_status()).error().code, ErrorClass::kUnavailable);
 }
 
 TEST_F(ResourceRoutes, PruneTakesANameAsPlainText) {

@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "containers/containerd/task_calls.h"
 #include "containers/endpoints/container_leases.h"
+#include "containers/engine/leftovers.h"
 #include "containers/host/bind_source.h"
 #include "containers/host/host_files.h"
 #include "containers/host/runtimes.h"
@@ -347,6 +348,27 @@ bool Containers::has_running_with_network() {
   return std::ranges::any_of(table_.all(), [](const auto& each) {
     return each.second->is_running() && each.second->spec().network_mode() != "none";
   });
+}
+
+Result<std::set<std::string>> Containers::used_networks() {
+  std::set<std::string> used;
+  if (!has_containers(places_.directory)) return used;
+  SHOAL_TRY(table_.ready());
+  std::set<std::string> references;
+  std::unique_lock lock(table_.mutex());
+  for (const auto& [id, of] : table_.all()) {
+    if (of->is_task()) continue;
+    for (const containers::Attachment& each : of->spec().networks()) {
+      references.insert(each.network());
+    }
+  }
+  lock.unlock();
+  for (const std::string& reference : references) {
+    const Result<FoundNetwork> found = networks_.find_network(reference);
+    if (!found && found.error().code == ErrorClass::kUnavailable) return found.error();
+    used.insert(found ? found->id : reference);
+  }
+  return used;
 }
 
 template <typename Response, typename Change, typename Otherwise>

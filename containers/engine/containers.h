@@ -25,6 +25,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -62,6 +63,8 @@ class Containers {
   void start() { adopter_.start(); }
 
   bool has_running_with_network();
+  // See agent::ListUsedNetworksResponse. A host without containers needs no containerd for this.
+  Result<std::set<std::string>> used_networks();
 
   // What failed meanwhile says nothing of containers.
   bool is_stopping() const { return stopping_.stop_requested(); }

@@ -125,4 +125,13 @@ void mark_removed(const std::string& directory) {
   (void)write_file_atomic(directory + kRemovedMarker, "", 0600, Outlives::kProcess);
 }
 
+bool has_containers(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (is_container_id(at->path().filename().string())) return true;
+  }
+  return false;
+}
+
 }  // namespace shoal::worker

@@ -27,4 +27,7 @@ void mark_removed(const std::string& directory);
 std::vector<std::string> remove_leftovers(Containerd& client, const std::string& root,
                                           const std::set<std::string>& stored);
 
+// Reads only the directory, because a host that has only volumes may never get a containerd.
+bool has_containers(const std::string& directory);
+
 }  // namespace shoal::worker

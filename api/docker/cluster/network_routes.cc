@@ -261,7 +261,9 @@ Status prune_networks(Exchange& exchange) {
     names.push(pruned.name());
     return ok_status();
   }));
-  return exchange.respond(200, Value::object({{"NetworksDeleted", std::move(names)}}));
+  Value report = Value::object({{"NetworksDeleted", std::move(names)}});
+  if (!exchange.notices().empty()) report.set("Warning", exchange.notices().front());
+  return exchange.respond(200, report);
 }
 
 }  // namespace

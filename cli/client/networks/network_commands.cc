@@ -54,7 +54,7 @@ Status remove_networks(Client& client, const NetworkRemoveCommand& command, std:
 Status prune_networks(Client& client, const NetworkPruneCommand& command, std::string& out) {
   if (!command.force) {
     SHOAL_TRY(list_networks(client, command.filters));  // reports a bad filter before the question
-    if (!confirmed("This will remove all custom networks that have no endpoints.")) {
+    if (!confirmed("This will remove all custom networks that no container or service uses.")) {
       return ok_status();
     }
   }

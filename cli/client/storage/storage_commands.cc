@@ -264,8 +264,8 @@ class StorageExecutor {
           "omit --volumes");
     }
     std::string warning =
-        "This will remove:\n  - all stopped containers\n  - all custom networks that have no "
-        "endpoints\n";
+        "This will remove:\n  - all stopped containers\n  - all custom networks that no container "
+        "or service uses\n";
     if (command.volumes) warning += "  - all anonymous volumes that no container uses\n";
     if (!prune_confirmed(command, warning + "  - " + pruned_images_text(command.all_images) +
                                       "\n  - the build cache")) {

@@ -124,6 +124,21 @@ class Restarts(LeaseTest):
                 self.docker("network", "rm", "wide", "full")
                 self.docker("rm", "first", "rival")
 
+    def test_a_prune_spares_the_networks_of_stopped_containers(self):
+        for driver, network in (("bridge", "near"), ("overlay", "far"), ("overlay", "idle")):
+            self.docker("network", "create", "-d", driver, "--attachable", "--label", "old",
+                        network)
+        for host, name in (("h1", "near"), ("h2", "far")):
+            self.serve(host, name, "--network", name)
+            self.docker("stop", name, host=host)
+        prune = ("network", "prune", "-f", "--filter", "label=old")
+        wait_until(lambda: "idle" in self.lab.shoal("h1", *prune).stdout, "all nodes answer")
+        self.assertEqual(self.docker(*prune).stdout, "")
+        for host, name in (("h1", "near"), ("h2", "far")):
+            self.docker("start", name, host=host)
+            self.docker("rm", "-f", name, host=host)
+        self.assertEqual(sorted(self.docker(*prune).stdout.split()[2:]), ["far", "near"])
+
     def test_settings_that_can_never_attach_are_refused_at_once(self):
         self.docker("network", "create", "--subnet", "172.31.0.0/24", "fixed")
         self.docker("network", "create", "-d", "overlay", "closed")
