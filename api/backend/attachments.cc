@@ -193,6 +193,7 @@ void Attachments::add_lease_calls(worker::ContainerNetworks& networks) {
 Status Attachments::check_settings(const std::string& network, common::EndpointSpec spec) const {
   const Result<manager::Network> found = find_network(network);
   if (!found) return ok_status();
+  SHOAL_TRY(check_unambiguous_network(parts_, network));
   spec.set_name("container");
   spec.clear_ports();
   manager::EndpointSpec settings = SHOAL_TRY(manager::wire::from_wire(spec));
@@ -248,12 +249,16 @@ Status Attachments::require_cluster() const {
   return parts_.locked ? Status(manager::locked_error()) : ok_status();
 }
 
-// This host's own networks come first: their names are found as long as the host knows them.
+// A container that has been on a local network stays there when an overlay gets the same name.
 void Attachments::attach(control::AttachRequest request, std::optional<worker::LeaseClaim> claim,
                          rpc::Deadline deadline, Done<worker::Attached> done) {
   strand_.post([this, request = std::move(request), claim = std::move(claim), deadline,
                 done = std::move(done)] {
     if (const Status running = parts_.require_running(); !running) return done(running.error());
+    if (!request.for_task() && !(claim && (claim->last || claim->automatic))) {
+      const Status clear = check_unambiguous_network(parts_, request.network());
+      if (!clear) return done(clear.error());
+    }
     const bool may_be_local = parts_.local != nullptr && request.endpoint_id().empty();
     std::optional<manager::Network> swarm_scoped;
     if (may_be_local) swarm_scoped = parts_.local->swarm_networks().find(request.network());

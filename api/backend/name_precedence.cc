@@ -1,6 +1,7 @@
 #include "api/backend/name_precedence.h"
 
 #include "base/runtime/system_ports.h"
+#include "base/types/format.h"
 #include "model/quote.h"
 #include "proto/control.pb.h"
 #include "worker/assembly/worker.h"
@@ -146,6 +147,19 @@ void answer_when_name_resolves(Strand& strand, const Parts& parts,
                     [done, kept] { done(ok_status()); });
     });
   };
+}
+
+Status check_unambiguous_network(const Parts& parts, const std::string& reference) {
+  if (parts.local == nullptr || parts.worker == nullptr) return ok_status();
+  const auto own = parts.local->book().find_network(reference);
+  if (!own || (*own)->spec.name != reference || (*own)->spec.swarm_scope) return ok_status();
+  const auto other = parts.worker->catalogue().find_network(reference);
+  if (!other || other->spec.name != reference) return ok_status();
+  return invalid_argument(format("network {} is ambiguous: use the ID {} for the cluster's {} "
+                                 "network, or {} for this host's {} network",
+                                 quote_input(reference), other->id.str(), other->spec.driver,
+                                 (*own)->id.str(), (*own)->spec.driver))
+      .because(ErrorReason::kAmbiguousPrefix);
 }
 
 Status check_service_networks(const Parts& parts, const rpc::Call& call) {

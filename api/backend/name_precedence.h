@@ -30,6 +30,9 @@ void find_name_of_call(Strand& strand, const Parts& parts, const rpc::Call& call
 void answer_when_name_resolves(Strand& strand, const Parts& parts,
                                const std::shared_ptr<rpc::Call>& call);
 
+// Refuses a name that both a network of this host and a network of the cluster have.
+Status check_unambiguous_network(const Parts& parts, const std::string& reference);
+
 // Refuses a service that names a network of this host which the managers would take for a prefix.
 Status check_service_networks(const Parts& parts, const rpc::Call& call);
 

@@ -219,7 +219,12 @@ Status connect_container(Exchange& exchange) {
   const common::NetworkSpec network = SHOAL_TRY(find_network(exchange)).network().spec();
   request.set_network(network.name());
   request.set_netns("endpoint:" + container.spec().name());
-  const auto attached = exchange.call(rpc::kAttach, request);
+  auto attached = exchange.call(rpc::kAttach, request);
+  // Two networks have that name, but the client may have sent an ID.
+  if (!attached && attached.error().reason == ErrorReason::kAmbiguousPrefix) {
+    request.set_network(exchange.id());
+    attached = exchange.call(rpc::kAttach, request);
+  }
   if (attached) return exchange.respond(200);
   if (attached.error().reason != ErrorReason::kAlreadyConnected) return attached.error();
   if (container.status().pid() == 0) return connect_again(exchange, container, request);

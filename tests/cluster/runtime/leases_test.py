@@ -139,6 +139,29 @@ class Restarts(LeaseTest):
             self.docker("rm", "-f", name, host=host)
         self.assertEqual(sorted(self.docker(*prune).stdout.split()[2:]), ["far", "near"])
 
+    def test_a_name_of_both_a_bridge_and_an_overlay_is_refused(self):
+        ids = []
+        for host, driver in (("h2", "bridge"), ("h1", "overlay")):
+            ids.append(self.docker("network", "create", "-d", driver, "--attachable", "twin",
+                                   host=host).stdout.strip())
+            if driver == "bridge":
+                self.serve("h2", "early", "--network", "twin")
+        bridge, overlay = ids
+        wait_until(lambda: overlay in self.docker("network", "ls", "--no-trunc", host="h2").stdout,
+                   "h2 knows the overlay")
+        self.serve("h1", "server", "--network", "twin")
+        self.serve("h2", "late")
+        for command in (("run", "--network", "twin", "busybox", "true"),
+                        ("network", "connect", "twin", "late")):
+            for refused in (self.docker(*command, host="h2", check=False),
+                            self.lab.shoal("h2", *command, check=False)):
+                self.assertRegex(refused.stderr, f"is ambiguous.*{overlay}.*{bridge}")
+        self.docker("network", "connect", overlay, "late", host="h2")
+        self.await_answer("h2", "late", "server", "server")
+        self.docker("restart", "early", host="h2")
+        self.serve("h2", "local", "--network", bridge)
+        self.await_answer("h2", "local", "early", "early")
+
     def test_settings_that_can_never_attach_are_refused_at_once(self):
         self.docker("network", "create", "--subnet", "172.31.0.0/24", "fixed")
         self.docker("network", "create", "-d", "overlay", "closed")
