@@ -132,6 +132,18 @@ std::vector<HostRoute> local_ranges(const Store& store, const Cluster& cluster, 
   return out;
 }
 
+// Clouds and offices put their other subnets beside a node's own, behind its default route.
+std::vector<HostRoute> ranges_around_nodes(const Store& store) {
+  constexpr uint8_t kSiteLength = 16;
+  std::vector<HostRoute> out;
+  for (const Node* node : store.nodes()) {
+    for (const Ip& address : underlay_addresses(node->addresses)) {
+      if (address.is_v4()) out.push_back({Prefix{address, kSiteLength}.network(), {}});
+    }
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<Command> propose(const Store& store, Operation operation, Draw draw) {
@@ -180,11 +192,12 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   if (cluster != nullptr && cluster->next_vni < kFirstUpperVni) op.first_vni = kFirstUpperVni;
   std::ranges::set_difference(sent, op.spec.options,
                               std::inserter(op.spec.sent_options, op.spec.sent_options.end()));
-  const auto attempt = [&](LocalPools pools) -> Result<Command> {
+  const auto attempt = [&](LocalPools pools, bool spares_sites) -> Result<Command> {
     CreateNetwork tried = op;
     if (cluster != nullptr && draws_subnets(op.spec)) {
       std::vector<HostRoute> taken = local_ranges(store, *cluster, pools);
       taken.insert(taken.end(), host_routes.begin(), host_routes.end());
+      if (spares_sites) std::ranges::copy(ranges_around_nodes(store), std::back_inserter(taken));
       tried.avoid = SHOAL_TRY(routes_to_avoid(taken, cluster->address_pools));
       if (op.spec.ingress && op.spec.subnets.empty() && !op.spec.no_ipv4) {
         tried.spec.subnets = choose_ingress_subnets(store, tried.avoid);
@@ -196,9 +209,13 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
     return command;
   };
   // The nodes allocate around the overlays too, so the two can share a pool if they must.
-  Result<Command> command = attempt(LocalPools::kAvoided);
-  if (command || command.error().code != ErrorClass::kResourceExhausted) return command;
-  return attempt(LocalPools::kShared);
+  for (const auto& [pools, spares_sites] :
+       {std::pair(LocalPools::kAvoided, true), std::pair(LocalPools::kShared, true),
+        std::pair(LocalPools::kAvoided, false)}) {
+    Result<Command> command = attempt(pools, spares_sites);
+    if (command || command.error().code != ErrorClass::kResourceExhausted) return command;
+  }
+  return attempt(LocalPools::kShared, false);
 }
 
 Result<Command> create_network_once(const Store& store, const Request& request, NetworkSpec spec,

@@ -160,6 +160,18 @@ TEST_F(ControlTest, ANetworkAvoidsTheAddressesOfNodes) {
   node.addresses.data_path = *Ip::parse("10.0.1.8");
   accept(create_node(store_, node, draw()));
   accept(create_network(store_, spec("shop"), {}, draw()));
+  EXPECT_EQ((*store_.find_network("shop"))->subnets[0].prefix.str(), "10.1.0.0/24");
+}
+
+TEST_F(ControlTest, ANetworkIsBesideANodeIfThePoolHasNoOtherRoom) {
+  store_ = Store();
+  Cluster cluster = test_cluster();
+  cluster.address_pools = {prefix("10.0.0.0/16")};
+  Node node = test_node("h1", Role::kManager);
+  node.addresses.gossip = *HostPort::parse("10.0.0.8:7946");
+  node.addresses.data_path = *Ip::parse("10.0.1.8");
+  accept(init_cluster(store_, cluster, node, draw()));
+  accept(create_network(store_, spec("shop"), {}, draw()));
   EXPECT_EQ((*store_.find_network("shop"))->subnets[0].prefix.str(), "10.0.2.0/24");
 }
 

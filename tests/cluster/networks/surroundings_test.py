@@ -44,7 +44,7 @@ class RoutedNodes(ClusterTest):
         return json.loads(self.lab.on("h2", "ip", "-j", "route", "get", address).stdout)[0]["dev"]
 
     def test_automatic_subnets_cover_no_needed_address(self):
-        servers = ("172.19.0.53", "10.0.2.53")
+        servers = ("172.19.0.53", "10.1.0.53")
         self.addCleanup(self.set_name_servers)
         self.set_name_servers(*servers)
         needed = [*servers, *self.ADDRESSES.values(), *self.GATEWAYS.values()]
@@ -66,6 +66,8 @@ class RoutedNodes(ClusterTest):
         for network in ("shop", "bridge", "own", "shoal_gwbridge"):
             self.assertEqual(covered("h2", network), [], network)
         self.assertEqual(self.interface_to(self.ADDRESSES["h1"]), "eth0")
+        needed.append("10.0.2.2")  # A server in the next subnet is behind h2's default route.
+        self.assertEqual(covered("h2", "shop"), [])
 
     def test_a_network_in_use_stays_and_gets_a_warning(self):
         def overlaps():
