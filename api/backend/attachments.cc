@@ -130,6 +130,9 @@ worker::ContainerNetworks Attachments::for_containers() {
           }
           out.driver = spec.driver;
           out.options = spec.options;
+          if (spec.driver == "overlay" && parts_.worker != nullptr && parts_.worker->cluster()) {
+            out.node_id = parts_.worker->cluster()->node.id.str();
+          }
           done(std::move(out));
         });
       },

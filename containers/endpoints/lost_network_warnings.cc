@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "base/types/format.h"
 #include "containers/endpoints/container_attachments.h"
 #include "containers/endpoints/container_leases.h"
 
@@ -18,15 +19,17 @@ HealthWarning lost_network_warning(const containers::Container& record,
   const std::string& network =
       info == record.status().networks().end() ? reference : info->second.name();
   const std::string& name = record.spec().name();
-  const std::string arguments = network + " " + name + "`";
-  const std::string connect = "run `shoal network connect " + arguments + " on its node";
+  const std::string connect =
+      format("run `shoal network connect {} {}` on its node", network, name);
   const bool waits = !lease.stays_off() && (lease.has_generation() || lease.held());
   return {Code::kContainerDisconnected,
           "container \"" + name + "\" is not connected to network \"" + network + "\" (" +
               lease.problem() + ")",
-          (waits ? "shoald reconnects it when a manager of that network's cluster allows it"
-                 : "once its names and addresses are free, " + connect) +
-              "; to do without the network, run `shoal network disconnect --force " + arguments};
+          format("{}, {}; to do without the network, run `shoal network disconnect --force {} {}`",
+                 waits ? "shoald reconnects it when a manager of that network's cluster allows it; "
+                         "if the network is gone, create it again, and if this warning stays"
+                       : "once its names and addresses are free",
+                 connect, reference, name)};
 }
 
 }  // namespace

@@ -33,6 +33,17 @@ Error suspended(const std::string& name) {
                   "status`");
 }
 
+// An overlay that was lost in a restore may have been created again. The node's ID proves that the
+// cluster is the same one.
+void follow_recreated_overlay(const NetworkCalls& networks, const std::string& reference,
+                              manager::Endpoint& lost) {
+  if (lost.node_id.empty()) return;
+  const Result<FoundNetwork> found = networks.find_network(reference);
+  if (found && found->name == reference && found->node_id == lost.node_id.view()) {
+    lost.network_id = NetworkId(found->id);
+  }
+}
+
 // Only a project's task has links, which make its own names resolve to its first endpoint.
 void forward_ports_to_own_name(const containers::ContainerSpec& spec,
                                const std::vector<common::Endpoint>& endpoints, uint32_t pid) {
@@ -255,8 +266,11 @@ Status ContainerEndpoints::review(const ContainerPtr& of) {
   const Attachments all = attachments_of(before.spec());
   bool waits = false;
   for (size_t i = 0; i < all.size(); ++i) {
-    const std::optional<manager::Endpoint> endpoint = endpoint_to_review(of->record, i);
+    std::optional<manager::Endpoint> endpoint = endpoint_to_review(of->record, i);
     if (!endpoint) continue;
+    if (has_lost(before, all[i].network())) {
+      follow_recreated_overlay(networks_, all[i].network(), *endpoint);
+    }
     const LeaseReport report = SHOAL_TRY(networks_.report_lease(*endpoint, !of->is_task()));
     std::unique_lock lock(table_.mutex());
     const LeaseVerdict verdict = note_report(of->record, i, report);

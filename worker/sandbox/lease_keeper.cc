@@ -78,8 +78,10 @@ void LeaseKeeper::attach(Scope scope, AttachRequest request,
   const EndpointId id = claim.last ? claim.last->endpoint.id : EndpointId();
   // A power failure may have taken the network out of the assignment cache.
   const Result<NetworkId> network = sandboxes_.slot(scope).driver->resolve(request.network);
+  // On an overlay that was created again, a lost lease's names may have gained another owner too.
+  const bool returns = scope == Scope::kOverlay && claim.automatic && claim.lost && !holds(id);
   if (claim.last && (scope_of(claim.last->endpoint) != scope ||
-                     (network && *network != claim.last->endpoint.network_id))) {
+                     (network && !returns && *network != claim.last->endpoint.network_id))) {
     claim.last.reset();
   }
   if (!claim.last || !holds(id) || !satisfies(claim.last->endpoint, request.spec)) {

@@ -296,6 +296,30 @@ class Restore(LeaseTest):
 
 
 @slow
+class LostOverlay(LeaseTest):
+    def test_its_containers_reconnect_when_it_is_created_again(self):
+        create = ("network", "create", "-d", "overlay", "--attachable", "newer")
+        self.lab.shoal("h1", "backup", self.files / "backup")
+        first = self.docker(*create).stdout.strip()
+        self.serve("h2", "web", "--network", "newer")
+        self.serve("h2", "by-id", "--network", first)
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "restore", self.files / "backup", "--advertise-addr",
+                       self.lab.env("h1")["ADDRESS"])
+        wait_until(lambda: "newer" not in self.listed("h2", "web"), "web loses the overlay", 60)
+        self.docker(*create, "--subnet", "10.44.0.0/24")
+        self.serve("h1", "client", "--network", "newer")
+        self.await_answer("h1", "client", "web", "web")
+        wait_until(lambda: '"by-id"' in self.warning("h2")["Cause"] and
+                   "newer" in self.listed("h2", "web"), "only by-id stays off the overlay")
+        remedy = self.warning("h2")["Remedy"]
+        self.follow("h2", remedy, "connect")
+        self.follow("h2", remedy, "disconnect")
+        self.await_answer("h1", "client", "by-id", "by-id")
+        self.assertNotIn(WARNING, advice.warnings(self.lab, "h2"))
+
+
+@slow
 class ForcedDisconnect(LeaseTest):
     HOSTS = 3
 
