@@ -137,6 +137,17 @@ class Predefined(ClusterTest):
         web.detach("shop")
 
 
+class FirstPort(ClusterTest):
+    HOSTS = 1
+    JOIN = False
+
+    def test_the_first_endpoint_publishes_on_the_default_bridges_address(self):
+        (bridge,) = self.lab.json("h1", "network", "inspect", "bridge")
+        gateway = bridge["IPAM"]["Config"][0]["Gateway"]
+        Workload(self, "h1", "db").attach("bridge", "-p", f"{gateway}:5432:7").serve("echo", 7)
+        self.lab.on("h1", "socat", "-u", "/dev/null", f"TCP:{gateway}:5432,connect-timeout=5")
+
+
 class UnusedBridges(ClusterTest):
     JOIN = False
 

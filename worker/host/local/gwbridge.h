@@ -51,6 +51,8 @@ class Gwbridge final : public WaysOut {
     std::function<void(std::function<void(Status)> done)> networks_changed;
     std::function<void(std::function<void(const HostPass&)>)> refresh_kernel;
     std::function<Ip(const manager::Network&)> publishes_at;  // for a port without an address
+    // Calls `done` when the host has those of the requested addresses that it creates on demand.
+    std::function<void(const std::vector<PortRequest>&, const std::function<void()>& done)> provide_addresses;
   };
   // Of the bridge, when it is made next.
   struct Settings {

@@ -67,20 +67,22 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
   const manager::Network& network = *home_.book().network(out->network_id);
   const auto requests = plan_ports(ports, ground_of(network, home_.publishes_at(network), *out));
   if (!requests) return done(requests.error());
-  if (is_external(id)) ports_.host_ports.leave_unbound(id);
-  ports_.host_ports.take(
-      id, owner, *requests, relayed_to(*out),
-      lifetime_.guard([this, id, space, to = relayed_to(*out),
-                       done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
-        if (!taken) return done(taken.error());
-        Publication& publication = add_publication(id, {space, {}, to, id});
-        for (const PortBinding& binding : *taken) publication.bindings.push_back(binding.str());
-        ports_changed(space);
-        when_led(space, [bindings = publication.bindings, done](const Status& led) {
-          if (!led) return done(led.error());
-          done(bindings);
-        });
-      }));
+  const RelayTarget to = relayed_to(*out);
+  const auto reserved = [this, id, space, to,
+                         done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
+    if (!taken) return done(taken.error());
+    Publication& publication = add_publication(id, {space, {}, to, id});
+    for (const PortBinding& binding : *taken) publication.bindings.push_back(binding.str());
+    ports_changed(space);
+    when_led(space, [bindings = publication.bindings, done](const Status& led) {
+      if (!led) return done(led.error());
+      done(bindings);
+    });
+  };
+  home_.provide_addresses(*requests, [this, id, owner, wanted = *requests, to, reserved] {
+    if (is_external(id)) ports_.host_ports.leave_unbound(id);
+    ports_.host_ports.take(id, owner, wanted, to, lifetime_.guard(reserved));
+  });
 }
 
 void Gwbridge::publish_again(const EndpointId& id, const NamespaceRef& space, std::string owner,

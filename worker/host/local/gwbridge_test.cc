@@ -253,6 +253,12 @@ TEST_F(GwbridgeTest, APortWithoutAnAddressGetsTheHostsDefault) {
   EXPECT_THAT(*published, ElementsAre("127.0.0.1:8080:80/tcp"));
 }
 
+TEST_F(GwbridgeTest, APortOnTheDefaultBridgesAddressFindsThatBridge) {
+  EXPECT_TRUE(lead("/a", true).ok());
+  host_ports_.on_take = [this] { EXPECT_THAT(*kernel_.state.networks, SizeIs(2)); };
+  EXPECT_TRUE(publish("/a", "172.17.0.1:8080:80").ok());
+}
+
 TEST_F(GwbridgeTest, PortsAreLedAllTheWhileOfAStart) {
   EXPECT_TRUE(lead("/a", true).ok());
   const auto published = publish("/a", "8080:80");

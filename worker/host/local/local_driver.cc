@@ -162,18 +162,42 @@ void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager
     endpoint.ports.push_back(binding.str());
   }
   const SandboxEndpoint* const intent = ports_.sandboxes.table().find(endpoint.id);
-  if (intent != nullptr && !intent->record.owner.empty()) {
-    ports_.host_ports.leave_unbound(endpoint.id);
+  const bool external = intent != nullptr && !intent->record.owner.empty();
+  const auto reserved = [endpoint, done](const Result<std::vector<PortBinding>>& taken) {
+    if (!taken) return done(taken.error());
+    manager::Endpoint published = endpoint;
+    for (const PortBinding& binding : *taken) published.ports.push_back(binding.str());
+    done(std::move(published));
+  };
+  const auto take = [this, endpoint, external, reserved, wanted = *requests,
+                     owner = owner_text(endpoint.spec.name, network.spec.name)] {
+    if (external) ports_.host_ports.leave_unbound(endpoint.id);
+    ports_.host_ports.take(endpoint.id, owner, wanted, own_relay_target(endpoint),
+                           lifetime_.guard(reserved));
+  };
+  provide_default_gateway(network.id, *requests, take);
+}
+
+void LocalNetworks::take_ports_again(std::function<void()> done) {
+  const auto left = std::make_shared<size_t>(1);
+  const std::function<void()> one_less = lifetime_.guard([left, done = std::move(done)] {
+    if (--*left == 0) done();
+  });
+  for (const auto& [id, local] : locals()) {
+    const manager::Endpoint& endpoint = local.record.endpoint;
+    if (endpoint.ports.empty() || is_of_plugin(endpoint)) continue;
+    ++*left;
+    if (!local.record.owner.empty()) ports_.host_ports.leave_unbound(id);
+    ports_.host_ports.take_again(
+        id, owner_text(local.record), bindings_of(endpoint), own_relay_target(endpoint),
+        lifetime_.guard([one_less](const Status& taken) {
+          if (!taken)
+            log::warn("local", "cannot reserve a published port again error={}",
+                      taken.error().message);
+          one_less();
+        }));
   }
-  ports_.host_ports.take(
-      endpoint.id, owner_text(endpoint.spec.name, network.spec.name), *requests,
-      own_relay_target(endpoint),
-      lifetime_.guard([endpoint, done](const Result<std::vector<PortBinding>>& taken) {
-        if (!taken) return done(taken.error());
-        manager::Endpoint published = endpoint;
-        for (const PortBinding& binding : *taken) published.ports.push_back(binding.str());
-        done(std::move(published));
-      }));
+  one_less();
 }
 
 void LocalNetworks::free_lease(const EndpointId& id) {

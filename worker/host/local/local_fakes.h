@@ -86,6 +86,7 @@ class FakeHostPorts final : public HostPorts {
         answer->push_back({request.protocol, ip, host, request.port});
       }
     }
+    on_take();
     if (error) {
       answer = *error;
     } else {
@@ -104,6 +105,7 @@ class FakeHostPorts final : public HostPorts {
   void rename(const EndpointId&, const std::string&) override {}
   void release(const EndpointId& id) override { held.erase(id); }
 
+  std::function<void()> on_take = [] {};
   std::map<EndpointId, RelayTarget> relayed;
   std::map<EndpointId, std::vector<PortBinding>> held;
   std::optional<Error> error;

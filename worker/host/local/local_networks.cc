@@ -437,7 +437,8 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
           },
       .refresh_kernel =
           [this](std::function<void(const HostPass&)> done) { refresh_kernel(std::move(done)); },
-      .publishes_at = [this](const manager::Network& each) { return publishes_at(each); }};
+      .publishes_at = [this](const manager::Network& each) { return publishes_at(each); },
+      .provide_addresses = std::bind_front(&LocalNetworks::provide_default_gateway, this, NetworkId())};
 }
 
 SwarmNetworks::Home LocalNetworks::swarm_home() {

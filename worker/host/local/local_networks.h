@@ -192,6 +192,11 @@ class LocalNetworks final : private NetworkDriver {
   void prepare_network(const NetworkId& network, std::function<void()> done);
   void leave_default_bridge();
   void linger();
+  bool is_default_gateway(const Ip& address) const;
+  bool has_port_on_default_gateway() const;
+  // A port can be reserved only on an address that the kernel has. `network` publishes the ports.
+  void provide_default_gateway(const NetworkId& network, const std::vector<PortRequest>& requests,
+                               const std::function<void()>& done);
   bool is_made(const manager::Network& network) const;
 
   void take_ports_again(std::function<void()> done);

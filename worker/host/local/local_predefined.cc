@@ -1,11 +1,12 @@
 // LocalNetworks: the networks that every host has; see predefined.h.
 //
-// The default bridge is in the kernel while it has an endpoint or a container runs, and for ten
-// more seconds, so that a series of short containers does not create and remove it each time. Other
-// hosts have no interface, rule or forwarding for it. Its subnets are allocated at the start. While
-// it has no endpoint, they are allocated again if the host uses them elsewhere or no pool has them.
-// A changed configuration also takes effect only while it has no endpoint. If that fails, the
-// bridge stays unchanged or absent, and the problem is reported. Other networks are not affected.
+// The default bridge is in the kernel while it has an endpoint, a container runs or a port is
+// published on its address, and for ten more seconds, so that a series of short containers does not
+// create and remove it each time. Other hosts have no interface, rule or forwarding for it. Its
+// subnets are allocated at the start. While it has no endpoint, they are allocated again if the
+// host uses them elsewhere or no pool has them. A changed configuration also takes effect only
+// while it has no endpoint. If that fails, the bridge stays unchanged or absent, and the problem is
+// reported. Other networks are not affected.
 #include <algorithm>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "base/types/check.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/needed_addresses.h"
+#include "worker/host/local/published.h"
 #include "worker/host/local/templates.h"
 
 namespace shoal::worker {
@@ -187,10 +189,47 @@ void LocalNetworks::keep_default_bridge(const std::function<void()>& done) {
 void LocalNetworks::linger() {
   bridge_lingers_ = true;
   linger_timer_->wake_at(ports_.clock.now() + Gwbridge::kLinger, lifetime_.guard([this] {
+    if (bridge_lingers_ && has_port_on_default_gateway()) return linger();
     if (!std::exchange(bridge_lingers_, false) || on_default_bridge_ > 0) return;
     note_networks();
     refresh_kernel([](const HostPass&) {});
   }));
+}
+
+bool LocalNetworks::is_default_gateway(const Ip& address) const {
+  const manager::Network* const bridge = book_->network(default_bridge_);
+  return bridge != nullptr &&
+         std::ranges::count(bridge->subnets, address, &manager::Subnet::gateway) != 0;
+}
+
+bool LocalNetworks::has_port_on_default_gateway() const {
+  for (const Scope scope : {Scope::kLocal, Scope::kOverlay}) {
+    for (const auto& [id, each] : ports_.sandboxes.table().all(scope)) {
+      for (const PortBinding& binding : bindings_of(each.record.endpoint)) {
+        if (is_default_gateway(binding.host_ip)) return true;
+      }
+    }
+  }
+  return false;
+}
+
+void LocalNetworks::provide_default_gateway(const NetworkId& network,
+                                            const std::vector<PortRequest>& requests,
+                                            const std::function<void()>& done) {
+  const auto needs_it = [this](const PortRequest& request) {
+    return std::ranges::any_of(request.host_ips,
+                               [this](const Ip& ip) { return is_default_gateway(ip); });
+  };
+  if (std::ranges::none_of(requests, needs_it)) return done();
+  // The bridge may be on its way into the kernel for another endpoint.
+  const auto await_kernel = [this, done] { refresh_kernel([done](const HostPass&) { done(); }); };
+  if (network == default_bridge_) {
+    linger();
+    note_networks();
+    return await_kernel();
+  }
+  bridge_check_due_ = ports_.clock.now();
+  keep_default_bridge(await_kernel);
 }
 
 void LocalNetworks::check_namespace(const AttachRequest& request, const std::string& ifname,

@@ -92,6 +92,25 @@ TEST_F(PredefinedTest, TheDefaultBridgeIsInTheKernelWhileSomebodyIsOnIt) {
   EXPECT_THAT(*kernel_.state.networks, IsEmpty());
 }
 
+TEST_F(PredefinedTest, TheDefaultBridgeIsInTheKernelForAPortOnItsAddress) {
+  const auto has_bridge = [this] {
+    return std::ranges::any_of(*kernel_.state.networks,
+                               [](const auto& each) { return each.bridge.name == "shoal0"; });
+  };
+  ASSERT_TRUE(create("front").ok());
+  host_ports_.on_take = [&] { EXPECT_TRUE(has_bridge()); };
+  manager::EndpointSpec spec;
+  spec.ports = {"172.17.0.1:5432:5432"};
+  for (const char* name : {"bridge", "front"}) {
+    ASSERT_TRUE(attach(name, "db", "/db", spec).ok());
+    loop_.advance(Gwbridge::kLinger * 3);
+    EXPECT_TRUE(has_bridge()) << name;
+    detach("db");
+    loop_.advance(Gwbridge::kLinger * 2);
+    EXPECT_FALSE(has_bridge()) << name;
+  }
+}
+
 TEST_F(PredefinedTest, AnUnusedDefaultBridgeLeavesTheKernelWhenItChangesItsSubnet) {
   ASSERT_TRUE(attach("bridge", "web", "/web").ok());
   detach("web");
