@@ -14,8 +14,7 @@ namespace shoal::manager {
 namespace {
 
 // Names that mean something else wherever a network is named.
-constexpr std::string_view kReservedNetworkNames[] = {
-    "bridge", "host", "none", "default", "docker_gwbridge", "shoal_gwbridge"};
+constexpr std::string_view kReservedNetworkNames[] = {"bridge", "host", "none", "default"};
 
 constexpr std::string_view kOverlay = "overlay";
 
@@ -107,6 +106,12 @@ Status check_labels(std::string_view noun, const Labels& labels) {
 
 Status check_network_spec(const NetworkSpec& spec) {
   SHOAL_TRY(check_name("network", spec.name));
+  if (spec.name == "docker_gwbridge" || spec.name == "shoal_gwbridge") {
+    return invalid_argument(
+        format("network name \"{}\" is reserved, because shoald creates the gateway bridge itself: "
+               "choose its subnets with gwbridge-subnets in shoald.toml",
+               spec.name));
+  }
   const auto* end = std::end(kReservedNetworkNames);
   if (std::find(std::begin(kReservedNetworkNames), end, spec.name) != end) {
     return invalid_argument("network name \"" + spec.name + "\" is reserved: choose another name");

@@ -64,6 +64,8 @@ TEST(RulesTest, NetworkSpecs) {
     spec.name = reserved;
     EXPECT_THAT(check_network_spec(spec).error().message, HasSubstr("reserved")) << reserved;
   }
+  EXPECT_THAT(check_network_spec({.name = "docker_gwbridge"}).error().message,
+              HasSubstr("gwbridge-subnets"));
   spec.ingress = true;
   EXPECT_TRUE(check_network_spec(spec).ok());
   spec.attachable = true;

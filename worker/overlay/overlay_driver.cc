@@ -239,7 +239,11 @@ void OverlayDriver::join(const Attachment& record, const Done<void>& done) {
   }
   const manager::Network* const overlay = network(id);
   const bool needs_gateway = overlay != nullptr && !overlay->spec.internal && !record.handed_over;
-  done(needs_gateway ? ports_.ways_out.check_room(record.space) : ok_status());
+  const Status room = needs_gateway ? ports_.ways_out.check_room(record.space) : ok_status();
+  // A container that only restarts is better off without a way out than stopped.
+  if (!room || !needs_gateway || ports_.sandboxes.leases().holds(record.endpoint.id))
+    return done(room);
+  ports_.ways_out.check_subnet(record.space, done);
 }
 
 void OverlayDriver::update(const NamespaceRef& space) {

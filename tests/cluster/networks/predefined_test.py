@@ -148,6 +148,27 @@ class FirstPort(ClusterTest):
         self.lab.on("h1", "socat", "-u", "/dev/null", f"TCP:{gateway}:5432,connect-timeout=5")
 
 
+class FullPools(ClusterTest):
+    HOSTS = 1
+    JOIN = False
+
+    def test_overlays_get_their_way_out_or_are_refused(self):
+        config = Path(self.enterContext(tempfile.TemporaryDirectory()), "shoald.toml")
+        config.write_text('default-address-pools = [{base = "172.30.0.0/23", size = 24}]')
+        run(Lab.PROGRAM, "restart", "h1",
+            env={**self.lab.environment, "SHOAL_LAB_CONFIG": str(config)})
+        create = ("h1", "network", "create", "-d", "bridge", "last")
+        self.lab.shoal(*create)
+        self.lab.shoal("h1", "init", "--advertise-addr", self.lab.env("h1")["ADDRESS"])
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "shop")
+        web = Workload(self, "h1", "web")
+        refused = self.lab.shoal("h1", "attach", "shop", "--netns", web.netns, check=False)
+        self.assertIn("gwbridge-subnets", refused.stderr)
+        self.lab.shoal("h1", "network", "rm", "last")
+        self.assertIn("default-address-pools", self.lab.shoal(*create, check=False).stderr)
+        self.assertTrue(web.attach("shop").reaches(self.lab.env("h1")["ADDRESS"]))
+
+
 class UnusedBridges(ClusterTest):
     JOIN = False
 

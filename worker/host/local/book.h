@@ -60,6 +60,10 @@ class Book {
   // The same for those that every host has (predefined.h).
   Result<manager::Network> predefine(const manager::NetworkSpec& spec, const NetworkId& id,
                                      WallTime now, std::span<const Prefix> avoid);
+  // Returns whether the pools have the subnets that create() would allocate for `spec`.
+  bool has_room_for(const manager::NetworkSpec& spec, std::span<const Prefix> avoid) const {
+    return draw_subnets(spec, pools_, index_, avoid).ok();
+  }
   // kConflict while it has endpoints, or networks have their configuration from it, naming some.
   Status remove(const NetworkId& id);
 

@@ -5,8 +5,6 @@
 
 #include "base/runtime/log.h"
 #include "model/container/ipv6_option.h"
-#include "model/ipam/subnet_index.h"
-#include "worker/host/local/needed_addresses.h"
 #include "worker/host/local/published.h"
 #include "worker/sandbox/sandboxes.h"
 
@@ -23,25 +21,6 @@ void tell_disk(const Status& saved) {
 
 const EndpointId& id_of_wanted(const std::shared_ptr<const HostEndpoint>& endpoint) {
   return endpoint->desired.id;
-}
-
-// Docker's of its docker_gwbridge; the interface has a name of its own, so that the overlays'
-// are eth0, eth1 and so on, whoever is first.
-manager::NetworkSpec spec_of(const Gwbridge::Settings& settings) {
-  manager::NetworkSpec spec;
-  spec.name = kGwbridgeName;
-  spec.driver = "bridge";
-  spec.ipv6 = settings.ipv6;
-  spec.options = {{"com.docker.network.bridge.name", std::string(kGwbridgeName)},
-                  {"com.docker.network.bridge.enable_icc", "false"},
-                  {"com.docker.network.bridge.enable_ip_masquerade", "true"},
-                  {"com.docker.network.container_iface_prefix", "gw"}};
-  for (const Prefix& subnet : settings.subnets) {
-    if (subnet.ip.is_v6() && !settings.kernel_ipv6) continue;
-    spec.ipv6 = spec.ipv6 || subnet.ip.is_v6();
-    spec.subnets.emplace_back().subnet = subnet;
-  }
-  return spec;
 }
 
 }  // namespace
@@ -368,29 +347,6 @@ void Gwbridge::make_network() {
   }));
 }
 
-Result<NetworkId> Gwbridge::create_network(const std::vector<Prefix>& routes) {
-  std::vector<Prefix> avoid = ports_.cluster_subnets();
-  avoid.insert(avoid.end(), routes.begin(), routes.end());
-  for (const Prefix& subnet : settings_.subnets) {
-    for (const Prefix& taken : avoid) {
-      if (!manager::route_takes_addresses(taken) || !taken.overlaps(subnet)) continue;
-      return conflict("the configured subnet " + subnet.str() + " overlaps " + taken.str() +
-                      ", which is a host route or a cluster network: change gwbridge-subnets, or "
-                      "remove it to have a subnet allocated");
-    }
-  }
-  std::ranges::copy(needed_addresses(ports_, home_.book(), home_.policies),
-                    std::back_inserter(avoid));
-  std::array<uint8_t, 16> random;
-  ports_.rng.fill(random);
-  const manager::Network network =
-      SHOAL_TRY(home_.book().create(spec_of(settings_), NetworkId::from_random(random),
-                                    ports_.clock.wall(), avoid, Book::Maker::kDaemon));
-  log::info(kLog, "created network={} subnet={}", network.id.str(),
-            network.subnets.front().prefix.str());
-  return network.id;
-}
-
 void Gwbridge::record() {
   home_.networks_changed(lifetime_.guard([this, network = network_](const Status& saved) {
     tell_disk(saved);
@@ -411,9 +367,11 @@ void Gwbridge::remove_network() {
   network_ = {};
   recorded_ = false;
   changing_ = true;
+  removing_ = true;
   home_.networks_changed(tell_disk);
   home_.refresh_kernel(lifetime_.guard([this](const HostPass&) {
     changing_ = false;
+    removing_ = false;
     moving_ = false;
     review_all();
     tell_all();

@@ -52,7 +52,8 @@ class Gwbridge final : public WaysOut {
     std::function<void(std::function<void(const HostPass&)>)> refresh_kernel;
     std::function<Ip(const manager::Network&)> publishes_at;  // for a port without an address
     // Calls `done` when the host has those of the requested addresses that it creates on demand.
-    std::function<void(const std::vector<PortRequest>&, const std::function<void()>& done)> provide_addresses;
+    std::function<void(const std::vector<PortRequest>&, const std::function<void()>& done)>
+        provide_addresses;
   };
   // Of the bridge, when it is made next.
   struct Settings {
@@ -69,6 +70,9 @@ class Gwbridge final : public WaysOut {
             int32_t priority) override;
   void when_led(const NamespaceRef& space, std::function<void(Status)> done) override;
   Status check_room(const NamespaceRef& space) const override;
+  void check_subnet(const NamespaceRef& space, const std::function<void(Status)>& done) override;
+  // Fails unless the bridge exists, or the pools have its subnets. `routes` are the host's.
+  Status check_pools(const std::vector<Prefix>& routes) const;
   void settle() override;
   void publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
                std::vector<std::string> ports,
@@ -172,6 +176,7 @@ class Gwbridge final : public WaysOut {
   void tell_all();
 
   void make_network();
+  std::vector<Prefix> ranges_to_avoid(const std::vector<Prefix>& routes) const;
   Result<NetworkId> create_network(const std::vector<Prefix>& routes);
   void remove_network();
   void record();
@@ -189,6 +194,7 @@ class Gwbridge final : public WaysOut {
   NetworkId network_;      // empty: there is none
   bool recorded_ = false;  // it is on disk, and so are its legs
   bool changing_ = false;  // it is being made or removed
+  bool removing_ = false;  // only the kernel still has it
   bool moving_ = false;    // it goes as soon as no leg is left, to be made elsewhere
   bool settled_ = false;
   std::map<std::string, Space> spaces_;

@@ -224,6 +224,49 @@ TEST_F(GwbridgeTest, ASubnetThatIsConfiguredIsTakenOrRefusedWithASentence) {
   EXPECT_THAT(local_->problems(), IsEmpty());
 }
 
+class FullPoolsTest : public GwbridgeTest {
+ protected:
+  // Returns the refusal of the first network that does not fit.
+  std::string fill_pools() {
+    std::string refusal;
+    for (int i = 0; refusal.empty(); ++i) {
+      manager::NetworkSpec spec;
+      spec.name = "n" + std::to_string(i);
+      spec.driver = "bridge";
+      local_->create(spec, [&](const Result<manager::Network>& made) {
+        if (!made) refusal = made.error().message;
+      });
+      loop_.run();
+    }
+    return refusal;
+  }
+  Status check_subnet() {
+    Status out = internal_error("no answer");
+    local_->gwbridge().check_subnet(space("/a"), [&](Status found) { out = std::move(found); });
+    loop_.run();
+    return out;
+  }
+};
+
+TEST_F(FullPoolsTest, ANodeKeepsASubnetForTheGatewayBridge) {
+  cluster_subnets_ = {*Prefix::parse("10.0.0.0/24")};
+  EXPECT_THAT(fill_pools(), HasSubstr("default-address-pools"));
+  EXPECT_THAT(local_->book().networks(), SizeIs(kPredefined.size() + 29));
+  EXPECT_TRUE(check_subnet().ok());
+  EXPECT_TRUE(lead("/a", true).ok());
+}
+
+TEST_F(FullPoolsTest, AHostThatJoinsWithFullPoolsNamesTheSettings) {
+  EXPECT_THAT(fill_pools(), HasSubstr("default-address-pools"));
+  EXPECT_THAT(local_->book().networks(), SizeIs(kPredefined.size() + 30));
+  EXPECT_THAT(check_subnet().error().message, HasSubstr("gwbridge-subnets"));
+  LocalSettings settings;
+  settings.gwbridge.subnets = {*Prefix::parse("10.200.0.0/22")};
+  local_->configure(settings);
+  EXPECT_TRUE(check_subnet().ok());
+  EXPECT_TRUE(lead("/a", true).ok());
+}
+
 TEST_F(GwbridgeTest, PortsLeadToTheWayOutWhateverItIs) {
   make_bridge("front", false);
   EXPECT_TRUE(lead("/a", true).ok());

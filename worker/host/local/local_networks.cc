@@ -5,6 +5,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/mirrored_file.h"
 #include "base/types/error_reason.h"
+#include "model/ipam/subnet_plan.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/drivers/network_options.h"
@@ -158,28 +159,6 @@ void LocalNetworks::set_fixed_addresses(std::set<Ip> fixed) {
   if (on_ranges_) on_ranges_();
 }
 
-void LocalNetworks::take_ports_again(std::function<void()> done) {
-  const auto left = std::make_shared<size_t>(1);
-  const std::function<void()> one_less = lifetime_.guard([left, done = std::move(done)] {
-    if (--*left == 0) done();
-  });
-  for (const auto& [id, local] : locals()) {
-    const manager::Endpoint& endpoint = local.record.endpoint;
-    if (endpoint.ports.empty() || is_of_plugin(endpoint)) continue;
-    ++*left;
-    if (!local.record.owner.empty()) ports_.host_ports.leave_unbound(id);
-    ports_.host_ports.take_again(
-        id, owner_text(local.record), bindings_of(endpoint), own_relay_target(endpoint),
-        lifetime_.guard([one_less](const Status& taken) {
-          if (!taken)
-            log::warn(kLog, "cannot reserve a published port again error={}",
-                      taken.error().message);
-          one_less();
-        }));
-  }
-  one_less();
-}
-
 void LocalNetworks::create(manager::NetworkSpec spec,
                            std::function<void(Result<manager::Network>)> done) {
   create_as(draw_id<NetworkId>(), std::move(spec), std::move(done));
@@ -230,8 +209,16 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
   avoid.insert(avoid.end(), routes.begin(), routes.end());
   std::ranges::copy(needed_addresses(ports_, *book_, policies_), std::back_inserter(avoid));
   avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
+  // A node keeps one subnet of its pools for the gateway bridge, unless the user names that subnet.
+  const bool keeps_room = manager::draws_subnets(spec) && !ports_.cluster_subnets().empty() &&
+                          gwbridge_.check_pools(routes).ok();
   const Result<manager::Network> network = book_->create(
       spec, id, ports_.clock.wall(), avoid, Book::Maker::kUser, plugins_->skipped_gateways(id));
+  if (const Status room = network && keeps_room ? gwbridge_.check_pools(routes) : ok_status();
+      !room) {
+    tell(book_->remove(id));
+    return done(room.error().wrap("with one more network"));
+  }
   if (!network && !spec.config_from.empty()) {
     return done(network.error().wrap("with the configuration of \"" + spec.config_from + "\""));
   }
@@ -438,7 +425,8 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
       .refresh_kernel =
           [this](std::function<void(const HostPass&)> done) { refresh_kernel(std::move(done)); },
       .publishes_at = [this](const manager::Network& each) { return publishes_at(each); },
-      .provide_addresses = std::bind_front(&LocalNetworks::provide_default_gateway, this, NetworkId())};
+      .provide_addresses =
+          std::bind_front(&LocalNetworks::provide_default_gateway, this, NetworkId())};
 }
 
 SwarmNetworks::Home LocalNetworks::swarm_home() {

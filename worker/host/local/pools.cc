@@ -25,12 +25,15 @@ Result<Prefix> draw(Family family, std::optional<uint8_t> length, std::span<cons
   }
   const std::string what = family == Family::kV4 ? "IPv4" : "IPv6";
   if (names.empty()) {
-    return resource_exhausted("this host has no suitable " + what + " address pool: use --subnet");
+    return resource_exhausted("this host has no suitable " + what +
+                              " address pool: use --subnet, or add one to "
+                              "default-address-pools in shoald's configuration");
   }
   return resource_exhausted("the " + what + " address pools of this host (" +
                             shoal::join(names, ", ") +
                             ") have no free subnet that avoids its networks and routes: remove "
-                            "unused networks, or use --subnet");
+                            "unused networks, use --subnet, or set default-address-pools in "
+                            "shoald's configuration to more or smaller subnets");
 }
 
 }  // namespace

@@ -24,6 +24,11 @@ class WaysOut {
   virtual void when_led(const NamespaceRef& space, std::function<void(Status)> done) = 0;
   // Fails if the namespace would need a port of the gateway bridge, and none is free.
   virtual Status check_room(const NamespaceRef& space) const = 0;
+  // Fails if the namespace would need the gateway bridge, and the pools have no subnet for that.
+  virtual void check_subnet(const NamespaceRef& /*space*/,
+                            const std::function<void(Status)>& done) {
+    done(ok_status());
+  }
   // All that want one have said so: what others had goes.
   virtual void settle() = 0;
   // Ports of this host that lead to that namespace by its way out, as `-p` says them, until the
