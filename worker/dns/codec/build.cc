@@ -22,10 +22,10 @@ void put_u32(uint8_t* at, uint32_t value) {
   put_u16(at + 2, static_cast<uint16_t>(value));
 }
 
-void put_opt(uint8_t* at, uint16_t rcode, bool dnssec_ok) {
+void put_opt(uint8_t* at, uint16_t rcode, bool dnssec_ok, uint16_t udp_size = kAdvertisedUdpSize) {
   at[0] = 0;
   put_u16(at + 1, rr::kOpt);
-  put_u16(at + 3, kAdvertisedUdpSize);
+  put_u16(at + 3, udp_size);
   put_u32(at + 5, static_cast<uint32_t>(rcode >> 4) << 24 | (dnssec_ok ? 0x8000U : 0U));
   put_u16(at + 9, 0);
 }
@@ -148,6 +148,10 @@ size_t build_empty_reply(std::span<uint8_t> out, const Query& query, Rcode rcode
   return ReplyWriter(out, out.size(), query).finish(rcode, authoritative);
 }
 
+uint16_t upstream_udp_size(const Query& client) {
+  return std::max(kAdvertisedUdpSize, static_cast<uint16_t>(reply_limit(client, Transport::kUdp)));
+}
+
 size_t build_upstream_query(std::span<uint8_t> out, const Query& client, uint16_t id,
                             bool with_edns) {
   SHOAL_CHECK(out.size() >= ReplyWriter::kMinReplyBuffer, "query buffer too small");
@@ -164,7 +168,7 @@ size_t build_upstream_query(std::span<uint8_t> out, const Query& client, uint16_
   put_u16(&out[at + 2], client.question.klass);
   at += 4;
   if (with_edns) {
-    put_opt(&out[at], 0, client.edns && client.edns->dnssec_ok);
+    put_opt(&out[at], 0, client.edns && client.edns->dnssec_ok, upstream_udp_size(client));
     at += kOptSize;
   }
   return at;
@@ -172,14 +176,19 @@ size_t build_upstream_query(std::span<uint8_t> out, const Query& client, uint16_
 
 Bytes build_relayed_reply(ByteView packet, const Response& response, const Query& client,
                           size_t limit, uint32_t age) {
-  const size_t opt_size = client.edns ? kOptSize : 0;
-  std::array<uint16_t, 2> counts{};  // answer, authority
+  size_t opt_size = client.edns ? kOptSize : 0;  // of the record that is still to be appended
+  std::array<uint16_t, 3> counts{};              // by section
   size_t end = response.question_end;
   bool truncated = (response.flags & flag::kTc) != 0;
   for (const Record& record : response.records) {
-    if (record.section == Section::kAdditional) break;
+    if (record.type == rr::kOpt) {
+      // Later records cannot move, because compressed names point into them. They stay only if
+      // the upstream's OPT, which has no options, can stand for ours.
+      if (record.end - record.start != opt_size || &record == &response.records.back()) break;
+      opt_size = 0;
+    }
     if (record.end + opt_size > limit) {
-      // An authority section that does not fit is simply left out (RFC 2181 section 9).
+      // Other sections that do not fit are simply cut (RFC 2181 section 9).
       truncated = truncated || record.section == Section::kAnswer;
       break;
     }
@@ -193,6 +202,7 @@ Bytes build_relayed_reply(ByteView packet, const Response& response, const Query
   std::memcpy(&reply[kHeaderSize], wire.data(), wire.size());
   for (const Record& record : response.records) {
     if (record.end > end) break;
+    if (record.type == rr::kOpt) continue;
     put_u32(&reply[record.ttl_offset], record.ttl - std::min(record.ttl, age));
   }
   // AD tells only a client that asked for it (RFC 6840 section 5.7).
@@ -205,8 +215,8 @@ Bytes build_relayed_reply(ByteView packet, const Response& response, const Query
                                            (truncated ? flag::kTc : 0)));
   put_u16(&reply[6], counts[0]);
   put_u16(&reply[8], counts[1]);
-  put_u16(&reply[10], client.edns ? 1 : 0);
-  if (client.edns) put_opt(&reply[end], response.rcode, client.edns->dnssec_ok);
+  put_u16(&reply[10], static_cast<uint16_t>(counts[2] + (opt_size != 0 ? 1 : 0)));
+  if (opt_size != 0) put_opt(&reply[end], response.rcode, client.edns->dnssec_ok);
   return reply;
 }
 

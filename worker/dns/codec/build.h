@@ -53,14 +53,18 @@ class ReplyWriter {
 size_t build_empty_reply(std::span<uint8_t> out, const Query& query, Rcode rcode,
                          bool authoritative = false);
 
+// The EDNS size that an upstream is offered. It exceeds ours if the client's does, because clients
+// such as HAProxy do not repeat a truncated query over TCP.
+uint16_t upstream_udp_size(const Query& client);
+
 // A query to an upstream for the question of `client`, with the client's RD, AD, CD and DO.
 // `out` holds at least ReplyWriter::kMinReplyBuffer bytes.
 size_t build_upstream_query(std::span<uint8_t> out, const Query& client, uint16_t id,
                             bool with_edns);
 
 // An upstream's answer as a reply to `client`: its id, its spelling of the question, TTLs lessened
-// by `age` seconds, the additional section dropped (no stub needs it) and OPT ours. Truncated at a
-// record when larger than `limit`. `response` must be the parse of `packet`, for the same question.
+// by `age` seconds, and no EDNS options. Truncated at a record when larger than `limit`. `response`
+// must be the parse of `packet`, for the same question.
 Bytes build_relayed_reply(ByteView packet, const Response& response, const Query& client,
                           size_t limit, uint32_t age);
 

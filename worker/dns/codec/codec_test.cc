@@ -148,7 +148,7 @@ TEST(ParseQuery, Edns) {
 
   EXPECT_EQ(reply_limit(parsed(query_packet("web", rr::kA)), Transport::kUdp), 512U);
   EXPECT_EQ(reply_limit(parsed(query_packet("web", rr::kA, 0)), Transport::kUdp), 512U);
-  EXPECT_EQ(reply_limit(parsed(query_packet("web", rr::kA, 65535)), Transport::kUdp), 4096U);
+  EXPECT_EQ(reply_limit(parsed(query_packet("web", rr::kA, 65535)), Transport::kUdp), 65507U);
 
   Bytes twice = query_packet("web", rr::kA, 1400);
   const Bytes opt(twice.end() - kOptSize, twice.end());
@@ -247,14 +247,42 @@ TEST(Relay, KeepsTheClientsSpellingAndAgesTtls) {
   EXPECT_FALSE(relayed.edns);
 }
 
-TEST(UpstreamQuery, IsTheClientsQuestionWithOurIdAndSize) {
+TEST(Relay, KeepsTheAdditionalSectionOnEitherSideOfOpt) {
+  const Query client = parsed(query_packet("example.org", rr::kSrv, 4096));
+  const Bytes address = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 1};
+  for (const bool opt_first : {false, true}) {
+    Bytes upstream(512);
+    upstream.resize(build_empty_reply(upstream, client, Rcode::kNoError));
+    upstream.insert(opt_first ? upstream.end() : upstream.end() - kOptSize, address.begin(),
+                    address.end());
+    upstream[11] = 2;
+    Response response;
+    ASSERT_TRUE(parse_response(upstream, response));
+    Response relayed;
+    ASSERT_TRUE(parse_response(build_relayed_reply(upstream, response, client, 4096, 20), relayed));
+    ASSERT_EQ(relayed.records.size(), 2U);
+    EXPECT_EQ(relayed.records[opt_first ? 1 : 0].section, Section::kAdditional);
+    EXPECT_EQ(relayed.records[opt_first ? 1 : 0].ttl, 40U);
+    ASSERT_TRUE(relayed.edns);
+    EXPECT_TRUE(relayed.edns->dnssec_ok);
+
+    const Bytes cut = build_relayed_reply(upstream, response, client, upstream.size() - 1, 0);
+    ASSERT_TRUE(parse_response(cut, relayed));
+    EXPECT_EQ(relayed.records.size(), 1U);
+    EXPECT_TRUE(relayed.edns);
+    EXPECT_EQ(relayed.flags & flag::kTc, 0);
+  }
+}
+
+TEST(UpstreamQuery, IsTheClientsQuestionWithOurIdAndItsSize) {
   const Query client = parsed(query_packet("example.org", rr::kMx, 4000));
   Bytes out(ReplyWriter::kMinReplyBuffer);
   out.resize(build_upstream_query(out, client, 77, true));
   const Query sent = parsed(out);
   EXPECT_EQ(sent.id, 77);
   EXPECT_EQ(sent.question, client.question);
-  EXPECT_EQ(sent.edns->udp_size, kAdvertisedUdpSize);
+  EXPECT_EQ(sent.edns->udp_size, 4000);
+  EXPECT_EQ(upstream_udp_size(parsed(query_packet("example.org", rr::kA))), kAdvertisedUdpSize);
   EXPECT_TRUE(sent.edns->dnssec_ok);
   out.resize(ReplyWriter::kMinReplyBuffer);
   out.resize(build_upstream_query(out, client, 77, false));

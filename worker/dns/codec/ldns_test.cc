@@ -257,7 +257,7 @@ TEST(Ldns, ItsMessagesAreReadTheSame) {
     const Packet again = ldns_parse(relayed);
     ASSERT_TRUE(again);
     ASSERT_EQ(ldns_rr_list_compare(ldns_pkt_answer(again.get()), ldns_pkt_answer(packet.get())), 0);
-    EXPECT_EQ(ldns_pkt_arcount(again.get()), 0);
+    EXPECT_EQ(ldns_pkt_arcount(again.get()), ldns_pkt_arcount(packet.get()));
     EXPECT_EQ(ldns_pkt_edns(again.get()), edns);
   }
 }

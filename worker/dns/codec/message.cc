@@ -5,8 +5,8 @@
 namespace shoal::worker::dns {
 namespace {
 
-// Loopback does not fragment, and no stub resolver in use asks for more than this.
-constexpr size_t kMaxUdpReply = 4096;
+// Loopback does not fragment, so the only limit is the largest payload of an IPv4 datagram.
+constexpr size_t kMaxUdpReply = 65507;
 constexpr size_t kFixedRecordSize = 10;  // type, class, TTL, data length
 
 uint16_t read_u16(ByteView packet, size_t at) {

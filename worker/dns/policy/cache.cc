@@ -2,15 +2,19 @@
 
 #include <algorithm>
 
+#include "worker/dns/codec/build.h"
+
 namespace shoal::worker::dns {
 namespace {
 
 std::string key_of(const Query& query) {
   std::string key;
   const ByteView wire = query.question.name.wire();
-  key.reserve(wire.size() + 5);
+  key.reserve(wire.size() + 7);
   for (const uint8_t c : wire) key += static_cast<char>(ascii_lower(c));
-  for (const uint16_t number : {query.question.type, query.question.klass}) {
+  // An upstream may leave out records that exceed the offered size, without setting TC.
+  for (const uint16_t number :
+       {query.question.type, query.question.klass, upstream_udp_size(query)}) {
     key += static_cast<char>(number >> 8);
     key += static_cast<char>(number);
   }
@@ -29,7 +33,7 @@ uint32_t lifetime(const Response& response) {
   bool has_answer = false;
   uint32_t least = Cache::kMaxTtl;
   for (const Record& record : response.records) {
-    if (record.section == Section::kAdditional) break;
+    if (record.type == rr::kOpt) continue;
     // RFC 2181 section 8: a TTL with the top bit set is zero.
     least = std::min(least, record.ttl > INT32_MAX ? 0 : record.ttl);
     // A chain of CNAMEs that ends in nothing is a negative answer too.
