@@ -1,6 +1,7 @@
 #include "worker/sandbox/naming/container_name_files.h"
 
 #include "base/runtime/files.h"
+#include "base/runtime/hosts_file.h"
 #include "model/spec/container_rules.h"
 #include "model/spec/ipv6_sysctls.h"
 #include "vxlan/netlink/ipv6_support.h"
@@ -71,7 +72,9 @@ Status ContainerNameFiles::renew(const std::string& directory,
   const Result<std::string> hosts = read_file("/etc/hosts", kMaxHostsBytes);
   if (!hosts && hosts.error().code == ErrorClass::kNotFound) return ok_status();
   if (!hosts) return hosts.error().wrap("cannot copy the host's /etc/hosts");
-  return write_name_file(directory + "/hosts", *hosts);
+  // The copy would not follow an overlay's names, and would lead to addresses that were reused.
+  return write_name_file(directory + "/hosts",
+                         without_hosts_lines(*hosts, [](std::string_view) { return true; }));
 }
 
 }  // namespace shoal::worker

@@ -20,8 +20,8 @@ struct ContainerNameFiles {
 
   Status create(const std::string& directory, const containers::ContainerSpec& spec) const;
   // Prepares the files for a start. A container on the host network gets the host's current
-  // /etc/hosts. As in Docker, one with extra hosts gets its own file, so that they can override the
-  // host's names.
+  // /etc/hosts, without Shoal's lines. As in Docker, one with extra hosts gets its own file, so
+  // that they can override the host's names.
   Status renew(const std::string& directory, const containers::ContainerSpec& spec) const;
 };
 
