@@ -150,6 +150,8 @@ struct RemoveService {
   ServiceId id;
   // Otherwise a project's releases go with its last service.
   bool keeps_releases = false;
+  // Otherwise the other services of its stack reserve its aliases.
+  bool releases_names = false;
 };
 
 struct PlacedTask {

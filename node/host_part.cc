@@ -88,6 +88,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   strand.call([&] {
     part->dns_ =
         std::make_unique<worker::dataplane::ResolverClient>(*part->process_, strand, clock);
+    part->dns_->keep_former_names(paths.state_dir + "/project-names");
     part->interim_timer_ = strand.make_timer();
     part->ranges_timer_ = strand.make_timer();
   });

@@ -84,8 +84,9 @@ class Writer {
   }
 
   // Returns when the service's tasks have stopped.
-  Status remove_service(const std::string& id) {
-    SHOAL_TRY(engine().remove("/services/" + id + "?shoal-keep-releases=1"));
+  Status remove_service(const std::string& id, bool is_orphan = false) {
+    SHOAL_TRY(engine().remove(format("/services/{}?shoal-keep-releases=1{}", id,
+                                     is_orphan ? "&shoal-release-names=1" : "")));
     for (const Instant end = cluster_.now() + kStopTimeout; cluster_.now() < end;
          cluster_.pause()) {
       const Value tasks = SHOAL_TRY(engine().get("/tasks"));
@@ -97,7 +98,8 @@ class Writer {
   void remove_orphans() {
     std::optional<Instant> end;
     for (const Orphan& orphan : plan_.orphans) {
-      const std::string path = format("/{}s/{}", orphan.noun, orphan.id);
+      const std::string path = format("/{}s/{}{}", orphan.noun, orphan.id,
+                                      orphan.noun == "service" ? "?shoal-release-names=1" : "");
       Status removed = engine().remove(path);
       if (!end) end = cluster_.now() + kRemovalTimeout;
       for (; !removed && cluster_.now() < *end; cluster_.pause()) removed = engine().remove(path);
@@ -162,7 +164,7 @@ class Rollout {
       if (!orphan.goes_first) continue;
       set_line(orphan.name, "stopping");
       show(lines_);
-      SHOAL_TRY(writer_.remove_service(orphan.id));
+      SHOAL_TRY(writer_.remove_service(orphan.id, true));
       set_line(orphan.name, "removed");
     }
     follow(show);

@@ -251,9 +251,10 @@ class Resolver {
     const bool reserved = !project_.empty() && dns_.outcome() == agent::NameTrace::NODATA &&
                           network.name != "bridge" && !is_own_service(to);
     if (reserved) {
-      text.summary = "The name " + name + " belongs to a container of project " + project_ +
-                     " that is not running, so it does not resolve to " + to.party.label + ".";
-      text.remedy = "Start that container. `shoal ps -a` on " + from_.node + " lists it.";
+      text.summary = "The name " + name + " belongs to a member of project " + project_ +
+                     " that is not running or was removed, so it does not resolve to " +
+                     to.party.label + ".";
+      text.remedy = "Start or deploy that member again, or use the other one's full name.";
     }
     fail(failed_hop("dns", make_finding(Code::kUnknownName, std::move(text))));
   }

@@ -311,7 +311,7 @@ void ClusterApi::remove_service(const CallPtr& call, const LeaderCalls::Call& no
   const auto build = [this, call, request] {
     const auto& asked = request_of<shoal::control::RemoveServiceRequest>(*call);
     return control::remove_service_once(replica_.store(), request, asked.service(), draw(),
-                                        asked.keep_releases());
+                                        asked.keep_releases(), asked.release_names());
   };
   const auto propose = now.retried_since == 0 ? change : change_again;
   propose(replica_, build, [this, call, id = request.id, done](const Result<Answer>& answer) {

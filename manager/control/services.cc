@@ -283,12 +283,14 @@ Result<Command> set_run_state(const Store& store, std::string_view service, RunS
 }
 
 Result<Command> remove_service_once(const Store& store, const Request& request,
-                                    std::string_view service, Draw draw, bool keeps_releases) {
+                                    std::string_view service, Draw draw, bool keeps_releases,
+                                    bool releases_names) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
   Command command{draw.now, draw.rng.next(), RemoveService{}};
   if (!before) {
     const Service* found = SHOAL_TRY(store.find_service(service));
-    command = SHOAL_TRY(propose(store, RemoveService{found->id, keeps_releases}, draw));
+    command =
+        SHOAL_TRY(propose(store, RemoveService{found->id, keeps_releases, releases_names}, draw));
   }
   command.request = request.id;
   command.since = request.since;

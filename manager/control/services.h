@@ -39,7 +39,7 @@ Result<Command> set_run_state(const Store& store, std::string_view service, RunS
                               Draw draw);
 Result<Command> remove_service_once(const Store& store, const Request& request,
                                     std::string_view service, Draw draw,
-                                    bool keeps_releases = false);
+                                    bool keeps_releases = false, bool releases_names = false);
 
 // Whether it publishes ports on all nodes, and there is no network for that.
 bool needs_ingress(const Store& store, const Command& command);

@@ -233,6 +233,9 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
     if (stored != nullptr && stored->spec.swarm_scope) continue;
     ServiceView::Network network{use.network, use.aliases, {}};
     if (!project.empty()) network.aliases.push_back(project_tag(project));
+    for (const std::string& name : labels.reserved_names) {
+      network.aliases.push_back(std::string(kReservedNameTagPrefix) + name);
+    }
     for (const Endpoint* vip : vips) {
       if (vip->network_id == use.network) network.vips = usable_ips(*vip, &service.spec.task);
     }

@@ -8,6 +8,7 @@
 #include "manager/store/file_versions.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/release_records.h"
+#include "manager/store/reserved_names.h"
 #include "manager/store/store.h"
 #include "model/bound_port.h"
 #include "model/cluster_version.h"
@@ -455,6 +456,9 @@ Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context)
   }
   if (auto ended = op.keeps_releases ? std::nullopt : end_releases(*this, *found)) {
     result.changes.push_back(*std::move(ended));
+  }
+  if (!op.releases_names && cluster_->cluster_version >= std::to_underlying(ClusterVersion::k0_7)) {
+    reserve_names_of(*this, *found, context.index, result.changes);
   }
   result.changes.push_back({*found, true});
   remember_removal(context.request, NetworkId(op.id.str()), context.index, result.changes);

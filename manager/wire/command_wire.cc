@@ -341,7 +341,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.update_service());
     case store::Command::kRemoveService:
       return Operation(RemoveService{SHOAL_TRY(ServiceId::parse(message.remove_service().id())),
-                                     message.remove_service().keeps_releases()});
+                                     message.remove_service().keeps_releases(),
+                                     message.remove_service().releases_names()});
     case store::Command::kRelocateServices:
       return read(message.relocate_services());
     case store::Command::kRecordRelease:

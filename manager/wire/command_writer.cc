@@ -145,6 +145,7 @@ void put(store::Command& out, const UpdateService& op) {
 void put(store::Command& out, const RemoveService& op) {
   out.mutable_remove_service()->set_id(op.id.str());
   out.mutable_remove_service()->set_keeps_releases(op.keeps_releases);
+  out.mutable_remove_service()->set_releases_names(op.releases_names);
 }
 void put(store::Command& out, const RelocateServices& op) {
   auto* message = out.mutable_relocate_services();

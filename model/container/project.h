@@ -15,6 +15,8 @@ namespace shoal {
 inline constexpr char kStackLabel[] = "com.docker.stack.namespace";
 inline constexpr char kComposeProjectLabel[] = "com.docker.compose.project";
 inline constexpr std::string_view kProjectTagPrefix = ".project.";
+// A service's record has one such tag for each name in its label shoal.reserved-names.
+inline constexpr std::string_view kReservedNameTagPrefix = ".reserved.";
 
 // Returns the project that the label `key` names, or "". A hash stands in for an unusual value.
 template <typename Labels>

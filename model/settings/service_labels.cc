@@ -6,6 +6,7 @@
 
 #include "base/types/number.h"
 #include "base/types/strings.h"
+#include "model/container/long_names.h"
 #include "model/near_miss.h"
 #include "model/placement/runtime.h"
 #include "model/policy/label_text.h"
@@ -114,6 +115,16 @@ Status read_hostnames(const Label& label, const ServiceSpec& spec, ServiceLabels
     SHOAL_TRY(valid_if(plain && !name.empty() && name.size() <= kMaxDnsLabel && name[0] != '-'));
   }
   if (spec.mode == ServiceMode::kReplicated) out.hostnames = std::move(names);
+  return ok_status();
+}
+
+Status read_reserved_names(const Label& label, const ServiceSpec&, ServiceLabels& out) {
+  std::vector<std::string> names;
+  for (const std::string_view name : split(label.second, ',')) {
+    names.emplace_back(trimmed_item(name));
+    SHOAL_TRY(valid_if(names.size() <= kMaxReservedNames && is_endpoint_name(names.back())));
+  }
+  out.reserved_names = std::move(names);
   return ok_status();
 }
 
@@ -262,6 +273,7 @@ constexpr LabelRow kLabelRows[] = {
      read_data_nodes, check_has_slots},
     {kHostnamesLabel, "SLOT=NAME with a lower-case hostname without dots, separated by commas",
      read_hostnames, check_has_slots},
+    {kReservedNamesLabel, "at most 200 DNS names, separated by commas", read_reserved_names},
     {policy::kInLabel, "a list such as \"api:5432, self, container:backup\", or none",
      read_rules<policy::parse_in_rules, &PolicyText::in>, check_rules},
     {policy::kOutLabel, "a list such as \"192.0.2.0/24:53/udp, internet:443\", or none",

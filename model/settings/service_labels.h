@@ -18,11 +18,14 @@ inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
 inline constexpr char kDataNodesLabel[] = "shoal.data-nodes";
 inline constexpr char kHostnamesLabel[] = "shoal.hostnames";
+inline constexpr char kReservedNamesLabel[] = "shoal.reserved-names";
 inline constexpr char kFloatingLabel[] = "shoal.floating";
 inline constexpr char kScheduleLabel[] = "shoal.schedule";
 inline constexpr char kRuntimeLabel[] = "shoal.runtime";
 // `service ps` prints this many characters of a task's ID.
 inline constexpr size_t kShortTaskId = 12;
+// The nodes get these names among a service's aliases, of which a message has at most 256.
+inline constexpr size_t kMaxReservedNames = 200;
 
 struct ServiceLabels {
   // Each slot waits for its node instead of moving, and keeps its addresses.
@@ -34,6 +37,8 @@ struct ServiceLabels {
   std::map<uint32_t, NodeId> data_nodes;
   // The hostname of each slot's later tasks, unless the spec has one.
   std::map<uint32_t, std::string> hostnames;
+  // For the members of the service's stack, these names never resolve to anything outside it.
+  std::vector<std::string> reserved_names;
   // The policy has only the lists that can be parsed.
   PolicyText policy;
   // One live node holds each of these addresses. They are sorted, and do not repeat.

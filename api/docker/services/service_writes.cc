@@ -181,6 +181,7 @@ Status remove_service(Exchange& exchange) {
   control::RemoveServiceRequest request;
   request.set_service(SHOAL_TRY(find_service(exchange)).service().service().id());
   request.set_keep_releases(exchange.query_bool("shoal-keep-releases"));
+  request.set_release_names(exchange.query_bool("shoal-release-names"));
   SHOAL_TRY(exchange.call(rpc::kRemoveService, std::move(request)));
   return exchange.respond(200);
 }

@@ -112,8 +112,9 @@ class ReleaseWriter {
 Value without_places(Value spec) {
   put(spec, kConstraintsPath, Value::array());
   put(spec, kMountsPath, Value::array());
-  for (const char* label : {manager::kDataNodesLabel, manager::kReleaseLabel,
-                            manager::kHostnamesLabel, manager::kDirectoryLabel}) {
+  for (const char* label :
+       {manager::kDataNodesLabel, manager::kReleaseLabel, manager::kHostnamesLabel,
+        manager::kDirectoryLabel, manager::kReservedNamesLabel}) {
     migrate::drop_entry(spec, "Labels", label);
   }
   return spec;

@@ -149,6 +149,25 @@ void add_in_order(std::vector<Draft>& drafts, Stack& stack) {
   }
 }
 
+// A service that the project still has may be created only late in the deployment.
+void keep_reserved_names(std::vector<Draft>& drafts) {
+  std::set<std::string, std::less<>> aliases;
+  for (const Draft& draft : drafts) {
+    for (const Value& use : items_at(draft.service.spec, kNetworksPath)) {
+      for (std::string& alias : texts_at(use, "Aliases")) aliases.insert(std::move(alias));
+    }
+  }
+  for (Draft& draft : drafts) {
+    Value& spec = draft.service.spec;
+    const char* const key = manager::kReservedNamesLabel;
+    if (draft.deployed == nullptr || !entry_at(spec, "Labels", key).empty()) continue;
+    const std::string reserved = entry_at(draft.deployed->spec(), "Labels", key);
+    std::vector<std::string_view> names = split(reserved, ',');
+    std::erase_if(names, [&](std::string_view name) { return !aliases.contains(name); });
+    if (!names.empty()) put_entry(spec, "Labels", key, join(names, ","));
+  }
+}
+
 // The services with the keys in `released` get the rules of 0.4.0.
 Stack translate_with(const Project& project, const Facts& facts,
                      const std::set<std::string>& released) {
@@ -172,6 +191,7 @@ Stack translate_with(const Project& project, const Facts& facts,
     }
   }
   place_services(drafts);
+  keep_reserved_names(drafts);
   for (Draft& draft : drafts) {
     keep_identity(draft);
     note_caveats(draft);

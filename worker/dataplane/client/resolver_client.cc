@@ -7,6 +7,7 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/socket_address.h"
 #include "worker/dns/names/client_zone.h"
@@ -63,6 +64,7 @@ ResolverClient::ResolverClient(Supervisor& supervisor, Strand& strand, const Clo
     : strand_(strand),
       clock_(clock),
       counters_(std::make_shared<Counters>()),
+      former_timer_(strand.make_timer()),
       follow_timer_(strand.make_timer()),
       retry_timer_(strand.make_timer()) {
   const auto supply = on_strand([this](const UpstreamSockets& wanted) { supply_sockets(wanted); });
@@ -181,10 +183,42 @@ void ResolverClient::on_name(dns::NameChange change) {
   client_records_.clear();
   std::vector<dns::NameChange> removals;
   inherited_.follow(change, removals);
-  if (!fed_ || frozen_) return;
-  std::ranges::move(removals, std::back_inserter(pending_.names));
-  pending_.names.push_back(std::move(change));
-  flush_soon();
+  if (frozen_) return;
+  former_.follow(change, clock_.now());
+  if (fed_) {
+    std::ranges::move(removals, std::back_inserter(pending_.names));
+    pending_.names.push_back(std::move(change));
+    flush_soon();
+  }
+  apply_former_names();
+}
+
+void ResolverClient::keep_former_names(std::string path) {
+  if (const Result<std::string> text = read_file(path)) former_.restore(*text);
+  former_path_ = std::move(path);
+  apply_former_names();
+}
+
+// It runs inside a change of `names_`. That is safe, because reservations are kept apart.
+void ResolverClient::apply_former_names() {
+  if (frozen_) return;
+  const std::vector<dns::ReservedNames> effects = former_.take_effects();
+  for (const dns::ReservedNames& each : effects) {
+    names_.reserve(each.project, each.holder, each.names);
+  }
+  if (!effects.empty() && former_.next_deadline() != Instant::max()) {
+    former_timer_->wake_at(former_.next_deadline(), [this] {
+      former_.tick(clock_.now());
+      apply_former_names();
+    });
+  }
+  if (!former_.take_changed() || former_path_.empty()) return;
+  if (!former_writer_) former_writer_.emplace("shoal-names");
+  former_writer_->post([path = former_path_, text = former_.stored()] {
+    if (const Status saved = write_file_atomic(path, text); !saved) {
+      log::warn("dns", "cannot save the names of projects error={}", saved.error().message);
+    }
+  });
 }
 
 void ResolverClient::set_upstreams(std::vector<ZonedIp> servers) {
@@ -241,6 +275,8 @@ void ResolverClient::finish_restoring() {
 
 void ResolverClient::drop_inherited_names(const std::set<NodeId>& awaited) {
   client_records_.clear();
+  former_.finish_restoring();
+  apply_former_names();
   std::ranges::move(inherited_.take_removals(awaited), std::back_inserter(pending_.names));
   flush_soon();
 }

@@ -23,6 +23,7 @@
 #include "base/types/lifetime.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/dataplane/wire/resolver_messages.h"
+#include "worker/dns/names/former_names.h"
 #include "worker/dns/names/inherited_names.h"
 #include "worker/dns/server/dns_server.h"
 #include "worker/dns/server/resolv_conf_follower.h"
@@ -47,6 +48,8 @@ class ResolverClient {
   dns::NameTable& names() { return names_; }
   // As dns::client_records(), with the adopted names. It is cheap while no name changes.
   std::string client_records(const NetworkId& network);
+  // Restores the FormerNames from this file, and keeps it current. Call it before names() is used.
+  void keep_former_names(std::string path);
   void set_upstreams(std::vector<ZonedIp> servers);
   void follow_resolv_conf(std::string path);
 
@@ -79,6 +82,7 @@ class ResolverClient {
   Status adopt();
   Status adopt_sandboxes(std::string& after);
   void on_name(dns::NameChange change);
+  void apply_former_names();
   void supply_sockets(const UpstreamSockets& wanted);
   void poll_resolv_conf();
   void start_over();
@@ -100,6 +104,10 @@ class ResolverClient {
   dns::NameTable names_;
   dns::InheritedNames inherited_;
   std::map<NetworkId, std::string> client_records_;  // a cache
+  dns::FormerNames former_;
+  std::unique_ptr<Timer> former_timer_;
+  std::string former_path_;
+  std::optional<WorkThread> former_writer_;  // It is started for the first change.
   std::map<std::string, Sandbox> sandboxes_;
   ResolverUpstreams upstreams_;
   std::optional<dns::ResolvConfFollower> follower_;

@@ -27,18 +27,11 @@ struct Bucket {
   size_t tasks = 0;
 };
 
-// The name of a task's endpoint is SERVICE.SLOT.ID.
-bool is_task(const NameEntry& entry) {
-  const std::string_view name = entry.name;
-  return entry.service.empty() && std::ranges::count(name, '.') >= 2 &&
-         is_id(name.substr(name.rfind('.') + 1));
-}
-
 // Returns the addresses of the entries that are not tasks.
 Bucket without_tasks(const Bucket& bucket) {
   Bucket out;
   for (const NameEntry* entry : bucket.entries) {
-    if (is_task(*entry)) continue;
+    if (is_task_entry(*entry)) continue;
     for (const Ip& ip : entry->ips) (ip.is_v4() ? out.v4 : out.v6).add(ip);
   }
   return out;
@@ -71,7 +64,7 @@ void add_to_index(TextMap<Bucket>& index, const NameEntry& entry) {
     Bucket& bucket = index[std::move(name)];
     bucket.entries.insert(&entry);
     if (!entry.service.empty()) ++bucket.services;
-    if (is_task(entry)) ++bucket.tasks;
+    if (is_task_entry(entry)) ++bucket.tasks;
     for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket.v4 : bucket.v6).add(ip);
   }
 }
@@ -81,7 +74,7 @@ void remove_from_index(TextMap<Bucket>& index, const NameEntry& entry) {
     const auto bucket = index.find(name);
     bucket->second.entries.erase(&entry);
     if (!entry.service.empty()) --bucket->second.services;
-    if (is_task(entry)) --bucket->second.tasks;
+    if (is_task_entry(entry)) --bucket->second.tasks;
     if (bucket->second.entries.empty()) {
       index.erase(bucket);
       continue;
@@ -106,6 +99,12 @@ void add_owner(std::map<std::string, std::string>& owners, const NameEntry& entr
 }
 
 }  // namespace
+
+bool is_task_entry(const NameEntry& entry) {
+  const std::string_view name = entry.name;
+  return entry.service.empty() && std::ranges::count(name, '.') >= 2 &&
+         is_id(name.substr(name.rfind('.') + 1));
+}
 
 // By project, and then by holder. Each holder has pairs of a network and a name, in lower case.
 struct NameTable::Reservations {

@@ -46,6 +46,9 @@ struct NameEntry {
   friend bool operator==(const NameEntry&, const NameEntry&) = default;
 };
 
+// The name of a task's endpoint is SERVICE.SLOT.ID.
+bool is_task_entry(const NameEntry& entry);
+
 // The arguments of the NameTable's methods that change it.
 struct RemovedName {
   NetworkId network;
