@@ -31,7 +31,7 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETU
 # Labs live side by side, and a suite mostly waits: several run at once.
 set(suites control_socket demotion dns_upstreams
     address advertise returning connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
-    firewall vxlan_sources reachability cleanup clones cut_off daemon_down systemd
+    firewall nat_rules vxlan_sources reachability cleanup clones cut_off daemon_down systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock locked_files versions local config story predefined gwbridge names options plugins
     teardown data_plane encryption live_update injection containers health adoption volumes services ingress secrets logs service_exec tasks
     limits standard_streams stalls
