@@ -9,7 +9,7 @@ from surroundings_firewall import twin_of
 from surroundings_lab import ROUTER
 from surroundings_peer import INTERNET
 from surroundings_plan import HOSTS
-from surroundings_probes import Connection, Lookup, failures, probes_of_host
+from surroundings_probes import Connection, Lookup, failures, probes_of_host, probes_of_partner
 
 PATIENCE_SECONDS = 4  # After this time, the operator asks Shoal about a failure.
 LOSS_SECONDS = 15  # A host may need this time for a router advertisement on a busy machine.
@@ -51,6 +51,8 @@ class Judge:
                 probes += [Lookup("neighbor", host, other.name, "", other.name, 80, name, pid)
                            for other in self.operator.workloads if other is not workload
                            and workload.network and other.network is workload.network]
+                if partner := self.machines.partners.get(host):
+                    probes += probes_of_partner(partner, workload, name, pid)
                 for probe in host_probes:
                     if isinstance(probe, Lookup):
                         if probe.host == host:
@@ -61,7 +63,26 @@ class Judge:
                         probes.append(replace(probe, subject="published port", host=host,
                                               source=source, server=workload.name,
                                               port=workload.port))
-        return probes
+        return probes + [Lookup("exposed overlay", host, f"{each.name}.{network.name}.shoal", "",
+                                each.name, 80)
+                         for host, network in self.operator.exposed.items()
+                         for each in self.operator.workloads if each.network is network]
+
+    def expect_closed_overlays(self):
+        """The machines that route through a host, and its other containers, gain no way in."""
+        operator, probes = self.operator, []
+        for host, network in operator.exposed.items():
+            places = {f"{host}-guest", f"{host}-partner"} & set(self.machines.namespaces)
+            others = [operator.process_of(each, host) for each in operator.workloads
+                      if each.network is not network and host in operator.hosts_of(each)]
+            for target in [each for each in operator.workloads if each.network is network][:1]:
+                address = operator.address_of(target)
+                probes += [Connection("", host, place, "", address, target.name, 80)
+                           for place in places]
+                probes += [Lookup("", host, address, "", target.name, 80, *each) for each in others]
+        failed = failures(self.machines, probes)
+        if opened := [each for each in probes if each not in failed]:
+            raise Violation("open overlay", describe(dict.fromkeys(opened, "it answers")))
 
     def check(self):
         """The hosts come first, because their losses explain those of the workloads."""
@@ -74,6 +95,7 @@ class Judge:
             self.expect_members()
             self.expect_or_repair(lambda: self.sort_by_twins(self.workload_probes(probes)))
             self.expect_refused(self.refused)
+            self.expect_closed_overlays()
         except Violation:
             self.expect_promised()
             raise

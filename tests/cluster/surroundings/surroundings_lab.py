@@ -1,7 +1,8 @@
 """Builds the planned surroundings in a lab, and runs commands in them.
 
 Each host has one uplink to a router, which also holds the address of every routed server and
-client. A guest and the far end of a VPN have a namespace each. Nothing leads out of the lab.
+client. A guest, a partner and the far end of a VPN have a namespace each. Nothing leads out of the
+lab.
 """
 import shutil
 import sys
@@ -11,6 +12,7 @@ import surroundings_peer
 from containers import root_file_system
 from lab import Refused, run
 from surroundings_firewall import Firewall
+from surroundings_nat import Partner
 from surroundings_peer import INTERNET, STUB, STUB_UPSTREAMS
 from surroundings_plan import HOSTS, beside, subnet_of, without_length
 
@@ -35,7 +37,7 @@ def tunnel_address(plan, end=2):
 class Machines:
     def __init__(self, lab, transcript, plans):
         self.lab, self.transcript, self.plans = lab, transcript, plans
-        self.vpns_up, self.firewalls = set(), {}
+        self.vpns_up, self.firewalls, self.partners = set(), {}, {}
         self.added_routes = {host: [] for host in HOSTS}
         # The daemons start again with no state, once the surroundings have been recorded.
         lab.up(len(HOSTS), join=False)
@@ -121,6 +123,9 @@ class Machines:
         if plan.firewall:
             self.firewalls[host] = Firewall(self, plan)
             self.shell(host, self.firewalls[host].script_to_start())
+        if plan.nat:
+            self.partners[host] = Partner(self, plan)
+            self.partners[host].build()
         if plan.guest:
             guest, gateway = f"{host}-guest", beside(plan.guest, GUEST_GATEWAY)
             self.add_namespace(guest)

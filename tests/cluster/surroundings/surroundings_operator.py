@@ -4,6 +4,7 @@ import json
 import re
 from contextlib import contextmanager
 from dataclasses import dataclass
+from ipaddress import ip_network
 
 from lab import wait_until
 from search import Violation
@@ -51,6 +52,7 @@ class Operator:
     def __init__(self, machines):
         self.machines, self.transcript = machines, machines.transcript
         self.members, self.networks, self.workloads = set(), [], []
+        self.exposed = {}  # the overlay that each host has joined, if any
         self.numbers = itertools.count(1)
 
     def must(self, host, command, questions=(), is_done=lambda: False):
@@ -72,9 +74,33 @@ class Operator:
 
     def remove(self, network):
         """The network is in use until the tasks of its removed services have ended."""
+        for host in [host for host, each in self.exposed.items() if each is network]:
+            self.unexpose(host)
         wait_until(lambda: not self.machines.type(
             network.host, f"shoal network rm {network.name}").returncode, "the network is removed")
         self.networks.remove(network)
+
+    def subnets_of(self, network):
+        (shown,) = self.machines.lab.json(network.host, "network", "inspect", network.name)
+        return [ip_network(each["Subnet"]) for each in shown["IPAM"]["Config"]]
+
+    def expose(self, host, network):
+        """Shoal may refuse a subnet that the host uses, if it names that subnet."""
+        done = self.machines.type(host, f"shoal network expose {network.name}")
+        if not done.returncode:
+            self.exposed[host] = network
+        elif not any(str(subnet) in done.stderr for subnet in self.subnets_of(network)):
+            raise Violation("refused expose", done.stderr)
+
+    def unexpose(self, host):
+        if network := self.exposed.pop(host, None):
+            self.must(host, f"shoal network unexpose {network.name}")
+
+    def address_of(self, workload):
+        """Returns the address of one of the workload's containers on its network."""
+        host = self.hosts_of(workload)[0]
+        (shown,) = self.machines.lab.json(host, "inspect", self.process_of(workload, host)[0])
+        return shown["NetworkSettings"]["Networks"][workload.network.name]["IPAddress"]
 
     def start(self, workload):
         flags = f"--name {workload.name} -p {workload.port}:80" + (

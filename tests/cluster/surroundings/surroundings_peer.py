@@ -5,6 +5,7 @@
     surroundings_peer.py probe [SOURCE,DESTINATION,PORT]...
 
 A server answers HTTP with its name, so a probe notices when another machine has taken an address.
+A server in a partner's network answers with the source that it sees.
 """
 import os
 import socket
@@ -16,6 +17,8 @@ import time
 PORT = 2222
 INTERNET = "203.0.113.9"  # Every name that exists has this address.
 STUB, STUB_UPSTREAMS = "127.0.0.53", "/run/systemd/resolve/resolv.conf"
+PARTNERS = "100.65."  # The addresses of partner networks begin with this.
+UNTRANSLATED = "untranslated"  # A partner's answer to a source outside its network.
 PROBE_SECONDS = 1.5
 SOA = b"\0" + struct.pack("!HHIH", 6, 1, 300, 22) + bytes(18) + struct.pack("!I", 300)
 
@@ -31,6 +34,9 @@ def answer_http(connection, name):
         connection.settimeout(PROBE_SECONDS)
         try:
             connection.recv(4096)
+            if name.endswith("-partner"):
+                source = connection.getpeername()[0].removeprefix("::ffff:")
+                name = source if source.startswith(PARTNERS) else UNTRANSLATED
             connection.sendall(f"HTTP/1.0 200 OK\r\n\r\n{name}\n".encode())
         except OSError:
             pass  # `shoal why` connects without a request.

@@ -7,6 +7,7 @@ HOSTS = ("h1", "h2")
 RANGES = {"172.17.0.0/16": 5, "172.18.0.0/16": 5, "172.19.0.0/16": 3, "172.20.0.0/16": 1,
           "10.0.0.0/22": 5, "10.255.192.0/18": 1, "192.168.0.0/20": 1, "198.18.0.0/16": 5}
 FIREWALL_KINDS = ("iptables", "nftables", "ufw", "ufw")
+NAT_KINDS = ("iptables-nft", "iptables-nft", "iptables-legacy", "nftables")
 RULES = ("open", "closed", "closed", "subnet", "except", "ban", "link", "limit", "mark")
 HOST_NUMBERS = (1, 2, 3, 10, 53, 53, 100, 200)  # The low ones collide with gateways and containers.
 
@@ -27,6 +28,7 @@ class Plan:
     ipv6: str = ""  # With "ra", the host has its address and route from router advertisements.
     firewall: str = ""  # "iptables", "nftables" or "ufw"
     rules: str = "open"  # The firewall has these for the published ports, in turn.
+    nat: str = ""  # One of NAT_KINDS holds the operator's NAT rules for a partner's network.
 
     @property
     def number(self):
@@ -105,5 +107,7 @@ def generate_setup(rng):
     for plan in plans:
         plan.firewall = plan.firewall or sometimes(0.3, lambda: rng.choice(FIREWALL_KINDS))
         plan.rules = ",".join(rng.choices(RULES, k=3)) if plan.firewall else ""
+    for plan in plans:
+        plan.nat = sometimes(0.4, lambda: rng.choice(NAT_KINDS))
     return " ".join(value if key == "name" else f"{key}={value}" for plan in plans
                     for key, value in vars(plan).items() if value not in ("", "plain"))

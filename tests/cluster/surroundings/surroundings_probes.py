@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from lab import run
 from surroundings_lab import GUEST_GATEWAY, INTERNET6, PEER, ROUTER, address6, tunnel_address
-from surroundings_peer import INTERNET, PORT
+from surroundings_peer import INTERNET, PORT, UNTRANSLATED
 from surroundings_plan import beside, without_length
 
 LOOKUP_SECONDS = 3
@@ -84,6 +84,19 @@ def probes_of_host(machines, plan, members):
     zones = ["public", "company"] + ["vpn"] * (host in machines.vpns_up)
     first = machines.name_servers(plan)[0]
     return probes + [Lookup("names", host, f"*.{zone}.test", first) for zone in zones]
+
+
+def probes_of_partner(partner, workload, container, pid):
+    """Returns what the operator's NAT rules promise for a workload's container."""
+    host = partner.plan.name
+    seen = {partner.exempt: UNTRANSLATED, partner.mapped: partner.second}
+    probes = [Lookup("NAT rule", host, address, "",
+                     source if partner.has_rules else partner.gateway, PORT, container, pid)
+              for address, source in seen.items()]
+    if partner.has_rules:
+        probes.append(Connection("NAT rule", host, partner.place, partner.exempt, partner.gateway,
+                                 host, workload.port))
+    return probes
 
 
 def connect(machines, connections):

@@ -27,6 +27,8 @@ STEPS = {
     "vpn h1|h2": 4,
     f"rule h1|h2 {'|'.join(RULES)}": 5,
     "admit h1|h2": 2,
+    "nat h1|h2": 2,
+    "expose h1|h2 overlay|encrypted": 3,
 }
 
 

@@ -51,6 +51,17 @@ class Search(unittest.TestCase):
         self.assert_passes(World, [f"{HARMLESS} client=172.17.0.2", "run h2 default"])
 
     @slow
+    def test_nat_rules_from_before_and_after_the_daemons_start(self):
+        setup = HARMLESS.replace("h2", "nat=iptables-nft h2") + " nat=nftables"
+        self.assert_passes(World, [setup, "run h1 default", "run h2 overlay", "nat h1", "nat h1",
+                                   "restart h1"])
+
+    @slow
+    def test_a_host_that_has_joined_an_overlay(self):
+        self.assert_passes(World, [f"{HARMLESS} guest=198.18.6.9 firewall=ufw", "run h2 default",
+                                   "expose h2 encrypted", "restart h2", "expose h2 encrypted"])
+
+    @slow
     def test_doctor_names_the_host_for_each_of_two_different_firewalls(self):
         setup = HARMLESS.replace("h2", "firewall=iptables h2") + " firewall=nftables"
         self.assert_passes(CarefulWorld, [setup, "join", "doctor"])

@@ -60,6 +60,7 @@ class World:
         for workload in list(operator.workloads):
             if workload.host == host and workload.network and workload.network.kind in OVERLAYS:
                 operator.stop(workload)
+        operator.unexpose(host)
         operator.must(host, "shoal leave" + " --force" * (host == "h1"))
         operator.members.remove(host)
         if host == "h1":
@@ -138,6 +139,26 @@ class World:
         for network in [each for each in operator.networks if each.host == host]:
             if not any(workload.network is network for workload in operator.workloads):
                 operator.remove(network)
+
+    def do_nat(self, host):
+        if host not in self.machines.partners:
+            return False
+        self.machines.partners[host].toggle_rules()
+
+    def do_expose(self, host, kind):
+        """The host joins an overlay, or leaves the one that it has joined."""
+        if host in self.operator.exposed:
+            return self.operator.unexpose(host)
+        self.take("init" if host == "h1" else "join")
+        if not self.latest(host, kind):
+            self.take("run", "h1", kind)
+        network, plan = self.latest(host, kind), self.plans[host]
+        # The host's configuration may not mention these, so only the operator can avoid them.
+        unknown = [plan.client, plan.vpn, *(other.address for other in self.plans.values())]
+        if any(subnet.overlaps(subnet_of(each)) for each in unknown if each
+               for subnet in self.operator.subnets_of(network) if subnet.version == 4):
+            return False
+        self.operator.expose(host, network)
 
     def do_restart(self, host):
         self.machines.restart_daemon(host)
